@@ -255,7 +255,7 @@ async function makeTemplate(template: string, options: InitialiseOptions): Promi
 }
 
 /** Runs before the binary log exists, so it gets no GTID. */
-function accountStatements(rootPassword: string): string {
+export function accountStatements(rootPassword: string): string {
   const quoted = `'${rootPassword.replaceAll("\\", "\\\\").replaceAll("'", "''")}'`;
   return `ALTER USER root@localhost IDENTIFIED BY ${quoted};\n`;
 }

@@ -11,6 +11,7 @@ import { type Row, text } from "../../mysql/sql/rows.ts";
 import type { Table, TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { withExpressions } from "./copy_expressions.ts";
+import { type DefinedIndex, isIndex, readIndexes } from "./copy_indexes.ts";
 import { readBytes, withSettings } from "./copy_session.ts";
 import {
   changeList,
@@ -23,6 +24,7 @@ import {
   splitAtList,
   splitDefinition,
   toBytes,
+  withoutMatches,
 } from "./copy_sql.ts";
 
 export interface DefinedColumn {
@@ -50,6 +52,7 @@ export interface ExactDefinition {
   /** The columns with DEFAULT NULL, which CREATE TABLE also gives to one whose default was dropped. */
   readonly nullDefaults: readonly string[];
   readonly foreignKeys: readonly ForeignKey[];
+  readonly indexes: readonly DefinedIndex[];
   /** Whether an INSERT computes a generated column, a functional index or a CHECK constraint. */
   readonly computes: boolean;
   /** The indexes with one entry for each row, on an expression or a virtual column. */
@@ -99,6 +102,7 @@ export async function readDefinition(
     floatDefaults,
     nullDefaults: items.filter((item) => masked(item).includes(" DEFAULT NULL")).map(nameOf),
     foreignKeys: splitDefinition(fromBytes(created), name.schema).foreignKeys,
+    indexes: await readIndexes(server, name, { exact, printed: items, rows }),
     computes: /GENERATED ALWAYS AS \(| CHECK \(|KEY [`_]+ .*[(,]\(/.test(masked(created)),
     computedIndexes: items.slice(rows.length).filter((item) => isComputedIndex(item, rows)).map(
       nameOf,
@@ -123,7 +127,7 @@ function zoneOfDefaults(inUtc: string, rows: readonly Row[]): string {
 }
 
 function isComputedIndex(item: string, columns: readonly Row[]): boolean {
-  if (!/^\s*(UNIQUE )?KEY /.test(item) || / array\)/.test(masked(item))) return false;
+  if (!isIndex(item) || / array\)/.test(masked(item))) return false;
   return splitAtList(item, list)!.items.some((part) =>
     part.startsWith("(") ||
     columns.some((row) => row.name === nameOf(part) && text(row, "extra", "").includes("VIRTUAL"))
@@ -230,12 +234,7 @@ function linesOf(body: string): readonly string[] {
   const { items, after } = splitAtList(body, list)!;
   const optional =
     / CHARACTER SET \w+| COLLATE \w+(?![^(]*\))|(?<=int|year)\(\d+\)(?! unsigned zerofill)| AUTO_INCREMENT=\d+| DEFAULT NULL/g;
-  return [...items, after.slice(1).replace(/ \/\*!80016 ENCRYPTION='N' \*\//, "")].map((item) => {
-    const dropped = [...masked(item).matchAll(optional)].reverse();
-    return dropped.reduce(
-      (rest, { index, 0: found }) => rest.slice(0, index) + rest.slice(index + found.length),
-      item,
-    )
-      .replaceAll("utf8mb3", "utf8").trim();
-  }).sort();
+  return [...items, after.slice(1).replace(/ \/\*!80016 ENCRYPTION='N' \*\//, "")].map((item) =>
+    withoutMatches(item, optional).replaceAll("utf8mb3", "utf8").trim()
+  ).sort();
 }

@@ -37,10 +37,12 @@ export async function listObjects(server: TableReader, schema: string): Promise<
   ];
   for (const [view, prefix, kind] of views) {
     const rows = await server.query(
-      `SELECT ${kind} AS kind, ${prefix}_NAME AS name FROM information_schema.${view} ` +
+      `SELECT ${kind} AS kind, ${prefix}_NAME AS name, ${prefix}_SCHEMA AS db ` +
+        `FROM information_schema.${view} ` +
         `WHERE ${prefix}_SCHEMA = ${quoteString(schema)} ORDER BY 1, 2`,
     );
-    for (const row of rows) {
+    // MySQL 5.7 also lists the routines of a schema whose name differs only in case.
+    for (const row of rows.filter((row) => text(row, "db") === schema)) {
       objects.push({
         kind: text(row, "kind") as ObjectName["kind"],
         schema,

@@ -2,6 +2,7 @@
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import { checkNames, conflict, lacksRows, sameTarget } from "./copy_checks.ts";
 import { type ExactDefinition, readDefinition } from "./copy_definition.ts";
 import {
   isSameObject,
@@ -14,7 +15,7 @@ import {
 } from "./copy_objects.ts";
 import { fromBytes } from "./copy_sql.ts";
 import { describePattern, type TablePattern } from "./target.ts";
-import { systemSchemas } from "../../mysql/facts/tables.ts";
+import { covers, lowerCase, type NameRule, nameRule, readNameMode } from "./table_names.ts";
 
 export interface CopyOptions {
   readonly source: TableReader;
@@ -58,24 +59,32 @@ export function isSameTable(a: TableName, b: TableName): boolean {
   return a.schema === b.schema && a.name === b.name;
 }
 
-export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
-  const { source, patterns, into } = options;
-  if (systemSchemas.includes(into?.toLowerCase() ?? "")) {
-    throw new Error(`${into} is MySQL's own schema`);
-  }
+interface Planning extends CopyOptions {
+  /** The primary's. It has already been applied to `into`. */
+  readonly rule: NameRule;
+}
+
+export async function planCopy(given: CopyOptions): Promise<CopyPlan> {
+  const { source, primary, patterns } = given;
+  const sourceRule = nameRule(await readNameMode((sql) => source.query(sql)));
+  const rule = nameRule(await readNameMode((sql) => primary.query(sql)));
+  checkNames({ ...given, rule: sourceRule });
+  const options = { ...given, rule, into: given.into && rule(given.into) };
   const restored = (await source.tables()).filter(({ name }) => !temporaryNames.test(name));
   const plan: CopyPlan = { tables: [], objects: [], schemas: new Map() };
   for (const pattern of patterns) {
-    const { schema, name } = pattern;
-    const matches = (other: TableName) => isSameTable(other, { schema, name: name ?? other.name });
+    const schema = sourceRule(pattern.schema);
+    const isNamed = pattern.name !== null;
+    const matches = (other: TableName) => covers(sourceRule, pattern, other);
     const tables = restored.filter(matches);
-    const objects = (systemSchemas.includes(schema) ? [] : await listObjects(source, schema))
-      .filter((object) => matches(object) && (name === null || object.kind === "VIEW"));
+    const objects = (await listObjects(source, schema))
+      .filter((object) => matches(object) && (!isNamed || object.kind === "VIEW"));
     if (tables.length + objects.length === 0) {
       throw new Error(`${describePattern(pattern)} matches no restored table`);
     }
-    if (!plan.schemas.has(into ?? schema)) plan.schemas.set(into ?? schema, schema);
-    for (const table of tables) await addTable(options, plan, { table, isNamed: name !== null });
+    const target = options.into ?? rule(schema);
+    if (!plan.schemas.has(target)) plan.schemas.set(target, schema);
+    for (const table of tables) await addTable(options, plan, { table, isNamed });
     await addObjects(options, plan, objects);
   }
   if (plan.tables.length + plan.objects.length > 0) return plan;
@@ -83,15 +92,16 @@ export async function planCopy(options: CopyOptions): Promise<CopyPlan> {
 }
 
 async function addTable(
-  options: CopyOptions,
+  options: Planning,
   { tables }: CopyPlan,
   { table, isNamed }: { readonly table: TableName; readonly isNamed: boolean },
 ): Promise<void> {
-  const target = { schema: options.into ?? table.schema, name: table.name };
+  const { into, rule } = options;
+  const target = { schema: into ?? rule(table.schema), name: rule(table.name) };
   const earlier = tables.find((copy) => isSameTable(copy.target, target))?.table;
   if (earlier !== undefined) {
     if (isSameTable(earlier, table)) return;
-    throw new Error(`Two tables would become ${tableLabel(target)}: use a schema for each`);
+    throw sameTarget(target);
   }
   if (!await exists(options.primary, "TABLE", target)) {
     tables.push(await planTable(options, table, target));
@@ -109,11 +119,7 @@ async function planTable(
   if (definition.table.engine === "MEMORY") {
     report(`Warning: no backup has the rows of the MEMORY table ${tableLabel(name)}`);
   } else if (excluded.some((other) => isSameTable(other, name))) {
-    throw new Error(
-      `The backup lacks the rows of ${
-        tableLabel(name)
-      }: restore with another --backup, or name other tables`,
-    );
+    throw lacksRows(name);
   }
   const staging = { ...target, name: temporaryName() };
   const triggers = await selfContained(
@@ -132,15 +138,19 @@ async function planTable(
 }
 
 /** The names belong to one schema. */
-async function addObjects(options: CopyOptions, plan: CopyPlan, names: readonly ObjectName[]) {
-  const { source, primary, into, report } = options;
+async function addObjects(options: Planning, plan: CopyPlan, names: readonly ObjectName[]) {
+  const { source, primary, into, report, rule } = options;
   if (names[0] === undefined) return;
-  const schema = into ?? names[0].schema;
+  const schema = into ?? rule(names[0].schema);
   const present = await listObjects(primary, schema);
   const missing: StoredObject[] = [];
   for (const name of names) {
     const target = { ...name, schema };
-    const isTarget = (other: ObjectName) => other.kind === name.kind && isSameTable(other, target);
+    // The names of routines and events are never case-sensitive.
+    const compared = name.kind === "VIEW" ? rule : lowerCase;
+    const isTarget = (other: ObjectName) =>
+      other.kind === name.kind && other.schema === schema &&
+      compared(other.name) === compared(name.name);
     if (name.kind === "LIBRARY") {
       report(`Not copied: ${objectLabel(name)}`);
       continue;
@@ -198,12 +208,4 @@ export async function exists(
       `WHERE ${kind}_SCHEMA = ${quoteString(schema)} AND ${kind}_NAME = ${quoteString(name)}`,
   );
   return rows.length > 0;
-}
-
-function conflict(kind: string, name: TableName): Error {
-  return new Error(
-    `The ${kind} ${
-      tableLabel(name)
-    } exists on the primary and is never replaced: use another schema with --into`,
-  );
 }

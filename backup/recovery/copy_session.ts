@@ -10,6 +10,7 @@ import {
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import type { Variant } from "./copy_indexes.ts";
 import { toBytes } from "./copy_sql.ts";
 
 export const writeMs = 600_000;
@@ -19,12 +20,18 @@ const lockErrors = [1205, 1213];
 
 const lenientMode = tableCreationSettings.find(({ name }) => name === "sql_mode")!;
 const wholeLists = { name: "group_concat_max_len", value: "4294967295" };
+/**
+ * A function such as HEX() has the connection's collation. This selects the server's default one,
+ * which the literals of a stored expression and most clients have.
+ */
+const defaultCollation = { name: "character_set_connection", value: "'utf8mb4'" };
 
 /** Values and definitions travel in UTC, which has no ambiguous hour. */
 const transferSettings = setSession([
   lenientMode,
   wholeLists,
-  ...sessionSettings.filter(({ name }) => /^(time_zone|character_set_|collation_)/.test(name)),
+  ...sessionSettings.filter(({ name }) => /^(time_zone|character_set_)/.test(name)),
+  defaultCollation,
 ]);
 
 /** These change the result of an expression. */
@@ -38,6 +45,7 @@ const computingModes = /NO_UNSIGNED_SUBTRACTION|PAD_CHAR_TO_FULL_LENGTH|TIME_TRU
 
 export async function prepareSessions(source: TableReader, primary: TableReader): Promise<void> {
   const common = [
+    defaultCollation,
     lenientMode,
     ...computingVariables.map((name) => ({ name, value: "DEFAULT" })),
     wholeLists,
@@ -57,12 +65,26 @@ export async function computingSettings(primary: TableReader) {
   const lenient = lenientMode.value.slice(1, -1);
   const strict = text(row, "modes").match(/STRICT_\w+/g) ?? [];
   return {
+    forCreation: creationMode(text(row, "modes").includes("NO_UNSIGNED_SUBTRACTION")),
     forLiterals: withMode(lenient),
     // Without ALLOW_INVALID_DATES, MySQL copies the values of another table instead of converting them.
     forTable: withMode("NO_AUTO_VALUE_ON_ZERO"),
     // These decide the types of a view's columns, and whether they are nullable.
     forViews: `${withMode([lenient, ...strict].join())}, group_concat_max_len = DEFAULT`,
   };
+}
+
+function creationMode(signedSubtraction: boolean): string {
+  const added = signedSubtraction ? ",NO_UNSIGNED_SUBTRACTION" : "";
+  return `sql_mode = ${quoteString(lenientMode.value.slice(1, -1) + added)}`;
+}
+
+/** The assignments with which a session creates this variant of an index. */
+export function indexSettings({ collation, signedSubtraction }: Variant): string {
+  const mode = creationMode(signedSubtraction);
+  if (collation === undefined) return mode;
+  // The literals are already in the connection's character set, and must not be converted.
+  return `${mode}, character_set_client = binary, collation_connection = ${quoteString(collation)}`;
 }
 
 /** Runs `work` after a SET statement, and then returns to the settings for a transfer. */

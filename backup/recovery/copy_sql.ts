@@ -54,6 +54,14 @@ export function masked(sql: string): string {
   );
 }
 
+/** Removes the matches of a global pattern outside strings and names. */
+export function withoutMatches(sql: string, pattern: RegExp): string {
+  return [...masked(sql).matchAll(pattern)].reduceRight(
+    (rest, { index, 0: found }) => rest.slice(0, index) + rest.slice(index + found.length),
+    sql,
+  );
+}
+
 /** Divides `sql` at the list whose opening parenthesis is the end of the first match; null if there is none. */
 export function splitAtList(sql: string, start: RegExp) {
   const plain = masked(sql);

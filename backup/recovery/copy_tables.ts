@@ -3,16 +3,15 @@
  * then gets its triggers. One RENAME gives all of them their names. Routines precede it,
  * because triggers call them; views and events follow.
  */
-import { isDeepStrictEqual } from "node:util";
 import { plural } from "../../lib/text.ts";
-import { has } from "../../mysql/capabilities.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { quoteAccount, quoteIdentifier, quoteString } from "../../mysql/sql/quote.ts";
 import { integer, text } from "../../mysql/sql/rows.ts";
 import { storesRows, tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { differenceOf, readDefinition } from "./copy_definition.ts";
+import { otherCopy } from "./copy_checks.ts";
+import { addForeignKeys, createCopy } from "./copy_create.ts";
 import { copyHistograms } from "./copy_histograms.ts";
 import {
   createObject,
@@ -36,11 +35,10 @@ import {
   computingSettings,
   prepareSessions,
   runDdl,
-  runDdlBytes,
   withSettings,
   writeMs,
 } from "./copy_session.ts";
-import { changeList, type ForeignKey, toBytes } from "./copy_sql.ts";
+import type { ForeignKey } from "./copy_sql.ts";
 
 export type { CopyOptions };
 
@@ -56,9 +54,7 @@ export async function copyTables(options: CopyOptions): Promise<readonly string[
   const [lock = {}] = await primary.query(
     "SELECT GET_LOCK('xenon_copy', 5) AS granted, IS_USED_LOCK('xenon_copy') AS id",
   );
-  if (text(lock, "granted") !== "1") {
-    throw new Error(`Another copy is running in the primary's session ${lock.id}: wait for it`);
-  }
+  if (text(lock, "granted") !== "1") throw otherCopy(String(lock.id));
   await dropLeftovers(primary);
   const { tables, objects, schemas } = await planCopy(options);
   const ofKind = (...kinds: readonly string[]) =>
@@ -138,31 +134,13 @@ async function copyTable(
   copy: TableCopy,
   copies: readonly TableCopy[],
 ): Promise<string> {
-  const { source, primary } = copying;
+  const { primary } = copying;
   const { table, target, staging, triggers } = copy;
-  await primary.query(`USE ${quoteIdentifier(staging.schema)}`);
-  // MySQL 5.7 does not print its default collation, which later series have changed.
-  const implied = (collation: string) =>
-    primary.query(`/*!80011 SET SESSION default_collation_for_utf8mb4 = ${collation} */`);
-  await implied(
-    has(source.version, "utf8mb4_0900_ai_ci") ? "utf8mb4_0900_ai_ci" : "utf8mb4_general_ci",
-  );
   const keys = copy.foreignKeys.flatMap((key) => {
     const parent = copies.find((other) => isSameTable(other.table, key.parent))?.staging;
     return parent === undefined ? [] : [{ ...key, parent }];
   });
-  const body = changeList(
-    copy.body,
-    /\(/,
-    (items) => [...items, ...keys.map(clauseOf).map(toBytes)],
-  );
-  const statement = toBytes(`CREATE TABLE ${quoteTable(staging)}`) + body;
-  await withSettings(primary, copy.zoneSetting, () => runDdlBytes(primary, statement));
-  await implied("DEFAULT");
-  const { nullDefaults } = await compareDefinition(primary, copy, { keys, altered: false });
-  const dropped = nullDefaults.filter((name) => !copy.nullDefaults.includes(name));
-  const clauses = dropped.map((name) => `ALTER COLUMN ${quoteIdentifier(name)} DROP DEFAULT`);
-  if (clauses.length > 0) await alterCopy(primary, copy, { clauses, keys });
+  await createCopy(copying, copy, keys);
   if (storesRows(table)) await copyRows(copying, copy);
   const result = storesRows(table) ? await verifyRows(copying, copy) : "only its definition";
   // A table with STATS_AUTO_RECALC = 0 would keep the statistics of an empty one.
@@ -175,29 +153,6 @@ async function copyTable(
     throw new Error(`The copy of ${objectLabel(changed)} has another definition`);
   }
   return `Copied ${tableLabel(target)}: ${result}, ${plural(triggers.length, "trigger")}`;
-}
-
-async function compareDefinition(
-  primary: TableReader,
-  copy: TableCopy,
-  { keys, altered }: { readonly keys: readonly ForeignKey[]; readonly altered: boolean },
-) {
-  const found = await readDefinition(primary, copy.staging);
-  // MySQL treats both as the default, and the series print it differently.
-  const plain = (key: ForeignKey) => ({
-    ...key,
-    actions: key.actions.replace(/ ON \w+ (RESTRICT|NO ACTION)/g, ""),
-    // Their spelling is that of the parent only if it existed first.
-    parentColumns: key.parentColumns.map((name) => name.toLowerCase()),
-  });
-  const lacking = keys.find((key) =>
-    !found.foreignKeys.some((other) => isDeepStrictEqual(plain(key), plain(other)))
-  );
-  const added = found.nullDefaults.find((name) => altered && !copy.nullDefaults.includes(name));
-  const difference = differenceOf(copy, found, altered) ??
-    (lacking && `the foreign key ${lacking.name} differs`) ?? (added && `${added} has a default`);
-  if (difference === undefined) return found;
-  throw new Error(`The copy of ${tableLabel(copy.table)} has another definition: ${difference}`);
 }
 
 /** The variables of a stored program get the collation that its schema has at that time. */
@@ -277,28 +232,6 @@ async function chooseForeignKeys(
     chosen.push(key);
   }
   return chosen;
-}
-
-function clauseOf({ name, columns, parent, parentColumns, actions }: ForeignKey): string {
-  return `CONSTRAINT ${quoteIdentifier(name)} FOREIGN KEY (${columns}) ` +
-    `REFERENCES ${quoteTable(parent)} (${parentColumns})${actions}`;
-}
-
-async function addForeignKeys(primary: TableReader, copy: TableCopy, keys: readonly ForeignKey[]) {
-  if (keys.length === 0) return;
-  // Another algorithm would compute the checked indexes again.
-  const clauses = [...keys.map((key) => `ADD ${clauseOf(key)}`), "ALGORITHM=INPLACE"];
-  await alterCopy(primary, copy, { clauses, keys });
-}
-
-async function alterCopy(
-  primary: TableReader,
-  copy: TableCopy,
-  { clauses, keys }: { readonly clauses: readonly string[]; readonly keys: readonly ForeignKey[] },
-) {
-  const sql = `ALTER TABLE ${quoteTable(copy.staging)} ${[...copy.floatDefaults, ...clauses]}`;
-  await withSettings(primary, copy.zoneSetting, () => runDdl(primary, sql));
-  await compareDefinition(primary, copy, { keys, altered: true });
 }
 
 /** The parent may have changed since the restored point. */

@@ -2,30 +2,30 @@
 import { makeOpenDirectory } from "../../lib/files.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { describeTable } from "../../mysql/facts/engines.ts";
-import {
-  contains,
-  emptySet,
-  formatLine,
-  type GtidSet,
-  isEmpty,
-  parse,
-  union,
-} from "../../mysql/gtid.ts";
+import { contains, emptySet, formatLine, isEmpty, parse, union } from "../../mysql/gtid.ts";
 import { plural } from "../../lib/text.ts";
-import { versionOf } from "../../mysql/server/server.ts";
-import { directoriesOf, type ServerVariables } from "../../mysql/server/server_variables.ts";
-import { fixedOptions, fixedProblems } from "../fixed_settings.ts";
+import { fixedOptions } from "../fixed_settings.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import { syncDirectory } from "../files/trees.ts";
 import { abbreviateNames } from "../copy_losses.ts";
 import { readInventory } from "../inventory.ts";
 import { assertDecryptable, installKeys, loadKeys } from "../temporary/keyring.ts";
-import { dataName, manifestName, whyNotRestorable } from "../local/manifest.ts";
+import { dataName, manifestName } from "../local/manifest.ts";
 import type { Owner } from "../ports.ts";
 import { downloadBackup } from "../repository/backups.ts";
-import type { Repository } from "../repository/repository.ts";
-import { type Plan, type PlanRequest, planRestore } from "./plan.ts";
-import { batchBytesMax } from "./relay_writer.ts";
+import type { Plan } from "./plan.ts";
+import {
+  assertEmpty,
+  checkHost,
+  describeRequest,
+  type Destination,
+  destinations,
+  isHostData,
+  planFor,
+  requiredBytes,
+  type RestoreHost,
+  resumable,
+} from "./restore_checks.ts";
 import { commitEmpty, executedOn, replay, reservedBytes } from "./replay.ts";
 import {
   clientFileOf,
@@ -34,29 +34,19 @@ import {
   stagesOf,
   startWithSettings,
 } from "./replay_server.ts";
-import {
-  lockRestoreDirectory,
-  readState,
-  type RestoreState,
-  workName,
-  writeState,
-} from "./restore_state.ts";
+import { lockRestoreDirectory, type RestoreState, workName, writeState } from "./restore_state.ts";
 import { applyFilter, checkSelection } from "./table_filter.ts";
-import { allTables, describeSelection, describeTarget } from "./target.ts";
+import { allTables, describeSelection } from "./target.ts";
 import { stopServerIn, type TemporaryServer } from "../temporary/server.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
-import { entriesOf, installCopy, type Layout, removeWork, stageCopy } from "../files/moves.ts";
-import { type DataLocation, locationsOf, realLocations } from "../files/locations.ts";
+import { installCopy, type Layout, removeWork, stageCopy } from "../files/moves.ts";
+import type { DataLocation } from "../files/locations.ts";
 import { isolateServer } from "../temporary/isolation.ts";
 import { DamagedPages } from "../copy_method.ts";
 import { checkPages } from "../pages.ts";
 import { completeGtids, skipTransactions } from "./restored_gtids.ts";
 
-/** The MySQL installation of this host. */
-export interface RestoreHost {
-  readonly mysqld: string;
-  readonly variables: ServerVariables;
-}
+export type { RestoreHost };
 
 export interface RestoreReporter {
   planned(plan: Plan): void;
@@ -70,15 +60,9 @@ export interface HostData {
   readonly history: number;
 }
 
-export interface RestoreOptions {
-  readonly repository: Repository;
-  readonly request: PlanRequest;
-  /** Restores exactly this set, instead of the one at the target. */
-  readonly gtids?: GtidSet;
-  /** "server" leaves a temporary server running in the directory; "datadir" makes it a data directory. */
-  readonly result: "server" | "datadir";
-  readonly directory: string;
-  readonly host: RestoreHost;
+export interface RestoreOptions extends Destination {
+  /** Runs before the download, and throws to refuse the restore. */
+  readonly checkPlan?: (plan: Plan) => Promise<void>;
   readonly memoryBytes: number;
   /** Saves the space that makes the download resumable. */
   readonly singleAttempt?: boolean;
@@ -100,8 +84,7 @@ const limits = { deadlineMs: 600_000 };
 
 /** Returns the option file for clients of the temporary server, or null for a data directory. */
 export async function runRestore(options: RestoreOptions): Promise<string | null> {
-  const { repository, host, reporter } = options;
-  const request = { ...options.request, serverVersion: (await versionOf(host.mysqld)).text };
+  const { request, host, reporter } = options;
   makeOpenDirectory(options.directory);
   const directory = await Deno.realPath(options.directory);
   using _lock = await lockRestoreDirectory(directory);
@@ -113,10 +96,10 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   };
   let state = await resumable(run);
   if (state?.phase === "moving") return await install(run, state);
-  const plan = state === null
-    ? await planRestore(repository, request, options.gtids)
-    : await planRestore(repository, { ...request, ...state }, parse(state.gtids));
+  const plan = await planFor(run, state);
   reporter.planned(plan);
+  await options.checkPlan?.(plan);
+  if (state === null) await clearWork(run, requiredBytes(plan));
   await checkHost(run, plan, state);
   await realDirectories.make(run.work, run.owner);
   await stopServerIn(run.work);
@@ -179,66 +162,6 @@ async function reportMemoryTables(
   );
 }
 
-export function describeRequest({ request, result }: Pick<Run, "request" | "result">): string {
-  const { target, history, backup, tables = allTables } = request;
-  return [
-    describeTarget(target),
-    ...history === null ? [] : [`--history ${history}`],
-    ...backup === null ? [] : [`--backup ${backup}`],
-    ...describeSelection(tables),
-    ...result === "datadir" ? ["--datadir"] : [],
-  ].join(" ");
-}
-
-/** The interrupted restore that this run continues. Refuses a directory that holds anything else. */
-async function resumable(run: Run): Promise<RestoreState | null> {
-  const { directory, repository } = run;
-  const found = await readState(run.work);
-  // A restore that failed during its download is planned again, and reuses the parts that still match.
-  const state = found?.phase === "downloading" ? null : found;
-  const same = state?.repository === repository.id && state.request === describeRequest(run);
-  if (state !== null && (!same || state.phase === "done")) {
-    throw new Error(
-      `${directory} holds another restore (${state.request}): remove it with ` +
-        `"xenon restore --stop --dir ${directory}", or use another directory`,
-    );
-  }
-  if (state?.phase !== "moving") await assertEmpty(run);
-  return state;
-}
-
-async function assertEmpty(run: Run): Promise<void> {
-  for (const location of await destinations(run)) {
-    const entries = location.role === "data"
-      ? (await realDirectories.list(location.directory) ?? []).filter((name) =>
-        name !== workName && name !== "lost+found"
-      )
-      : await entriesOf(realDirectories, location);
-    if (entries.length === 0) continue;
-    const shown = entries.slice(0, 3).join(", ");
-    throw new Error(
-      `${location.directory} is not empty (${shown}) and a restore never replaces files: ` +
-        (run.result === "datadir" ? "stop MySQL and move them away" : "use an empty directory"),
-    );
-  }
-}
-
-/** Whether the restore creates the data directory of this host's server. */
-async function isHostData({ host, directory, result }: Run): Promise<boolean> {
-  return result === "datadir" &&
-    await realDirectories.realPath(host.variables.get("datadir") ?? "") === directory;
-}
-
-/** Only the host's own data uses its redo, undo and system tablespace directories. */
-async function destinations(run: Run): Promise<readonly DataLocation[]> {
-  const named = await isHostData(run) ? directoriesOf(run.host.variables) : null;
-  if (named === null) return layoutOf(run).locations;
-  return await realLocations(
-    realDirectories,
-    locationsOf({ ...named, binaryLog: null, relayLog: null }),
-  );
-}
-
 function layoutOf({ directory, owner }: Run, locations?: readonly DataLocation[]): Layout {
   locations ??= [{ role: "data", directory, names: null }];
   return { locations, owner, work: workName, copy: dataName };
@@ -254,33 +177,6 @@ async function ownerFor(
     if (owner !== null && owner.uid !== 0) return owner;
   }
   return await realDirectories.ownerNamed(variables.get("user"));
-}
-
-async function checkHost(
-  run: Run,
-  { backup, logBytes }: Plan,
-  state: RestoreState | null,
-): Promise<void> {
-  const { host, directory, result } = run;
-  const needed = backup.bytes + logBytes + Math.min(logBytes, 2 * batchBytesMax) + reservedBytes;
-  if (state === null) await clearWork(run, needed - logBytes);
-  const free = await realDirectories.freeBytes(directory);
-  const megabytes = (bytes: number) => `${Math.ceil(bytes / 2 ** 20)} MB`;
-  const version = whyNotRestorable(backup, (await versionOf(host.mysqld)).text);
-  const problems = [
-    version === null ? null : `${version}, in any directory, and name it with --mysqld`,
-    ...result === "datadir"
-      ? [
-        ...fixedProblems({ of: "the backup", settings: backup.settings }, host.variables),
-        await earlierLogsProblem(run),
-      ]
-      : [],
-    // The binary logs may be much larger than the data that they leave behind, so only the backup must fit.
-    state === null && free < needed - logBytes
-      ? `${directory} has ${megabytes(free)} free and the restore needs up to ${megabytes(needed)}`
-      : null,
-  ].filter((problem) => problem !== null);
-  if (problems.length > 0) throw new Error(`Cannot restore: ${problems.join("; ")}`);
 }
 
 /** Keeps the parts of an interrupted download, unless the restore needs their space. */
@@ -310,16 +206,6 @@ async function prepareCache(
   if (kept > 0) reporter.report("Continuing the interrupted download");
   await Deno.mkdir(cache, { recursive: true, mode: 0o700 });
   return cache;
-}
-
-/** At its first start, mysqld would add the GTIDs of these logs to its set, without having their data. */
-async function earlierLogsProblem(run: Run): Promise<string | null> {
-  const named = directoriesOf(run.host.variables);
-  if (!named?.binaryLog || !await isHostData(run)) return null;
-  const { index } = named.binaryLog;
-  return (await realDirectories.read(index))?.trim()
-    ? `${index} lists binary logs of earlier data: move it and those logs away`
-    : null;
 }
 
 async function download(run: Run, plan: Plan): Promise<RestoreState> {

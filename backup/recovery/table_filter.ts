@@ -12,6 +12,7 @@ import {
   type TablePattern,
   type TableSelection,
 } from "./target.ts";
+import { covers, isSelected, type NameRule, nameRule, readNameMode } from "./table_names.ts";
 import { listTables, systemSchemas } from "../../mysql/facts/tables.ts";
 
 const limits = { deadlineMs: 600_000 };
@@ -32,12 +33,12 @@ export async function applyFilter(
   await connection.query("SET SESSION foreign_key_checks = OFF", limits);
   for (
     const table of schema.tables.filter((candidate) =>
-      !isSelected(schema, { only, exclude }, candidate)
+      !isSelected(schema.rule, { only, exclude }, candidate)
     )
   ) {
     await connection.query(`DROP TABLE ${quoteTable(table)}`, limits);
   }
-  const like = (name: string) => name.replace(/[\\%_]/g, "\\$&");
+  const like = (name: string) => schema.rule(name).replace(/[\\%_]/g, "\\$&");
   const wild = ({ schema, name }: TablePattern) =>
     `${like(schema)}.${name === null ? "_%" : like(name)}`;
   const exact = empty.map(quoteTable);
@@ -59,7 +60,7 @@ export async function checkSelection(
   if (describeSelection(selection).length === 0) return;
   const schema = await readSchema(connection);
   const absent = withParents(schema, selection).only.find((pattern) =>
-    !schema.tables.some((table) => schema.matches(pattern, table))
+    !schema.tables.some((table) => covers(schema.rule, pattern, table))
   );
   if (absent === undefined) return;
   const name = describePattern(absent);
@@ -73,47 +74,33 @@ export async function checkSelection(
 interface Schema {
   readonly tables: readonly TableName[];
   readonly foreignKeys: readonly { readonly child: TableName; readonly parent: TableName }[];
-  readonly matches: (pattern: TablePattern, table: TableName) => boolean;
+  readonly rule: NameRule;
 }
 
 async function readSchema(connection: Connection): Promise<Schema> {
   const select = (rest: string) => connection.query(`SELECT ${rest}`, limits);
-  const [server = {}] = await select("@@lower_case_table_names AS mode");
   const tables = await listTables((sql) => connection.query(sql, limits), systemSchemas);
   const keys = await select(
     "CONSTRAINT_SCHEMA AS db, TABLE_NAME AS name, UNIQUE_CONSTRAINT_SCHEMA AS parent_db, " +
       "REFERENCED_TABLE_NAME AS parent FROM information_schema.REFERENTIAL_CONSTRAINTS",
   );
-  const same = (a: string, b: string) =>
-    text(server, "mode") === "0" ? a === b : a.toLowerCase() === b.toLowerCase();
   return {
     tables,
     foreignKeys: keys.map((row) => ({
       child: { schema: text(row, "db"), name: text(row, "name") },
       parent: { schema: text(row, "parent_db"), name: text(row, "parent") },
     })),
-    matches: ({ schema, name }, table) =>
-      same(schema, table.schema) && same(name ?? table.name, table.name),
+    rule: nameRule(await readNameMode((sql) => connection.query(sql, limits))),
   };
-}
-
-function isSelected(
-  { matches }: Schema,
-  { only, exclude }: TableSelection,
-  table: TableName,
-): boolean {
-  const isIn = (patterns: readonly TablePattern[]) =>
-    patterns.some((pattern) => matches(pattern, table));
-  return (only.length === 0 || isIn(only)) && !isIn(exclude);
 }
 
 /** Cascading changes are not in the binary log, so a table needs the replay of the tables that it references. */
 function withParents(schema: Schema, selection: TableSelection): TableSelection {
   const key = schema.foreignKeys.find(({ child, parent }) =>
-    isSelected(schema, selection, child) && !isSelected(schema, selection, parent)
+    isSelected(schema.rule, selection, child) && !isSelected(schema.rule, selection, parent)
   );
   if (key === undefined) return selection;
-  if (!selection.exclude.some((pattern) => schema.matches(pattern, key.parent))) {
+  if (!selection.exclude.some((pattern) => covers(schema.rule, pattern, key.parent))) {
     return withParents(schema, { ...selection, only: [...selection.only, key.parent] });
   }
   const [child, parent] = [key.child, key.parent].map(describePattern);

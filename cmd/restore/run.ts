@@ -13,12 +13,15 @@ import {
 import { DamagedPages } from "../../backup/copy_method.ts";
 import { ReplayFailure } from "../../backup/recovery/replay.ts";
 import { readState, removeRestore, workName } from "../../backup/recovery/restore_state.ts";
+import { realDirectories } from "../../backup/files/real_directories.ts";
 import {
+  checkHost,
   describeRequest,
+  planFor,
   type RestoreHost,
-  type RestoreReporter,
-  runRestore,
-} from "../../backup/recovery/run_restore.ts";
+  resumable,
+} from "../../backup/recovery/restore_checks.ts";
+import { type RestoreReporter, runRestore } from "../../backup/recovery/run_restore.ts";
 import { DamagedObject } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
@@ -28,12 +31,13 @@ import { readStartVariables } from "../../mysql/server/server_location.ts";
 import { readRestored } from "../init/restored.ts";
 import { newConfigPath, optionalConfig } from "../lookup.ts";
 import { settingsFor } from "../backup/repository_options.ts";
-import { openCluster, openLocalCluster, queryDeadlineMs } from "../calls/connect.ts";
+import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
 import { CommandError, type Outcome, printLines, success } from "../exit.ts";
 import { formatBytes, progressLine } from "../jobs.ts";
 import type { CommandContext, Environment, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
+import { checkCopy } from "./check_copy.ts";
 import { copyToPrimary } from "./copy.ts";
 import { prepareInit } from "./prepare_init.ts";
 import type { RestoreOptions } from "./options.ts";
@@ -70,9 +74,17 @@ export async function restore(context: CommandContext, options: RestoreOptions):
   const request = await requestOf(options, context);
   const settings = settingsFor(options, config);
   // An unreachable repository fails at once. Later requests are retried for two minutes.
-  const checked = await Repository.open(settings);
-  if (options.dryRun) return printLines(planLines(await planRestore(checked, request)));
-  const run = () => restoreInto({ ...context, directory, request, settings }, options, config);
+  const checked = await Repository.open(settings, { withoutMarker: true });
+  const state = options.copy === undefined ? null : await readState(`${directory}/${workName}`);
+  const isRestored = !options.latest &&
+    state?.phase === "done" && state.repository === checked.id &&
+    state.request === describeRequest({ request, result: "server" }) &&
+    state.skipped === formatLine(request.skip ?? emptySet);
+  const restoring = { ...context, directory, request, settings };
+  if (options.dryRun) {
+    return await dryRun({ ...restoring, repository: checked, isRestored }, options, config);
+  }
+  const run = () => restoreInto(restoring, options, config);
   if (options.copy === undefined) {
     const clientFile = await run();
     if (clientFile === null) {
@@ -82,13 +94,6 @@ export async function restore(context: CommandContext, options: RestoreOptions):
     }
     return printLines(serverLines(clientFile, directory === usual ? null : directory));
   }
-  // Fails now on a host without a configuration.
-  await openLocalCluster(context);
-  const state = await readState(`${directory}/${workName}`);
-  const isRestored = state?.phase === "done" && state.repository === checked.id &&
-    !options.latest &&
-    state.request === describeRequest({ request, result: "server" }) &&
-    state.skipped === formatLine(request.skip ?? emptySet);
   if (!isRestored) await run();
   return await copy(false);
 }
@@ -97,6 +102,47 @@ interface Restoring extends CommandContext {
   readonly directory: string;
   readonly request: PlanRequest;
   readonly settings: RepositorySettings;
+}
+
+/** Makes the checks that precede a download. `isRestored`: the copy would use a finished restore. */
+async function dryRun(
+  context: Restoring & { readonly repository: Repository; readonly isRestored: boolean },
+  options: RestoreOptions,
+  config: Config | null,
+): Promise<Outcome> {
+  const { env, repository, request, isRestored } = context;
+  const warnings: string[] = [];
+  // The plan is also of use on a host without MySQL.
+  const host = isRestored ? null : await hostFor(options, config, env).catch((error) => {
+    if (options.mysqld !== undefined) throw error;
+    warnings.push(`this host was not checked: ${messageOf(error)}`);
+    return null;
+  });
+  const directory = await realDirectories.realPath(context.directory) ?? context.directory;
+  const result = options.datadir === undefined ? "server" : "datadir";
+  const run = host && { repository, request, directory, host, result } as const;
+  let plan = run === null ? await planRestore(repository, request) : await planFor(run, null);
+  try {
+    if (options.copy !== undefined) {
+      warnings.push(...await checkCopy(context, options, plan.backup));
+    }
+    if (run !== null) {
+      const state = await resumable(run);
+      if (state !== null) plan = await planFor(run, state);
+      await checkHost(run, plan, state);
+    }
+  } catch (error) {
+    const next = error instanceof CommandError
+      ? error.next
+      : "correct that, and repeat the command";
+    throw new CommandError(messageOf(error), { details: planLines(plan), next });
+  }
+  const later = "Only the restore shows whether the names of --copy existed at that point.";
+  return printLines([
+    ...planLines(plan),
+    ...warnings.map(warningLine),
+    ...options.copy === undefined ? [] : [later],
+  ]);
 }
 
 async function restoreInto(
@@ -110,7 +156,11 @@ async function restoreInto(
   using interrupt = abortOnSignals();
   const { signal } = interrupt;
   try {
-    const repository = await Repository.open(settings, { patient: true, signal });
+    const repository = await Repository.open(settings, {
+      withoutMarker: true,
+      patient: true,
+      signal,
+    });
     const report = (line: string) => screen.line(line);
     return await runRestore({
       repository,
@@ -118,6 +168,10 @@ async function restoreInto(
       onHostData: config === null && Deno.uid() === 0
         ? (data) => prepareInit(context, options, { ...data, repository, report })
         : undefined,
+      async checkPlan({ backup }) {
+        if (options.copy === undefined) return;
+        (await checkCopy(context, options, backup)).map(warningLine).forEach(report);
+      },
       request,
       result: options.datadir === undefined ? "server" : "datadir",
       directory,
@@ -128,6 +182,8 @@ async function restoreInto(
       reporter: reporterOn(screen, env),
     });
   } catch (error) {
+    // Those of `checkCopy` have their own advice.
+    if (error instanceof CommandError) throw error;
     const state = await readState(`${directory}/${workName}`).catch(() => null);
     const remove = `"xenon restore --stop --dir ${directory}"`;
     const next = error instanceof ReplayFailure
@@ -242,8 +298,12 @@ function planLines(
     }`,
     `First left out:  ${firstLeftOut === null ? "none in the archive" : shown(firstLeftOut)}`,
     `Resulting GTIDs: ${formatLine(gtids)}`,
-    ...warnings.map((warning) => `Warning: ${withoutControls(warning)}`),
+    ...warnings.map(warningLine),
   ];
+}
+
+function warningLine(warning: string): string {
+  return `Warning: ${withoutControls(warning)}`;
 }
 
 /** `directory` is null for the default one. */

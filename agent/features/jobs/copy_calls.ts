@@ -14,6 +14,7 @@ import {
 import { uncheckedRedoProblem } from "../../../backup/donor.ts";
 import { fixedQuery, type FixedSettings, readFixed } from "../../../backup/fixed_settings.ts";
 import { type Inventory, readInventory } from "../../../backup/inventory.ts";
+import { readTargets } from "../../../backup/recovery/table_names.ts";
 import { packTableList, readTableList } from "../../../backup/table_list.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
 import { integer, type Query, text } from "../../../mysql/sql/rows.ts";
@@ -134,6 +135,7 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   };
   return serve({
     "copy.tables": async () => ({ packed: await tables() }),
+    "copy.targets": (names) => refusing(() => readTargets(ask, names)),
     "copy.size": async () => ({ bytes: await size() }),
     "copy.settings": async () => readFixed(await refusing(() => ask(fixedQuery))),
     "copy.inventory": async () => {

@@ -1,6 +1,7 @@
 /** Copies tables with every kind of column between two servers. */
 import assert from "node:assert/strict";
 import { differenceOf, readDefinition } from "../../../backup/recovery/copy_definition.ts";
+import { readTargets } from "../../../backup/recovery/table_names.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import { assertSameData } from "../../../lab/safety.ts";
@@ -102,6 +103,11 @@ async function copySchema({ source, primary }: Servers): Promise<void> {
 }
 
 async function copyBeside(servers: Servers): Promise<void> {
+  const tables = ["orders", "Orders"].map((name) => ({ schema: "shop", name }));
+  assert.deepEqual(
+    await readTargets((sql) => servers.primary.sql(sql), { schemas: ["shop"], tables }),
+    { nameMode: "0", existing: [tables[0]], readOnlySchemas: [], copySession: null },
+  );
   await assert.rejects(copy(servers, ["shop.orders"]), /The table shop.orders exists/);
   await assert.rejects(copy(servers, ["shop.typo"]), /matches no restored table/);
   const printed = await copy(servers, ["shop.orders", `shop.${odd}`], { into: "old $& shop" });

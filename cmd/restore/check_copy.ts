@@ -1,0 +1,48 @@
+/** Checks `xenon restore --copy` before the restore, through the primary's agent. It changes nothing. */
+import { callPeer, isError } from "../../agent/base/schemas/calls.ts";
+import { statusesOf } from "../../agent/shared/cluster/gather.ts";
+import {
+  checkNames,
+  checkSelected,
+  checkTargets,
+  targetNames,
+} from "../../backup/recovery/copy_checks.ts";
+import { nameRule } from "../../backup/recovery/table_names.ts";
+import type { Backup } from "../../backup/repository/catalog.ts";
+import { openLocalCluster, queryDeadlineMs, readDeadlineMs } from "../calls/connect.ts";
+import { gather } from "../calls/gather.ts";
+import type { CommandContext } from "../ports.ts";
+import type { RestoreOptions } from "./options.ts";
+
+/** Throws if the copy would be refused. Returns warnings about what was not checked. */
+export async function checkCopy(
+  context: CommandContext,
+  { copy: patterns = [], into, only = [], exclude = [] }: RestoreOptions,
+  { settings, excluded = [] }: Backup,
+): Promise<readonly string[]> {
+  const rule = nameRule(settings?.lower_case_table_names ?? "0");
+  const request = { patterns, into, selection: { only, exclude }, excluded, rule };
+  checkNames(request);
+  checkSelected(request);
+  const cluster = await openLocalCluster(context);
+  const { nodes, view } = await gather(cluster, queryDeadlineMs(context));
+  const primary = statusesOf(nodes).find(({ id }) => id === view.leader);
+  const later = "see xenon why, or restore without --copy and copy later";
+  if (primary === undefined) throw new Error(`No primary is reachable: ${later}`);
+  if (primary.mysql.option !== "READWRITE") {
+    throw new Error(`The primary ${primary.id} accepts no writes: ${later}`);
+  }
+  const answer = await callPeer(cluster, primary.id, {
+    method: "copy.targets",
+    params: targetNames(request),
+    deadlineMs: readDeadlineMs(context),
+  });
+  if ("ok" in answer) {
+    checkTargets(request, answer.ok);
+    return [];
+  }
+  const reason = isError(answer.failed, "methodNotFound")
+    ? "it runs an older xenon"
+    : answer.failed.message;
+  return [`the names on ${primary.id} are checked only after the restore: ${reason}`];
+}
