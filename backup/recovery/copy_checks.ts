@@ -61,8 +61,11 @@ export function checkNames(
   }
 }
 
-/** Refuses a copy of something that --only or --exclude leaves out. */
-export function checkSelected({ patterns, selection: { only, exclude }, rule }: CopyRequest): void {
+/** Refuses a copy of something that --exclude leaves out. Returns warnings about --only. */
+export function checkSelected(
+  { patterns, selection: { only, exclude }, rule }: CopyRequest,
+): readonly string[] {
+  const warnings: string[] = [];
   for (const pattern of patterns) {
     const name = describePattern(pattern);
     if (exclude.some((other) => covers(rule, other, pattern))) {
@@ -71,9 +74,12 @@ export function checkSelected({ patterns, selection: { only, exclude }, rule }: 
     const overlaps = (other: TablePattern) =>
       covers(rule, other, pattern) || covers(rule, pattern, other);
     if (only.length > 0 && !only.some(overlaps)) {
-      throw new Error(`--only leaves out ${name}, which --copy needs: add it to --only`);
+      warnings.push(
+        `--only leaves out ${name}, so --copy will fail unless a selected table references it`,
+      );
     }
   }
+  return warnings;
 }
 
 /** The names that `checkTargets` needs to have looked up on the primary. */

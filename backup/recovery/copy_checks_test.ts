@@ -16,7 +16,6 @@ function check(names: string, given: Partial<CopyRequest> = {}, found: Partial<T
     ...given,
   };
   checkNames(request);
-  checkSelected(request);
   checkTargets(request, {
     nameMode: "1",
     existing: [],
@@ -24,6 +23,7 @@ function check(names: string, given: Partial<CopyRequest> = {}, found: Partial<T
     copySession: null,
     ...found,
   });
+  return checkSelected(request);
 }
 
 Deno.test("names follow lower_case_table_names of their server", () => {
@@ -50,7 +50,7 @@ Deno.test("a copy needs tables that the restore selects", () => {
   const exclude = { selection: { only: [], exclude: patternsOf("LAB.orders") } };
   check("lab,lab.Orders", only);
   check("lab", exclude);
-  assert.throws(() => check("lab.other", only), /--only leaves out/);
+  assert.match(check("lab.other", only).join(), /--only leaves out/);
   assert.throws(() => check("lab.Orders", exclude), /--exclude leaves out/);
 });
 

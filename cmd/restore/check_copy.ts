@@ -23,7 +23,7 @@ export async function checkCopy(
   const rule = nameRule(settings?.lower_case_table_names ?? "0");
   const request = { patterns, into, selection: { only, exclude }, excluded, rule };
   checkNames(request);
-  checkSelected(request);
+  const warnings = checkSelected(request);
   const cluster = await openLocalCluster(context);
   const { nodes, view } = await gather(cluster, queryDeadlineMs(context));
   const primary = statusesOf(nodes).find(({ id }) => id === view.leader);
@@ -39,10 +39,10 @@ export async function checkCopy(
   });
   if ("ok" in answer) {
     checkTargets(request, answer.ok);
-    return [];
+    return warnings;
   }
   const reason = isError(answer.failed, "methodNotFound")
     ? "it runs an older xenon"
     : answer.failed.message;
-  return [`the names on ${primary.id} are checked only after the restore: ${reason}`];
+  return [...warnings, `the names on ${primary.id} are checked only after the restore: ${reason}`];
 }
