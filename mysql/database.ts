@@ -329,6 +329,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const round = await this.#replica.follow(request, facts);
     const idle = round.settled && this.#executor.queue.busyWith === null;
     if (idle && request.source !== null) this.#maintenance.rotate(facts);
+    if (idle) await this.temporaryAccounts.repeatSweep();
     return round;
   }
 

@@ -51,6 +51,8 @@ export class TemporaryAccounts {
   readonly #parts: TemporaryAccountsParts;
   /** The accounts in use, with their creation times. */
   readonly #present = new Map<string, number>();
+  /** When to repeat a sweep that had to wait for the applier. */
+  #sweepAt = Infinity;
 
   constructor(parts: TemporaryAccountsParts) {
     this.#parts = parts;
@@ -109,7 +111,14 @@ export class TemporaryAccounts {
     const longAgo = performance.now() - lifetimeMs;
     const left = users.filter((user) => (this.#present.get(user) ?? -Infinity) < longAgo);
     const superReadOnly = rows.every((row) => flag(row, "closed"));
-    if (left.length > 0) await drop(runner, { superReadOnly }, left);
+    const isDone = left.length === 0 || await drop(runner, { superReadOnly }, left);
+    this.#sweepAt = isDone ? Infinity : performance.now() + lifetimeMs;
+  }
+
+  async repeatSweep(): Promise<void> {
+    if (performance.now() < this.#sweepAt) return;
+    this.#sweepAt = performance.now() + lifetimeMs;
+    await this.#parts.changed("drop temporary accounts", (runner) => this.sweep(runner));
   }
 
   /** Logs in to another server as a replica would. Never rejects. */

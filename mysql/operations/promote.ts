@@ -6,8 +6,8 @@
 import { has } from "../capabilities.ts";
 import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
-import type { ServerFacts } from "../facts/facts.ts";
-import { contains, format, fromInterval, parse, subtract, union } from "../gtid.ts";
+import { executedAndReceived, type ServerFacts, unapplied } from "../facts/facts.ts";
+import { contains, format, fromInterval, isEmpty, parse, subtract, union } from "../gtid.ts";
 import { hasStep, type Plan } from "../plans/plan.ts";
 import {
   killPartialAppliers,
@@ -29,6 +29,7 @@ import {
   isOutdated,
   usableRow,
 } from "../accounts/replication_account.ts";
+import { threadStatement } from "../plans/statements.ts";
 import { fenceSql } from "../plans/plan_fence.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { StatementRunner } from "./statement_runner.ts";
@@ -40,7 +41,7 @@ export interface PromotionParts {
   readonly work: Connection;
   /** Connections for work that runs alongside a blocked statement. */
   readonly spare: Pick<Sessions, "fresh" | "release" | "ids" | "killedAppliers">;
-  readonly replicaReadOnly: Pick<ReplicaReadOnly, "waiting">;
+  readonly replicaReadOnly: Pick<ReplicaReadOnly, "waiting" | "blocksWorker">;
   readonly goal: PromoteGoal;
   readonly accounts: Pick<ReplicaAccounts, "isGiven" | "gave">;
   /**
@@ -61,7 +62,6 @@ export interface PromotionParts {
 const roundsMax = 12;
 /** After this time a statement is assumed to wait for a client's lock. Shorter than its timeout. */
 const blockedMs = 1_000;
-const rollbackPollMs = 200;
 
 /** @throws {Error} with the plan's reason or the statement's error. A second call continues. */
 export async function runPromotion(parts: PromotionParts): Promise<void> {
@@ -78,7 +78,7 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
     const plan = planPromote(facts, goal);
     if (plan.kind === "refuse") throw new Error(`Cannot promote: ${plan.reason}`);
     if (plan.kind === "done") return requirePromised(parts, facts);
-    if (awaitsReadOnly && !isDraining(plan)) {
+    if (awaitsReadOnly && (!isDraining(plan) || isWaiting(plan) && cannotDrain(parts, facts))) {
       facts = await completeReadOnly(parts, facts);
       awaitsReadOnly = false;
       continue;
@@ -138,19 +138,29 @@ async function startRollback(parts: PromotionParts, facts: ServerFacts): Promise
   return true;
 }
 
+/** A complete transaction waits behind a request for super_read_only, which waits for a partial one. */
+function cannotDrain({ replicaReadOnly }: PromotionParts, facts: ServerFacts): boolean {
+  return replicaReadOnly.blocksWorker && !contains(executedAndReceived(facts), parse(facts.owned));
+}
+
 /**
- * A request for super_read_only that still waits for the applier would take effect after the promotion.
- * Only a partly received transaction can delay it now. Returns the facts after its end.
+ * A request for super_read_only that waits for a partly received transaction would take effect after
+ * the promotion. Stops the applier until it has completed, and returns the facts after that.
  */
 async function completeReadOnly(parts: PromotionParts, facts: ServerFacts): Promise<ServerFacts> {
-  const { runner, work, replicaReadOnly, progress } = parts;
+  const { runner, work, replicaReadOnly, progress, statementMs } = parts;
+  const request = replicaReadOnly.waiting;
+  if (request === null) return await parts.poll();
   const what = "roll back a partly received transaction";
-  while (replicaReadOnly.waiting !== null) {
-    const ended = replicaReadOnly.waiting;
-    progress(what);
-    await runner.guarded(work, { what, run: () => killAppliers(parts, work, facts) });
-    await endOf(ended, rollbackPollMs);
+  progress(what);
+  await runner.guarded(work, { what, run: () => killAppliers(parts, work, facts) });
+  const statements = [threadStatement(facts, "stopReplica", what)];
+  await stopApplier(parts, { plan: { kind: "run", statements }, facts });
+  await endOf(request, statementMs);
+  if (replicaReadOnly.waiting !== null) {
+    throw new Error("Cannot promote: SET super_read_only is blocked");
   }
+  if (!isEmpty(unapplied(facts))) await runner.run([threadStatement(facts, "startApplier")]);
   return await parts.poll();
 }
 

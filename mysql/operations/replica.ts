@@ -29,7 +29,7 @@ import { stopForVote } from "../plans/plan_apply.ts";
  */
 export async function runPreparation(executor: Executor, runner: StatementRunner): Promise<void> {
   const facts = await executor.readFacts("work");
-  const plan = preparePlan(facts);
+  const plan = preparePlan(facts, { requestWaits: executor.replicaReadOnly.waiting !== null });
   if (plan.kind === "refuse") throw new Error(`Cannot prepare: ${plan.reason}`);
   if (plan.kind === "run") await runner.run(plan.statements);
   await warmUp(executor, runner, facts);

@@ -3,8 +3,9 @@
  *
  * The statement needs the global read lock, so it waits for the statement that the applier is running.
  * That can take hours. If the statement was only partly received, it lasts until there is a new primary,
- * whose election may need this replica. A waiting request already blocks every new write, so it is left
- * waiting, and the server counts as read-only meanwhile.
+ * whose election may need this replica. A waiting request already blocks new statements that change data.
+ * It is therefore left waiting, the sessions of those statements are closed, and the server counts as
+ * read-only. What a privileged session commits nevertheless is found as an errant transaction.
  */
 import { endOf, TimeLeft } from "../../lib/real_clock.ts";
 import { killSessions, sendKill } from "../client/kill.ts";
@@ -16,6 +17,7 @@ import {
   blockedWriters,
   fenceSessionOf,
   fenceSql,
+  hasBlockedWorker,
   isDeadlockedWithApplier,
 } from "../plans/plan_fence.ts";
 import { ApplierBusy, readApplying } from "../replication/busy_applier.ts";
@@ -24,12 +26,12 @@ import { type DemoteRequest, requestMsMax } from "./demote.ts";
 
 /** How long a request may wait for the applier before the agent continues without it. */
 export const applierWaitMs = 250;
-const deadlockCheckMs = 2_000;
 
 export class ReplicaReadOnly {
   readonly #sessions: Sessions;
   readonly #request: DemoteRequest;
   #waiting: Promise<void> | null = null;
+  #blocksWorker = false;
 
   constructor(sessions: Sessions, request: DemoteRequest) {
     this.#sessions = sessions;
@@ -39,6 +41,11 @@ export class ReplicaReadOnly {
   /** The end of a request that was left waiting for the applier; null if there is none. */
   get waiting(): Promise<void> | null {
     return this.#waiting;
+  }
+
+  /** Whether one worker of the applier waits behind the request, which waits for another. */
+  get blocksWorker(): boolean {
+    return this.#blocksWorker;
   }
 
   /** @throws {ApplierBusy} while a request waits, because it blocks the agent's writes too. */
@@ -78,21 +85,23 @@ export class ReplicaReadOnly {
 
   async #watch(): Promise<void> {
     while (this.#request.state === "pending") {
-      await endOf(this.#request.ended, deadlockCheckMs);
       // After an error, the next round checks again.
-      if (this.#request.state === "pending") await this.#repeatIfDeadlocked().catch(() => {});
+      await this.#checkSessions().catch(() => {});
+      await endOf(this.#request.ended, applierWaitMs);
     }
+    this.#blocksWorker = false;
   }
 
-  async #repeatIfDeadlocked(): Promise<void> {
+  async #checkSessions(): Promise<void> {
     const sessions = (await this.#sessions.diagnose(fenceSql.sessions)).map(fenceSessionOf);
-    const id = this.#request.sessionId;
-    if (!isDeadlockedWithApplier(sessions, id)) return;
     const connection = await this.#sessions.get("diagnostics");
     const limits = { deadlineMs: deadlinesMs.thread };
-    // They would run as soon as the request is canceled.
+    // MySQL lets some of them run when it grants the lock, and all if the request is canceled.
     const writers = blockedWriters({ sessions, agentConnectionIds: this.#sessions.ids });
     await killSessions(connection, writers, limits);
+    this.#blocksWorker = hasBlockedWorker(sessions);
+    const id = this.#request.sessionId;
+    if (!isDeadlockedWithApplier(sessions, id)) return;
     await sendKill(connection, { id, what: "query", ...limits });
     await endOf(this.#request.ended, limits.deadlineMs);
     await this.#send();

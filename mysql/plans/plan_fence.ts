@@ -182,7 +182,7 @@ function afterKills(facts: FenceFacts, older: readonly FenceSession[], waiting: 
   const releases = waiting === "released" && facts.owned !== "";
   const keepsSemiSync = facts.semiSyncSourceEnabled && !releases;
   if (older.length === 0 && waitsOnlyForApplier(facts)) {
-    return { kind: "done", admitClients: true } as const;
+    return { kind: "done", admitClients: facts.xaPending === 0 } as const;
   }
   return xProtocolAction(older, facts) ??
     (keepsSemiSync ? rewindAction(older, facts, waiting) : null) ??
@@ -192,7 +192,7 @@ function afterKills(facts: FenceFacts, older: readonly FenceSession[], waiting: 
 /** The pending request keeps new sessions from writing, and the applier may never finish without a vote. */
 function waitsOnlyForApplier(facts: FenceFacts): boolean {
   return facts.applierBusy === true && waitsForLocks(facts) && facts.owned === "" &&
-    !facts.semiSyncSourceEnabled && facts.xaPending === 0;
+    !facts.semiSyncSourceEnabled;
 }
 
 /**
@@ -203,12 +203,14 @@ export function isDeadlockedWithApplier(
   sessions: readonly FenceSession[],
   requestId: number,
 ): boolean {
-  const workers = sessions.filter(isSystem).map(({ state }) => state);
-  return sessions.some(({ id, state }) =>
-    id === requestId && state === "Waiting for commit lock"
-  ) &&
-    workers.some((state) => lockState.test(state)) &&
-    workers.includes("Waiting for preceding transaction to commit");
+  const request = sessions.find(({ id }) => id === requestId);
+  return request?.state === "Waiting for commit lock" && hasBlockedWorker(sessions) &&
+    sessions.some(({ state }) => state === "Waiting for preceding transaction to commit");
+}
+
+/** Whether a worker of the applier waits behind a pending request. */
+export function hasBlockedWorker(sessions: readonly FenceSession[]): boolean {
+  return sessions.some((session) => isSystem(session) && lockState.test(session.state));
 }
 
 /** The client sessions whose writes wait behind a pending request. */

@@ -22,16 +22,16 @@ const netTimeoutSeconds = 4;
 
 /**
  * Persists a read-only start without replication, and installs both semi-sync plugins. Writes no
- * transaction.
+ * transaction. With `requestWaits`, setting super_read_only would wait for the applier.
  */
-export function preparePlan(facts: ServerFacts): Plan {
+export function preparePlan(facts: ServerFacts, { requestWaits = false } = {}): Plan {
   if (!facts.superReadOnly || !facts.readOnly) {
     return refuse("super_read_only must be ON first: fence the server");
   }
   const dialect = dialectOfFacts(facts);
-  const persist = dialect.persistReadOnly.map((sql) =>
-    statement(sql, "make the next start read-only")
-  );
+  const persist = requestWaits
+    ? persistReadOnly(facts)
+    : dialect.persistReadOnly.map((sql) => statement(sql, "make the next start read-only"));
   const { replicaNetTimeout } = dialect.variables;
   const timeout = `SET GLOBAL ${replicaNetTimeout} = ${netTimeoutSeconds}`;
   const netTimeout = statement(timeout, "shorten replica_net_timeout");
@@ -54,7 +54,7 @@ export function preparePlan(facts: ServerFacts): Plan {
   );
 }
 
-/** For a primary that was adopted while it ran: only its next start is affected. */
+/** Affects only the next start, as for a primary that was adopted while it ran. */
 export function persistReadOnly(facts: ServerFacts): readonly Statement[] {
   return dialectOfFacts(facts).persistReadOnly.map((sql) =>
     statement(sql.replace(/^SET PERSIST /, "SET PERSIST_ONLY "), "make the next start read-only", {

@@ -15,8 +15,8 @@ export class ApplierBusy extends Error {
   constructor(gtids: string) {
     const which = gtids === "" ? "" : ` (${gtids})`;
     super(
-      `the replica is applying a long transaction${which}, during which super_read_only is not ` +
-        "turned off; try again when it has been applied",
+      `the replica is applying a long transaction${which}, for which setting super_read_only ` +
+        "would wait; try again when it has been applied",
     );
   }
 }
@@ -42,8 +42,11 @@ export async function readApplying(query: Query): Promise<GtidSet> {
  * Returns null as soon as the transactions in progress have ended, or else their GTIDs. A loaded
  * replica is never idle, so transactions that begin meanwhile are not waited for.
  */
-export async function findLongTransactions(query: Query): Promise<string | null> {
-  const time = new TimeLeft(shortTransactionMs);
+export async function findLongTransactions(
+  query: Query,
+  longMs = shortTransactionMs,
+): Promise<string | null> {
+  const time = new TimeLeft(longMs);
   let running = await readApplying(query);
   while (!isEmpty(running)) {
     if (time.over) return formatLine(running);

@@ -15,6 +15,8 @@ await testWithHosts("a replica whose applier is in a long statement", async (tes
   await primary.sql(
     "CREATE TABLE xenon_demo.large (id INT PRIMARY KEY, body MEDIUMBLOB)",
     "INSERT INTO xenon_demo.large VALUES (0, '')",
+    "CREATE TABLE xenon_demo.small (id INT PRIMARY KEY, n INT)",
+    "INSERT INTO xenon_demo.small VALUES (1, 0)",
   );
   await test.step("stays read-only and keeps its readers as a donor", () => donates(cluster));
   await test.step("votes and is promoted although its fence waits", () => elects(cluster));
@@ -47,6 +49,19 @@ async function donates(cluster: Cluster): Promise<void> {
 async function elects(cluster: NamespaceCluster): Promise<void> {
   const { primary, replica, other, replicas } = await cluster.roles();
   const from = primary.host.name;
+  // The fence closes these sessions. The second statement then waits behind its request.
+  using readers = new DisposableStack();
+  for (const node of replicas) {
+    const reader = readers.adopt(await node.root(), (connection) => connection.destroy());
+    await reader.query("BEGIN", { deadlineMs });
+    await reader.query("SELECT n FROM xenon_demo.small FOR SHARE", { deadlineMs });
+  }
+  await primary.sql(
+    "BEGIN",
+    "UPDATE xenon_demo.small SET n = 1",
+    "INSERT INTO xenon_demo.small VALUES (2, 1)",
+    "COMMIT",
+  );
   await cluster.network.fault(replicas.map(({ host }) => {
     const fromTcpPort = primary.address.mysqlPort;
     return { from, to: host.name, fromTcpPort, overKilobytesPerSecond: 1_000 };
@@ -60,11 +75,14 @@ async function elects(cluster: NamespaceCluster): Promise<void> {
   for (const [node, variable] of [[replica, "super_read_only"], [other, "read_only"]] as const) {
     await node.sql(`SET GLOBAL ${variable} = OFF`);
     await waitFor(() => waitsForReadOnly(node));
+    await node.waitForStatus(({ election }) => election?.fencing !== true);
+    await assert.rejects(node.sql("CREATE USER queued"), DatabaseError);
   }
 
   await cluster.network.fault(isolated(from));
   const successor = await cluster.waitForPrimary({ except: primary });
   await successor.sql("INSERT INTO xenon_demo.large VALUES (1, 'after the failover')");
+  assert.equal((await successor.sql("SELECT id FROM xenon_demo.small WHERE n = 1")).length, 2);
   await cluster.network.heal();
   await unconfirmed;
   await assertWritable(cluster);
