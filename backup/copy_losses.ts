@@ -4,6 +4,7 @@ import { has } from "../mysql/capabilities.ts";
 import { parseVersion } from "../mysql/version.ts";
 import type { CopyMethodName } from "./copy_method.ts";
 import { entriesMax, type Inventory, xtrabackupEngines } from "./inventory.ts";
+import { tableFinder } from "./table_files.ts";
 
 export interface CopyKind {
   readonly method: CopyMethodName;
@@ -14,6 +15,8 @@ export interface CopyKind {
   readonly purpose: "rebuild" | "backup";
   /** True for a backup that includes its keyring. */
   readonly storesKeys?: boolean;
+  /** True for a rebuild that deletes the old data before the copy. */
+  readonly discardsOld?: boolean;
 }
 
 const shownMax = 8;
@@ -25,6 +28,7 @@ export function inventoryProblems(inventory: Inventory, kind: CopyKind): readonl
   return [
     grantProblem(inventory),
     engineProblem(inventory, kind),
+    discardProblem(inventory, kind),
     encryptionProblem(inventory, kind),
     externalProblem(inventory, kind),
   ].filter((problem) => problem !== null);
@@ -37,6 +41,29 @@ export function uncopiedTables(
 ): readonly EngineTable[] {
   const copied = method === "xtrabackup" ? xtrabackupEngines : [];
   return tables.filter(({ engine }) => !copied.includes(engine.toUpperCase()));
+}
+
+/** Tables that XtraBackup 8 copies without a lock, so that any write invalidates their copy. */
+export function unlockedTables(
+  { tables }: Inventory,
+  method: CopyMethodName,
+): readonly EngineTable[] {
+  const locks = tables.some(({ engine }) => engine.toUpperCase() === "MYISAM");
+  if (method !== "xtrabackup" || locks) return [];
+  return tables.filter(({ engine }) => xtrabackupEngines.includes(engine.toUpperCase()));
+}
+
+/** The error for `Copied.unverified`. A file that belongs to none of `tables` is named itself. */
+export function unverifiedError(files: readonly string[], tables: readonly EngineTable[]): Error {
+  const tablesOf = tableFinder(tables);
+  const names = new Set(files.map((file) => tablesOf(file).map(describeTable).join(", ") || file));
+  const [first] = files.flatMap(tablesOf);
+  const statement = first === undefined ? "ALTER TABLE ... ENGINE=InnoDB" : toInnodb(first);
+  return new Error(
+    `The copy is incomplete: the rows of ${abbreviateNames([...names])} are not copied, because ` +
+      "they differ from the donor's or could not be compared: repeat the command while no " +
+      `statement uses these tables, or convert each on the primary with "${statement}"`,
+  );
 }
 
 /** The first names of a list, and how many more there are. */
@@ -73,6 +100,15 @@ function engineProblem(inventory: Inventory, { method, seeds }: CopyKind): strin
     : "";
   return `the rows of ${abbreviateNames(tables.map(describeTable))} are not copied: ` +
     `convert ${tables.length === 1 ? "the table" : "each table"} ${how}${other}`;
+}
+
+function discardProblem(inventory: Inventory, { method, discardsOld }: CopyKind): string | null {
+  const tables = unlockedTables(inventory, method);
+  const [first] = tables;
+  if (!discardsOld || first === undefined) return null;
+  const names = abbreviateNames(tables.map(describeTable));
+  return `a write to ${names} would fail the copy after the old data is deleted: omit ` +
+    `--discard-old, or convert each table on the primary with "${toInnodb(first)}"`;
 }
 
 /** A clone re-encrypts with a key of the receiving host, which a backup has to store beside the data. */

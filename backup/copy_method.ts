@@ -84,6 +84,8 @@ export interface Copied {
   /** The GTID set that the method recorded; null if only a server started on the copy knows it. */
   readonly gtids: string | null;
   readonly bytes: number;
+  /** The files of tables outside InnoDB that may differ from the donor's, relative to the copy. */
+  readonly unverified?: readonly string[];
 }
 
 /** A copy has a wrong page checksum. `file` may include the page number. */

@@ -4,8 +4,8 @@
  * copy, because DDL can run in between.
  */
 import * as v from "valibot";
-import { outsideInnodb } from "../mysql/facts/engines.ts";
-import { type Row, text } from "../mysql/sql/rows.ts";
+import { type EngineTable, outsideInnodb } from "../mysql/facts/engines.ts";
+import { type Query, type Row, text } from "../mysql/sql/rows.ts";
 import { has } from "../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../mysql/version.ts";
 import { grantToSeeAllTables } from "./grants.ts";
@@ -55,7 +55,7 @@ export const plainInventory: Inventory = {
   blocked: false,
 };
 
-/** Engines whose files xtrabackup copies under its global read lock. */
+/** Engines whose files xtrabackup copies. */
 export const xtrabackupEngines: readonly string[] = ["MYISAM", "MRG_MYISAM", "ARCHIVE", "CSV"];
 
 /** The bit in a tablespace's flags; FSP_FLAGS_MASK_ENCRYPTION in storage/innobase/include/fsp0types.h. */
@@ -104,6 +104,15 @@ export function inventoryOf(entries: readonly string[]): Inventory {
     encryptedTablespaces: of("encryptedTablespace").map(([name = ""]) => name),
     externalFiles: [...new Map(files).values()].slice(0, entriesMax),
   };
+}
+
+/** The tables whose files are complete only after a flush. */
+export async function readBufferedTables(ask: Query): Promise<readonly EngineTable[]> {
+  const rows = await ask(entryQuery(
+    "'table', TABLE_SCHEMA, TABLE_NAME, ENGINE",
+    `TABLES WHERE ${outsideInnodb} AND UPPER(ENGINE) IN ('ARCHIVE', 'CSV')`,
+  ));
+  return inventoryOf(rows.map((row) => text(row, "entry"))).tables;
 }
 
 const logsQuery = "SHOW GLOBAL VARIABLES WHERE Value = 'ON' AND Variable_name IN " +

@@ -3,8 +3,9 @@
  * would stop replication, so a table is added only if its files have not changed since before the clone began.
  */
 import { readdir } from "node:fs/promises";
-import { type EngineTable, quoteTable } from "../../mysql/facts/engines.ts";
+import type { EngineTable } from "../../mysql/facts/engines.ts";
 import { type Row, text } from "../../mysql/sql/rows.ts";
+import { flushTable } from "../flush_tables.ts";
 
 /** Copies into a data directory, and returns the tables whose rows it now has. */
 export type CopyIdleTables = (
@@ -28,7 +29,7 @@ export async function watchTables(
   const watched: { table: EngineTable; paths: readonly string[]; state: string }[] = [];
   for (const table of tables) {
     const paths = await filesOf(data, table).catch(() => []);
-    if (paths.length === 0 || !await flush(query, table)) continue;
+    if (paths.length === 0 || !await flushTable(query, table)) continue;
     const state = await stateOf(data, paths);
     if (state !== null) watched.push({ table, paths, state });
   }
@@ -42,7 +43,7 @@ export async function watchTables(
       for (const [file, copy] of files) {
         await Deno.copyFile(`${data}/${file}`, copy);
       }
-      const valid = await flush(query, table) && await isUnchanged();
+      const valid = await flushTable(query, table) && await isUnchanged();
       for (const [file, copy] of files) {
         await (valid ? Deno.rename(copy, `${target}/${file}`) : Deno.remove(copy));
       }
@@ -50,19 +51,6 @@ export async function watchTables(
     }
     return copied;
   };
-}
-
-/** Writes the table's buffers. False if it is in use: FLUSH would then make other queries wait. */
-async function flush(
-  query: (sql: string) => Promise<readonly Row[]>,
-  table: EngineTable,
-): Promise<boolean> {
-  const used = await query("SHOW OPEN TABLES WHERE In_use > 0");
-  if (
-    used.some((row) => text(row, "Database") === table.schema && text(row, "Table") === table.name)
-  ) return false;
-  await query(`FLUSH LOCAL TABLES ${quoteTable(table)}`);
-  return true;
 }
 
 /** Relative paths. Rejects if they cannot be determined. */
@@ -94,7 +82,8 @@ async function stateOf(data: string, paths: readonly string[]): Promise<string |
   const states = paths.map(async (path) => {
     using file = await Deno.open(`${data}/${path}`);
     const { ino, size, ctime } = await file.stat();
-    return [ino, size, ctime];
+    // MySQL also rewrites this file for a table that was only read.
+    return path.endsWith(".CSM") ? [] : [ino, size, ctime];
   });
   const results = await Promise.allSettled(states);
   return results.every(({ status }) => status === "fulfilled") ? JSON.stringify(results) : null;

@@ -6,7 +6,7 @@
  * The step IDs ("S1") are stored in the job journal and shown in JSON.
  */
 import { makeOpenDirectory } from "../../lib/files.ts";
-import { describeTable } from "../../mysql/facts/engines.ts";
+import { describeTable, type EngineTable } from "../../mysql/facts/engines.ts";
 import { directoriesOf } from "../../mysql/server/server_variables.ts";
 import {
   backupDirectoryProblem,
@@ -27,6 +27,7 @@ import type { CopyIdleTables } from "./idle_tables.ts";
 import { type BackupFacts, writeManifest } from "./backup_files.ts";
 import {
   chooseMethod,
+  type Copied,
   type CopyDonor,
   type CopyMethod,
   type CopyRequest,
@@ -41,10 +42,13 @@ import {
   type CopyKind,
   inventoryProblems,
   uncopiedTables,
+  unlockedTables,
+  unverifiedError,
 } from "../copy_losses.ts";
 import { dataName, manifestName, whyNotVerifiable } from "./manifest.ts";
 import { realPathOf } from "../files/locations.ts";
 import { messageOf, plural } from "../../lib/text.ts";
+import { tableFinder } from "../table_files.ts";
 import { compareTables } from "../table_list.ts";
 import { gtidsOfCopy, missingFrom } from "../started_copy.ts";
 
@@ -95,11 +99,11 @@ async function make(options: BackupOptions, backup: Backup, task: JobTask): Prom
     const addTables = await options.watchTables?.(backup.method.name);
     const { target, donor } = backup.copy;
     const tables = await options.host.donorTables(donor.id, task);
-    const gtids = await copyAndPrepare(backup, task);
+    const copied = await copyAndPrepare(backup, task);
     const { host, store } = options;
     const checkPages = () => host.checkPages({ directories: [target], member: donor.id }, task);
     if (store === undefined) await checkPages();
-    const facts = await verify(options, { backup, task, gtids, tables, addTables }).catch(
+    const facts = await verify(options, { backup, task, copied, tables, addTables }).catch(
       async (error) => {
         // A damaged page may be why the server has failed.
         if (store !== undefined && !task.signal.aborted) await checkPages();
@@ -227,10 +231,11 @@ async function spaceProblem(
       "disk space, or use another directory";
 }
 
-/** A backup that may leave tables out prefers the method that copies the most. */
+/** A backup that may leave tables out prefers the method that is certain to copy the most. */
 function byPreference({ methods, watchTables }: BackupOptions, inventory: Inventory | null) {
   if (watchTables === undefined || inventory === null) return methods;
-  const lost = ({ name }: CopyMethod) => uncopiedTables(inventory, name).length;
+  const lost = ({ name }: CopyMethod) =>
+    uncopiedTables(inventory, name).length + unlockedTables(inventory, name).length;
   return methods.toSorted((a, b) => lost(a) - lost(b));
 }
 
@@ -282,26 +287,25 @@ function named<Nameless extends Pick<Backup, "request" | "copy">>(
   return { ...backup, name, part, copy };
 }
 
-/** Returns the GTID set if the method reports it. */
 async function copyAndPrepare({ method, copy, part }: Backup, task: JobTask) {
   await task.save({ step: "S3", checkpoint: { part }, backupState: "BACKUPING" });
-  const { gtids } = await method.copy(copy, task);
+  const copied = await method.copy(copy, task);
   task.report(`Copied the data from ${copy.donor.id} with ${method.name}`);
   await task.save({ step: "S4", checkpoint: { part }, backupState: "APPLYLOGGING" });
   await method.prepare?.(copy, task);
   if (method.prepare !== undefined) task.report("Prepared the backup");
-  return gtids;
+  return copied;
 }
 
 /** Starts a server on the copy and checks its content. */
 async function verify(
   options: BackupOptions,
-  { backup, task, gtids, tables, addTables }: {
+  { backup, task, copied: { gtids, unverified = [] }, tables, addTables }: {
     readonly tables: string | null;
     readonly addTables: CopyIdleTables | undefined;
     readonly backup: Backup;
     readonly task: JobTask;
-    readonly gtids: string | null;
+    readonly copied: Copied;
   },
 ) {
   const { directories, startOnce, now } = options;
@@ -323,6 +327,9 @@ async function verify(
     version: donor.version,
   });
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
+  if (unverified.length > 0 && addTables === undefined) {
+    throw unverifiedError(unverified, started.inventory.tables);
+  }
   await compareTables({
     donor: donor.id,
     before: tables,
@@ -334,15 +341,10 @@ async function verify(
   const missing = missingFrom(set, backup.wanted);
   if (missing !== null) throw new Error(`The copy lacks transactions of the donor: ${missing}`);
   task.report("Verified: MySQL starts on the backup and has all of the donor's transactions");
-  const added = (await addTables?.(target, signal) ?? []).map(describeTable);
-  const excluded = uncopiedTables(started.inventory, method).filter((table) =>
-    !added.includes(describeTable(table))
-  );
-  if (excluded.length > 0) {
-    task.report(
-      `Warning: the backup lacks the rows of ${abbreviateNames(excluded.map(describeTable))}`,
-    );
-  }
+  const excluded = reportExcluded(task, await addTables?.(target, signal) ?? [], [
+    ...uncopiedTables(started.inventory, method),
+    ...new Set(unverified.flatMap(tableFinder(started.inventory.tables))),
+  ]);
   return {
     format: 1,
     method,
@@ -355,6 +357,22 @@ async function verify(
     startedAt: backup.startedAt.toISOString(),
     endedAt: now().toISOString(),
   } satisfies BackupFacts;
+}
+
+/** Returns the tables that the method did not copy and that were not added afterwards. */
+function reportExcluded(
+  task: JobTask,
+  added: readonly EngineTable[],
+  uncopied: readonly EngineTable[],
+): readonly EngineTable[] {
+  const names = new Set(added.map(describeTable));
+  const excluded = uncopied.filter((table) => !names.has(describeTable(table)));
+  if (excluded.length > 0) {
+    task.report(
+      `Warning: the backup lacks the rows of ${abbreviateNames(excluded.map(describeTable))}`,
+    );
+  }
+  return excluded;
 }
 
 /** Everything is on disk before the backup gets its name. */

@@ -327,3 +327,34 @@ Deno.test("a manifest that is written in batches is complete and sealed", async 
   assert.deepEqual([sealShape.test(text), manifest.files.length, manifest.bytes], [true, 451, 454]);
   assert.deepEqual(await readManifestHead(backup), { ...manifest, files: [] });
 });
+
+Deno.test("an unverified table fails a local backup, and makes a repository's backup partial", async () => {
+  using place = new Place();
+  const tables = [{ schema: "shop", name: "audit", engine: "ARCHIVE" }];
+  const inventory = { ...plainInventory, tables };
+  const base = options(place);
+  const lossy: CopyMethod = {
+    ...method,
+    copy: async (...asked) => ({ ...await method.copy(...asked), unverified: ["shop/audit.ARZ"] }),
+  };
+  const local: BackupOptions = {
+    ...base,
+    host: { ...base.host, inventory: () => Promise.resolve(inventory) },
+    methods: [lossy],
+    startOnce: async (copy) => ({ ...await base.startOnce(copy), inventory }),
+  };
+  await assert.rejects(
+    takeBackup(local, task(place).job),
+    /shop\.audit \(ARCHIVE\) are not copied/,
+  );
+  assert.deepEqual(place.names(), []);
+  const stored = (methods: readonly CopyMethod[]) =>
+    takeBackup({
+      ...local,
+      methods,
+      watchTables: () => Promise.resolve(() => Promise.resolve([])),
+      store: (_, facts) => Promise.resolve(`${facts.method} lacks ${facts.excluded?.[0]?.name}`),
+    }, task(place).job);
+  assert.equal(await stored([lossy]), "xtrabackup lacks audit");
+  assert.equal(await stored([{ ...method, name: "clone" }, lossy]), "clone lacks audit");
+});

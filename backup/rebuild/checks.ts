@@ -154,6 +154,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
         method: candidate.name,
         purpose: "rebuild",
         seeds: options.seeds,
+        discardsOld: draft.discard !== undefined,
         version: draft.donor.version,
       }),
       ...await candidate.check(copyRequestOf(draft, limits), control),
@@ -167,10 +168,8 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
     );
   }
   const checkpoint = { ...draft, method: method.name };
-  return {
-    kind: "ready",
-    checked: { checkpoint, method, extra, oldData: found.oldData, primary: cluster.leader?.id },
-  };
+  const checked = { checkpoint, method, extra, oldData: found.oldData };
+  return { kind: "ready", checked: { ...checked, primary: cluster.leader?.id } };
 }
 
 /** After a long preflight or wait, the cluster may no longer be the one that was checked. */

@@ -4,7 +4,7 @@
  */
 import { type CopyMethod, CopyRetries } from "../copy_method.ts";
 import { chooseDonor, isSuspect, problemOf } from "../donor.ts";
-import { abbreviateNames, inventoryProblems } from "../copy_losses.ts";
+import { abbreviateNames, inventoryProblems, unverifiedError } from "../copy_losses.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import type { RebuildJournal } from "./journal.ts";
 import {
@@ -279,6 +279,11 @@ async function copyOnce(
   const startedAt = begunAt ?? ticker.now();
   const copied = await method.copy(request, task);
   task.report(`Copied ${describeTransfer(copied.bytes, ticker.now() - startedAt)}`);
+  if (copied.unverified?.length) {
+    // The inventory only provides the names.
+    const inventory = await host.inventory(at.donor.id, task).catch(() => null);
+    throw unverifiedError(copied.unverified, inventory?.tables ?? []);
+  }
   // An unreachable primary is no reason to discard the copy.
   const { members } = await host.cluster(at.donor.id).catch(() => ({ members: [] }));
   at = { ...at, gtids: copied.gtids, suspect: at.suspect || isSuspect(members, at.donor.id) };

@@ -185,6 +185,34 @@ export function damagedFileIn(line: string): string | undefined {
     /Checksum mismatch in datafile: (.+?), Space ID/.exec(line)?.[1];
 }
 
+/** The files that this line of the tool's output reports for one tablespace, if any. */
+export function duplicateFilesIn(line: string): string | undefined {
+  return /Tablespace ID: \d+ = \[(.{1,2000})\]/.exec(line)?.[1];
+}
+
+/** The session whose statement the tool waits for, according to this line of its output. */
+export function awaitedSessionIn(line: string): string | undefined {
+  return /Waiting for query (\d+) /.exec(line)?.[1];
+}
+
+/** The locks that stop writes outside InnoDB. Only Percona Server has "backup". */
+export type TableLock = "global" | "backup";
+
+export function tableLockIn(line: string): TableLock | undefined {
+  if (lockStageIn(line) === "locking") return "global";
+  return line.includes("Executing LOCK TABLES FOR BACKUP") ? "backup" : undefined;
+}
+
+/** With this line, the tool requests the lock that stops DDL until the copy ends. */
+export function locksInstance(line: string): boolean {
+  return line.includes("Executing LOCK INSTANCE FOR BACKUP");
+}
+
+/** The tool writes this line after any `TableLock` is granted. */
+export function startsOtherEngines(line: string): boolean {
+  return line.includes("Starting to backup non-InnoDB tables and files");
+}
+
 export type LockStage = "waiting" | "locking" | "unlocked";
 
 /** The stage of the global read lock that this line of the tool's output reports, if any. */
@@ -234,6 +262,8 @@ export function toolVersionProblem(tool: string, server: Version): string | null
   if (!tool.startsWith(`${wanted}.`)) return `${cannot}: install Percona XtraBackup ${wanted}`;
   const patch = Number([...tool.matchAll(/\b\d+\.\d+\.(\d+)/g)].at(-1)?.[1]);
   if (wanted !== "8.0" || patch >= newerServersFrom || patch >= server.patch) return null;
+  const release = Number(/^8\.0\.(\d+)/.exec(tool)?.[1]);
+  if (release >= oldestRelease && server.patch < redoFormatChange) return null;
   return `${cannot}, which is newer: install Percona XtraBackup 8.0.${newerServersFrom} or newer`;
 }
 
@@ -242,6 +272,9 @@ export function toolVersionProblem(tool: string, server: Version): string | null
  * "supported versions" in the manual.
  */
 const newerServersFrom = 34;
+/** Percona documents the first incompatible format at MySQL 8.0.20. Release 8.0.6 has copied 8.0.19. */
+const redoFormatChange = 20;
+const oldestRelease = 6;
 
 /** The series of the tool is that of the server, except before MySQL 8. */
 function wantedSeries(server: Version): string {

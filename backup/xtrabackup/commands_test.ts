@@ -141,6 +141,9 @@ Deno.test("toolVersionProblem() requires the server's series and support for its
   const early = readToolVersion("xtrabackup version 8.0.13 based on MySQL server 8.0.20") ?? "";
   assert.equal(toolVersionProblem(early, server("8.0.20")), null);
   assert.match(toolVersionProblem(early, server("8.0.21")) ?? "", /is newer/);
+  const oldest = readToolVersion("xtrabackup version 8.0.6 based on MySQL server 8.0.14") ?? "";
+  assert.equal(toolVersionProblem(oldest, server("8.0.19")), null);
+  assert.match(toolVersionProblem(oldest, server("8.0.20")) ?? "", /is newer/);
   assert.equal(toolVersionProblem("2.4.29", server("5.7.44")), null);
   assert.equal(toolVersionProblem("8.0.33-28", server("8.0.33")), null);
   assert.match(

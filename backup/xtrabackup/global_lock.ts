@@ -6,14 +6,26 @@
  * The tool postpones it while it sees an old query, but recognizes only some statements, by their
  * first word. So the agent runs one that it does recognize, the "gate", and ends that when its own
  * check finds nothing that would block the lock and the applier is stopped.
+ *
+ * DDL that waits for the tool's backup lock can block the global read lock in turn. The copy is
+ * then ended, and repeated after that DDL.
  */
-import { pause, stopwatch } from "../../lib/real_clock.ts";
+import { after, pause, stopwatch } from "../../lib/real_clock.ts";
+import { Periodic } from "../../lib/periodic.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { mayLockAccount } from "../../mysql/client/login.ts";
-import { integer, type Row, text } from "../../mysql/sql/rows.ts";
-import { type LockStage, longQuerySeconds } from "./commands.ts";
+import { integer } from "../../mysql/sql/rows.ts";
+import type { CopyInterrupted } from "../copy_method.ts";
+import { describeSession, preventsGlobalLock, readDdl } from "./blocked_ddl.ts";
+import {
+  awaitedSessionIn,
+  locksInstance,
+  type LockStage,
+  lockStageIn,
+  longQuerySeconds,
+} from "./commands.ts";
 
 export interface GlobalLockParts {
   readonly connect: () => Promise<Connection>;
@@ -21,8 +33,12 @@ export interface GlobalLockParts {
   readonly pauseApplier: (() => Promise<AsyncDisposable>) | null;
   /** Gets the description of the session that the copy waits for. */
   readonly onWait: (session: string) => void;
+  /** Gets the description of a statement that waits for the copy. */
+  readonly onBlock: (statement: string) => void;
+  /** True if the server has a table for which XtraBackup 8 takes the global read lock. */
+  readonly isExpected: boolean;
   /** Must stop the tool. */
-  readonly giveUp: (reason: string, retry: "other" | "any") => void;
+  readonly giveUp: (reason: string, retry: CopyInterrupted["retry"]) => void;
 }
 
 /** The wait for a session lasts as long as the copy has taken so far, within these limits. */
@@ -32,6 +48,7 @@ const blockedMs = { requested: 2_000, granted: 10_000 };
 /** A statement of this age may be one of a series, so the next one gets time to appear. */
 const series = { seconds: 5, gapMs: 3_000 };
 const pollMs = 200;
+const ddlPollMs = 2_000;
 const retryMsMax = 5_000;
 const queryLimits = { deadlineMs: 10_000 };
 const gateSeconds = 2_000_000;
@@ -49,7 +66,7 @@ const blockerSql = "SELECT ID AS id, USER AS user, HOST AS host, TIME AS seconds
   "FROM performance_schema.table_handles JOIN performance_schema.threads " +
   "ON THREAD_ID = OWNER_THREAD_ID WHERE EXTERNAL_LOCK IS NOT NULL))) " +
   "AND COALESCE(STATE, '') NOT IN ('Waiting for global read lock', 'Waiting for table flush') " +
-  "ORDER BY TIME DESC LIMIT 1";
+  `OR ${preventsGlobalLock} ORDER BY TIME DESC LIMIT 1`;
 
 /** `request` is the tool's session until its lock is granted, and otherwise 0. */
 const waitersSql = "SELECT COALESCE(MIN(IF(own, ID, NULL)), 0) AS request, " +
@@ -66,6 +83,17 @@ export class GlobalLock implements AsyncDisposable {
   #stage: LockStage | "copying" | "exited" = "copying";
   #watching = Promise.resolve();
   #applier: AsyncDisposable | null = null;
+  /** A failed check is repeated, and the gate reports a server that has stopped. */
+  readonly #ddlCheck = new Periodic({
+    clock: { after },
+    intervalMs: ddlPollMs,
+    run: () => this.#checkDdl(),
+  });
+  #ddlSession: Connection | null = null;
+  #blockedDdl: string | null = null;
+  #backupLock: "none" | "requested" | "granted" = "none";
+  /** The tool can wait for a statement that the agent does not count as a blocker. */
+  #awaited = "a query";
 
   private constructor(parts: GlobalLockParts, gate: Gate) {
     this.#parts = parts;
@@ -84,8 +112,70 @@ export class GlobalLock implements AsyncDisposable {
     return this.#gate.firstId;
   }
 
-  /** The tool has reported this stage. */
-  reached(stage: LockStage): void {
+  /** Takes each line of the tool's output. */
+  observe(line: string): void {
+    const stage = lockStageIn(line);
+    const session = awaitedSessionIn(line);
+    if (locksInstance(line)) this.#backupLock = "requested";
+    if (session !== undefined) this.#awaited = `session ${session}`;
+    if (stage !== undefined) this.#reached(stage);
+    this.#ddlCheck.start();
+  }
+
+  /** Only DDL that two checks have found counts, because it may have a short timeout. */
+  async #checkDdl(): Promise<void> {
+    if (this.#backupLock === "requested") await this.#checkRequest();
+    if (this.#backupLock === "requested") return;
+    const before = this.#blockedDdl;
+    const ddl = this.#blockedDdl = await readDdl((sql) => this.#queryDdl(sql), "waiting");
+    if (ddl === null || ddl !== before) return;
+    const deadlocking = await readDdl((sql) => this.#queryDdl(sql), "deadlocking");
+    const willLock = this.#stage === "waiting" ||
+      this.#stage === "copying" && this.#backupLock === "granted" && this.#parts.isExpected;
+    if (willLock && deadlocking !== null) this.#yieldTo(deadlocking);
+    else this.#parts.onBlock(ddl);
+  }
+
+  async #checkRequest(): Promise<void> {
+    const ddl = await readDdl((sql) => this.#queryDdl(sql), "running");
+    if (ddl === null || this.#stage !== "copying") this.#backupLock = "granted";
+    else if (this.#elapsed() < waitMs.max) this.#parts.onWait(ddl);
+    else {
+      this.#parts.giveUp(
+        `xtrabackup waited ${waitMs.max / 1_000} s for ${ddl}, which blocks its backup lock: ` +
+          "repeat the command after that statement",
+        "other",
+      );
+    }
+  }
+
+  async #queryDdl(sql: string) {
+    await using stack = new AsyncDisposableStack();
+    const known = this.#ddlSession;
+    this.#ddlSession = null;
+    const session = stack.use(
+      known ?? await this.#parts.connect().catch((error) => {
+        if (error instanceof DatabaseError && mayLockAccount(error)) this.#ddlCheck.stop();
+        throw error;
+      }),
+    );
+    const rows = await session.query(sql, queryLimits);
+    if (this.#stage !== "exited") {
+      stack.move();
+      this.#ddlSession = session;
+    }
+    return rows;
+  }
+
+  #yieldTo(ddl: string): void {
+    this.#parts.giveUp(
+      `${ddl} waited for the backup lock, and would block the global read lock that xtrabackup ` +
+        "takes for MyISAM tables: avoid DDL until the copy has ended",
+      "same",
+    );
+  }
+
+  #reached(stage: LockStage): void {
     const before = this.#stage;
     const order = ["copying", "waiting", "locking", "unlocked", "exited"];
     if (order.indexOf(stage) <= order.indexOf(before)) return;
@@ -97,6 +187,8 @@ export class GlobalLock implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     const wasLocking = this.#stage === "locking";
     this.#stage = "exited";
+    this.#ddlCheck.stop();
+    await this.#ddlSession?.[Symbol.asyncDispose]();
     await this.#watching;
     if (wasLocking) await cancelRequest(this.#parts.connect, this.gateId).catch(() => {});
     await this.#gate.open();
@@ -115,7 +207,7 @@ export class GlobalLock implements AsyncDisposable {
   async #waitForQuiet(connection: Connection): Promise<void> {
     const limitMs = Math.min(waitMs.max, Math.max(waitMs.min, this.#elapsed()));
     const waited = stopwatch();
-    let [quietAt, session] = [0, "a query"];
+    let quietAt = 0;
     for (; this.#stage === "waiting"; await pause(pollMs)) {
       const [blocker] = await connection.query(blockerSql, queryLimits);
       if (this.#stage !== "waiting") return;
@@ -123,12 +215,14 @@ export class GlobalLock implements AsyncDisposable {
         await this.#gate.close();
         await this.#resumeApplier();
         if (integer(blocker, "seconds") >= series.seconds) quietAt = waited() + series.gapMs;
-        this.#parts.onWait(session = describe(blocker));
+        this.#parts.onWait(describeSession(blocker));
       } else if (waited() >= quietAt) {
         this.#applier ??= await this.#parts.pauseApplier?.() ?? null;
         await this.#gate.open();
       }
       if (waited() > limitMs && (blocker !== undefined || waited() > limitMs + 2 * series.gapMs)) {
+        if (this.#blockedDdl !== null) return this.#yieldTo(this.#blockedDdl);
+        const session = blocker === undefined ? this.#awaited : describeSession(blocker);
         throw new Error(
           `xtrabackup waited ${Math.round(limitMs / 1_000)} s for ${session}, whose statement or ` +
             "table lock would block its global read lock: end that session, or try again later",
@@ -150,10 +244,12 @@ export class GlobalLock implements AsyncDisposable {
         );
       }
       if (blocked() < blockedMs.requested && locking() < waitMs.min) continue;
+      const ddl = await readDdl((sql) => connection.query(sql, queryLimits), "waiting");
+      if (ddl !== null) return this.#yieldTo(ddl);
       const [blocker] = await connection.query(blockerSql, queryLimits);
       throw new Error(
         `xtrabackup's global read lock was canceled, because it waited for ${
-          blocker === undefined ? "another session" : describe(blocker)
+          blocker === undefined ? "another session" : describeSession(blocker)
         }: if queries still wait for a table flush, end that session`,
       );
     }
@@ -181,12 +277,6 @@ async function readWaiters(connection: Connection, gateId: number) {
   const request = integer(row, "request");
   // An applier can deadlock with the request, but a granted lock only delays it.
   return { request, waiters: integer(row, request > 0 ? "waiters" : "clients") };
-}
-
-/** Without its statement, which may contain a secret. */
-function describe(row: Row): string {
-  const host = text(row, "host", "");
-  return `session ${integer(row, "id")} (${text(row, "user")}${host === "" ? "" : `@${host}`})`;
 }
 
 /** A statement that uses no table and takes no lock. It is repeated if a query killer ends it. */

@@ -28,6 +28,8 @@ async function outcomeOf(logins: (DatabaseErrorKind | null)[]): Promise<string> 
     },
     pauseApplier: null,
     onWait() {},
+    onBlock() {},
+    isExpected: false,
     giveUp: outcome.resolve,
   });
   return await outcome.promise;

@@ -4,9 +4,11 @@
  */
 import { describeEnd, run, succeeded } from "../../lib/process.ts";
 import { freeBytes } from "../../mysql/server/server_directories.ts";
-import type { Copied, CopyRequest } from "../copy_method.ts";
+import type { Copied, CopyControl, CopyRequest } from "../copy_method.ts";
 import { chownTree, sizeOf } from "../files/trees.ts";
 import { killOrphans } from "../orphan_processes.ts";
+import { isMyisamFile } from "../table_files.ts";
+import { tableFilesIn, unverifiedFiles } from "./table_checksums.ts";
 import { toolVersionIn } from "./sending.ts";
 import {
   infoFileNames,
@@ -68,6 +70,26 @@ export class Receiving {
       );
     }
     return { gtids: position, bytes: await sizeOf(target) };
+  }
+
+  async compare(
+    target: string,
+    checksums: string | undefined,
+    { report, signal }: CopyControl,
+  ): Promise<readonly string[]> {
+    const files = await tableFilesIn(target);
+    if (checksums === undefined) {
+      if (files.length > 0) {
+        report("warning: the tables outside InnoDB were not compared: upgrade xenon on the donor");
+      }
+      // With a MyISAM table, which every 5.7 server has, the tool has locked all tables.
+      return files.some(isMyisamFile) ? [] : files;
+    }
+    const unverified = await unverifiedFiles(target, checksums, signal);
+    if (files.length > 0 && unverified.length === 0) {
+      report("Verified: the copied tables outside InnoDB have the donor's rows");
+    }
+    return unverified;
   }
 
   async prepare({ target, limits, owner }: CopyRequest, signal: AbortSignal): Promise<void> {

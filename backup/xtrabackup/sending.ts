@@ -1,11 +1,12 @@
 /** The donor's side of an xtrabackup copy: preflight checks, and the stream over ssh. */
+import { addAbortListener } from "node:events";
 import { isAbsolute, normalize, relative as relativePath } from "node:path";
 import { removeSoon } from "../files/trees.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import { messageOf } from "../../lib/text.ts";
 import { lastErrorLine, run, succeeded } from "../../lib/process.ts";
-import { integer, rowsOf, text } from "../../mysql/sql/rows.ts";
+import { integer, type Query, rowsOf, text } from "../../mysql/sql/rows.ts";
 import type { SourceTransport } from "../../mysql/replication/source_tls.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { dictionaryScanMs } from "../../mysql/facts/engines.ts";
@@ -23,15 +24,23 @@ import { missingGrants } from "../grants.ts";
 import {
   backupCommand,
   damagedFileIn,
+  duplicateFilesIn,
   failedOnDdl,
-  lockStageIn,
   optionFile,
   passedVariables,
   readToolVersion,
   receiveCommand,
   type ServerLocation,
+  startsOtherEngines,
+  type TableLock,
+  tableLockIn,
 } from "./commands.ts";
 import { cancelRequest, GlobalLock, type GlobalLockParts } from "./global_lock.ts";
+import { keptDataProblems, searchedVariables } from "./kept_data.ts";
+import { DonorChecksums } from "./table_checksums.ts";
+import { realDirectories } from "../files/real_directories.ts";
+import { flushTables } from "../flush_tables.ts";
+import { readBufferedTables } from "../inventory.ts";
 import { killOrphans } from "../orphan_processes.ts";
 
 export interface SendingSettings {
@@ -69,6 +78,7 @@ export interface SendControl {
   readonly signal: AbortSignal;
   readonly onBytes: (bytes: number) => void;
   readonly onWait: GlobalLockParts["onWait"];
+  readonly onBlock: GlobalLockParts["onBlock"];
 }
 
 export interface SendOutcome {
@@ -78,6 +88,8 @@ export interface SendOutcome {
   readonly retry?: CopyInterrupted["retry"];
   /** A file with a damaged page, relative to the data directory. */
   readonly damaged?: string;
+  /** For a complete copy: see table_checksums.ts. */
+  readonly checksums?: string;
 }
 
 const versionMs = 15_000;
@@ -105,7 +117,7 @@ export class Sending {
     this.#settings = settings;
   }
 
-  /** Checks the tool, the privileges and the ssh login. Each problem includes its remedy. */
+  /** Checks the tool, the server and the ssh login. Each problem includes its remedy. */
   async check(destination: SendDestination): Promise<{
     readonly problems: readonly string[];
     readonly toolVersion: string | null;
@@ -113,15 +125,15 @@ export class Sending {
     const problem = sshTargetProblem(destination);
     if (problem !== null) return { problems: [problem], toolVersion: null };
     const { toolDirectory } = this.#settings;
-    const [toolVersion, login, grants] = await Promise.all([
+    const [toolVersion, login, server] = await Promise.all([
       toolVersionIn(toolDirectory),
       this.#whyNoLogin(destination),
-      this.#whyNotGranted(),
+      this.#serverProblems(),
     ]);
     const tool = toolVersion === null
       ? [`xtrabackup is not in "${toolDirectory}": install Percona XtraBackup`]
       : [];
-    return { problems: [...tool, ...grants, ...login === null ? [] : [login]], toolVersion };
+    return { problems: [...tool, ...server, ...login === null ? [] : [login]], toolVersion };
   }
 
   /** Streams one copy, and removes its temporary files afterwards. */
@@ -133,7 +145,7 @@ export class Sending {
     try {
       return await this.#stream({ ...order, workDirectory }, control);
     } catch (error) {
-      return { reason: messageOf(error), bytes: 0 };
+      return { reason: messageOf(error), bytes: 0, ...control.signal.aborted && { retry: "any" } };
     } finally {
       // Remove the password first. Anything left is removed at the next agent start.
       await removeSoon(`${workDirectory}/options.cnf`);
@@ -163,7 +175,7 @@ export class Sending {
 
   async #stream(
     order: SendOrder & { readonly workDirectory: string },
-    { signal, onBytes, onWait }: SendControl,
+    { signal, onBytes, onWait, onBlock }: SendControl,
   ): Promise<SendOutcome> {
     const { destination, target: directory, parallel, workDirectory } = order;
     const { toolDirectory, identity, password, transport, pauseApplier } = this.#settings;
@@ -182,33 +194,55 @@ export class Sending {
     const sink = sshCommand(destination, identity, receive);
     // The reason of this abort is the failure.
     const failure = new AbortController();
+    const ended = AbortSignal.any([signal, failure.signal]);
+    const dataDirectory = variables.get("datadir") ?? "";
+    const tables = new DonorChecksums({
+      dataDirectory,
+      flush: () => this.#flush(ended),
+      signal: ended,
+    });
+    await tables.beforeCopy();
     await using lock = await GlobalLock.open({
       connect: () => this.#connect(),
       // MySQL 8 refuses to stop the applier while the tool holds its instance lock.
       pauseApplier: highestIds === null ? null : pauseApplier,
       onWait,
+      onBlock,
+      isExpected: tables.hasMyisam,
       giveUp: (reason, retry) => failure.abort({ reason, retry }),
     });
     Deno.writeTextFileSync(`${workDirectory}/${gateName}`, String(lock.gateId));
+    const locked = readUnderLock(tables, (reason) => failure.abort({ reason, retry: "any" }));
     let ranDdl = false;
-    const onLine = (line: string) => {
-      const [stage, file] = [lockStageIn(line), damagedFileIn(line)];
-      if (stage !== undefined) lock.reached(stage);
+    const onLine = (line: string, suspend: () => Disposable) => {
+      lock.observe(line);
+      locked.observe(line, suspend);
       ranDdl ||= failedOnDdl(line);
-      if (file === undefined) return;
       // The tool would copy all other files before it exits.
-      const damaged = relative(variables.get("datadir") ?? "", file);
-      failure.abort({ reason: `xtrabackup found a damaged page in ${damaged}`, damaged });
+      const fault = fileFaultIn(line, dataDirectory);
+      if (fault !== null) failure.abort(fault);
     };
-    const { reason, bytes } = await sendCopy({ ...order, source, sink, identity }, {
-      ...{ deadlineMs: sendMs, silenceMs, onBytes, onLine },
-      signal: AbortSignal.any([signal, failure.signal]),
-    });
-    if (reason === null) return { ...await this.#checkTruncation(highestIds), bytes };
+    const limits = { deadlineMs: sendMs, silenceMs, onBytes, onLine, signal: ended };
+    const { reason, bytes } = await sendCopy({ ...order, source, sink, identity }, limits);
+    await locked.finished();
     if (failure.signal.aborted) return { ...failure.signal.reason, bytes };
+    if (reason === null) {
+      return {
+        ...await this.#checkTruncation(highestIds),
+        checksums: await tables.afterCopy(),
+        bytes,
+      };
+    }
     if (ranDdl) return { reason: `${ddlReason} (${reason})`, bytes, retry: "same" };
     // The agent is stopping, unless the recipient has canceled the copy.
     return { reason, bytes, ...signal.aborted && { retry: "any" } };
+  }
+
+  async #flush(signal: AbortSignal) {
+    await using connection = await this.#connect();
+    const ask = (sql: string) => connection.query(sql, { deadlineMs: dictionaryScanMs });
+    using _cancel = addAbortListener(signal, () => connection.destroy());
+    return await flushTables(ask, await readBufferedTables(ask));
   }
 
   /**
@@ -232,15 +266,11 @@ export class Sending {
     await using connection = await this.#connect();
     const ask = (sql: string) => connection.query(sql, { deadlineMs: askMs });
     const [row = {}] = await ask("SELECT USER() AS account");
-    const names = passedVariables.map((name) => `'${name}'`).join(", ");
-    const rows = await ask(`SHOW GLOBAL VARIABLES WHERE Variable_name IN (${names})`);
     const idsSql = `SELECT MAX(TABLE_ID) AS id, MAX(SPACE) AS space FROM ${oldTables}`;
     const [ids] = has(await readVersion(ask), "the table INNODB_TABLESPACES")
       ? []
       : await connection.query(idsSql, { deadlineMs: dictionaryScanMs });
-    const variables = new Map(
-      rows.map((row) => [text(row, "Variable_name"), text(row, "Value", "")]),
-    );
+    const variables = await readVariables(ask, passedVariables);
     const spool = this.#settings.spoolDirectory?.();
     if (spool) variables.set("tmpdir", spool);
     return {
@@ -265,7 +295,7 @@ export class Sending {
   }
 
   /** xtrabackup itself would report missing privileges one at a time, in the middle of the copy. */
-  async #whyNotGranted(): Promise<readonly string[]> {
+  async #serverProblems(): Promise<readonly string[]> {
     const { user } = this.#settings.server;
     try {
       await using connection = await this.#connect();
@@ -277,10 +307,16 @@ export class Sending {
       const read = parseVersion(text(row, "version"));
       if (!read.ok) return [read.reason];
       const account = text(row, "account");
-      return missingGrants({ grants: lines.map(String), account, version: read.version });
+      const kept = has(read.version, "the table INNODB_TABLESPACES")
+        ? await keptDataProblems(realDirectories, await readVariables(ask, searchedVariables))
+        : [];
+      return [
+        ...missingGrants({ grants: lines.map(String), account, version: read.version }),
+        ...kept,
+      ];
     } catch (error) {
       const reason = messageOf(error);
-      return [`Cannot read the privileges of ${user}: ${reason}`];
+      return [`Cannot check the server as ${user}: ${reason}`];
     }
   }
 
@@ -295,6 +331,47 @@ export class Sending {
     return explainSsh(result.stderrTail, destination, identity) ??
       `ssh to ${destination.host} failed: ${lastErrorLine(result) || "no error output"}`;
   }
+}
+
+async function readVariables(ask: Query, names: readonly string[]): Promise<Map<string, string>> {
+  const list = names.map((name) => `'${name}'`).join(", ");
+  const rows = await ask(`SHOW GLOBAL VARIABLES WHERE Variable_name IN (${list})`);
+  return new Map(rows.map((row) => [text(row, "Variable_name"), text(row, "Value", "")]));
+}
+
+/**
+ * Suspends the tool under its lock while the changed tables are read. If the lock has ended by then,
+ * a later write fails the comparison. `GlobalLock` limits how long clients wait.
+ */
+function readUnderLock(tables: DonorChecksums, fail: (reason: string) => void) {
+  let lock: TableLock | undefined;
+  let reading: Promise<void> | undefined;
+  const read = async (held: TableLock, suspend: () => Disposable) => {
+    using _suspended = suspend();
+    await tables.underLock(held);
+  };
+  return {
+    observe(line: string, suspend: () => Disposable): void {
+      lock = tableLockIn(line) ?? lock;
+      if (lock === undefined || !startsOtherEngines(line)) return;
+      reading ??= read(lock, suspend).catch((error) => fail(messageOf(error)));
+    },
+    finished: () => reading,
+  };
+}
+
+/** The failure for a line of the tool's output that rejects a file of the donor, or null. */
+function fileFaultIn(line: string, dataDirectory: string): Omit<SendOutcome, "bytes"> | null {
+  const duplicates = duplicateFilesIn(line);
+  if (duplicates !== undefined) {
+    const reason = `xtrabackup found several files for one tablespace (${duplicates}): move the ` +
+      "directory with the old data out of MySQL's directories";
+    return { reason, retry: "other" };
+  }
+  const file = damagedFileIn(line);
+  if (file === undefined) return null;
+  const damaged = relative(dataDirectory, file);
+  return { reason: `xtrabackup found a damaged page in ${damaged}`, damaged };
 }
 
 /** The tool names a file by its absolute path, or from the data directory. */

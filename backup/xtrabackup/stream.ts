@@ -31,8 +31,8 @@ export interface SendLimits {
   readonly silenceMs: number;
   readonly signal: AbortSignal;
   readonly onBytes: (bytes: number) => void;
-  /** Gets each line of xtrabackup's output. */
-  readonly onLine?: (line: string) => void;
+  /** Gets each line of xtrabackup's output. `suspend` stops the tool until its result is disposed of. */
+  readonly onLine?: (line: string, suspend: () => Disposable) => void;
 }
 
 export interface SendResult {
@@ -119,6 +119,7 @@ class Pipeline {
   }
 
   async #side(side: Side, command: readonly string[]) {
+    const onLine = (line: string) => this.#limits.onLine?.(line, () => this.#suspendSource());
     const options: RunOptions = {
       deadlineMs: this.#limits.deadlineMs,
       termMs,
@@ -126,7 +127,7 @@ class Pipeline {
       stderrBytesMax,
       signal: this.#stop.signal,
       onStart: (pid) => this.#groups.set(side, pid),
-      ...side === "source" && { env: toolEnvironment, onStderr: byLine(this.#limits.onLine) },
+      ...side === "source" && { env: toolEnvironment, onStderr: byLine(onLine) },
     };
     const result = await run(command, options);
     this.#endGroup(side);
@@ -137,6 +138,20 @@ class Pipeline {
     else if (side === "sink") this.#stopIn(tidyMs);
     else if (failed) this.#stopIn(lingerMs);
     return result;
+  }
+
+  /** Not the whole group, in which a process must notice the end of the agent. */
+  #suspendSource(): Disposable {
+    const send = (signal: Deno.Signal) => {
+      const pid = this.#groups.get("source");
+      try {
+        if (pid !== undefined) Deno.kill(pid, signal);
+      } catch {
+        // The tool has exited.
+      }
+    };
+    send("SIGSTOP");
+    return { [Symbol.dispose]: () => send("SIGCONT") };
   }
 
   #stopIn(milliseconds: number): void {
@@ -175,13 +190,13 @@ class Pipeline {
   }
 }
 
-function byLine(onLine: SendLimits["onLine"]): (chunk: Uint8Array) => void {
+function byLine(onLine: (line: string) => void): (chunk: Uint8Array) => void {
   const decoder = new TextDecoder();
   let rest = "";
   return (chunk) => {
     const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
     rest = lines.pop()?.slice(-stderrBytesMax) ?? "";
-    for (const line of lines) onLine?.(line);
+    for (const line of lines) onLine(line);
   };
 }
 

@@ -4,8 +4,8 @@ import { rowWaitsQuery } from "../plans/plan_blocking_sessions.ts";
 import { readVersion } from "../version.ts";
 
 export interface Lock {
-  /** global: FLUSH TABLES WITH READ LOCK. write: LOCK TABLES ... WRITE. */
-  readonly kind: "global" | "write" | "other";
+  /** global: FLUSH TABLES WITH READ LOCK. write: LOCK TABLES ... WRITE. backup: a backup lock that DDL waits for. */
+  readonly kind: "global" | "write" | "backup" | "other";
   /** The session; 0 if performance_schema does not tell. */
   readonly id: number;
   readonly account: string;
@@ -50,6 +50,7 @@ const locksQuery = "SELECT OWNER_THREAD_ID AS thread, OWNER_EVENT_ID AS event, "
 
 /** The query's own lock shows that the instrument is on, which by default it is not in 5.7. */
 const explicitQuery = `${locksQuery} WHERE OBJECT_NAME = 'metadata_locks' ` +
+  "OR OBJECT_TYPE = 'BACKUP LOCK' AND LOCK_STATUS = 'PENDING' " +
   "OR OBJECT_TYPE IN ('GLOBAL', 'BACKUP LOCK') AND LOCK_TYPE = 'SHARED' OR LOCK_STATUS = 'GRANTED' " +
   "AND LOCK_TYPE IN ('SHARED_NO_READ_WRITE', 'SHARED_NO_WRITE', 'SHARED_READ_ONLY') LIMIT 1000";
 
@@ -78,8 +79,11 @@ export async function demotionLocks(query: Query): Promise<readonly Lock[]> {
 export async function explicitLocks(query: Query, periodic = false): Promise<readonly Lock[]> {
   const rows = await query(explicitQuery);
   if (rows.length > 0) {
-    const locks = rows.filter((row) => text(row, "name") !== "performance_schema.metadata_locks");
-    return await withSessions(query, locks.map(lockOf));
+    const blocksDdl = rows.some(isWaitingDdl);
+    const locks = rows.filter((row) =>
+      text(row, "name") !== "performance_schema.metadata_locks" && !isWaitingDdl(row)
+    );
+    return await withSessions(query, locks.map((row) => lockOf(row, blocksDdl)));
   }
   const blocked = (await query(waitersQuery)).length > 0;
   if (periodic && !blocked) return [];
@@ -96,7 +100,11 @@ function threadOf(row: Row): string {
   return text(row, "thread", "0");
 }
 
-function lockOf(row: Row): ThreadLock {
+function isWaitingDdl({ scope, type, status }: Row): boolean {
+  return scope === "BACKUP LOCK" && type !== "SHARED" && status === "PENDING";
+}
+
+function lockOf(row: Row, blocksDdl: boolean): ThreadLock {
   const [scope, type, name] = ["scope", "type", "name"].map((column) => text(row, column));
   const lock = { thread: threadOf(row), event: text(row, "event", "") };
   if (type === "SHARED" && (scope === "GLOBAL" || scope === "COMMIT")) {
@@ -105,8 +113,10 @@ function lockOf(row: Row): ThreadLock {
   if (type === "SHARED_NO_READ_WRITE") {
     return { ...lock, kind: "write", what: `a write lock on ${name}` };
   }
-  const what = scope === "BACKUP LOCK" ? "the backup lock" : `a metadata lock on ${name || scope}`;
-  return { ...lock, kind: "other", what };
+  if (scope === "BACKUP LOCK") {
+    return { ...lock, kind: blocksDdl ? "backup" : "other", what: "the backup lock" };
+  }
+  return { ...lock, kind: "other", what: `a metadata lock on ${name || scope}` };
 }
 
 /** `statements` are those of one session, the newest first. */
@@ -179,7 +189,7 @@ export async function blockingLocks(
   for (const thread of reached) {
     const request = byThread.get(thread)?.find((row) => text(row, "status") === "PENDING");
     const found = request
-      ? conflicting(request, locks).map(lockOf)
+      ? conflicting(request, locks).map((row) => lockOf(row, isWaitingDdl(request)))
       : pairs.filter(([waiter]) => waiter === thread).map(([, holder = ""]): ThreadLock => {
         // data_locks would name the table, but has a row for each locked row.
         const tables = [...tablesOf(thread).intersection(tablesOf(holder))].slice(0, namedMax).join(

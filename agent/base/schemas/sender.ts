@@ -38,10 +38,15 @@ export const checkedSchema = v.object({
   problems: v.pipe(v.array(message), v.readonly()),
   toolVersion: v.nullable(message),
 });
-/** `waitsFor` is a session. For `retry` and `damaged`, see backup/xtrabackup/sending.ts. */
+/** `waitsFor` is a session, and `blocks` a statement. For the other optional keys, see backup/xtrabackup/sending.ts. */
 export const sentSchema = v.variant("state", [
-  v.object({ state: v.literal("running"), bytes: count, waitsFor: v.exactOptional(message) }),
-  v.object({ state: v.literal("done"), bytes: count }),
+  v.object({
+    state: v.literal("running"),
+    bytes: count,
+    waitsFor: v.exactOptional(message),
+    blocks: v.exactOptional(message),
+  }),
+  v.object({ state: v.literal("done"), bytes: count, checksums: v.exactOptional(v.string()) }),
   v.object({
     state: v.literal("failed"),
     because: message,

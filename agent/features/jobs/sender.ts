@@ -79,8 +79,9 @@ export class Sender implements AsyncDisposable {
       signal: abort.signal,
       onBytes: (bytes) => this.#change(id, running = { ...running, bytes }),
       onWait: (waitsFor) => this.#change(id, running = { ...running, waitsFor }),
+      onBlock: (blocks) => this.#change(id, running = { ...running, blocks }),
     });
-    const ended = work.then(({ reason, bytes, ...hints }) => {
+    const ended = work.then(({ reason, bytes, checksums, ...hints }) => {
       const outcome = reason === null ? "completed" : `failed: ${reason}`;
       log.write(reason === null ? "info" : "warning", `The transfer ${outcome}`, {
         copy: id,
@@ -89,7 +90,9 @@ export class Sender implements AsyncDisposable {
       this.#sending?.forget();
       this.#change(
         id,
-        reason === null ? { state: "done", bytes } : { state: "failed", because: reason, ...hints },
+        reason === null
+          ? { state: "done", bytes, ...checksums !== undefined && { checksums } }
+          : { state: "failed", because: reason, ...hints },
       );
     });
     this.#sending = { id, abort, ended, state: running, forget: this.#watch(abort) };

@@ -34,6 +34,12 @@ export interface ReceiverTools {
   endReceivers(target: string): Promise<void>;
   /** Verifies that the backup is complete, and returns its position. */
   verify(target: string): Promise<Copied>;
+  /** Returns `Copied.unverified`. An agent up to 0.6.0 sends no checksums. */
+  compare(
+    target: string,
+    checksums: string | undefined,
+    control: CopyControl,
+  ): Promise<readonly string[]>;
   /** Applies the redo log and sets the owner of the files. */
   prepare(request: CopyRequest, signal: AbortSignal): Promise<void>;
 }
@@ -133,8 +139,9 @@ async function copy(
       "primary, writes will wait for XtraBackup's lock near the end",
   );
   try {
-    await follow(options, id, request, control);
-    return await tools.verify(target);
+    const { checksums } = await follow(options, id, request, control);
+    const copied = await tools.verify(target);
+    return { ...copied, unverified: await tools.compare(target, checksums, control) };
   } catch (error) {
     await callPeer(peers, donor.id, { method: "backup.stop", params: { id }, deadlineMs: stopMs });
     await tools.endReceivers(target);
@@ -148,10 +155,11 @@ async function follow(
   id: string,
   request: CopyRequest,
   control: CopyControl,
-): Promise<void> {
+): Promise<Extract<Sent, { state: "done" }>> {
   const { donor } = request;
   let heardAt = clock.now();
   let session: string | undefined;
+  let statement: string | undefined;
   while (true) {
     control.signal.throwIfAborted();
     const { signal } = control;
@@ -163,11 +171,18 @@ async function follow(
       heardAt = clock.now();
       if (sent.state === "failed") throw await failureOf(peers, donor.id, sent);
       control.progress(progressOf(sent, donor.dataBytes));
-      if (sent.state === "done") return;
+      if (sent.state === "done") return sent;
+      if (sent.blocks !== statement) {
+        statement = sent.blocks;
+        control.report(
+          `warning: on ${donor.id}, ${statement} waits for XtraBackup's backup lock until the ` +
+            'copy ends: to let it run now, use "xenon jobs cancel"',
+        );
+      }
       if (sent.waitsFor !== session) {
         session = sent.waitsFor;
         control.report(
-          `Waiting for ${session} on ${donor.id}, which would block the global read lock`,
+          `Waiting for ${session} on ${donor.id}, which would block XtraBackup's lock`,
         );
       }
     } else if (clock.now() - heardAt > unresponsiveMsMax) {

@@ -17,7 +17,7 @@ const request: CopyRequest = {
   owner: { uid: 1, gid: 1 },
   limits: { parallel: 2, iopsMax: 100, useMemory: "1GB" },
 };
-const copied = { gtids: "", bytes: 900 };
+const copied = { gtids: "", bytes: 900, unverified: [] };
 
 /** A clock that advances only when the test runs a timer. */
 class PatientClock {
@@ -95,6 +95,7 @@ function open(stage: Stage) {
       makeTarget: () => Promise.resolve(),
       endReceivers: (target) => Promise.resolve(void ended.push(target)),
       verify: () => Promise.resolve(copied),
+      compare: () => Promise.resolve([]),
       prepare: () => Promise.resolve(),
       ...receiver,
     },
@@ -167,7 +168,7 @@ Deno.test("copy() polls the donor and verifies the result", async () => {
     bytes.push(bytesDone);
     sent.resolve();
   };
-  assert.equal(await settled(clock, method.copy(request, control({ progress }))), copied);
+  assert.deepEqual(await settled(clock, method.copy(request, control({ progress }))), copied);
   assert.deepEqual([bytes[0], bytes.at(-1)], [400, 950]);
 });
 
@@ -237,7 +238,7 @@ Deno.test("copy() survives a short outage of the donor's agent, but not a long o
     });
     clock.after(unreachableMs, sent.resolve);
     const copying = settled(clock, method.copy(request, control()));
-    if (outcome === "done") assert.equal(await copying, copied);
+    if (outcome === "done") assert.deepEqual(await copying, copied);
     else await assert.rejects(copying, { message: /donor:8801 is unreachable/, retry: "any" });
   }
 });

@@ -17,7 +17,22 @@ const limits = { deadlineMs: 600_000 };
 /** The tool does not recognize a statement that begins with a comment. */
 const report = "/* report */ SELECT SLEEP(600) FROM xenon_demo.numbers LIMIT 1";
 
-export const donorSteps: Steps = {
+/** XtraBackup 8 takes its global read lock only if a MyISAM table exists. */
+function withGlobalLock(steps: Steps): Steps {
+  const wrap = (step: Steps[string]) => async (copies: SshSetup) => {
+    const { primary } = await rolesWithShop(copies.cluster);
+    await primary.sql("CREATE TABLE shop.legacy (id INT PRIMARY KEY) ENGINE=MyISAM");
+    try {
+      await step(copies);
+    } finally {
+      await (await copies.cluster.waitForPrimary()).sql("DROP TABLE shop.legacy");
+      await rolesWithShop(copies.cluster);
+    }
+  };
+  return Object.fromEntries(Object.entries(steps).map(([name, step]) => [name, wrap(step)]));
+}
+
+export const donorSteps = withGlobalLock({
   "the donor's option file cannot change the copy": async ({ cluster }) => {
     const { replica, other: donor } = await rolesWithShop(cluster);
     const undo = donor.configureServer(
@@ -30,7 +45,9 @@ export const donorSteps: Steps = {
     await assertSameShop(cluster);
   },
   "a partial copy does not replace the old data": async (copies) => {
-    const { replica } = await rolesWithShop(copies.cluster);
+    const { primary, replica } = await rolesWithShop(copies.cluster);
+    await primary.sql("ALTER TABLE shop.legacy ENGINE=InnoDB");
+    await rolesWithShop(copies.cluster);
     using _partial = copies.addOption("--databases=mysql sys performance_schema xenon_demo");
     assert.match(
       refusal(await replica.xenon(rebuildme)),
@@ -39,8 +56,10 @@ export const donorSteps: Steps = {
     await assertSameShop(copies.cluster);
   },
   "the lock waits for a long query without blocking writes, and DDL repeats the copy": async (
-    { cluster },
+    copies,
   ) => {
+    const { cluster } = copies;
+    using _ddl = canClone ? copies.addOption("--lock-ddl=OFF") : null;
     const { primary, replica } = await rolesWithShop(cluster);
     await primary.sql("CREATE TABLE shop.brief (id INT PRIMARY KEY)");
     await using query = await startQuery(primary, report);
@@ -118,10 +137,12 @@ export const donorSteps: Steps = {
     await donor.xenonOk(...rebuildme);
     await assertSameShop(cluster);
   },
-};
+});
 
-export const rarerDonorSteps: Steps = {
-  "a table that is truncated during the copy is empty in it": async ({ cluster }) => {
+export const rarerDonorSteps = withGlobalLock({
+  "a table that is truncated during the copy is empty in it": async (copies) => {
+    const { cluster } = copies;
+    using _ddl = canClone ? copies.addOption("--lock-ddl=OFF") : null;
     const { primary, replica } = await rolesWithShop(cluster);
     await primary.sql(
       "CREATE TABLE shop.emptied LIKE shop.plain",
@@ -172,7 +193,7 @@ export const rarerDonorSteps: Steps = {
     await donor.sql(`KILL ${query.id}`);
     await assertSameShop(cluster);
   },
-};
+});
 
 async function rolesWithShop(cluster: SshSetup["cluster"]) {
   const roles = await cluster.roles();
