@@ -70,6 +70,7 @@ export const checks = {
   applier_stopped: ["error", "The applier thread stopped with an error"],
   global_read_lock: ["error", "FLUSH TABLES WITH READ LOCK blocks all writes on the primary"],
   table_locked: ["warning", "LOCK TABLES on the primary prevents a switchover"],
+  ddl_blocked: ["warning", "DDL on the primary waits for a backup lock"],
   applier_blocked: ["warning", "The applier waits for a client's lock"],
   binlog_missing: ["error", "The current binary log or its index was deleted or overwritten"],
   binlog_index_stale: ["warning", "Older binary logs were deleted without PURGE BINARY LOGS"],

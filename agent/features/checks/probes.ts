@@ -122,18 +122,25 @@ export class LockCheck {
     const report = (name: Finding["name"], impact: string, kind?: Lock["kind"]) => {
       const locks = lasting.filter((lock) => lock.kind === (kind ?? lock.kind));
       const message = `${describeLocks(locks)}, which blocks ${impact}`;
-      const release = releaseLocks(locks);
-      const remedy = isDonor && locks.some((lock) => lock.kind === "global")
-        ? {
-          fix:
-            `wait if the lock is XtraBackup's, which ends within seconds; otherwise ${release.fix}`,
-        }
-        : release;
+      const remedy = isDonor ? donorRemedy(locks) : releaseLocks(locks);
       return locks.length === 0 ? [] : [{ name, message, ...remedy, countsAt: Infinity }];
     };
     return of === "applier" ? report("applier_blocked", "the applier") : [
       ...report("global_read_lock", "all writes", "global"),
       ...report("table_locked", "a switchover", "write"),
+      ...report("ddl_blocked", "DDL", "backup"),
     ];
   }
+}
+
+/** Killing XtraBackup's session would fail the copy only at its end. */
+function donorRemedy(locks: readonly Lock[]): { fix: string; sql?: string } {
+  const release = releaseLocks(locks);
+  const wait = (end: string) => ({
+    fix: `wait if the lock is XtraBackup's, which ends ${end}; otherwise ${release.fix}`,
+  });
+  if (locks.some(({ kind }) => kind === "global")) return wait("within seconds");
+  return locks.some(({ kind }) => kind === "backup")
+    ? wait('with the copy, or with "xenon jobs cancel" on the receiving node')
+    : release;
 }
