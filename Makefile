@@ -98,7 +98,7 @@ test-xtrabackup: dist/xenon ## Test copies over ssh with an installed Percona Xt
 	packaging/fetch_tools.sh
 	mysqld=$$(packaging/fetch_series.sh "$$series")
 	export XENON_MYSQLD=$$mysqld XENON_PROGRAM=$$PWD/dist/xenon THOROUGH=1
-	$(RUN_TESTS) --results=.cache/test-results/xtrabackup tests/live/backup/{backup,copy_methods}_test.ts \
+	$(RUN_TESTS) --results=.cache/test-results/xtrabackup tests/live/backup/{backup,copy_engines,copy_methods}_test.ts \
 		tests/live/install/radondb_guide_test.ts
 
 ok: $(DENO) ## Run the pre-commit checks: static checks, unit tests and simulation.
