@@ -25,7 +25,7 @@ function withGlobalLock(steps: Steps): Steps {
     try {
       await step(copies);
     } finally {
-      await (await copies.cluster.waitForPrimary()).sql("DROP TABLE shop.legacy");
+      await (await copies.cluster.waitForPrimary()).sql("DROP TABLE IF EXISTS shop.legacy");
       await rolesWithShop(copies.cluster);
     }
   };
@@ -46,7 +46,7 @@ export const donorSteps = withGlobalLock({
   },
   "a partial copy does not replace the old data": async (copies) => {
     const { primary, replica } = await rolesWithShop(copies.cluster);
-    await primary.sql("ALTER TABLE shop.legacy ENGINE=InnoDB");
+    await primary.sql("DROP TABLE shop.legacy");
     await rolesWithShop(copies.cluster);
     using _partial = copies.addOption("--databases=mysql sys performance_schema xenon_demo");
     assert.match(

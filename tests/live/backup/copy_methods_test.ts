@@ -17,7 +17,9 @@ await testWithHosts(
     const { cluster } = copies;
     if (canClone) await cloneOverFailingLink(test, cluster);
 
-    if (!usesRealTool) installStandin(copies.toolDirectory, await findMysqld(), 3);
+    // A copy of 5.7 has no binary log that would complete its position.
+    const lags = canClone && !usesRealTool;
+    if (lags) installStandin(copies.toolDirectory, await findMysqld(), 3);
     const primary = await cluster.waitHealthy();
     const [replica, other] = cluster.nodes.filter((node) => node !== primary);
     assert.ok(replica !== undefined && other !== undefined);
@@ -51,7 +53,7 @@ await testWithHosts(
       assert.ok(await replica.serverGone());
       const said = await replica.xenonOk("mysql", "rebuildme", "--force");
       assert.match(said, /^Copying data from .* with xtrabackup$/m);
-      if (!usesRealTool) assert.match(said, /^gtid_purged needs no change/m);
+      if (lags) assert.match(said, /^gtid_purged needs no change/m);
       assert.ok(namesIn(logs).includes("other-name.000001"), namesIn(logs).join());
       await assertSameData([primary, replica, other]);
     });
