@@ -46,8 +46,8 @@ export function loopbackNode(setup: NodeSetup): ClusterNode {
 
 export class Cluster<Node extends ClusterNode = ClusterNode> implements AsyncDisposable {
   readonly directory = Deno.makeTempDirSync({ prefix: "xenon-" });
-  /** The initial nodes, without those of `addNode`. */
-  readonly nodes: readonly Node[];
+  /** The initial nodes, without those of `addNode` unless a test puts them here. */
+  nodes: readonly Node[];
   /** The writers' account. It is unprivileged, so that read_only applies to it. */
   readonly account: Account = { user: "writer", password: newSecret() };
   /** Each is also in the file of that name in `directory`. */

@@ -126,7 +126,8 @@ export function readinessFields(
   const repointing = !ahead && server.triedSource !== undefined &&
     server.triedSource !== addressOf(source);
   const idle = server.unapplied === 0 && server.inTransaction === false;
-  const canTakeOver = !writable && !interim && idle && !server.suspect && pendingRequest === null &&
+  const isLastChoice = server.suspect || server.reachable === false || server.unrouted;
+  const canTakeOver = !writable && !interim && idle && !isLastChoice && pendingRequest === null &&
     (ahead || durable.lastLeader?.term === term) &&
     config.positions.contains(server.position, base.position);
   return { ...repointing && { repointing }, ...canTakeOver && { canTakeOver } };

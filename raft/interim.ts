@@ -12,11 +12,11 @@ import { heartbeats, resign } from "./leader.ts";
 import { hasAnswered, isNeverPrimary } from "./peer_status.ts";
 import { divergedBy, readOnlyBy, withErrant } from "./errant.ts";
 import { otherVoters } from "./quorum.ts";
-import type { Reason } from "./reason.ts";
+import type { Reason, ReasonName } from "./reason.ts";
 import { reasonMessage } from "./reason_messages.ts";
 import { ineligibleReason } from "./eligibility.ts";
-import type { VoteReply } from "./message.ts";
-import { compareSuspicion, failsPromotion, readOnlyPolicy } from "./priority.ts";
+import type { Vote, VoteReply } from "./message.ts";
+import { compareSuspicion, lagClass, type Policy, readOnlyPolicy } from "./priority.ts";
 
 /**
  * The term marker is acknowledged, so other servers have all of this server's data. It stays
@@ -28,7 +28,7 @@ export function interim(
   at: Millis,
   reason: Reason,
 ): Step {
-  const suspectInterimAt = reason.name === "data_suspect" ? at : state.suspectInterimAt;
+  const suspectInterimAt = isLastChoice(reason) ? at : state.suspectInterimAt;
   const next: Leader = { ...state, stage: "interim", suspectInterimAt };
   const again = { name: "elected_again" } as const;
   const [answered, answers] = finishRequest(next, { kind: "campaign", refused: reason });
@@ -58,7 +58,7 @@ export function transferFromInterim(config: Config, state: Leader, at: Millis): 
   if (why !== null) return resign(config, state, { at, why });
   const others = bySuitability(config, state).filter((id) =>
     !isNeverPrimary(state, id) &&
-    !(reason.name === "data_suspect" && compareSuspicion(state.replies[id] ?? {}, {}) > 0)
+    (!isLastChoice(reason) || isBetter(state.replies[id] ?? {}, reason.name))
   );
   // Report the successors' blockers during the promotion too.
   const ready: Leader = { ...state, stage: "interim" };
@@ -84,7 +84,7 @@ export function transferFromInterim(config: Config, state: Leader, at: Millis): 
 
 /** Why this node may become the primary after all, which takes a new election. */
 function reasonToReelect(config: Config, state: Leader, at: Millis): Reason | null {
-  if (state.diverged?.name === "data_suspect") {
+  if (state.diverged && isLastChoice(state.diverged)) {
     const waitedMs = at - (state.suspectInterimAt ?? at);
     return waitedMs >= config.transferMs ? { name: "suspect_not_replaced" } : null;
   }
@@ -125,25 +125,51 @@ function successorRefusal(
 // acknowledged transaction still reaches the next primary. Among nodes with equal GTID sets a suspect
 // one ranks last (see priority.ts). If it is elected anyway, it is an interim leader, provided that one
 // of its voters can take over. Otherwise it becomes the primary: suspicion alone never keeps writes down.
+// The same applies to a node that clients would not reach, at the virtual IP or through a load balancer.
 
-/** The field of a granted vote. Only a suspect candidate asks for it. */
+function lastChoiceReason({ reachable, suspect, unrouted }: Policy): Reason | null {
+  if (reachable === false) return { name: "virtual_ip_unreachable" };
+  if (suspect) return { name: "data_suspect" };
+  return unrouted ? { name: "load_balancer_missing" } : null;
+}
+
+function isLastChoice({ name }: Reason): boolean {
+  return ["virtual_ip_unreachable", "data_suspect", "load_balancer_missing"].includes(name);
+}
+
+/** Whether `node` should take over from an interim leader with this reason. */
+function isBetter(node: Policy, than: ReasonName): boolean {
+  const leader = than === "load_balancer_missing" ? { unrouted: true } : { suspect: true };
+  return compareSuspicion(node, leader) < 0;
+}
+
+/** The fields of a vote request that ask the voters whether they can take over. */
+export function lastChoiceFields(server: Policy): Pick<Vote, "suspect" | "unrouted"> {
+  if (server.suspect || server.reachable === false) return { suspect: true };
+  return server.unrouted ? { unrouted: true } : {};
+}
+
+/** The field of a granted vote. */
 export function takeOverField(
   config: Config,
   voter: Follower,
-  { suspect }: { readonly suspect?: boolean },
+  candidate: Pick<Vote, "suspect" | "unrouted">,
 ): Pick<VoteReply, "canTakeOver"> {
-  const able = !voter.server.suspect && !failsPromotion(voter.server) &&
+  // The clients of other load balancers would have to wait for this backlog.
+  if (candidate.unrouted && lagClass(voter.server) > 0) return {};
+  const able = compareSuspicion(voter.server, candidate) < 0 &&
     ineligibleReason(config, voter) === null;
-  return suspect && able ? { canTakeOver: true } : {};
+  return able ? { canTakeOver: true } : {};
 }
 
 /** Why the winner of an election stays read-only; null if an operator chose it or paused failovers. */
 export function suspectInterim(config: Config, state: Candidate): Reason | null {
   const { server, votes, pendingRequest, paused, suspectInterimAt } = state;
-  if (!server.suspect || pendingRequest?.kind === "campaign" || paused) return null;
+  const reason = lastChoiceReason(server);
+  if (reason === null || pendingRequest?.kind === "campaign" || paused) return null;
   // Such a node is an interim leader anyway, without a time limit.
   if (readOnlyPolicy(config) !== null) return null;
   // It has already tried, and no other node became the primary.
   if (suspectInterimAt !== null) return null;
-  return Object.values(votes).some((vote) => vote.canTakeOver) ? { name: "data_suspect" } : null;
+  return Object.values(votes).some((vote) => vote.canTakeOver) ? reason : null;
 }

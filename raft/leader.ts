@@ -377,10 +377,15 @@ export function resign(
   const [next, effects] = fenceServer(resigned, how.why);
   const announcements = toAll(others, { kind: "resign", term });
   // The fence of a healthy server starts first, while the replicas acknowledge its last commits.
-  const ordered = how.why.name === "successor_missing"
+  const ordered = isOrderly(how.why)
     ? [...effects, ...announcements]
     : [...announcements, ...effects];
   return [next, [persisting(durable), ...ordered]];
+}
+
+/** Whether a leader that resigns for this reason has a healthy server and connected replicas. */
+export function isOrderly({ name }: Pick<Reason, "name">): boolean {
+  return name === "successor_missing" || name === "virtual_ip_unreachable";
 }
 
 /** During a pause no successor is named: the leader is elected again once its server is back. */

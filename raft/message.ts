@@ -138,6 +138,8 @@ export interface HeartbeatReply {
   /** In all messages, omitted for the highest priority and by older releases. */
   readonly priority?: number;
   readonly suspect?: boolean;
+  readonly reachable?: boolean;
+  readonly unrouted?: boolean;
   readonly zone?: string;
   readonly pause?: PauseNotice;
 }
@@ -158,6 +160,8 @@ export interface PreVote extends Partial<Pick<Durable, "checked">> {
   readonly unapplied: number;
   readonly priority?: number;
   readonly suspect?: boolean;
+  readonly reachable?: boolean;
+  readonly unrouted?: boolean;
   readonly zone?: string;
   readonly pause?: PauseNotice;
 }
@@ -179,7 +183,9 @@ export interface PreVoteReply {
 
 export interface Vote extends Partial<Pick<Durable, "checked">> {
   readonly kind: "vote";
+  /** Also set if clients cannot reach the candidate, so that older voters offer to take over. */
   readonly suspect?: boolean;
+  readonly unrouted?: boolean;
   readonly term: number;
   /** The previous leader demoted its server in favor of this candidate. */
   readonly transferGranted: boolean;
@@ -207,7 +213,7 @@ export interface VoteReply {
   readonly membership: Membership | null;
   /** Time since this voter heard the old leader; null if it never heard one. */
   readonly leaderSilentMs: Millis | null;
-  /** For a suspect candidate: this voter is eligible and not suspect. */
+  /** For a suspect or unrouted candidate: this voter is eligible, and a better primary. */
   readonly canTakeOver?: boolean;
 }
 
@@ -229,6 +235,8 @@ export interface ResignReply {
   readonly unappliedMs?: Millis;
   readonly priority?: number;
   readonly suspect?: boolean;
+  readonly reachable?: boolean;
+  readonly unrouted?: boolean;
   readonly zone?: string;
   /** See `ServerView`. */
   readonly healthWarning: string | null;

@@ -1,7 +1,8 @@
 /**
  * Preference among nodes with equal data; data is always compared first. A node that must stay
- * read-only ranks last (see interim.ts), preceded by nodes whose promotion would fail, by suspect nodes
- * (see interim.ts), and by nodes whose apply backlog would prolong the write downtime.
+ * read-only ranks last (see interim.ts), preceded by nodes whose promotion would fail or not reach the
+ * clients, by suspect nodes (see interim.ts), by nodes that a load balancer does not know, and by nodes
+ * whose apply backlog would prolong the write downtime.
  */
 import type { Reason } from "./reason.ts";
 import type { Config, Millis, NodeId, ServerView } from "./types.ts";
@@ -15,9 +16,11 @@ const unappliedMsMax = 500;
 /** So many transactions can be in transit on a replica that keeps up. */
 export const inTransitMax = 16;
 
-/** A node's configured priority and zone, and whether its data is suspect. */
+/** A node's configured priority and zone, and what `ServerView` has against its promotion. */
 export interface Policy {
   readonly suspect?: boolean;
+  readonly reachable?: boolean;
+  readonly unrouted?: boolean;
   readonly healthWarning?: string | null;
   readonly priority?: number;
   readonly zone?: string;
@@ -60,8 +63,13 @@ export function comparePreference(one: Preference, other: Preference, zone = "")
 }
 
 export function compareSuspicion(one: Policy, other: Policy): number {
-  const rank = (node: Policy) => failsPromotion(node) ? 2 : Number(node.suspect ?? false);
-  return rank(one) - rank(other);
+  return suspicionRank(one) - suspicionRank(other);
+}
+
+function suspicionRank(node: Policy): number {
+  if (failsPromotion(node)) return 4;
+  if (node.reachable === false) return 3;
+  return node.suspect ? 2 : Number(node.unrouted ?? false);
 }
 
 const promotionBlockers = [
@@ -112,13 +120,15 @@ export function isNeverWritable({ ineligibleName }: { readonly ineligibleName?: 
 /** The message fields that rank this node. */
 export function policyField(
   { priority, superIdle, zone }: Config,
-  { suspect }: ServerView,
+  { suspect, reachable, unrouted }: ServerView,
 ): Policy {
   const reported = superIdle ? 0 : priority;
   return {
     ...reported === PRIORITY_MAX ? {} : { priority: reported },
     ...zone === "" ? {} : { zone },
     ...suspect && { suspect },
+    ...reachable !== undefined && { reachable },
+    ...unrouted && { unrouted },
   };
 }
 

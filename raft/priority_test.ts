@@ -42,3 +42,9 @@ Deno.test("a low priority delays the campaign, and the highest does not", () => 
   const wait = (priority: number) => priorityWaitMs({ priority } as Config, 500);
   assert.deepEqual([100, 50, 1].map(wait), [0, 250, 495]);
 });
+
+Deno.test("a node that clients would not reach ranks last, whatever its priority", () => {
+  const order = [{ priority: 1 }, { unrouted: true }, { suspect: true }, { reachable: false }]
+    .map((node) => ({ ...node, unapplied: 0 }));
+  assert.deepEqual(order.toReversed().sort((one, other) => comparePreference(one, other)), order);
+});

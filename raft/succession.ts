@@ -6,7 +6,12 @@ import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "./types.t
 import type { Step } from "./common.ts";
 import { ackers, quorum, voters } from "./quorum.ts";
 import { onTransferFailed } from "./operator.ts";
-import { comparePreference, isNeverWritable } from "./priority.ts";
+import {
+  comparePreference,
+  compareSuspicion,
+  isNeverWritable,
+  type Preference,
+} from "./priority.ts";
 import { dataRefusal } from "./vote.ts";
 import { isVipReleased, successionDeadline } from "./timing.ts";
 
@@ -70,8 +75,8 @@ function decide(config: Config, state: State, succession: Succession): Step {
 }
 
 /**
- * An eligible node that has the data of all others. Ties are broken by absence of health warnings,
- * then preference (`priority.ts`), then lowest id.
+ * An eligible node that has the data of all others. Ties are broken by absence of suspicion and of
+ * health warnings, then preference (`priority.ts`), then lowest id.
  */
 function bestOf(config: Config, state: State, succession: Succession): NodeId | null {
   const membership = state.durable.membership;
@@ -95,12 +100,13 @@ function bestOf(config: Config, state: State, succession: Succession): NodeId | 
       return dataRefusal(config, membership.cluster, { candidate, promised }) === null;
     });
   });
-  const reported = (id: NodeId) => succession.replies[id] ?? { unapplied: Infinity };
+  const reported = (id: NodeId): Preference => succession.replies[id] ?? { unapplied: Infinity };
   const hasWarning = (id: NodeId) => Number(succession.replies[id]?.healthWarning !== null);
   // A read-only node is chosen only if no other node has all the data.
   const readOnly = (id: NodeId) => Number(succession.replies[id]?.ineligible !== null);
   const [best] = complete.toSorted((one, other) =>
-    readOnly(one) - readOnly(other) || hasWarning(one) - hasWarning(other) ||
+    readOnly(one) - readOnly(other) || compareSuspicion(reported(one), reported(other)) ||
+    hasWarning(one) - hasWarning(other) ||
     comparePreference(reported(one), reported(other), config.zone)
   );
   return best ?? null;

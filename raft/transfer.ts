@@ -164,6 +164,10 @@ export function transferRefusal(
     return { name: "successor_emptied", node };
   }
   if (reply.healthWarning === "agent_login_failed") return { name: "successor_login_failed", node };
+  const servesClients = state.stage === "leading" && state.server.reachable && !isStopping(state);
+  if (servesClients && reply.reachable === false) {
+    return { name: "successor_without_clients", node };
+  }
   const transactions = unreplicableSet(config, state, node);
   if (transactions !== EMPTY_POSITION) {
     return { name: "successor_out_of_reach", node, transactions };
@@ -330,6 +334,9 @@ export function transferDemoted(config: Config, state: Leader, event: OperationD
   const { transfer } = state;
   if (transfer === null || transfer.stage !== "demoting") return [state, []];
   if (event.kind !== "demoted") {
+    if (fencesAfterFailure(config, state, event.at)) {
+      return resign(config, state, { at: event.at, why: { name: "virtual_ip_unreachable" } });
+    }
     return cancel(config, state, { at: event.at, reason: failureOf(event) });
   }
   const { candidate, takeover } = transfer;
@@ -360,6 +367,18 @@ export function transferDemoted(config: Config, state: Leader, event: OperationD
     ...answer(closed, takeover, null),
     { kind: "log", message: reasonMessage(why) },
   ]];
+}
+
+/**
+ * Whether a failed demotion must end in a fence. Clients that have lost the virtual IP cannot release
+ * the locks or end the transactions that prevent a switchover.
+ */
+function fencesAfterFailure(config: Config, state: Leader, at: Millis): boolean {
+  const { stage, paused, transfer, replies, server: { vipDownSince = Infinity } } = state;
+  if (stage !== "leading" || paused || transfer === null || state.pendingRequest) return false;
+  const id = transfer.candidate;
+  return at - vipDownSince >= config.electionMs && replies[id]?.reachable === true &&
+    hasAnswered(config, state, { id, at });
 }
 
 /** Records the resignation and the vote for the next term in one write. */

@@ -267,6 +267,12 @@ export interface ServerView {
   readonly healthWarning: string | null;
   /** Its data may differ although its GTID set does not; see interim.ts. */
   readonly suspect?: boolean;
+  /** Whether clients of the virtual IP would reach it as the primary; absent if that is unknown. */
+  readonly reachable?: boolean;
+  /** Since when the virtual IP has had no link, or could not be renewed. */
+  readonly vipDownSince?: Millis;
+  /** A load balancer checks other members, but not this one. */
+  readonly unrouted?: boolean;
   /** mysqld has exited repeatedly. Such a server is also suspect. */
   readonly crashing?: boolean;
   /**

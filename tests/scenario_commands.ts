@@ -211,6 +211,7 @@ function view(words: Words, state: State): ServerView {
     unapplied: number(words, "unapplied", 0),
     applying: null,
     suspect: words.given.has("suspect"),
+    ...reachWords(words),
     healthWarning: words.given.get("healthWarning") ?? null,
     received: positionOf(words, "received"),
     relayLog: relayLog(words),
@@ -308,9 +309,17 @@ function pauseNotice(words: Words): { readonly pause?: PauseNotice } {
   return number && leftMs !== undefined ? { pause: { number, leftMs, reason: "" } } : {};
 }
 
+function reachWords({ given }: Words): Pick<Policy, "reachable" | "unrouted"> {
+  return {
+    ...given.has("unreachable") && { reachable: false },
+    ...given.has("unrouted") && { unrouted: true },
+  };
+}
+
 function policyWord(words: Words): Policy {
   return {
     ...words.given.has("suspect") && { suspect: true },
+    ...reachWords(words),
     ...words.given.has("priority") ? { priority: number(words, "priority", 0) } : {},
     ...words.given.has("zone") ? { zone: text(words, "zone", "") } : {},
   };

@@ -5,7 +5,7 @@ import {
   type StatusResult,
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
-import { healthyAndCaughtUp, primaryServesClients } from "../../agent/shared/cluster/conditions.ts";
+import { clientsReachPrimary, healthyAndCaughtUp } from "../../agent/shared/cluster/conditions.ts";
 import { statusWithConditions } from "../../agent/shared/cluster/member_problems.ts";
 import {
   joinLines,
@@ -129,7 +129,7 @@ async function showStatus(
 ): Promise<Outcome> {
   if (!wait && !waitPrimary) return await showView(context, clusterStatus, watch);
   const { gathered, failed } = await waitUntil(await openCluster(context), {
-    condition: wait ? healthyAndCaughtUp() : primaryServesClients,
+    condition: wait ? healthyAndCaughtUp() : clientsReachPrimary,
     wanted: wait ? "a healthy cluster" : "a writable primary",
     limitMs: waitMs(context),
     deadlineMs: roundDeadlineMs,

@@ -1,6 +1,9 @@
 /** The last step of `xenon join`: starts the cluster, joins it, or takes the place of a dead member. */
 import { callEach } from "../../agent/base/schemas/calls.ts";
-import type { Gathered } from "../../agent/shared/cluster/gather.ts";
+import { describe } from "../../agent/base/schemas/checks.ts";
+import { unknownToBalancers } from "../../agent/shared/checks/balancers.ts";
+import { oneLine } from "../../agent/shared/cluster/text.ts";
+import { type Gathered, statusesOf } from "../../agent/shared/cluster/gather.ts";
 import { lacksServers } from "../../agent/shared/cluster/conditions.ts";
 import { changeDeadlineMs, workDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
@@ -97,7 +100,25 @@ export async function enterCluster(joining: Joining, { view }: Gathered): Promis
   const joined = contacts === undefined || addsFirst || complete.includes(local);
   if (!joined) await change(idle ? "addidle" : "add", local);
   if (dead !== undefined) env.report(`Replaced ${dead}`);
-  return dead !== undefined || !joined;
+  const changed = dead !== undefined || !joined;
+  // The load balancers already know the address of a member that was replaced in place.
+  if (changed && replace !== local && !joining.settings.raft.witness) await nameBalancers(joining);
+  return changed;
+}
+
+/** Names the load balancers that check the other members, but not this one. */
+async function nameBalancers(joining: Joining): Promise<void> {
+  const { local } = joining.cluster;
+  const statuses = statusesOf((await gatherMembers(joining)).nodes);
+  const balancersOf = (members: typeof statuses) =>
+    new Set(
+      members.flatMap(({ clients }) => clients?.balancers ?? []).map(({ address }) => address),
+    );
+  const missing = balancersOf(statuses).difference(
+    balancersOf(statuses.filter(({ id }) => id === local)),
+  );
+  if (missing.size === 0) return;
+  joining.env.report(`Warning: ${oneLine(describe(unknownToBalancers(local, [...missing])))}`);
 }
 
 /** The issuer and the hosts that it has invited. */

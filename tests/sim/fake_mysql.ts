@@ -9,6 +9,7 @@ import { ErrantRecord } from "./errant.ts";
 import { compactPositions, MARKER, type Transaction, TransactionSet } from "./transactions.ts";
 import type { Flaws } from "./flaws.ts";
 import type { Connection } from "./replication.ts";
+import type { ServerView } from "../../raft/types.ts";
 
 /** A client connection with at most one write. */
 export interface Session {
@@ -101,6 +102,8 @@ export class FakeServer {
   applierFails = false;
   /** A broken server never starts again, and a crashing one is known to keep exiting. */
   damage: "broken" | "crashing" | null = null;
+  reach: Pick<ServerView, "reachable" | "vipDownSince" | "unrouted"> = {};
+  tableLocked = false;
   /** An operator stopped the applier, or set a delay longer than the run. */
   hold: "stopped" | "delayed" | null = null;
   /** The agent's dump sessions that never acknowledge. */

@@ -1,11 +1,21 @@
 /**
  * Bugs that can be injected into the model's servers and procedures. The simulator must find each.
  */
+import type { State } from "../../raft/state.ts";
+import type { Config } from "../../raft/types.ts";
+
+interface RuleInput {
+  readonly config: Config;
+  readonly state: State;
+}
+
 export interface Flaws {
   /** A restarted server is writable at once. */
   readonly bootsOpen?: boolean;
   /** A restarted server keeps replicating from its old source. */
   readonly bootsReplicating?: boolean;
+  /** Changes what decides the switchover from a primary that clients cannot reach. */
+  readonly switchoverRuleSees?: (given: RuleInput) => RuleInput;
   /** The vote does not stop the receiver. */
   readonly freezeLeavesReceiver?: boolean;
   /** The reported GTID set omits received but unapplied transactions. */

@@ -26,6 +26,8 @@ export class Operators {
   readonly #leaving = new Map<string, number>();
   /** Nodes whose last confirmed state is disabled. */
   readonly off = new Set<number>();
+  /** A pause continues after the faults. */
+  keepsPause = false;
   readonly #switching = new Map<string, "disable" | "enable">();
   readonly #callbacks = new Map<number, (succeeded: boolean) => void>();
   #request = 0;
@@ -108,7 +110,7 @@ export class Operators {
 
   /** After the faults, enables every disabled node. */
   enableAll(): void {
-    if (this.#agents.some(({ state }) => state?.paused)) this.#pause(0);
+    if (!this.keepsPause && this.#agents.some(({ state }) => state?.paused)) this.#pause(0);
     for (const agent of this.#agents) {
       if (agent.disk.disabled) this.report("enable", agent.index, 0);
     }

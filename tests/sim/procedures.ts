@@ -193,6 +193,9 @@ export function* fillMarkers(anyRun: Site, term: number): Procedure {
 export function* demote(anyRun: Site, limitMs: number): Procedure {
   const site = bound(anyRun);
   const { server, flaws } = site;
+  if (server.tableLocked && server.writable) {
+    throw new ProcedureFailed("a session holds LOCK TABLES");
+  }
   yield* stopWrites(site, limitMs);
   site.at("closeStep");
   const position = yield* statement(site, () => reportedPosition(server, flaws));

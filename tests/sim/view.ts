@@ -54,7 +54,8 @@ export function viewOf(
     unapplied: server.relay.length - server.applied,
     applying: null,
     inTransaction: server.applierBusy || server.commitsWait,
-    healthWarning: null,
+    healthWarning: server.reach.vipDownSince === undefined ? null : "virtual_address",
+    ...server.reach,
     ...server.damage === "crashing" && { crashing: true, suspect: true },
     ...server.relayLog.seen(server.receiver.source !== null),
     ...forgets(server),
@@ -92,6 +93,7 @@ export function sameView(left: ServerView, right: ServerView): boolean {
     left.acknowledged === right.acknowledged && left.waitsFor === right.waitsFor &&
     left.hostRestartForgets === right.hostRestartForgets &&
     left.relayLog?.name === right.relayLog?.name && left.relayLog?.file === right.relayLog?.file &&
+    left.reachable === right.reachable &&
     left.purged === right.purged && left.relayLogLost === right.relayLogLost;
 }
 

@@ -1,9 +1,25 @@
 /**
- * Detects a host name that resolves to loopback. Debian's installer maps it to 127.0.1.1 in
- * /etc/hosts, so an agent that binds to that name is unreachable from other hosts.
+ * The addresses of this host. Its name may resolve to loopback: Debian's installer maps it to 127.0.1.1
+ * in /etc/hosts, so an agent that binds to that name is unreachable from other hosts.
  */
 import { lookup } from "node:dns/promises";
 import { isIpv4, isLoopback } from "../config/endpoint.ts";
+import { sameAddress } from "../config/ip_address.ts";
+
+export function hasAddress(wanted: string): boolean {
+  return Deno.networkInterfaces().some(({ address }) => sameAddress(address, wanted));
+}
+
+/** Whether a connection comes from the member's own host. Members on loopback have no own host. */
+export function isFromOwnHost(remote: string, memberHost: string): boolean {
+  if (isLoopback(memberHost)) return false;
+  try {
+    return isLoopback(remote) || hasAddress(remote);
+  } catch {
+    // A sandbox may hide the interfaces, which must not fail a health check.
+    return true;
+  }
+}
 
 /** The loopback address that a non-local name resolves to; otherwise "". */
 export async function localAddressOf(name: string, find = firstAddress): Promise<string> {

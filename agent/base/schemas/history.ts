@@ -24,6 +24,11 @@ export interface Won extends RecordBase {
   readonly steps: readonly HistoryStep[];
   /** Time from its first step until its server was writable, or null. */
   readonly openMs: number | null;
+  /**
+   * Present if clients could not reach the virtual IP at that time: how much later they could, or null.
+   * Since 0.7.0.
+   */
+  readonly reachedMs?: number | null;
 }
 
 /** Recorded by the former leader. */
@@ -38,7 +43,7 @@ export interface Lost extends RecordBase {
   readonly downtimeMs: number | null;
   /** Its rewound GTIDs. */
   readonly givenUp: string;
-  /** What asked for a switchover: leave, disable or binlog_missing. */
+  /** What asked for a switchover: leave, disable, or the name of a health warning. */
   readonly pendingRequest: string | null;
 }
 
@@ -104,6 +109,7 @@ const wonSchema = v.object({
   votes: v.array(v.object({ node: text, granted: text, held: v.nullable(text) })),
   steps: v.array(v.object({ name: text, sentence: text, ms: number })),
   openMs: v.nullable(number),
+  reachedMs: v.exactOptional(v.nullable(number)),
 });
 const lostSchema = v.object({
   kind: v.literal("lost"),
@@ -202,6 +208,7 @@ export const disturbanceKinds = {
   mysql: "the primary's MySQL did not respond",
   acknowledgements: "commits waited for replicas",
   agent_restart: "the leader's agent restarted",
+  virtual_ip: "clients could not reach the virtual IP",
 } as const;
 
 export type DisturbanceKind = keyof typeof disturbanceKinds;

@@ -67,6 +67,8 @@ const reasonName = v.exactOptional(id);
 const unapplied = v.optional(count, 0);
 const unappliedMs = v.exactOptional(count);
 const suspect = v.exactOptional(v.boolean());
+const reachable = v.exactOptional(v.boolean());
+const unrouted = v.exactOptional(v.boolean());
 const priority = v.exactOptional(count);
 const zone = v.exactOptional(text);
 const warning = v.optional(v.nullable(id), null);
@@ -191,6 +193,8 @@ const messageSchema = v.variant("kind", [
     source: sourceSchema,
     priority,
     suspect,
+    reachable,
+    unrouted,
     zone,
     pause: pauseNotice,
   }),
@@ -204,6 +208,8 @@ const messageSchema = v.variant("kind", [
     unapplied,
     priority,
     suspect,
+    reachable,
+    unrouted,
     zone,
     pause: pauseNotice,
   }),
@@ -221,6 +227,7 @@ const messageSchema = v.variant("kind", [
   v.object({
     kind: v.literal("vote"),
     suspect,
+    unrouted,
     term: count,
     consented: v.optional(v.boolean(), false),
     membership: membershipSchema,
@@ -241,6 +248,8 @@ const messageSchema = v.variant("kind", [
     unappliedMs,
     priority,
     suspect,
+    reachable,
+    unrouted,
     zone,
     trouble: warning,
     unfit: reason,

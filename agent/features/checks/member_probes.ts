@@ -15,12 +15,15 @@ import { Durations } from "../../shared/checks/durations.ts";
 import { checkReachable } from "../../shared/checks/logins.ts";
 import { statusOrNull } from "../peer_calls.ts";
 import { checkAcknowledgers, checkUpgrade, ownConflicts } from "../../shared/checks/members.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
 
 export interface MemberProbesOptions
   extends Pick<Context, "protocol" | "clock" | "peers" | "state"> {
   readonly nodeInfo: () => NodeInfo;
   readonly administration: Pick<Administration, "acknowledgers" | "readers">;
   readonly store: Pick<Store, "current" | "remember">;
+  /** Receives the statuses of the other members that responded. */
+  readonly onStatuses?: (others: readonly NodeStatus[]) => void;
 }
 
 /** Only the readers of a primary can receive transactions that are later rewound. */
@@ -56,10 +59,12 @@ export class MemberProbes {
     // A server that does not respond is reported elsewhere.
     const sessions = waitsForAcks ? await administration.acknowledgers().catch(() => []) : [];
     const statuses = await Promise.all(others.map(({ id }) => statusOrNull(peers, id, 2_000)));
+    const responded = statuses.filter((status) => status !== null);
+    this.options.onStatuses?.(responded);
     const [self, primary, at] = [nodeInfo(), leaderOf(protocol, state()), clock.now()];
     found([
       ...ownConflicts(self, others, { durations: this.conflicts, at }),
-      ...checkReachable(protocol.id, statuses.filter((status) => status !== null)),
+      ...checkReachable(protocol.id, responded),
       ...checkUpgrade(self, others, primary),
       ...this.checkPurged(self, others.find(({ id }) => id === primary)),
       ...checkAcknowledgers(sessions, uuids, { durations: this.acknowledgers, at }),

@@ -13,9 +13,6 @@ import {
 } from "../../../mysql/facts/locks.ts";
 import { applyingMsOf } from "../../../raft/priority.ts";
 import { sameRun } from "../../../raft/uncertain.ts";
-import type { ServerView } from "../../../raft/types.ts";
-import { readListenAddress } from "../../../mysql/client/listen_address.ts";
-import { unboundVirtualIp } from "../../shared/checks/remedies.ts";
 import { BinaryLogCheck, type BinaryLogCheckOptions } from "./binary_logs.ts";
 import { LoginProbes, type LoginProbesOptions } from "./login_probes.ts";
 import { MemberProbes, type MemberProbesOptions } from "./member_probes.ts";
@@ -63,8 +60,6 @@ export class HealthProbes {
     }, 0);
     add(1_000, () => binaryLogs.run(), -firstMs);
     add(1_000, async () => reportFindings("promotion", await options.checkPromotion()), -firstMs);
-    const { vip } = options.config;
-    if (vip !== null && !protocol.witness) add(2_500, bindAddressCheck(options, vip.address), 0);
     add(500, async () => {
       if (locksOutReplica(options)) await administration.makeRoom();
     }, 0);
@@ -81,26 +76,6 @@ export class HealthProbes {
   stop(): void {
     for (const [task] of this.#tasks) task.stop();
   }
-}
-
-/** Reads bind_address once for each mysqld process, because only a restart changes it. */
-function bindAddressCheck({ state, facts, query, reportFindings }: Options, vip: string) {
-  let checked: ServerView["incarnation"] = null;
-  return async () => {
-    const { incarnation } = state().server;
-    if (facts() === null || sameRun(checked, incarnation)) return;
-    // A server that does not respond is reported elsewhere.
-    const listenAddress = await readListenAddress(query).catch(() => null);
-    if (listenAddress === null) return;
-    checked = incarnation;
-    const result = unboundVirtualIp(listenAddress, vip);
-    const name = "virtual_address_unbound";
-    const isCurrent = () => sameRun(incarnation, state().server.incarnation);
-    reportFindings(
-      "bind_address",
-      () => result && isCurrent() ? [{ name, ...result, countsAt: Infinity }] : [],
-    );
-  };
 }
 
 /** Whether this node is the leader, and a replica reports that it gets no connection here. */

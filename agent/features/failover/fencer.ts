@@ -17,6 +17,7 @@ import { incarnationOf } from "../watch/view.ts";
 import type { Watch } from "../watch/watch.ts";
 import type { Context } from "../context.ts";
 import type { ServerProcess } from "../../../mysql/server/server_process.ts";
+import { isOrderly } from "../../../raft/leader.ts";
 
 export interface FencerOptions extends Pick<Context, "config" | "clock" | "log"> {
   readonly store: { readonly current: Pick<Store["current"], "durable"> };
@@ -58,7 +59,7 @@ const exitPollMs = 5;
 export function fenceRequestOf({ name }: Reason): FenceRequest {
   return {
     superseded: name === "later_term" || name === "later_leader",
-    orderly: name === "successor_missing",
+    orderly: isOrderly({ name }),
     isolated: name === "quorum_silent" || name === "later_term",
   };
 }

@@ -59,6 +59,12 @@ export class DisturbanceRecorder {
       this.normalAt.delete("acknowledgements");
       this.record("acknowledgements", at - waitedSince);
     }
+    const downSince = this.normalAt.get("virtual_ip");
+    if (state.server.reachable === false) this.normalAt.set("virtual_ip", downSince ?? at);
+    else if (downSince !== undefined) {
+      this.normal("virtual_ip", at);
+      this.normalAt.delete("virtual_ip");
+    }
   }
 
   /** More than one heartbeat must be missing. */

@@ -84,7 +84,8 @@ export class Recorder {
 
   /** Until the drain, a demotion only waits for running statements. */
   draining(at: Millis): void {
-    if (this.#demotingAt !== null) this.#demotingAt = { at, date: this.#options.date() };
+    if (this.#demotingAt === null) return;
+    this.#demotingAt = { at: this.#service.unreachableSince ?? at, date: this.#options.date() };
   }
 
   /** Records the progress of a promotion. */
@@ -150,13 +151,25 @@ export class Recorder {
     } else {
       this.#demotingAt = null;
     }
+    this.#onReachable(state, at);
     const opened = state.stage === "leading" &&
       (former.role !== "leader" || former.stage === "promoting");
     if (!opened || this.#won === null || this.#campaign === null) return;
     this.#step("open", state.readOnly ? "serves reads" : "is writable", at);
-    this.#recordWon({ ...this.#won, openMs: Math.round(at - this.#campaign.at) });
+    this.#recordWon({
+      ...this.#won,
+      openMs: Math.round(at - this.#campaign.at),
+      ...state.server.reachable === false && { reachedMs: null },
+    });
     this.#onWritable(state.durable.term, at);
     this.#campaign = null;
+  }
+
+  /** Completes the record of a primary that clients could not reach after its promotion. */
+  #onReachable({ server, stage }: Leader, at: Millis): void {
+    const since = this.#service.unreachableSince;
+    if (this.#won?.reachedMs !== null || stage !== "leading" || !server.reachable) return;
+    if (since !== null) this.#recordWon({ ...this.#won, reachedMs: Math.round(at - since) });
   }
 
   #elected(former: State, state: Leader, at: Millis): void {
@@ -219,9 +232,7 @@ export class Recorder {
       opened: former.stage === "leading",
       downtimeMs: null,
       givenUp: "",
-      pendingRequest: former.server.healthWarning === "binlog_missing"
-        ? "binlog_missing"
-        : former.pendingRequest && requestNames[former.pendingRequest.kind],
+      pendingRequest: switchoverCause(former),
     });
   }
 
@@ -258,7 +269,7 @@ export class Recorder {
   }
 
   #recordWon(won: Won): void {
-    const steps = truncateSteps([...this.#campaign?.steps ?? []]);
+    const steps = truncateSteps([...this.#campaign?.steps ?? won.steps]);
     this.#won = { ...won, steps, revision: won.revision + 1 };
     this.#options.record(this.#won);
   }
@@ -277,6 +288,13 @@ const phaseSteps = {
 } as const;
 const requestNames = { campaign: "stand", leave: "leave", disable: "disable" } as const;
 
+function switchoverCause({ server, pendingRequest, diverged }: Leader): Lost["pendingRequest"] {
+  if (server.healthWarning === "binlog_missing") return "binlog_missing";
+  if (pendingRequest !== null) return requestNames[pendingRequest.kind];
+  if (server.reachable === false) return "virtual_address";
+  return diverged?.name === "load_balancer_missing" ? diverged.name : null;
+}
+
 function campaignCause(former: State, state: Candidate): CampaignCause {
   if (state.transferGranted) return "named";
   if (state.pendingRequest?.kind === "campaign") return "asked";
@@ -288,9 +306,11 @@ function campaignCause(former: State, state: Candidate): CampaignCause {
 
 // Tracks when the primary last served writes, which is where a write downtime begins. Under load
 // that is its last commit. An idle primary serves writes for as long as it responds. Clients
-// of a virtual IP lose it when its lease ends, even if others still commit.
+// of a virtual IP lose it when its lease ends or its link fails, even if others still commit.
 
 class LastService {
+  /** Since when clients have not reached this node as the primary. */
+  unreachableSince: Millis | null = null;
   /** The last term with a completed promotion. */
   private term: number | null = null;
   /** The poll before the one that showed the last new transaction. */
@@ -306,7 +326,11 @@ class LastService {
 
   /** Null if this process has not known a primary. */
   get at(): Millis | null {
-    const servedAt = Math.min(Math.max(this.committedAt, this.idleAt), this.vipEndsAt);
+    const servedAt = Math.min(
+      Math.max(this.committedAt, this.idleAt),
+      this.vipEndsAt,
+      this.unreachableSince ?? Infinity,
+    );
     return this.term === null ? null : servedAt;
   }
 
@@ -319,6 +343,9 @@ class LastService {
     } else return;
     const isNew = term !== this.term;
     if (isNew) this.committedAt = at;
+    const unreachable = isLeading(state) && state.server.reachable === false;
+    if (isNew || !unreachable) this.unreachableSince = null;
+    if (unreachable) this.unreachableSince ??= at;
     const renewedAt = isNew || this.vipLeaseMs === Infinity ? at : this.renewedAt(state, at);
     // After a pause, a renewal shortens the lifetime.
     if (isNew || renewedAt > this.vipRenewedAt) {

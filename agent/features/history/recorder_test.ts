@@ -286,3 +286,15 @@ Deno.test("a deleted binary log is recorded as the cause of a switchover", () =>
   recorder.changed(state("follower", 5, { why }), 200);
   assert.partialDeepStrictEqual(parts(), [{ pendingRequest: "binlog_missing" }]);
 });
+
+Deno.test("the downtime lasts until clients can reach the new primary", () => {
+  const { recorder, parts } = member("b");
+  elects(recorder, { server: { reachable: false } });
+  const [during] = changesOf(parts(), "c");
+  assert.equal(during?.downtime, null);
+  assert.match(during.cause.message, /clients could not reach b after its promotion/);
+  const reached = { stage: "leading", transfer: null, server: { reachable: true } };
+  recorder.changed(state("leader", 5, reached), 64_250);
+  const [after] = changesOf(readRecords(parts().map(encodeLeadershipRecord)), "c");
+  assert.deepEqual([after?.downtime?.ms, after?.steps], [63_250, during.steps]);
+});

@@ -6,6 +6,7 @@ import { describeEnd, type ProcessResult, run, succeeded } from "../../../lib/pr
 import type { Hooks } from "../../base/ports.ts";
 import { findVip } from "../../base/config/vip_hooks.ts";
 import type { Config } from "../../base/config/config_shape.ts";
+import { hasAddress } from "../../base/host/own_address.ts";
 
 /** A short grace period after SIGTERM, because writes may be down until the check ends. */
 const checkTermMs = 300;
@@ -38,12 +39,6 @@ export function createHooks(config: Config): Hooks {
       if (stop !== null) await command("leader-stop-command", stop, { environment, limitMs });
     },
   };
-}
-
-function hasAddress(wanted: string): boolean {
-  const normal = (host: string) =>
-    URL.parse(`http://${host.includes(":") ? `[${host}]` : host}`)?.host;
-  return Deno.networkInterfaces().some(({ address }) => normal(address) === normal(wanted));
 }
 
 interface RunOptions {

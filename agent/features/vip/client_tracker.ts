@@ -60,6 +60,7 @@ export class ClientTracker implements Disposable {
   #listAt = -Infinity;
   #listLength = 0;
   #warned = false;
+  readonly #ports = new Set<number>();
 
   constructor(options: ClientTrackerOptions) {
     this.#options = options;
@@ -80,7 +81,13 @@ export class ClientTracker implements Disposable {
 
   receive(connections: readonly ClientConnection[]): void {
     this.#received = connections;
+    this.#recordPorts(connections);
     this.#holderKnown();
+  }
+
+  /** Whether a connection to this port of the address was seen, on any holder. */
+  hasSeen(port: number): boolean {
+    return this.#ports.has(port);
   }
 
   get hasLongList(): boolean {
@@ -166,7 +173,12 @@ export class ClientTracker implements Disposable {
     this.#listAt = at + msPerConnection * connections.length;
     if (text === this.#shared.text && at - this.#shared.at < reshareMs) return;
     this.#shared = { text, at };
+    this.#recordPorts(connections);
     this.#options.share(connections);
+  }
+
+  #recordPorts(connections: readonly ClientConnection[]): void {
+    for (const [, , port] of connections) this.#ports.add(port);
   }
 
   #addPending(connections: readonly ClientConnection[]): void {

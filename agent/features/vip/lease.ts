@@ -90,6 +90,7 @@ export class VipLease implements VirtualIp {
   readonly #logError = (error: unknown) => this.#options.log.write("error", messageOf(error), {});
   /** The last renewal error, so that it is not logged with every heartbeat. */
   #lastError = "";
+  #timedOut = false;
 
   constructor(options: VipLeaseOptions) {
     this.#options = options;
@@ -118,6 +119,11 @@ export class VipLease implements VirtualIp {
   get renewalFailure(): string | null {
     if (!this.#wanted || this.holds() || this.#lastError === "") return null;
     return this.#kernel.cannot("renew", this.#lastError).message;
+  }
+
+  /** Whether that renewal was only too slow. */
+  get renewalTimedOut(): boolean {
+    return this.#timedOut;
   }
 
   /** Rejects, naming the fix, if the agent lacks the permission to remove addresses. */
@@ -362,6 +368,7 @@ export class VipLease implements VirtualIp {
       if (lapsed) this.#lapsed();
     } else if (this.#lastError !== whyFailed(result)) {
       this.#lastError = whyFailed(result);
+      this.#timedOut = result.ended.how === "timeout";
       log.write("warning", this.#kernel.cannot("renew", this.#lastError).message, {});
     }
   }

@@ -1,6 +1,4 @@
 /** Connects the virtual IP to the node: its lease follows the leadership. */
-import { Periodic } from "../../../lib/periodic.ts";
-import type { Finding } from "../../base/schemas/checks.ts";
 import { VipLease } from "./lease.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
@@ -10,15 +8,21 @@ import { isManaged } from "../../../raft/state.ts";
 import { keepsLeading, mayResume } from "../../../raft/resume.ts";
 import type { AgentContext } from "../context.ts";
 import { leaseEnd } from "../../../raft/timing.ts";
+import { messageOf } from "../../../lib/text.ts";
+import { type Link, openLink } from "./link.ts";
+import { readListeners } from "./listeners.ts";
+import type { VipProbes } from "./reachability.ts";
 
-const checkMs = 1_000;
+const sshPort = 22;
 
 /** Removes a stale virtual IP now, and releases it when the agent stops. */
 export async function openVip(
   context: AgentContext,
   resources: AsyncDisposableStack,
-): Promise<{ readonly vip: VirtualIp; readonly vipMethods: RpcMethods }> {
-  const { self, store, clock, date, node } = context;
+): Promise<
+  { readonly vip: VirtualIp; readonly vipMethods: RpcMethods; readonly vipProbes: VipProbes | null }
+> {
+  const { self, store, date, node } = context;
   const lease = createVipLease(context);
   const tracker = resources.use(lease?.tracker);
   const vip = lease ?? noVirtualIp;
@@ -31,28 +35,36 @@ export async function openVip(
     const state = node()?.state;
     return state !== undefined && keepsLeading(state) ? vip.leave() : vip.drop();
   });
-  if (lease !== null) {
-    const run = () => node()?.reportFindings("vip", () => findingsOf(lease));
-    resources.use(new Periodic({ clock, run, intervalMs: checkMs })).start();
-  }
   const vipMethods = serve({
     "node.vipConnections": ({ connections }) => {
       tracker?.receive(connections);
       return {};
     },
   });
-  return { vip, vipMethods };
+  return { vip, vipMethods, vipProbes: createProbes(context, lease, resources) };
 }
 
-function findingsOf({ renewalFailure }: VipLease): readonly Finding[] {
-  const command = "xenon cluster switchover --no-warm";
-  return renewalFailure === null ? [] : [{
-    name: "virtual_address",
-    message: `clients cannot reach this primary. ${renewalFailure}`,
-    fix: `correct the cause, or run "${command}"`,
-    command,
-    countsAt: Infinity,
-  }];
+function createProbes(
+  { config: { vip, server }, clock, log }: AgentContext,
+  lease: VipLease | null,
+  resources: AsyncDisposableStack,
+): VipProbes | null {
+  if (vip === null || lease === null) return null;
+  let link: Link | null = null;
+  try {
+    link = resources.use(openLink(vip.interface, clock));
+  } catch (error) {
+    log.write("warning", `Cannot monitor the link of ${vip.interface}: ${messageOf(error)}`, {});
+  }
+  return {
+    address: vip.address,
+    interface: vip.interface,
+    lease,
+    link: () => link?.read() ?? "up",
+    listeners: readListeners,
+    hasClients: (port) =>
+      port !== sshPort && port !== server.endpoint.port && lease.tracker.hasSeen(port),
+  };
 }
 
 function createVipLease(

@@ -49,7 +49,11 @@ export interface ChangeDowntime {
 const toleranceMs = 500;
 
 /** Before these ends of a leadership, commits have stopped on a primary that looks idle to replicas. */
-const looksIdle = new Set<unknown>(["handed_over", "replicas_unconnected"]);
+const looksIdle = new Set<unknown>([
+  "handed_over",
+  "replicas_unconnected",
+  "virtual_ip_unreachable",
+]);
 
 const forcedCause: Cause = {
   name: "forced_failover",
@@ -69,14 +73,15 @@ export function changesOf(parts: readonly LeadershipRecord[], cluster: string): 
     const { before } = won;
     const end = endOf(before?.id, before?.term);
     const own = endOf(won.node, won.term);
+    const cause = end === undefined ? observedCause(won) : describeCause(end);
     return {
       term: won.term,
       at: won.at,
       leader: won.node,
       before: before?.id ?? null,
-      cause: won.forced ? forcedCause : end === undefined ? observedCause(won) : describeCause(end),
+      cause: withReach(won.forced ? forcedCause : cause, won),
       opened: won.openMs !== null,
-      downtime: downtimeOf(won, end, own),
+      downtime: untilReached(downtimeOf(won, end, own), won),
       votes: won.votes,
       steps: won.steps,
       givenUp: end?.givenUp ?? "",
@@ -89,6 +94,21 @@ export function changesOf(parts: readonly LeadershipRecord[], cluster: string): 
   return changes.map((change, index) =>
     earlierDowntime(changes.slice(index + 1)) === null ? change : { ...change, downtime: null }
   );
+}
+
+function withReach(cause: Cause, { node, reachedMs }: Won): Cause {
+  if (reachedMs === undefined) return cause;
+  const message = `${cause.message}; clients could not reach ${node} after its promotion`;
+  return { ...cause, message };
+}
+
+/** A promotion ends the downtime only when clients can reach the new primary. */
+function untilReached(
+  downtime: ChangeDowntime | null,
+  { reachedMs = 0 }: Won,
+): ChangeDowntime | null {
+  if (downtime === null || reachedMs === null) return null;
+  return { ...downtime, ms: downtime.ms + reachedMs };
 }
 
 /** The newest change, with the write downtime of the whole outage that it ended. */
@@ -155,6 +175,8 @@ function commonCause({ node, reasons: [reason], pendingRequest }: Lost): string 
       return `MySQL on ${node} was made read-only outside xenon; to stop writes, use "xenon cluster read-only"`;
     case "agent_started":
       return `the agent or the host of ${node} went down`;
+    case "virtual_ip_unreachable":
+      return `clients could not reach ${node} at the virtual IP, and a switchover failed`;
     case "quorum_silent":
       return `${node} lost contact with the majority`;
     case "handed_over": {
@@ -162,6 +184,8 @@ function commonCause({ node, reasons: [reason], pendingRequest }: Lost): string 
         leave: " because its agent was stopping",
         disable: " because it was being disabled",
         binlog_missing: " because its binary log was deleted",
+        virtual_address: " because clients could not reach it at the virtual IP",
+        load_balancer_missing: " because a load balancer did not check it",
       };
       const suffix = asked[pendingRequest as keyof typeof asked] ?? "";
       return `${node} switched over to ${reason.node}${suffix}`;
@@ -197,11 +221,12 @@ function downtimeOf(won: Won, end: Lost | undefined, own: Lost | undefined): Cha
   const boundMs = downMs === null || openMs === null || !elected
     ? null
     : downMs + openMs - elected.ms;
+  const wasUnreachable = stood === "named" && end?.pendingRequest === "virtual_address";
   // A leader hears of its successor late if it is isolated or still fencing, and misses the last
   // commits if its polls hang.
   const mayOverstate = won.downMs === undefined
     ? stood !== "named"
-    : !looksIdle.has(end?.reasons[0]?.name);
+    : !looksIdle.has(end?.reasons[0]?.name) && !wasUnreachable;
   const overstates = mayOverstate && (measuredMs ?? 0) > (boundMs ?? Infinity) + toleranceMs;
   if (measuredMs !== null && !overstates) return { ms: measuredMs, atMost: false };
   return boundMs === null ? null : { ms: boundMs, atMost: true };

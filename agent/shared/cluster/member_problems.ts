@@ -156,8 +156,9 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
   const [{ id, ineligible, reasons, cluster }, { view }] = [status, gathered];
   const names = new Set([...ineligible?.reasons ?? [], ...reasons].map(({ name }) => name));
   if (cluster === null && view.members.includes(id) && view.id !== id) names.add("state_file_new");
-  // The health warning for a diverged node has the remedy, which is unrelated to priorities.
-  if (names.has("diverged")) names.delete("successor_awaited");
+  // The health warning of such an interim leader has the remedy, which is unrelated to priorities.
+  const explained = ["diverged", "virtual_ip_unreachable", "load_balancer_missing"];
+  if (explained.some((name) => names.has(name))) names.delete("successor_awaited");
   if (view.leader !== "") names.delete("transactions_lost");
   // Only a member can be released.
   if (!view.members.includes(id)) names.delete("replication_held");
@@ -246,6 +247,10 @@ function roleProblem(status: NodeStatus, view: NodeStatus): Symptom | null {
     if (hasLostQuorum(status)) return symptom("quorum_silent", ["bad", "No quorum"], own);
     if (!servesClients(status)) {
       return symptom("promotion_pending", ["warn", "Not writable yet"], own);
+    }
+    if (status.clients?.reachable === false) {
+      const cause = status.warnings.find(({ name }) => name.startsWith("virtual_address"));
+      return symptom(cause?.name ?? "virtual_address", ["bad", "Clients cannot reach it"], own);
     }
     if (readLockOf(status) !== null) return symptom("global_read_lock", blocked, own);
     if (commitsWait(status) && !status.readOnlyPrimary) {

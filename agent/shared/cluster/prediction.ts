@@ -28,6 +28,7 @@ import {
   canAcknowledge,
   electionOf,
   hasServingPrimary,
+  hasWarning,
   isAcknowledging,
   isCrashing,
   isIntended,
@@ -162,11 +163,13 @@ function dataBlocker(defeat: Defeat | null = null): CandidateOutlook["blocker"] 
 
 function preferenceOf(node: StatusResult): Preference {
   if ("failed" in node) return { unapplied: 0 };
-  const { priority, zone, mysql: { received, executed }, suspect, warnings } = node.ok;
+  const { priority, zone, mysql: { received, executed }, suspect, warnings, clients } = node.ok;
   return {
     priority,
     zone,
     suspect: Boolean(suspect) || isCrashing(node.ok),
+    reachable: clients?.reachable ?? true,
+    unrouted: hasWarning(node.ok, "load_balancer_missing"),
     healthWarning: promotionBlocker(warnings)?.name ?? null,
     unapplied: Number(count(parse(positions.subtract(position(received), position(executed))))),
   };
@@ -185,7 +188,7 @@ export interface Loss {
 
 /** Empty if writes are down already. */
 export function nextLosses(gathered: Gathered): readonly Loss[] {
-  if (!hasServingPrimary(gathered)) return [];
+  if (!hasServingPrimary(gathered) || gathered.view.clients?.reachable === false) return [];
   return statusesOf(gathered.nodes).filter(({ id }) => gathered.view.voters.includes(id))
     .map(({ id }) => ({ node: id, ...effectOfLosing(gathered, [id]) }));
 }
@@ -251,7 +254,7 @@ export const unprotected = new Set(["semi_sync_loose", "outsider_acknowledges"])
 
 /** Empty without zones, and if writes are down already. */
 export function zoneLosses(gathered: ClusterView): readonly ZoneLoss[] {
-  if (!hasServingPrimary(gathered)) return [];
+  if (!hasServingPrimary(gathered) || gathered.view.clients?.reachable === false) return [];
   const { view } = gathered;
   const voters = statusesOf(gathered.nodes).filter(({ id, zone }) =>
     view.voters.includes(id) && zone !== ""
@@ -314,7 +317,7 @@ export function failureTolerance(
   const others = voters(membership).filter(({ id }) => id !== config.id);
   const unable = voters(membership).flatMap((voter) => {
     const name = voter.id === config.id
-      ? warnings?.find(({ name }) => failingPrimary.includes(name))?.name ?? null
+      ? failureOfPrimary(state, warnings)
       : unableBy(config, state, { voter, answers: present.includes(voter.id) });
     return name === null ? [] : [{ name, node: voter.id }];
   });
@@ -362,6 +365,14 @@ export function failureTolerance(
       ...limited ? passedOver : [],
     ],
   };
+}
+
+function failureOfPrimary(
+  { server }: Leader,
+  warnings: ToleranceContext["warnings"],
+): string | null {
+  if (server.vipDownSince !== undefined) return "virtual_address";
+  return warnings?.find(({ name }) => failingPrimary.includes(name))?.name ?? null;
 }
 
 /** Whether the voter's port has refused a connection since its last reply. */

@@ -63,6 +63,7 @@ export function redactStatus(status: NodeStatus): NodeStatus {
     ...status.names &&
       { names: { cluster: hide(status.names.cluster), host: hide(status.names.host) } },
     ...status.vip && { vip: { ...status.vip, address: redacted } },
+    ...status.clients && { clients: redactClients(status.clients) },
     ...pause !== undefined && { pause: pause && { ...pause, reason: hide(pause.reason) } },
     ...status.readOnly !== undefined &&
       { readOnly: status.readOnly && { reason: hide(status.readOnly.reason) } },
@@ -106,6 +107,10 @@ export function redactStatus(status: NodeStatus): NodeStatus {
       value: openSettings.test(name) ? value : hide(value),
     })),
   };
+}
+
+function redactClients(clients: NonNullable<NodeStatus["clients"]>) {
+  return { ...clients, balancers: clients.balancers.map((one) => ({ ...one, address: redacted })) };
 }
 
 function redactUpstream({ channel, ...upstream }: UpstreamStatus): UpstreamStatus {

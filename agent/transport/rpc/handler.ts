@@ -16,6 +16,8 @@ export interface HandlerOptions extends RpcOptions {
     serves(url: URL): boolean;
     serve(request: HttpRequest): HttpReply | Promise<HttpReply>;
   };
+  /** Called for each request to one of `pages`, with or without parameters. */
+  readonly onPage?: (request: HttpRequest) => void;
   readonly routes?: readonly Route[];
 }
 
@@ -30,6 +32,7 @@ export function createHandler(
     const { method, url: { pathname: path } } = request;
     if (path === "/rpc") return method === "POST" ? serveCall(request) : allow(method, "POST");
     const page = options.pages.get(path);
+    if (page !== undefined) options.onPage?.(request);
     const checks = options.checks?.serves(request.url) === true ? options.checks : undefined;
     const serve = checks ? () => checks.serve(request) : page && (() => open.serve(request, page));
     if (serve !== undefined) return answerRead(method, serve);

@@ -4,7 +4,7 @@ import { Cluster, type ClusterOptions, defaultSize } from "../../../lab/cluster.
 import type { NodeSetup } from "../../../lab/cluster_node.ts";
 import type { HostDisk } from "./disk.ts";
 import { type HostSetup, mysqlPort, type NamespaceNode } from "./namespace_node.ts";
-import { HostNetwork } from "./network.ts";
+import { clientInterface, hostInterface, HostNetwork } from "./network.ts";
 
 export interface NetworkOptions {
   /** Gives each host a small disk that can fill up, freeze and lose power. */
@@ -12,6 +12,10 @@ export interface NetworkOptions {
   /** False: the agents manage no virtual IP. */
   readonly vip?: boolean;
   readonly ipv6Only?: boolean;
+  /** Puts the virtual IP on a second interface, which the members do not use among themselves. */
+  readonly clientNetwork?: boolean;
+  /** Hosts for the nodes that a test adds later. */
+  readonly spareHosts?: number;
 }
 
 export class NamespaceCluster<Node extends NamespaceNode = NamespaceNode> extends Cluster<Node> {
@@ -35,7 +39,9 @@ export class NamespaceCluster<Node extends NamespaceNode = NamespaceNode> extend
     options: ClusterOptions & NetworkOptions,
     NodeClass: new (setup: NodeSetup, host: HostSetup) => Node,
   ): Promise<NamespaceCluster<Node>> {
-    const network = await HostNetwork.open(options.size ?? defaultSize);
+    const network = await HostNetwork.open(
+      (options.size ?? defaultSize) + (options.spareHosts ?? 0),
+    );
     try {
       const disks: HostDisk[] = [];
       if (options.ownDisks) {
@@ -43,10 +49,17 @@ export class NamespaceCluster<Node extends NamespaceNode = NamespaceNode> extend
       }
       await network.join();
       if (options.ipv6Only) await network.removeIpv4();
-      const vip = options.ipv6Only ? network.virtual.six : network.virtual.four;
+      const unused = options.ipv6Only ? network.virtual.six : network.virtual.four;
+      const vip = options.clientNetwork ? await network.addClientNetwork() : unused;
+      const vipInterface = options.clientNetwork ? clientInterface : hostInterface;
       return new NamespaceCluster({ ...options, network, vip }, (setup) => {
         const disk = disks[setup.number - 1] ?? null;
-        return new NodeClass(setup, { network, disk, vip: options.vip === false ? null : vip });
+        return new NodeClass(setup, {
+          network,
+          disk,
+          vipInterface,
+          vip: options.vip === false ? null : vip,
+        });
       });
     } catch (error) {
       await network[Symbol.asyncDispose]();

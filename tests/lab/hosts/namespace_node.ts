@@ -11,6 +11,7 @@ export interface HostSetup {
   /** For the server's data and the agent's state. Null: the machine's disk. */
   readonly disk: HostDisk | null;
   readonly vip: string | null;
+  readonly vipInterface?: string;
 }
 
 /** Every host has its own ports. */
@@ -38,9 +39,10 @@ export class NamespaceNode extends ClusterNode {
   protected readonly vip: string | null;
   /** The prefix of files that survive any fault of the host. */
   readonly #base: string;
+  readonly #vipInterface: string;
   #clockPrefix: readonly string[] = [];
 
-  constructor(setup: NodeSetup, { network, disk, vip }: HostSetup) {
+  constructor(setup: NodeSetup, { network, disk, vip, vipInterface }: HostSetup) {
     const host = network.host(setup.number);
     const serverLines = ["bind_address=*", ...setup.serverLines ?? []];
     const address = { host: host.address, agentPort, mysqlPort };
@@ -48,6 +50,7 @@ export class NamespaceNode extends ClusterNode {
     this.host = host;
     this.disk = disk;
     this.vip = vip;
+    this.#vipInterface = vipInterface ?? hostInterface;
     this.#base = `${setup.directory}/node${setup.number}`;
     this.#newBootId();
   }
@@ -124,7 +127,7 @@ export class NamespaceNode extends ClusterNode {
   }
 
   protected override vipConfig(): NodeConfig["vip"] {
-    return this.vip === null ? undefined : { address: this.vip, device: hostInterface };
+    return this.vip === null ? undefined : { address: this.vip, device: this.#vipInterface };
   }
 
   protected override onHost(sandbox: Sandbox): Sandbox {

@@ -23,6 +23,8 @@ import { quoteShell } from "../../../lib/text.ts";
 
 /** Every host's interface has this name inside its namespace. */
 export const hostInterface = "eth0";
+/** See `HostNetwork.addClientNetwork`. */
+export const clientInterface = "eth1";
 const bridge = "br0";
 const hostsMax = 9;
 const subnets = 250;
@@ -81,6 +83,11 @@ export class Host {
 
   async plug(): Promise<void> {
     await must(["ip", "-n", this.#switch, "link", "set", this.name, "up"]);
+  }
+
+  /** Plugs or pulls the cable of `clientInterface`. */
+  async setClientCarrier(present: boolean): Promise<void> {
+    await must(["ip", "-n", this.#switch, "link", "set", `${this.name}c`, present ? "up" : "down"]);
   }
 
   /**
@@ -222,6 +229,37 @@ export class HostNetwork implements AsyncDisposable {
     await must(["ip", "link", "set", name, "up"]);
     await this.#attach("test");
     return address;
+  }
+
+  /**
+   * Gives each host a second interface in another subnet, and returns an unused address there. Call it
+   * after `join`.
+   */
+  async addClientNetwork(): Promise<string> {
+    const subnet = this.#subnet.four.replace("213", "214");
+    await must(["ip", "addr", "add", `${subnet}.250/24`, "dev", `${this.#leg}`]);
+    for (const host of this.hosts) {
+      const port = `${host.name}c`;
+      const address = host.address.replace(this.#subnet.four, subnet);
+      // Both subnets share the switch, so an interface must answer only for its own addresses.
+      await must(host.command(["sysctl", "-qw", "net.ipv4.conf.all.arp_ignore=1"]));
+      const there = ["peer", "name", port, "netns", this.#switch];
+      await must([
+        "ip",
+        "link",
+        "add",
+        clientInterface,
+        "netns",
+        host.namespace,
+        "type",
+        "veth",
+        ...there,
+      ]);
+      await must(host.command(["ip", "addr", "add", `${address}/24`, "dev", clientInterface]));
+      await must(host.command(["ip", "link", "set", clientInterface, "up"]));
+      await this.#attach(port);
+    }
+    return `${subnet}.100`;
   }
 
   /** Leaves the hosts with only their IPv6 addresses. Call it after `join`. */

@@ -49,11 +49,14 @@ const accessSteps = (cluster: NamespaceCluster): Steps<NamespaceNode> => ({
     await restartAgent(replica, ["env", `PATH=${directory}:${Deno.env.get("PATH")}`, ...program]);
     await cluster.waitHealthy();
     await replica.xenonOk("switchover", "--to", replica.id, "--no-warm");
+    // Otherwise the primary switches over by itself.
+    await replica.xenonOk("cluster", "pause", "--for", "10m");
     Deno.symlinkSync("/bin/false", `${directory}/ip`);
     await cluster.waitFor(async () => /VIRTUAL IP IS DOWN/.test(await replica.xenonOk("why")));
     await follow(replica, "virtual_address");
     const successor = await cluster.waitForPrimary({ except: replica });
     assert.ok(await successor.host.has(cluster.network.virtual.four));
+    await successor.xenonOk("cluster", "resume");
     assert.doesNotMatch(replica.log(), /outside xenon/);
     Deno.removeSync(`${directory}/ip`);
     await restartAgent(replica, program);
@@ -121,7 +124,7 @@ await testWithHosts("the advice repairs a host", async (test) => {
       await advised(replica, "agent_late");
       replica.signalAgent("SIGCONT");
     },
-    async "the primary cannot renew the virtual IP"({ follow }) {
+    async "the primary cannot renew the virtual IP"() {
       const { four, six } = cluster.network.virtual;
       const useIpv6 = (text: string) => text.replace(four, six).replace(/^prefix = .*/m, "");
       const undos = [];
@@ -129,8 +132,9 @@ await testWithHosts("the advice repairs a host", async (test) => {
       const primary = await cluster.waitHealthy();
       await cluster.waitFor(() => primary.host.has(six));
       await on(primary, `sysctl -qw net.ipv6.conf.${hostInterface}.disable_ipv6=1`);
-      assert.match((await follow(primary, "virtual_address")).message, /IPv6 is disabled/);
-      assert.ok(await (await cluster.waitForPrimary({ except: primary })).host.has(six));
+      const successor = await cluster.waitForPrimary({ except: primary });
+      await cluster.waitFor(() => successor.host.has(six));
+      assert.match(primary.log(), /IPv6 is disabled/);
       for (const undo of undos) await undo();
     },
     ...accessSteps(cluster),

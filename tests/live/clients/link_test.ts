@@ -1,0 +1,140 @@
+/** Replication uses eth0, and the virtual IP is on eth1, where clients may not reach a healthy member. */
+import assert from "node:assert/strict";
+import { setTimeout as delay } from "node:timers/promises";
+import { standardTiming } from "../../../agent/base/config/timing.ts";
+import { tableName, type Workload } from "../../../lab/workload.ts";
+import { must } from "../../lab/hosts/cleanup.ts";
+import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
+import { mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
+import { clientInterface } from "../../lab/hosts/network.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { whyMissing } from "../../programs.ts";
+import { restartServer } from "../remedies/steps.ts";
+import { testWithHosts } from "../support/hosts.ts";
+import { connect, limit, startHaproxy } from "./client_steps.ts";
+import { changesOn, crashWithOneAhead, says } from "./reach_steps.ts";
+
+interface Stage {
+  readonly cluster: NamespaceCluster;
+  readonly workload: Workload;
+}
+
+/** A switchover that was due would have happened within this time. */
+const observedMs = standardTiming.electionMs + 2_000;
+
+await testWithHosts("the primary is a member that clients can reach", async (test) => {
+  await using cluster = await startCluster({ hosts: "namespace", clientNetwork: true });
+  const workload = cluster.startWorkload({ endpoint: cluster.vipEndpoint, everyMs: 50 });
+  const steps = {
+    "short losses of the carrier move nothing": flaps,
+    "a primary without a carrier switches over": losesCarrier,
+    "it stays during a pause, and while no member has a link": stays,
+    "the lock of a disconnected client does not keep it": locked,
+    "a successor without a carrier passes the role on": successorWithoutCarrier,
+    "so does one that does not listen at the virtual IP, unless a proxy does": unbound,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    await workload.waitForWrites();
+    if (!await test.step(name, () => step({ cluster, workload }))) return;
+  }
+  await cluster.assertNothingLost();
+}, whyMissing("haproxy"));
+
+async function setCarrier(node: NamespaceNode, present: boolean): Promise<void> {
+  await node.host.setClientCarrier(present);
+  await node.waitForStatus(({ clients }) => clients?.reachable === present);
+}
+
+async function flaps({ cluster }: Stage): Promise<void> {
+  const primary = await cluster.waitHealthy();
+  await says(primary, ["why"], /all nodes are healthy/);
+  for (let count = 0; count < 3; count++) {
+    await primary.host.setClientCarrier(false);
+    await delay(2_000);
+    await setCarrier(primary, true);
+  }
+  await says(primary, ["history", "disturbances"], /could not reach the virtual IP/);
+  assert.equal((await changesOn(primary)).length, 1);
+}
+
+async function losesCarrier({ cluster, workload }: Stage): Promise<void> {
+  const { primary, replica, other } = await cluster.roles();
+  await setCarrier(replica, false);
+  const lostAt = performance.now();
+  await primary.host.setClientCarrier(false);
+  assert.equal(await cluster.waitForPrimary({ except: primary }), other);
+  const movedMs = Math.round(performance.now() - lostAt);
+  await workload.waitForWrites();
+  await says(other, ["history"], /because clients could not reach it/);
+  const reportedMs = (await changesOn(other))[0]?.writesAway?.ms ?? 0;
+  assert.ok(reportedMs >= standardTiming.electionMs && Math.abs(reportedMs - movedMs) < 2_000);
+  await says(other, ["why"], /eth1 has no carrier/);
+  for (const node of [primary, replica]) await setCarrier(node, true);
+  assert.equal(await cluster.waitHealthy(), other);
+}
+
+async function stays({ cluster, workload }: Stage): Promise<void> {
+  const { primary, replica, other } = await cluster.roles();
+  await primary.xenonOk("cluster", "pause", "--for", "10m");
+  await setCarrier(primary, false);
+  await delay(observedMs);
+  await says(replica, ["status"], /VIRTUAL IP IS DOWN.*not switch over during the pause/);
+  for (const node of [replica, other]) await setCarrier(node, false);
+  await primary.waitForStatus(({ margin }) => margin.reasons.length === 3);
+  await primary.xenonOk("cluster", "resume");
+  await delay(observedMs);
+  await says(replica, ["why"], /VIRTUAL IP IS DOWN.*no successor either(?!.*writes continue)/);
+  await says(replica, ["history"], /Clients cannot reach the primary/);
+  await Promise.all([replica, other].map((node) => setCarrier(node, true)));
+  await setCarrier(primary, true);
+  await workload.waitForWrites();
+  assert.equal(await cluster.waitHealthy(), primary);
+}
+
+async function locked({ cluster, workload }: Stage): Promise<void> {
+  const primary = await cluster.waitHealthy();
+  await primary.sql(`GRANT LOCK TABLES ON *.* TO ${cluster.account.user}`);
+  await using client = await connect({ ...cluster.account, host: cluster.vip, port: mysqlPort });
+  await client.query(`LOCK TABLES ${tableName} WRITE`, limit);
+  await must(primary.host.command(["ip", "link", "set", "dev", clientInterface, "down"]));
+  await cluster.waitForPrimary({ except: primary });
+  await workload.waitForWrites();
+  const [, advice = ""] = await says(primary, ["why"], /run "(ip link set [^"]+)"/);
+  await must(primary.host.command(["sh", "-c", advice]));
+  await cluster.waitHealthy();
+  assert.equal(cluster.serverKills(), 0);
+}
+
+async function successorWithoutCarrier({ cluster, workload }: Stage): Promise<void> {
+  const { replica } = await cluster.roles();
+  await crashWithOneAhead(cluster, replica, () => setCarrier(replica, false));
+  await workload.waitForWrites();
+  await setCarrier(replica, true);
+}
+
+async function unbound({ cluster, workload }: Stage): Promise<void> {
+  const { replica } = await cluster.roles();
+  replica.configureServer(`bind_address=${replica.host.address}`);
+  await restartServer(replica);
+  await replica.waitForStatus(({ clients }) => clients?.reachable === false);
+  await cluster.waitHealthy();
+  const switchover = ["switchover", "--to", replica.id, "--no-warm", "--yes"];
+  assert.match((await replica.xenon(switchover)).stderrTail, /clients could not reach/);
+  await crashWithOneAhead(cluster, replica);
+  await workload.waitForWrites();
+  {
+    await using _proxy = startHaproxy(
+      "listen mysql\n timeout connect 1s\n timeout client 1m\n timeout server 1m\n" +
+        ` bind ${cluster.vipEndpoint} transparent\n server local ${replica.mysql}\n`,
+      replica.host,
+    );
+    await replica.waitForStatus(({ clients }) => clients?.reachable);
+    await cluster.waitHealthy();
+    await replica.xenonOk(...switchover);
+    await delay(observedMs);
+    await workload.waitForWrites();
+    assert.equal(await cluster.primary(), replica);
+  }
+  await cluster.waitForPrimary({ except: replica });
+  await workload.waitForWrites();
+}
