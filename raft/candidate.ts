@@ -37,6 +37,7 @@ import { electionTimer, retryTimer, staggerMs } from "./timing.ts";
 import { dataRefusal, grantOf, isElected } from "./vote.ts";
 import { isReceiverStopped } from "./uncertain.ts";
 import { errantField, withErrant } from "./errant.ts";
+import { lastChoiceFields } from "./interim.ts";
 
 export interface Campaign {
   readonly at: Millis;
@@ -286,7 +287,7 @@ function vote(config: Config, state: Candidate, at: Millis): Step {
     lastLeader: durable.lastLeader,
     checked: durable.checked,
     transferGranted: state.transferGranted,
-    ...state.server.suspect && { suspect: true },
+    ...lastChoiceFields(state.server),
     source: config.source,
   } as const;
   return [after, [persisting(voted), ...toAll(otherVoters(membership, config.id), message)]];

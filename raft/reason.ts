@@ -35,7 +35,9 @@ export const fixedMessages = {
   server_open: "MySQL is writable although its agent is not the leader",
   divergence_cleared: "an operator accepted the data of this server, so it can become the primary",
   data_suspect: "the data of this server is suspect, or it keeps crashing",
-  suspect_not_replaced: "no other node took over in time, so a suspect one may become the primary",
+  virtual_ip_unreachable: "clients cannot reach this server at the virtual IP",
+  load_balancer_missing: "a load balancer does not check this node",
+  suspect_not_replaced: "no other node took over in time, so this one may become the primary",
   server_changed: "the state of MySQL changed during the operation",
   vote_interrupted: "the state of MySQL changed during the election",
   replicas_unconnected: "too few voters can replicate from the primary",
@@ -192,6 +194,7 @@ export interface Facts {
   successor_list_outdated: Node;
   successor_unfit: Node & Reported;
   successor_login_failed: Node;
+  successor_without_clients: Node;
   successor_out_of_reach: Node & Transactions;
   successor_errant: Node & Transactions;
   successor_emptied: Node;

@@ -186,7 +186,7 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     const message = reasonMessage(cause);
     const name = typeof cause === "object" ? cause.name : null;
     const refusals = causes.map(reasonMessage);
-    if (name === "diverged" || name === "data_suspect") {
+    if (name !== "super_idle" && name !== "priority_zero") {
       return [`${message}; it stays read-only until another node can take over`, ...refusals].join(
         "; ",
       );
@@ -205,6 +205,8 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   successor_list_outdated: ({ node }) => `${node} has not stored the current member list yet`,
   successor_unfit: ({ node, cause }) =>
     `${node} cannot become the primary: ${reasonMessage(cause)}`,
+  successor_without_clients: ({ node }) =>
+    `clients could not reach ${node} at the virtual IP: check its interface and bind_address`,
   successor_login_failed: ({ node }) =>
     `${node} cannot be promoted because new logins to its MySQL fail: see its status`,
   successor_out_of_reach: ({ node, transactions }) =>

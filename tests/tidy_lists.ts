@@ -125,6 +125,8 @@ export const impureFiles: readonly string[] = [
   "agent/features/vip/conflict_probe.ts",
   "agent/features/vip/kernel_address.ts",
   "agent/features/vip/lease.ts",
+  "agent/features/vip/link.ts",
+  "agent/features/vip/listeners.ts",
   "agent/features/vip/service.ts",
   "agent/features/vip/tickles.ts",
   "agent/features/warm/local_pool.ts",

@@ -72,7 +72,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...jobRunner.view,
     ...sender.busy ? { backupState: "BACKUPING" } : {},
   });
-  const { vip, vipMethods } = await openVip(context, resources);
+  const { vip, vipMethods, vipProbes } = await openVip(context, resources);
   const release = await Release.open({ ...context, vip, jobs });
   const start = () => appliedVariables.beforeStart().then(() => release.startServer());
   const server = { ...serverPort(context.mysqlServer), start };
@@ -93,7 +93,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...diagnosticMethods(config),
   };
   const services = { backups, jobRunner, history, vip, release, restart, certificates, warming };
-  return { ...context, ...services, appliedVariables, server, jobs, methods };
+  return { ...context, ...services, appliedVariables, vipProbes, server, jobs, methods };
 }
 
 async function openContext(options: BuildOptions, resources: AsyncDisposableStack) {

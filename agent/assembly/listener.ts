@@ -52,6 +52,7 @@ export async function listen(
     ...api.hooks,
     pages: new Map([...pages, ...join.pages()]),
     checks: new HealthChecks({ ...parts, node: parts.shown, traffic: node.traffic }),
+    onPage: (request) => node.balancers.record(request),
     onFault,
     onLimit,
   });

@@ -7,6 +7,7 @@ import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isLeading, isReadOnlyPrimary, type State } from "../../raft/state.ts";
 import { leaseEnd } from "../../raft/timing.ts";
 import type { Durable, NodeId, Position, ServerView } from "../../raft/types.ts";
+import type { Balancers } from "../features/clients/balancers.ts";
 import type { Traffic } from "../features/clients/traffic.ts";
 import { formatEndpoint } from "../base/config/endpoint.ts";
 import { RepeatFilter } from "../features/log/repeats.ts";
@@ -191,6 +192,7 @@ export class Node implements RunningNode {
     return {
       ...status,
       ...this.#parts.standby.status(),
+      clients: this.#parts.reach.status(),
       ...vip.address !== "" && { vip: { address: vip.address, held: vip.holds() } },
     };
   }
@@ -217,6 +219,10 @@ export class Node implements RunningNode {
 
   isWritable(): boolean {
     return this.isPrimary() && !isReadOnlyPrimary(this.state);
+  }
+
+  get balancers(): Balancers {
+    return this.#parts.reach.balancers;
   }
 
   get traffic(): Traffic {
@@ -283,6 +289,7 @@ export class Node implements RunningNode {
       unappliedMs: this.#parts.downtime.observe(this.state, view, at),
       ...reconciler.beforeReport(view, facts),
       ...errants.tracker.view(),
+      ...this.#parts.reach.observe(view),
       healthWarning: health.heartbeatWarning,
       suspect: this.#parts.suspicion.current !== null || exits.length > 0,
       crashing: exits.length > 0,

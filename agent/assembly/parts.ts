@@ -7,6 +7,8 @@ import { memberOf } from "../../raft/quorum.ts";
 import type { ServerView } from "../../raft/types.ts";
 import { AdoptionSteps } from "../features/adoption/steps.ts";
 import { MisdirectedWriters } from "../features/clients/misdirected_writers.ts";
+import { ClientReach } from "../features/clients/reach.ts";
+import { isFromOwnHost } from "../base/host/own_address.ts";
 import { Traffic } from "../features/clients/traffic.ts";
 import { ErrantReconciler } from "../features/errant/reconciler.ts";
 import { FailoverCalls } from "../features/members/failover_calls.ts";
@@ -63,6 +65,7 @@ export class NodeParts {
   readonly counters = new Counters();
   readonly downtime = new DowntimeEstimator();
   readonly traffic: Traffic;
+  readonly reach: ClientReach;
   readonly misdirectedWriters: MisdirectedWriters;
   readonly rewind: Rewind;
   readonly errants: ErrantReconciler;
@@ -93,6 +96,8 @@ export class NodeParts {
     const context = this.#context = this.#createContext(services);
     const managed = () => isManaged(this.loop.state.durable);
     this.traffic = new Traffic(context.clock);
+    const isLocal = (remote: string) => isFromOwnHost(remote, context.config.server.endpoint.host);
+    this.reach = new ClientReach({ ...context, isLocal });
     this.misdirectedWriters = new MisdirectedWriters({ ...context, managed });
     // The previous agent process may have ended as the leader, or just after a switchover.
     const { votedFor, resigned, term } = store.current.durable;
@@ -204,6 +209,7 @@ export class NodeParts {
     return new HealthProbes({
       ...this.#context,
       nodeInfo: () => this.nodeInfo(),
+      onStatuses: (others) => this.reach.compare(others),
       checkPromotion: promotionCheck(this.#context.config),
     });
   }

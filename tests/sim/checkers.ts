@@ -29,6 +29,7 @@ export type CheckerName =
   | "killNeeded"
   | "primaryStays"
   | "leaderStays"
+  | "clientsReach"
   | "predicted"
   | "closedStays"
   | "errantStays"

@@ -5,6 +5,7 @@ import { disturbanceBugs } from "./injected_disturbances.ts";
 import { electionBugs } from "./injected_elections.ts";
 import { errantBugs } from "./injected_errant.ts";
 import { forcedFailoverBugs } from "./injected_forced_quorum.ts";
+import { linkBugs } from "./injected_links.ts";
 import { ruleBugs } from "./injected_rules.ts";
 import { divergenceBugs } from "./injected_diverged.ts";
 import { timingBugs } from "./injected_time.ts";
@@ -24,6 +25,7 @@ const bugs = [
   ...electionBugs,
   ...errantBugs,
   ...disturbanceBugs,
+  ...linkBugs,
   ...profileBugs,
   ...slownessBugs,
   ...rebuildBugs,

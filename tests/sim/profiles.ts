@@ -5,6 +5,7 @@
 import { drawFaults, type Fault, type FaultKind } from "./faults.ts";
 import { drawPortAndClockFaults } from "./firewalls.ts";
 import { fault, passing } from "./injected_faults.ts";
+import { linkProfiles } from "./links.ts";
 import type { Random } from "./random.ts";
 import type { Shape } from "./shape.ts";
 import type { RunOptions } from "./world.ts";
@@ -431,6 +432,7 @@ export const profiles = {
   siteSwitches: sites({ standbys: ["B"] }, switchSites),
   threeSites: sites({ standbys: ["B", "C"] }, switchSites),
   forcedPromotion: sites({ standbys: ["B", "C"], forced: true }, forcePromotion),
+  ...linkProfiles,
 } satisfies Record<string, RunOptions>;
 
 /** The general mix. Other runs lack these additions, so that their recorded seeds stay valid. */

@@ -3,6 +3,7 @@
  * public. Optional keys are missing from older agents.
  */
 import * as v from "valibot";
+import { clientsSchema } from "./clients.ts";
 import { repositorySummarySchema } from "./backup.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
 import { readerSchema } from "./readers.ts";
@@ -156,6 +157,7 @@ export const nodeStatusSchema = v.object({
   })),
   /** The virtual IP, and whether this host has it; absent without one. */
   vip: v.exactOptional(v.object({ address: name, held: v.boolean() })),
+  clients: v.exactOptional(clientsSchema),
   /** The changed configuration keys that need a restart of the agent; absent if there are none. */
   pendingSettings: v.exactOptional(v.pipe(v.array(name), v.readonly())),
   role: v.picklist(roles),

@@ -38,9 +38,21 @@ export function primaryServesClients(gathered: Gathered): string | null {
   if (leader.reasons.some(({ name }) => name === "diverged")) {
     return `${leader.id} has diverged, and stays read-only until another node can take over`;
   }
+  const unreached = ["virtual_ip_unreachable", "load_balancer_missing"];
+  if (leader.reasons.some(({ name }) => unreached.includes(name))) {
+    return `clients would not reach ${leader.id}, which stays read-only until another node takes over`;
+  }
   return leader.reasons[0]?.name === "successor_awaited"
     ? `${leader.id} is configured never to be writable, and keeps the data until another node takes over`
     : `${leader.id} was elected, but its server is not writable yet`;
+}
+
+/** The primary serves clients, and they can reach it at the virtual IP. */
+export function clientsReachPrimary(gathered: Gathered): string | null {
+  const leader = leaderOf(gathered.nodes);
+  return leader?.clients?.reachable === false
+    ? `clients cannot reach ${leader.id} at the virtual IP`
+    : primaryServesClients(gathered);
 }
 
 /** Whether `view` is the status of a primary that serves clients. */
@@ -65,7 +77,7 @@ export function lacksServers({ nodes, view: { voters, witness, quorum } }: Gathe
 /** The primary is writable, every member replicates from it, and every voter could help in a failover. */
 export function clusterIsHealthy(gathered: Gathered): string | null {
   const ids = gathered.nodes.map(({ id }) => id);
-  return primaryServesClients(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered) ??
+  return clientsReachPrimary(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered) ??
     acknowledge(ids, gathered) ?? lagging(gathered) ?? readLockOf(gathered.view);
 }
 

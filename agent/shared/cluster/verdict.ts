@@ -121,6 +121,11 @@ export function assessWrites(gathered: ClusterView, nameOf = (id: string) => id)
       : "";
     return { name: "leader_opening", summary: `Writes are not possible yet: ${waiting}${cause}` };
   }
+  if (view.clients?.reachable === false) {
+    const summary =
+      `${node} is the primary, but ITS VIRTUAL IP IS DOWN, so clients cannot reach it`;
+    return { name: "writes_wait", summary, outlook: expectedSwitchover(gathered) };
+  }
   const tolerance = oneLine(view.tolerance.message);
   if (view.readOnlyPrimary) {
     return { name: "read_only", summary: describeReadOnly(view, node), outlook: tolerance };
@@ -131,16 +136,9 @@ export function assessWrites(gathered: ClusterView, nameOf = (id: string) => id)
     return { name: "writes_wait", summary, warning };
   }
   const blocked = commitsWait(view);
-  // A server with a full disk fails writes and otherwise looks healthy.
-  const full = hasWarning(view, "disk_nearly_full");
-  const limit = view.vip?.held === false && hasWarning(view, "virtual_address")
-    ? ", but ITS VIRTUAL IP IS DOWN"
-    : full
-    ? ", but WRITES MAY FAIL because its disk is nearly full"
-    : "";
   const state = blocked
     ? ", but WRITES ARE BLOCKED until more replicas acknowledge them"
-    : ` and writable${limit}`;
+    : ` and writable${limitOfWrites(view)}`;
   const onlyFromHere = gathered.nodes.some((node) =>
     "failed" in node && view.voters.includes(node.id) && view.tolerance.losses > 0 &&
     !view.tolerance.reasons.some((reason) => reason.node === node.id)
@@ -150,6 +148,29 @@ export function assessWrites(gathered: ClusterView, nameOf = (id: string) => id)
     summary: `${node} is the primary${state}`,
     outlook: `${onlyFromHere ? "As seen from there: " : ""}${tolerance}`,
   };
+}
+
+function limitOfWrites(view: NodeStatus): string {
+  if (view.vip?.held === false && hasWarning(view, "virtual_address")) {
+    return ", but ITS VIRTUAL IP IS DOWN";
+  }
+  if (hasWarning(view, "load_balancer_missing")) return ", but A LOAD BALANCER DOES NOT KNOW IT";
+  // A server with a full disk fails writes and otherwise looks healthy.
+  const full = hasWarning(view, "disk_nearly_full");
+  return full ? ", but WRITES MAY FAIL because its disk is nearly full" : "";
+}
+
+function expectedSwitchover({ nodes }: Gathered): string {
+  const replicas = statusesOf(nodes).filter(({ role }) => role === "FOLLOWER");
+  const manual = '"xenon cluster switchover --no-warm"';
+  if (replicas.some(({ clients }) => clients?.reachable)) {
+    return pauseOf(nodes) === null
+      ? 'It switches over as soon as a replica can take over; "xenon history" lists failed attempts'
+      : `It does not switch over during the pause, unless you run ${manual}`;
+  }
+  return replicas.some(({ clients }) => clients === undefined)
+    ? `Older agents do not report their link; if one has a link, run ${manual}`
+    : "It does not switch over, because clients could reach no successor either";
 }
 
 function describeReadOnly({ readOnly, pause, upstream }: NodeStatus, node: string): string {
