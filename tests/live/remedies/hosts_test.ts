@@ -43,20 +43,16 @@ async function lockAgentOut(node: NamespaceNode): Promise<void> {
 }
 
 const accessSteps = (cluster: NamespaceCluster): Steps<NamespaceNode> => ({
-  async "the primary can neither renew nor remove the virtual IP"({ replica, follow }) {
+  async "the primary can neither renew nor remove the virtual IP"({ replica }) {
     const [program, directory] = [replica.agentProgram, `${cluster.directory}/bin`];
     Deno.mkdirSync(directory);
     await restartAgent(replica, ["env", `PATH=${directory}:${Deno.env.get("PATH")}`, ...program]);
     await cluster.waitHealthy();
     await replica.xenonOk("switchover", "--to", replica.id, "--no-warm");
-    // Otherwise the primary switches over by itself.
-    await replica.xenonOk("cluster", "pause", "--for", "10m");
     Deno.symlinkSync("/bin/false", `${directory}/ip`);
-    await cluster.waitFor(async () => /VIRTUAL IP IS DOWN/.test(await replica.xenonOk("why")));
-    await follow(replica, "virtual_address");
     const successor = await cluster.waitForPrimary({ except: replica });
     assert.ok(await successor.host.has(cluster.network.virtual.four));
-    await successor.xenonOk("cluster", "resume");
+    assert.match(replica.log(), /clients cannot reach this primary/);
     assert.doesNotMatch(replica.log(), /outside xenon/);
     Deno.removeSync(`${directory}/ip`);
     await restartAgent(replica, program);
