@@ -106,6 +106,8 @@ const spans = {
   "GTIDs in the undo log": { from: "8.0.17", source: "storage/innobase/clone/clone0repl.cc" },
 
   // Tables.
+  "the data dictionary": { from: "8.0.11", source: "manual, MySQL Data Dictionary" },
+  "read-only schemas": { from: "8.0.22", source: "manual, ALTER DATABASE Statement" },
   "replication filter tables": {
     from: "8.0.11",
     source: "manual, The replication_applier_filters Table",

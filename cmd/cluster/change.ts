@@ -28,6 +28,7 @@ import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
 import { joinProgressPath, newConfigPath } from "../lookup.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
 import { GtidProcedure } from "./enable_gtid.ts";
+import { warnOfObjects } from "./objects.ts";
 import { quorumOf } from "../../raft/quorum.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
@@ -148,6 +149,7 @@ async function runChange(
   const change = { ...options, verb: kind, limitMs: waitMs(context) };
   const outcome = await applyChange(cluster, change, context);
   if (kind === "add") await remindOfJoin(cluster, nodes, context);
+  if (kind.startsWith("add")) await warnOfObjects(cluster, [cluster.local, ...nodes], context.env);
   return outcome;
 }
 

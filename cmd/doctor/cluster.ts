@@ -11,6 +11,7 @@ import {
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
 import { startFailures } from "../../agent/shared/cluster/member_problems.ts";
+import { compareObjects, findingsOfMembers } from "../../agent/shared/cluster/objects.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
 import { gatherAnywhere } from "../calls/gather.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
@@ -80,10 +81,11 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       : [{ id: cluster.local, diagnostics: local.diagnostics, aheadMs: 0 }],
     ...remote.flatMap(({ member }) => member),
   ];
-  const [preflight, ssh, caKey] = await Promise.all([
+  const [preflight, ssh, caKey, objects] = await Promise.all([
     runPreflight(cluster, nodes, deadlineMs),
     checkSsh(cluster, members, deadlineMs),
     checkCaKey(cluster, answering, deadlineMs),
+    compareObjects(cluster, answering, deadlineMs),
   ]);
   const covered = (id: string) => [
     ...(members.find((member) => member.id === id)?.diagnostics.findings ?? [])
@@ -96,6 +98,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       ),
     ...preflight.length > 0 ? coveredByPreflight : [],
     "setting_differs",
+    ...objects.some((report) => report.id === id && "ok" in report) ? ["objects_differ"] : [],
   ];
   const on = (node: string, findings: Iterable<Finding<string>>) =>
     [...findings].map((finding) => ({ ...finding, node }));
@@ -106,6 +109,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       ),
       ...remote.flatMap(({ id, findings }) => on(id, findings)),
       ...on("", [...compareDiagnostics(members), ...preflight, ...ssh, ...caKey]),
+      ...findingsOfMembers(objects),
       ...on("", checkVersions(nodes, local.env.version)),
       ...on("", view?.cluster ? checkBackups(statusesOf(nodes)) : []),
       ...on("", repositoryLines(view).map((message) => ({ name: "repository_state", message }))),

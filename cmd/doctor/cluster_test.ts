@@ -33,6 +33,7 @@ function up(id: string, { sight = hostWith(), aheadMs = 0, status, answers }: An
     answers: {
       "node.checkup": diagnosticsOf(sight, now + aheadMs),
       "cluster.examine": proven,
+      "objects.compare": { primary: null, running: false, sameSeries: true, results: [] },
       ...answers,
     },
   } as const satisfies FakeNode;

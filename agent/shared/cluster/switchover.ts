@@ -8,6 +8,7 @@ import { type Cluster, Refusal } from "./agents.ts";
 import { hasServingPrimary } from "./conditions.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs, statusesOf } from "./gather.ts";
 import { askHistory } from "./history.ts";
+import { currentObjectWarnings } from "./objects.ts";
 import { describePolicy, type Line, oneLine } from "./text.ts";
 import { assessCluster } from "./verdict.ts";
 import { describe, switchoverBlocker } from "../../base/schemas/checks.ts";
@@ -128,10 +129,12 @@ export async function planSwitchover(
   }));
   const candidates = { ...answer, successors };
   const to = choose(candidates, target);
+  const objects = await currentObjectWarnings(cluster, to);
+  const others = warnings.get(to)?.filter(({ name }) => !objects || name !== "objects_differ");
   return {
     ...candidates,
     to,
-    warnings: warnings.get(to) ?? [],
+    warnings: [...others ?? [], ...objects ?? []],
     ...gathered.view?.readOnly && { readOnly: true },
   };
 }

@@ -1,4 +1,5 @@
 /** Serves POST /rpc: authenticates the caller, runs the method within limits, and signs the answer. */
+import { readMs } from "../../base/schemas/objects.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { InvariantError } from "../../../raft/invariant.ts";
 import type { Secret } from "../../base/config/secret.ts";
@@ -26,6 +27,7 @@ const otherCallsMax = 32;
 const methodMsMax = 30_000;
 /** It includes a switchover and a fence, and its caller waits 80 s. */
 const prestopMsMax = 73_000;
+const longerLimitsMs = new Map([["mysql.prestop", prestopMsMax], ["objects.read", readMs]]);
 
 export interface RpcOptions extends AuthenticationOptions {
   /** Calls `then` after `afterMs`, unless the returned function is called first. */
@@ -163,7 +165,7 @@ async function runWithTimeout(rpc: Rpc, call: RpcCall, request: HttpRequest): Pr
   const { methods, after, self } = rpc.options;
   let timeout: AbortController | null = null;
   const late = Promise.withResolvers<never>();
-  const limitMs = call.method === "mysql.prestop" ? prestopMsMax : methodMsMax;
+  const limitMs = longerLimitsMs.get(call.method) ?? methodMsMax;
   const cancel = after(limitMs, () => {
     (timeout ??= new AbortController()).abort();
     late.reject(new RpcError("timeout", `Node ${self} did not finish within ${limitMs} ms`));

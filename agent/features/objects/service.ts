@@ -1,0 +1,136 @@
+/** The comparison and copying of objects in one agent: its schedule and its RPC methods. */
+import { Periodic } from "../../../lib/periodic.ts";
+import { defineAccount, defineObjects } from "../../../mysql/objects/definitions.ts";
+import {
+  readExecuted,
+  readIdentity,
+  readPrimary,
+  replicaReader,
+  waitFor,
+} from "../../../mysql/objects/read.ts";
+import { isReplicated } from "../../../mysql/objects/kinds.ts";
+import { isSameSeries, type Scope } from "../../../mysql/objects/source.ts";
+import type { ObjectWriter } from "../../../mysql/objects/writer.ts";
+import { requireVersion } from "../../../mysql/version.ts";
+import { callEach, callPeer, isError } from "../../base/schemas/calls.ts";
+import type { Params } from "../../base/schemas/methods.ts";
+import { type Identity, OBJECTS_FORMAT, readMs } from "../../base/schemas/objects.ts";
+import { refusing, serve } from "../../transport/rpc/serve.ts";
+import type { AgentContext } from "../context.ts";
+import { callOrThrow } from "../peer_calls.ts";
+import { type ComparisonOptions, ObjectComparison, type Replica } from "./comparison.ts";
+import { ObjectSession } from "./session.ts";
+
+const scheduleEveryMs = 5_000;
+const callMs = 15_000;
+
+export function openObjects(
+  agent: AgentContext,
+  writer: ObjectWriter,
+  resources: AsyncDisposableStack,
+) {
+  const { query } = resources.use(new ObjectSession(agent));
+  const context = { ...agent, query };
+  const { clock, peers, node } = context;
+  const comparison = new ObjectComparison({
+    ...context,
+    replica: () => replicaOf(context),
+    openPair: (primary) => openPair(context, primary),
+    reportFindings: (source, findings) => node()?.reportFindings(source, findings),
+  });
+  const run = () => comparison.runDue();
+  resources.use(new Periodic({ clock, run, intervalMs: scheduleEveryMs }).start());
+  const methods = serve({
+    "objects.identify": () => refusing(() => identify(context)),
+    "objects.read": (params) =>
+      refusing(() => readPrimary(query, scopeOf(params.primary, params.replica), params)),
+    "objects.compare": ({ start, waitMs }) => comparison.request(start, waitMs),
+    "objects.define": ({ kind, keys }) =>
+      refusing(async () => ({
+        statements: await defineObjects(query, kind, keys),
+        executed: await readExecuted(query),
+      })),
+    "objects.copy": (params) => refusing(() => copy(context, writer, params).then(() => ({}))),
+  });
+  /** Makes all replicas compare. One that misses the call does so at its next interval. */
+  const compareSoon = (): void => {
+    const params = { start: "soon", waitMs: 0 } as const;
+    const others = membersOf(context).filter((id) => id !== context.self);
+    void callEach(peers, others, { method: "objects.compare", params, deadlineMs: callMs });
+  };
+  return { methods, compareSoon };
+}
+
+function membersOf({ store }: AgentContext): readonly string[] {
+  return store.current.durable.membership?.members.map(({ id }) => id) ?? [];
+}
+
+function replicaOf({ self, node }: AgentContext): Replica | null {
+  const running = node();
+  const leader = running?.leader();
+  const replication = running?.facts?.replication;
+  if (!running || !leader || leader.leader === self || !replication) return null;
+  return { primary: leader.leader, epoch: `${leader.term} ${running.serverProcess?.pid}` };
+}
+
+async function identify({ config, query }: AgentContext): Promise<Identity> {
+  const { version, account } = await readIdentity(query);
+  const accounts = [account, `${config.mysql.admin}@localhost`, `${config.replication.user}@%`];
+  return { format: OBJECTS_FORMAT, version, accounts };
+}
+
+function scopeOf(primary: Identity, replica: Identity): Scope {
+  return {
+    versions: [requireVersion(primary.version), requireVersion(replica.version)],
+    ignoredAccounts: [...primary.accounts, ...replica.accounts],
+  };
+}
+
+async function openPair(
+  context: AgentContext,
+  id: string,
+): ReturnType<ComparisonOptions["openPair"]> {
+  const { peers, query } = context;
+  const errorPrefix = `cannot read ${id}: `;
+  const call = { method: "objects.identify", params: {}, deadlineMs: readMs } as const;
+  const answer = await callPeer(peers, id, call);
+  if ("failed" in answer && !isError(answer.failed, "methodNotFound")) {
+    throw new Error(errorPrefix + answer.failed.message);
+  }
+  if ("failed" in answer || answer.ok.format !== OBJECTS_FORMAT) {
+    throw new Error(`${id} runs another version of xenon`);
+  }
+  const identities = { primary: answer.ok, replica: await identify(context) };
+  const scope = scopeOf(identities.primary, identities.replica);
+  const { applier, delaySeconds } = context.node()?.facts?.replication ?? {};
+  return {
+    sameSeries: isSameSeries(scope),
+    replica: replicaReader(query, scope, applier === "running" && delaySeconds === 0),
+    primary(request) {
+      const params = { ...request, ...identities };
+      const method = "objects.read";
+      return callOrThrow(peers, id, { method, params, deadlineMs: readMs, errorPrefix });
+    },
+  };
+}
+
+/** Creates objects of the member `from` here. For accounts, that member is this one, the primary. */
+async function copy(
+  context: AgentContext,
+  writer: ObjectWriter,
+  { from, kind, keys }: Params<"objects.copy">,
+): Promise<void> {
+  if (!membersOf(context).includes(from)) throw new Error(`${from} is not a member`);
+  if (kind === "account") {
+    for (const key of keys) await writer.writeLogged(await defineAccount(context.query, key));
+    return;
+  }
+  const call = { method: "objects.define", params: { kind, keys }, deadlineMs: callMs } as const;
+  const { statements, executed } = await callOrThrow(context.peers, from, call);
+  // The objects may depend on transactions that are not applied yet, such as a copied account.
+  if (isReplicated(kind) && from === context.node()?.leader()?.leader) {
+    await waitFor(context.query, executed);
+  }
+  // A privilege on a missing table must not prevent the other ones.
+  await writer.writeUnlogged(statements, { mayFail: kind === "privilege" });
+}

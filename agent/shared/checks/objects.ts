@@ -1,0 +1,151 @@
+/**
+ * The findings for objects that differ between a replica and the primary. Either server may have the
+ * only copy of something, so no advice is to rebuild.
+ */
+import { truncate } from "../../../lib/text.ts";
+import { describeGrant } from "../../../mysql/objects/account_sources.ts";
+import type { Difference } from "../../../mysql/objects/compare.ts";
+import { canCopy } from "../../../mysql/objects/definitions.ts";
+import { isKind, isReplicated, type Kind } from "../../../mysql/objects/kinds.ts";
+import { quoteAccount } from "../../../mysql/sql/quote.ts";
+import { type Finding, passed } from "../../base/schemas/checks.ts";
+import type { ObjectReport } from "../../base/schemas/objects.ts";
+
+/** The objects of one kind that differ in the same way. */
+export interface DifferenceGroup {
+  readonly kind: Kind;
+  readonly state: Difference["state"];
+  readonly keys: readonly Difference["key"][];
+  readonly partial: boolean;
+  /** The difference may be harmless or intended. */
+  readonly isNote: boolean;
+}
+
+const name = "objects_differ";
+const namedMax = 5;
+/** A status has room for 64 warnings of all checks. */
+const warningsMax = 16;
+
+export function differenceGroups(
+  { results, sameSeries }: ObjectReport,
+): readonly DifferenceGroup[] {
+  return results.flatMap(({ kind, differences, partial }) => {
+    if (!isKind(kind)) return [];
+    // What is built into one series is a plugin or a component in another.
+    const isNote = kind === "password" || !sameSeries && ["plugin", "component"].includes(kind);
+    return [...Map.groupBy(differences, ({ state }) => state)]
+      .map(([state, list]) => ({ kind, state, keys: list.map(({ key }) => key), partial, isNote }));
+  });
+}
+
+/** For status. They never reduce the failure tolerance. */
+export function objectWarnings(replica: string, report: ObjectReport): readonly Finding[] {
+  return differenceGroups(report).filter(({ isNote }) => !isNote).slice(0, warningsMax)
+    .map((group) => ({ ...findingOf(replica, group), countsAt: Infinity }));
+}
+
+/** For commands, with the notes and what could not be compared. */
+export function objectFindings(replica: string, report: ObjectReport): readonly Finding[] {
+  if (report.primary === null) return [];
+  const reason = whyIncomplete(report);
+  const findings = differenceGroups(report).map((group) => findingOf(replica, group));
+  if (reason !== null) findings.push(notCompared(reason));
+  if (findings.length > 0) return findings;
+  return [{ name, ...passed("accounts, definitions and components equal the primary's") }];
+}
+
+function whyIncomplete({ running, results }: ObjectReport): string | null {
+  if (running) return "the comparison is still running, and xenon status will show its result";
+  if (results.some(({ partial, differences }) => partial && differences.length === 0)) {
+    return "too many objects were changing";
+  }
+  return results.find(({ failure }) => failure !== null)?.failure ?? null;
+}
+
+export function notCompared(reason: string): Finding {
+  const message = `not all objects were compared with the primary's: ${reason}`;
+  return { name: "objects_not_compared", message };
+}
+
+/** For example "the views shop.a, shop.b and 3 more". */
+export function describeObjects(
+  { kind, keys }: Pick<DifferenceGroup, "kind" | "keys">,
+  limit = namedMax,
+): string {
+  const singular = kind.replaceAll("_", " ");
+  const noun = keys.length === 1 ? singular : `${singular.replace(/y$/, "ie")}s`;
+  const of = kind === "password" || kind === "default_role" ? " of" : "";
+  const labels = keys.slice(0, limit)
+    .map((key) => truncate(labelOf(kind, key), 300).replace(/\p{C}/gu, "?"));
+  const more = keys.length > limit ? ` and ${keys.length - limit} more` : "";
+  return `the ${noun}${of} ${labels.join(", ")}${more}`;
+}
+
+function labelOf(kind: Kind, key: Difference["key"]): string {
+  if (kind === "privilege") return describeGrant(key);
+  const [user = "", host = ""] = key;
+  const isAccount = ["account", "password", "default_role"].includes(kind);
+  return isAccount ? quoteAccount(user, host) : key.join(".");
+}
+
+function findingOf(replica: string, group: DifferenceGroup): Finding {
+  const { kind, state, partial, isNote } = group;
+  const objects = describeObjects(group) + (partial ? ", among others" : "");
+  const messages = {
+    missing: `this replica lacks ${objects}, which the primary has`,
+    extra: `the primary lacks ${objects}, of which this replica may have the only copy`,
+    changed: kind === "password"
+      ? `${objects} may differ from the primary's, because the times of the last change do`
+      : `this replica and the primary differ in ${objects}`,
+  };
+  const finding = { name, about: kind, message: messages[state] } as const;
+  if (isNote) return { ...finding, severity: "note", fix: manualRemedy(replica, group) };
+  if (!canCopy(kind, state)) return { ...finding, fix: manualRemedy(replica, group) };
+  const command = "xenon doctor --fix";
+  return { ...finding, command, fix: `run "${command}" to create what is missing` };
+}
+
+/** The statements succeed on servers with and without the object, so they stop no applier. */
+export function manualRemedy(
+  replica: string,
+  { kind, state }: Pick<DifferenceGroup, "kind" | "state">,
+): string {
+  if (!isReplicated(kind)) {
+    return "MySQL does not replicate this, so change it on each server while that is the primary " +
+      '("xenon cluster switchover --to NODE")';
+  }
+  const holder = { missing: "the primary", extra: replica, changed: "the correct server" }[state];
+  switch (kind) {
+    case "table":
+    case "check_constraint":
+      return "stop writes to each table, save it from every server that has it with " +
+        '"mysqldump --single-transaction --set-gtid-purged=OFF SCHEMA TABLE", and load the file ' +
+        `from ${holder} on the primary, once all members have the schema`;
+    case "time_zone":
+      return 'on the primary, run "mysql_tzinfo_to_sql /usr/share/zoneinfo | mysql mysql", ' +
+        "which replaces the zones on all members";
+    case "leap_second":
+      return 'on the primary, run "mysql_tzinfo_to_sql --leap FILE | mysql mysql"';
+    case "optimizer_cost":
+      return "on the primary, set cost_value to another value and then to the correct one";
+    case "password":
+      return "to be sure, set each password again on the primary with ALTER USER";
+    case "account":
+      return "once all members have its plugin and roles, " +
+        `read SHOW CREATE USER on ${holder}, and run it on the primary as ` +
+        (state === "changed" ? "ALTER USER" : "CREATE USER IF NOT EXISTS");
+    case "privilege":
+      return "once all members have the accounts and objects, run GRANT for each on the primary, " +
+        "followed by REVOKE if it is not wanted";
+    case "default_role":
+      return "once all members have the accounts and roles, run SET DEFAULT ROLE on the primary";
+    case "schema":
+      return `read SHOW CREATE DATABASE on ${holder}, and run it on the primary as ` +
+        (state === "changed" ? "ALTER DATABASE" : "CREATE DATABASE IF NOT EXISTS");
+    default: {
+      const type = kind.replace("loadable_", "").replaceAll("_", " ").toUpperCase();
+      return `save each definition from ${holder}; then, on the primary, run DROP ${type} ` +
+        "IF EXISTS, create it again, and repeat any grants on it";
+    }
+  }
+}

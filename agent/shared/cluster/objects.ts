@@ -1,0 +1,159 @@
+/** Asks the members to compare their objects with the primary's, and copies the missing ones. */
+import { canCopy } from "../../../mysql/objects/definitions.ts";
+import { kinds } from "../../../mysql/objects/kinds.ts";
+import { callPeer, isError, type NodeResult, type Peers } from "../../base/schemas/calls.ts";
+import { describe, type Finding } from "../../base/schemas/checks.ts";
+import { copiedMax, type ObjectReport, type Start } from "../../base/schemas/objects.ts";
+import {
+  type DifferenceGroup,
+  differenceGroups,
+  notCompared,
+  objectFindings,
+  objectWarnings,
+} from "../checks/objects.ts";
+
+export type MemberReports = readonly NodeResult<ObjectReport>[];
+
+export interface Copy extends Pick<DifferenceGroup, "kind" | "state" | "keys"> {
+  readonly from: string;
+  /** For accounts it equals `from`: the primary writes them to its binary log. */
+  readonly to: string;
+}
+
+const waitMs = 2_000;
+const copyMs = 60_000;
+
+function ask(peers: Peers, id: string, start: Start) {
+  const params = { start, waitMs };
+  return callPeer(peers, id, { method: "objects.compare", params, deadlineMs: waitMs + 3_000 });
+}
+
+/** A member that takes longer than `limitMs` returns its result so far, and continues. */
+export function compareObjects(
+  peers: Peers,
+  ids: readonly string[],
+  limitMs: number,
+): Promise<MemberReports> {
+  return Promise.all(ids.map(async (id) => {
+    let answer = await ask(peers, id, "all");
+    for (let ms = waitMs; ms < limitMs && "ok" in answer && answer.ok.running; ms += waitMs) {
+      answer = await ask(peers, id, "none");
+    }
+    return { id, ...answer };
+  }));
+}
+
+/** An older agent has no finding here, because its version is reported elsewhere. */
+export function findingsOfMembers(reports: MemberReports): readonly (Finding & { node: string })[] {
+  return reports.flatMap((report) => {
+    const node = report.id;
+    if ("ok" in report) return objectFindings(node, report.ok).map((one) => ({ ...one, node }));
+    if (isError(report.failed, "methodNotFound")) return [];
+    return [{ ...notCompared(report.failed.message), node }];
+  });
+}
+
+/** The warnings of a member, after a short comparison. Null if it does not answer. */
+export async function currentObjectWarnings(peers: Peers, id: string) {
+  const answer = await ask(peers, id, "quick");
+  if ("failed" in answer) return null;
+  return objectWarnings(id, answer.ok).map((one) => ({ name: one.name, message: describe(one) }));
+}
+
+/** The copies that are safe, in the order of their dependencies. */
+export function planCopies(reports: MemberReports): readonly Copy[] {
+  const replicas = reports.flatMap((report) => {
+    if ("failed" in report || report.ok.primary === null || report.ok.running) return [];
+    return [{ ...report.ok, id: report.id, primary: report.ok.primary }];
+  });
+  if (new Set(replicas.map(({ primary }) => primary)).size > 1) return [];
+  return kinds.flatMap((kind) => {
+    // After a failed comparison, the differences may be outdated.
+    const compared = replicas.flatMap((replica) => {
+      const results = replica.results.filter((one) => one.kind === kind && one.failure === null);
+      const groups = differenceGroups({ ...replica, results })
+        .filter(({ state, isNote }) => !isNote && canCopy(kind, state));
+      return results.length === 0 ? [] : [{ ...replica, groups }];
+    });
+    return copiesOfKind(compared);
+  });
+}
+
+interface ComparedReplica {
+  readonly id: string;
+  readonly primary: string;
+  readonly groups: readonly DifferenceGroup[];
+}
+
+function copiesOfKind(replicas: readonly ComparedReplica[]): readonly Copy[] {
+  const placeOf = (id: string, key: readonly string[]) => JSON.stringify([id, key]);
+  // Where an object exists already, or will after an earlier copy.
+  const present = new Set(
+    replicas.flatMap(({ id, groups }) =>
+      groups.find(({ state }) => state === "extra")?.keys.map((key) => placeOf(id, key)) ?? []
+    ),
+  );
+  const copies: Copy[] = [];
+  const add = ({ kind, state, keys: all }: DifferenceGroup, from: string, to: string) => {
+    const keys = all.filter((key) => !present.has(placeOf(to, key)));
+    for (const key of keys) present.add(placeOf(to, key));
+    if (keys.length > 0) copies.push({ kind, state, keys, from, to });
+  };
+  for (const { id, primary, groups } of replicas) {
+    for (const group of groups) {
+      if (group.state === "missing") add(group, primary, group.kind === "account" ? primary : id);
+      // The primary is last, so that nothing that depends on the object is replicated before it.
+      else for (const to of [...replicas.map(({ id }) => id), primary]) add(group, id, to);
+    }
+  }
+  return copies;
+}
+
+type Failure = Copy & { readonly message: string };
+
+/** Returns the copies that failed. `members` are all members of the cluster. */
+export async function runCopies(
+  peers: Peers,
+  members: readonly string[],
+  copies: readonly Copy[],
+): Promise<readonly Failure[]> {
+  const failures: Failure[] = [];
+  for (const [kind, ofKind] of Map.groupBy(copies, ({ kind }) => kind)) {
+    const message = kind === "account" ? await accountObstacle(peers, members) : null;
+    if (message !== null) failures.push(...ofKind.map((copy) => ({ ...copy, message })));
+    else failures.push(...await runBatches(peers, ofKind.flatMap(batchesOf)));
+  }
+  return failures;
+}
+
+/** CREATE USER stops the applier of a replica that lacks the account's authentication plugin. */
+async function accountObstacle(peers: Peers, members: readonly string[]): Promise<string | null> {
+  const unlike = (await compareObjects(peers, members, copyMs)).find((report) =>
+    "failed" in report || !report.ok.sameSeries ||
+    differenceGroups(report.ok).some(({ kind, state }) => kind === "plugin" && state === "missing")
+  );
+  return unlike ? `${unlike.id} may lack an authentication plugin of the primary` : null;
+}
+
+/** A call is kept short, because a failover would wait for it. */
+function batchesOf(copy: Copy): readonly Copy[] {
+  const size = copy.kind === "time_zone" || copy.kind === "privilege" ? copiedMax : 1;
+  const batches = Map.groupBy(copy.keys, (_, index) => Math.floor(index / size));
+  return [...batches.values()].map((keys) => ({ ...copy, keys }));
+}
+
+/** A view or a component can depend on another one, so failures are repeated while others succeed. */
+async function runBatches(peers: Peers, batches: readonly Copy[]): Promise<readonly Failure[]> {
+  const failures: Failure[] = [];
+  for (const batch of batches) {
+    const { kind, keys, from, to } = batch;
+    const params = { kind, keys, from };
+    const answer = await callPeer(peers, to, {
+      method: "objects.copy",
+      params,
+      deadlineMs: copyMs,
+    });
+    if ("failed" in answer) failures.push({ ...batch, message: answer.failed.message });
+  }
+  return failures.length === batches.length ? failures : await runBatches(peers, failures);
+}

@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { type Difference, differenceStates } from "../../../mysql/objects/compare.ts";
+import { kinds } from "../../../mysql/objects/kinds.ts";
+import { errorResult } from "../../base/schemas/calls.ts";
+import { findingsOfMembers, type MemberReports, planCopies } from "./objects.ts";
+
+function report(
+  id: string,
+  kind: string,
+  state: Difference["state"] | null,
+  { failure = null as string | null, sameSeries = true } = {},
+) {
+  const differences = state === null ? [] : [{ key: ["a\x1b", "%", "global", "SELECT"], state }];
+  const results = [{ kind, differences, partial: false, failure }];
+  return { id, ok: { primary: "p", running: false, sameSeries, results } };
+}
+
+const plan = (...reports: MemberReports) => planCopies(reports).map(({ from, to }) => from + to);
+
+Deno.test("what only replicas have is copied once to each other member, the primary last", () => {
+  const holders = [report("a", "view", "extra"), report("b", "view", "extra")];
+  assert.deepEqual(plan(...holders, report("c", "view", null)), ["ac", "ap"]);
+});
+
+Deno.test("the primary logs a missing account once", () => {
+  assert.deepEqual(plan(report("a", "account", "missing"), report("b", "account", "missing")), [
+    "pp",
+  ]);
+});
+
+Deno.test("nothing is copied that is unsafe or uncertain", () => {
+  for (const kind of kinds) assert.deepEqual(plan(report("a", kind, "changed")), []);
+  assert.deepEqual(plan(report("a", "privilege", "extra")), []);
+  assert.deepEqual(plan(report("a", "table", "missing")), []);
+  assert.deepEqual(plan(report("a", "view", "missing", { failure: "behind" })), []);
+  assert.deepEqual(plan(report("a", "plugin", "missing", { sameSeries: false })), []);
+});
+
+Deno.test("each difference has advice, which is never a rebuild", () => {
+  for (const kind of kinds) {
+    for (const state of differenceStates) {
+      const [finding] = findingsOfMembers([report("a", kind, state)]);
+      assert.ok(finding?.fix);
+      assert.doesNotMatch(finding.message + finding.fix, /rebuild|undefined|\p{Cc}/u);
+    }
+  }
+});
+
+Deno.test("older and newer agents cause no warning", () => {
+  const older = { id: "a", ...errorResult("methodNotFound", "") };
+  const findings = findingsOfMembers([older, report("b", "future_kind", "missing")]);
+  assert.deepEqual(findings.map(({ severity }) => severity), ["good"]);
+});

@@ -1,0 +1,68 @@
+/** The part of `xenon doctor --fix` that creates missing objects on the members. */
+import { describeObjects, manualRemedy } from "../../agent/shared/checks/objects.ts";
+import { statusesOf } from "../../agent/shared/cluster/gather.ts";
+import { compareObjects, planCopies, runCopies } from "../../agent/shared/cluster/objects.ts";
+import { oneLine } from "../../agent/shared/cluster/text.ts";
+import { readDeadlineMs } from "../calls/connect.ts";
+import { gatherAnywhere } from "../calls/gather.ts";
+import { requireConfirmation } from "../confirm.ts";
+import { CommandError } from "../exit.ts";
+import type { CommandContext, FoundConfig } from "../ports.ts";
+
+const compareMs = 300_000;
+
+/** The checks that follow compare again, and so verify the result. */
+export async function fixObjects(
+  found: FoundConfig,
+  { yes }: { readonly yes: boolean },
+  context: CommandContext,
+): Promise<void> {
+  const { env } = context;
+  const reached = await reachCluster(found, context);
+  if (reached === null) return;
+  const { cluster, nodes } = reached;
+  const answering = statusesOf(nodes).map(({ id }) => id);
+  const copies = planCopies(
+    await compareObjects(cluster, answering, context.timeoutMs ?? compareMs),
+  );
+  if (copies.length === 0) return;
+  env.report("Objects to create:");
+  for (const copy of copies) {
+    const { kind, from, to } = copy;
+    const where = kind === "account" ? "all replicas, through the binary log" : to;
+    env.report(
+      `  from ${from} on ${where}: ${describeObjects(copy, kind === "time_zone" ? 5 : Infinity)}`,
+    );
+  }
+  if (!yes) {
+    await requireConfirmation(context, {
+      question: "Create these objects?",
+      withoutTerminal: "refuse",
+      next: "pass --yes to confirm, or list the findings with xenon doctor",
+    });
+  }
+  const failures = await runCopies(cluster, nodes.map(({ id }) => id), copies);
+  for (const alike of Map.groupBy(failures, ({ kind, from, to }) => kind + from + to).values()) {
+    const failure = { ...alike[0]!, keys: alike.flatMap(({ keys }) => keys) };
+    env.report(
+      `Failed on ${failure.to} for ${describeObjects(failure)}: ${oneLine(failure.message)}`,
+    );
+    env.report(
+      `  Remove the cause and repeat the command. Otherwise: ${
+        manualRemedy(failure.from, failure)
+      }`,
+    );
+  }
+}
+
+/** Null if there is no cluster, or doctor's own findings explain why it cannot be reached. */
+async function reachCluster(found: FoundConfig, context: CommandContext) {
+  try {
+    const cluster = await context.services.openCluster(found);
+    const { view, nodes } = await gatherAnywhere(cluster, readDeadlineMs(context));
+    return view?.cluster ? { cluster, nodes } : null;
+  } catch (error) {
+    if (error instanceof CommandError) return null;
+    throw error;
+  }
+}

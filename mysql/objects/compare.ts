@@ -1,0 +1,96 @@
+/**
+ * Compares one kind of object between a replica and its primary, without a lock or a snapshot.
+ *
+ * The servers are read in turns, each after it has the transactions that the other one had. Every
+ * reading of the replica therefore lies between two of the primary, and an object that a replicated
+ * statement changes meanwhile does not keep its two checksums.
+ */
+import { isReplicated, type Kind } from "./kinds.ts";
+import type { Entry, Reading, ReadRequest } from "./read.ts";
+import { keySeparator } from "./source.ts";
+
+/** "missing": only the primary has the object. "extra": only the replica has it. */
+export const differenceStates = ["missing", "extra", "changed"] as const;
+
+export interface Difference {
+  readonly key: readonly string[];
+  readonly state: typeof differenceStates[number];
+}
+
+export interface KindResult {
+  readonly differences: readonly Difference[];
+  /** There may be more differences than are listed. */
+  readonly partial: boolean;
+}
+
+export type Pair = Readonly<Record<Side, (request: ReadRequest) => Promise<Reading>>>;
+type Side = "primary" | "replica";
+type Entries = ReadonlyMap<string, Entry>;
+
+/** Limits the size of a response. It is more than the number of time zones. */
+const listedMax = 2_500;
+/** An object that is created and dropped in a loop can look unchanged in a few readings. */
+const confirmations = 8;
+
+/** `known` are the differences of the previous comparison, which need only one confirmation. */
+export async function compareKind(
+  pair: Pair,
+  kind: Kind,
+  known: readonly Difference[] = [],
+): Promise<KindResult> {
+  let after = "";
+  const read = async (side: Side, buckets: readonly number[] | null): Promise<Entries> => {
+    const { entries, executed } = await pair[side]({ kind, buckets, after });
+    // Buckets only select what to list, so equal servers are compared without waiting.
+    if (isReplicated(kind) && buckets !== null) after = executed;
+    return new Map(entries.map((entry) => [entry.id, entry]));
+  };
+  const unequalBuckets = unequal(await read("primary", null), await read("replica", null));
+  if (unequalBuckets.length === 0) return { differences: [], partial: false };
+
+  const buckets = bucketsOf(firstToList(unequalBuckets));
+  const first = {
+    primary: await read("primary", buckets),
+    replica: await read("replica", buckets),
+  };
+  const stateOf = (id: string): Difference["state"] => {
+    if (!first.replica.has(id)) return "missing";
+    return first.primary.has(id) ? "changed" : "extra";
+  };
+  const knownStates = new Map(known.map(({ key, state }) => [key.join(keySeparator), state]));
+  // A password that only one server has is a difference of its account.
+  let candidates = unequal(first.primary, first.replica)
+    .filter(({ id }) => kind !== "password" || stateOf(id) === "changed");
+  for (let turn = 0; turn < 2 * confirmations && candidates.length > 0; turn++) {
+    const side = turn % 2 === 0 ? "primary" : "replica";
+    const again = await read(side, bucketsOf(candidates));
+    candidates = candidates.filter(({ id }) => isEqual(id, again, first[side]));
+    if (candidates.every(({ id }) => knownStates.get(id) === stateOf(id))) break;
+  }
+  return {
+    differences: candidates.map(({ id }) => id).sort()
+      .map((id) => ({ key: id.split(keySeparator), state: stateOf(id) })),
+    partial: buckets.length < unequalBuckets.length,
+  };
+}
+
+function isEqual(id: string, one: Entries, other: Entries): boolean {
+  return one.get(id)?.checksum === other.get(id)?.checksum;
+}
+
+/** Each entry has the larger of its two counts. */
+function unequal(one: Entries, other: Entries): readonly Entry[] {
+  return [...new Map([...one, ...other]).values()]
+    .filter(({ id }) => !isEqual(id, one, other))
+    .map((entry) => ({ ...entry, count: Math.max(entry.count, one.get(entry.id)?.count ?? 0) }));
+}
+
+function firstToList(buckets: readonly Entry[]): readonly Entry[] {
+  let objects = 0;
+  return buckets.toSorted((one, other) => one.bucket - other.bucket)
+    .filter(({ count }, index) => (objects += count) <= listedMax || index === 0);
+}
+
+function bucketsOf(entries: readonly Entry[]): readonly number[] {
+  return [...new Set(entries.map(({ bucket }) => bucket))];
+}

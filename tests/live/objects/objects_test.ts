@@ -1,0 +1,166 @@
+/** Objects that only some members have: their report, their repair, and the absence of false alarms. */
+import assert from "node:assert/strict";
+import type { Cluster } from "../../../lab/cluster.ts";
+import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { succeeded } from "../../../lib/process.ts";
+import { versionOf } from "../../../mysql/server/server.ts";
+import { findMysqld } from "../../lab/checkout.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { advised, doctor, writeOnReplica } from "../remedies/steps.ts";
+import { reload } from "./reload.ts";
+import { account, samplesFor } from "./samples.ts";
+
+const unlogged = "SET sql_log_bin = 0";
+const mysqld = await findMysqld();
+const samples = samplesFor(await versionOf(mysqld));
+/** As many zones and transitions as mysql_tzinfo_to_sql loads. */
+const zoneIds = Array.from({ length: 1_800 }, (_, at) => 100 + at);
+const manyZones = Object.entries<(id: number) => string>({
+  time_zone: (id) => `(${id}, 'N')`,
+  time_zone_name: (id) => `('Lab/${id}', ${id})`,
+  time_zone_transition_type: (id) => `(${id}, 0, 0, 0, '')`,
+  time_zone_transition: (id) => Array.from({ length: 65 }, (_, at) => `(${id}, ${at}, 0)`).join(),
+}).map(([table, rowsOf]) => `INSERT mysql.${table} VALUES ${zoneIds.map(rowsOf)}`);
+
+async function findings(host: ClusterNode) {
+  return (await doctor(host)).filter(({ name }) => name.startsWith("objects_"));
+}
+
+async function kindsOn(node: ClusterNode): Promise<ReadonlySet<string>> {
+  return new Set(
+    (await findings(node)).filter((one) => one.node === node.id).map((one) => one.about),
+  );
+}
+
+async function fix(host: ClusterNode): Promise<void> {
+  const { stderrTail } = await host.xenon(["doctor", "--fix", "--yes"], { deadlineMs: 120_000 });
+  assert.match(stderrTail, /Objects to create/);
+  assert.doesNotMatch(stderrTail, /Failed on/);
+}
+
+async function assertEqualMembers(cluster: Cluster): Promise<void> {
+  const { primary, replicas } = await cluster.roles();
+  assert.deepEqual(await findings(primary), []);
+  for (const replica of replicas) {
+    const [row] = await replica.sql("SELECT @@super_read_only AS closed");
+    assert.equal(Number(row?.closed), 1);
+    assert.equal((await replica.status())?.errant, "");
+    assert.deepEqual((await replica.status())?.troubles, []);
+  }
+}
+
+const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
+  async "replicated statements raise no alarm, also while they run"(cluster) {
+    const { primary } = await cluster.roles();
+    await primary.sql(
+      "CREATE DATABASE busy",
+      "CREATE USER owner IDENTIFIED BY 'Secret-2'",
+      "CREATE DEFINER = owner PROCEDURE busy.p() DO 1",
+    );
+    const stop = new AbortController();
+    const change = async () => {
+      while (!stop.signal.aborted) {
+        await primary.sql(
+          "CREATE TABLE busy.t (id INT KEY)",
+          "CREATE USER visitor",
+          "ALTER TABLE busy.t ADD n INT",
+          "GRANT SELECT ON busy.* TO visitor",
+          "DROP TABLE busy.t",
+          "DROP USER visitor",
+        );
+      }
+    };
+    const check = async () => {
+      for (let turn = 0; turn < 3; turn++) assert.deepEqual(await findings(primary), []);
+    };
+    await Promise.all([change(), check().finally(() => stop.abort())]);
+  },
+
+  async "doctor --fix copies what only the primary has"(cluster) {
+    const { primary, replica } = await cluster.roles();
+    const copied = samples.filter(({ kind, drop }) => drop !== undefined && kind !== "schema");
+    for (const sample of samples.filter(({ kind }) => kind !== "federated_server")) {
+      await primary.sql(...copied.includes(sample) ? [unlogged] : [], ...sample.create.split("; "));
+    }
+    await primary.sql(unlogged, ...manyZones);
+    assert.deepEqual(await kindsOn(replica), new Set(copied.map(({ kind }) => kind)));
+    assert.equal((await advised(cluster, replica, "objects_differ")).fix, "xenon doctor --fix");
+    const verified = await primary.xenon(["cluster", "verify"]);
+    assert.ok(!succeeded(verified));
+    assert.match(verified.stdoutTail, /lacks the view app\.v/);
+    await fix(replica);
+    const definition = `SHOW CREATE USER ${account}`;
+    assert.deepEqual(await replica.sql(definition), await primary.sql(definition));
+    const [row] = await replica.sql("SELECT CONVERT_TZ('2020-01-01', '+00:00', 'Lab/East') AS at");
+    assert.match(String(row?.at), /01:00:00/);
+  },
+
+  async "a switchover warns, and the advice keeps the former primary's only copies"(cluster) {
+    const { primary: former, replica: successor } = await cluster.roles();
+    const event = "CREATE EVENT app.late ON SCHEDULE EVERY 1 DAY DISABLE DO DO 1";
+    await former.sql(
+      unlogged,
+      "INSTALL COMPONENT 'file://component_query_attributes'",
+      "CREATE DATABASE late",
+      "CREATE VIEW late.b AS SELECT 1 AS n",
+      "CREATE VIEW late.a AS SELECT n FROM late.b",
+      "CREATE TABLE app.only (id INT KEY)",
+      "INSERT app.only VALUES (42)",
+      "CREATE USER late IDENTIFIED BY 'Secret-3'",
+      "GRANT SELECT ON app.* TO late",
+      event,
+    );
+    const switched = await former.xenonOk("switchover", "--to", successor.id, "-o", "json");
+    assert.match(switched, /lacks the component/);
+    await cluster.waitHealthy();
+    assert.match((await advised(cluster, former, "objects_differ")).message, /the only copy/);
+    await fix(former);
+    const left = await findings(former);
+    assert.deepEqual(left.map(({ about }) => about), ["account", "table", "event", "privilege"]);
+    assert.doesNotMatch(JSON.stringify(left), /rebuild/);
+    const dumpOptions = /"mysqldump (.*) SCHEMA TABLE"/.exec(left[1]!.fix)?.[1];
+    await reload(mysqld, former.sandbox, successor.sandbox, `${dumpOptions} app only`);
+    const [shown = {}] = await former.sql("SHOW CREATE USER late");
+    await successor.sql(
+      String(Object.values(shown)[0]).replace("CREATE USER", "$& IF NOT EXISTS"),
+      "GRANT SELECT ON app.* TO late",
+      "DROP EVENT IF EXISTS app.late",
+      event,
+      "ALTER USER late IDENTIFIED BY 'Secret-3'",
+    );
+    assert.equal((await successor.sql("SELECT id FROM app.only, late.a"))[0]?.id, 42);
+  },
+
+  async "a password that was set separately is only a note"(cluster) {
+    const { primary, replica } = await cluster.roles();
+    const setPassword = "ALTER USER owner IDENTIFIED BY 'Secret-2'";
+    await writeOnReplica(replica, unlogged, setPassword);
+    assert.deepEqual((await findings(primary)).map(({ severity }) => severity), ["note"]);
+    await primary.sql(setPassword);
+  },
+
+  async "a delayed replica is not reported for what it has yet to apply"(cluster) {
+    const { primary, replica } = await cluster.roles();
+    const delay = (seconds: number) =>
+      replica.sql(
+        "STOP REPLICA SQL_THREAD",
+        `CHANGE REPLICATION SOURCE TO SOURCE_DELAY = ${seconds}`,
+        "START REPLICA SQL_THREAD",
+      );
+    await delay(3_600);
+    await primary.sql("DROP DATABASE busy");
+    assert.deepEqual((await findings(primary)).map(({ name }) => name), ["objects_not_compared"]);
+    await delay(0);
+    await cluster.waitHealthy();
+  },
+};
+
+Deno.test("members are compared with the primary in everything but rows", async (test) => {
+  await using cluster = await startCluster();
+  for (const [name, step] of Object.entries(steps)) {
+    await test.step(name, async () => {
+      await step(cluster);
+      await assertEqualMembers(cluster);
+    });
+  }
+});
