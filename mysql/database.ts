@@ -60,6 +60,7 @@ import { timeoutError } from "./client/client_error.ts";
 import { applyFile, type RelayFile } from "./operations/apply_file.ts";
 import { giveUpRelayLog } from "./plans/plan_follow.ts";
 import { UpstreamChannel } from "./operations/upstream.ts";
+import { ObjectWriter } from "./objects/writer.ts";
 export type { DatabaseSettings } from "./database_types.ts";
 
 /** Enough for a demoted primary to turn semi-sync off and start replicating. */
@@ -79,6 +80,7 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly logins: Logins;
   readonly adopting: { readonly primary: AdoptingPrimary; readonly replica: AdoptingReplica };
   readonly upstream: UpstreamChannel;
+  readonly objectWriter: ObjectWriter;
   readonly #settings: DatabaseSettings;
   readonly #sessions: Sessions;
   readonly #accounts: ReplicaAccounts;
@@ -106,6 +108,7 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#sessions = new Sessions(settings);
     this.#executor = new Executor(settings, this.#sessions);
     this.upstream = new UpstreamChannel(this.#executor);
+    this.objectWriter = new ObjectWriter(this.#executor);
     const limits = { statementMs: () => settings.statementMs };
     const own = { ...settings, ...limits, sessions: this.#sessions };
     this.#accounts = new ReplicaAccounts(own);

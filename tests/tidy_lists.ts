@@ -30,7 +30,7 @@ export const agentDirectories: readonly string[] = Object.entries({
   shared: "checks cluster verify backup join api",
   features: `. log server hooks vip watch history webhooks publish status clients rewind errant
     adoption checks failover purge accounts maintenance members jobs release backup verify restart metrics
-    auth join reload settings dashboard api sites warm`,
+    auth join reload settings dashboard api sites warm objects`,
   assembly: ".",
 }).flatMap(([layer, names]) =>
   names.split(/\s+/).map((name) => name === "." ? `agent/${layer}/` : `agent/${layer}/${name}/`)
@@ -94,6 +94,8 @@ export const impureFiles: readonly string[] = [
   "agent/features/members/fetcher.ts",
   "agent/features/members/log_transfer.ts",
   "agent/features/metrics/service.ts",
+  "agent/features/objects/service.ts",
+  "agent/features/objects/session.ts",
   "agent/features/publish/command.ts",
   "agent/features/release/release.ts",
   "agent/features/release/steps.ts",

@@ -27,6 +27,7 @@ import { openSites } from "../features/sites/service.ts";
 import { protocolConfig } from "../base/config/running_config.ts";
 import { openRestart } from "../features/restart/service.ts";
 import { AppliedVariables } from "../features/settings/applied_variables.ts";
+import { openObjects } from "../features/objects/service.ts";
 import { openWarming } from "../features/warm/service.ts";
 
 export interface BuildOptions
@@ -78,7 +79,9 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
   const server = { ...serverPort(context.mysqlServer), start };
   const certificates = openCertificates(config, database.administration, security.tls.files);
   const warming = openWarming(context, resources);
+  const objects = openObjects(context, database.objectWriter, resources);
   const methods: RpcMethods = {
+    ...objects.methods,
     ...warming.methods,
     ...vipMethods,
     ...donorMethods(context, database.cloning),
@@ -93,7 +96,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...diagnosticMethods(config),
   };
   const services = { backups, jobRunner, history, vip, release, restart, certificates, warming };
-  return { ...context, ...services, appliedVariables, vipProbes, server, jobs, methods };
+  return { ...context, ...services, appliedVariables, vipProbes, objects, server, jobs, methods };
 }
 
 async function openContext(options: BuildOptions, resources: AsyncDisposableStack) {

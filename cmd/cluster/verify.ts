@@ -29,6 +29,7 @@ import { isForPrograms, type Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { joinLines } from "../../agent/shared/cluster/text.ts";
+import { verifyObjects, withFindings } from "./objects.ts";
 
 const deadlineMs = 10_000;
 const codes = { equal: exitCodes.ok, different: exitCodes.failed, incomplete: exitCodes.partial };
@@ -108,8 +109,12 @@ async function verifyCluster(
   });
   const finished = job.state === "done";
   const summary = summarizeReport(report, { node, job: number, endedAt: report.savedAt, finished });
-  const { stdout } = render(reportOutput(report, summary), context);
-  return finished ? success(stdout, codes[summary.result]) : { ...followed, stdout };
+  const withObjects = finished && !options.tables && !options.last && !report.upstream;
+  const compared = report.members.filter(({ selected }) => selected && withObjects);
+  const objects = await verifyObjects(cluster, compared.map(({ id }) => id));
+  const { stdout } = render(withFindings(reportOutput(report, summary), objects), context);
+  const code = codes[objects.differ ? "different" : summary.result];
+  return finished ? success(stdout, code) : { ...followed, stdout };
 }
 
 /** The job that the command refers to, which it submits if necessary. */

@@ -25,6 +25,7 @@ import { lookForConfig } from "../lookup.ts";
 import { render } from "../output/output.ts";
 import type { CommandContext, Doctor, FoundConfig, Services, Setup } from "../ports.ts";
 import { checkCluster, type ClusterFindings, mergeServerFindings, noCluster } from "./cluster.ts";
+import { fixObjects } from "./objects.ts";
 import { isOutsideCluster, observedFindings, observedSteps } from "./observed.ts";
 import { needsWork, shownFindings } from "./show.ts";
 
@@ -37,7 +38,7 @@ export const doctorCommand = command({
     line.option("--here", "Check this host only", false)
       .option(
         "--fix",
-        "Apply the safe fixes to the local MySQL settings, after confirmation",
+        "Fix the local MySQL settings and create objects that members lack, after confirmation",
         false,
       )
       .option("--yes", "Do not ask for confirmation", false)
@@ -67,6 +68,9 @@ export const doctorCommand = command({
     if (options.fix && host.facts !== null) {
       const checked = { ...host, facts: host.facts, configPath: lookup.found?.path ?? null };
       if (await applyFixes(checked, options, { ...context, doctor })) host = await check();
+    }
+    if (options.fix && !options.here && lookup.found !== null) {
+      await fixObjects(lookup.found, options, context);
     }
     const node = config?.server.id ?? "";
     const own = [...ofConfig, ...host.findings].map((finding) => ({ ...finding, node }));

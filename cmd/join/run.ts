@@ -6,6 +6,7 @@ import { readNodeReplication } from "../../agent/features/adoption/replication.t
 import { changeDeadlineMs, waitMs } from "../calls/connect.ts";
 import { waitUntil } from "../calls/gather.ts";
 import { callOrThrow } from "../calls/request.ts";
+import { warnOfObjects } from "../cluster/objects.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
 import { newConfigPath, readDetailedConfig } from "../lookup.ts";
@@ -76,6 +77,7 @@ export async function join(context: CommandContext, request: JoinRequest): Promi
   const isFirstRun = progress.state.contacts !== undefined;
   changes.push(isFirstRun && await offerVariables(joining, { joined, yes: request.yes === true }));
   await progress.remove();
+  await warnOfObjects(joining.cluster, joined, joining.env);
   return result(local, changes, []);
 }
 

@@ -144,7 +144,7 @@ async function runPlan(runner: StatementRunner, plan: Plan): Promise<boolean> {
 
 export interface AdoptingReplicaParts
   extends Pick<TemporaryAccountsParts, "changed" | "statementMs"> {
-  readonly sessions: Pick<Sessions, "get">;
+  readonly sessions: Pick<Sessions, "get" | "diagnose">;
   readonly facts: () => Promise<ServerFacts>;
   readonly follow: (following: Following, facts: ServerFacts) => Promise<Round>;
   readonly logins: Pick<Logins, "replica">;

@@ -95,6 +95,8 @@ export const checks = {
   settings_differ: ["error", "A setting that must match on all members differs"],
   variable_not_set: ["warning", "A variable does not have the value of xenon cluster set"],
   setting_differs: ["warning", "A global variable differs between members"],
+  objects_differ: ["warning", "An account, definition or component differs from the primary's"],
+  objects_not_compared: ["note", "Not all objects could be compared with the primary's"],
   older_than_leader: ["warning", "MySQL is of an older series than on the primary"],
   newer_than_others: ["warning", "MySQL is of a newer series than on other replicas"],
   ca_key_single: ["warning", "Only one member has the key of the cluster's CA"],

@@ -29,6 +29,7 @@ import * as jobs from "./jobs.ts";
 import * as join from "./join.ts";
 import * as mysql from "./mysql.ts";
 import * as node from "./node.ts";
+import * as objects from "./objects.ts";
 import * as sender from "./sender.ts";
 import * as standby from "./standby.ts";
 import * as settings from "./settings.ts";
@@ -123,6 +124,12 @@ export const methods = {
   "variables.read": internal(settings.readParams, settings.memberVariablesSchema),
   "variables.check": internal(settings.checkParams, none),
   "variables.write": admin(settings.writeParams, settings.memberVariablesSchema),
+
+  "objects.identify": internal(none, objects.identitySchema),
+  "objects.read": internal(objects.readParams, objects.readingSchema),
+  "objects.compare": inspect(objects.compareParams, objects.reportSchema),
+  "objects.define": internal(objects.defineParams, objects.definedSchema),
+  "objects.copy": admin(objects.copyParams, none),
 
   "warm.pages": internal(warm.pagesParams, warm.pagesSchema),
   "warm.ranges": internal(warm.rangesParams, warm.rangesSchema),
