@@ -96,17 +96,21 @@ export async function defineObjects(query: Query, kind: Kind, keys: readonly Key
 }
 
 /**
- * A statement for the server that has the account. It changes nothing there, and its replicas create
+ * Statements for the server that has the account. They change nothing there, and its replicas create
  * the account from the binary log, so no agent sends a password hash.
  */
-export async function defineAccount(query: Query, [user = "", host = ""]: Key): Promise<string> {
+export async function defineAccount(query: Query, [user = "", host = ""]: Key) {
   const account = quoteAccount(user, host);
+  if (!has(await readVersion(query), "the data dictionary")) {
+    throw new Error(
+      "MySQL 5.7 does not log CREATE USER for an existing account: save its definition and " +
+        "grants, run DROP USER IF EXISTS on the primary, and create it again",
+    );
+  }
   const row = await find(query, "mysql.user", { User: user, Host: host });
   const hash = text(row, "authentication_string", "");
   const isRole = hash === "" && row.account_locked === "Y" && row.password_expired === "Y";
-  if (isRole && has(await readVersion(query), "the data dictionary")) {
-    return `CREATE ROLE IF NOT EXISTS ${account}`;
-  }
+  if (isRole) return [`CREATE ROLE IF NOT EXISTS ${account}`];
   if (hash === "" && text(row, "plugin").endsWith("_password")) {
     throw new Error(`${account} has no password, so a password policy could stop the applier`);
   }
@@ -120,7 +124,12 @@ export async function defineAccount(query: Query, [user = "", host = ""]: Key): 
   if (options === undefined) throw new Error(`Cannot read the definition of ${account}`);
   const identified = `IDENTIFIED WITH ${quoted(row, "plugin")}`;
   const password = hash === "" ? "" : ` AS ${quoteString(hash)}`;
-  return `CREATE USER IF NOT EXISTS ${account} ${identified}${password} ${options}`;
+  const changedAt = text(row, "password_last_changed", "");
+  return [
+    // The password keeps its age, and so expires on all servers at once.
+    ...changedAt === "" ? [] : [`SET timestamp = UNIX_TIMESTAMP(${quoteString(changedAt)})`],
+    `CREATE USER IF NOT EXISTS ${account} ${identified}${password} ${options}`,
+  ];
 }
 
 function storedObject(type: string, column: string): Define {

@@ -40,15 +40,15 @@ export class ObjectWriter {
     if (failures.length > 0) throw new Error(failures[0]);
   }
 
-  /** Commits a statement that contains a password hash, on the writable primary. */
-  async writeLogged(sql: string): Promise<void> {
+  /** Commits statements that contain a password hash, on the writable primary. */
+  async writeLogged(sql: readonly string[]): Promise<void> {
     const commitTimeout = { kind: "bounded", deadlineMs: 8_000 } as const;
     await this.#executor.change(what, { commitTimeout }, async (runner) => {
       const { readOnly, semiSyncSource } = await this.#executor.readFacts("work");
       const refusal = readOnly ? "The server is read-only" : missingAcknowledgers(semiSyncSource);
       if (refusal !== null) throw new Error(refusal);
       const options = { connection, deadline: "acknowledged", secret: true } as const;
-      await runner.run([shortLockWait, statement(sql, what, options)]);
+      await runner.run([shortLockWait, ...sql.map((one) => statement(one, what, options))]);
     });
   }
 }

@@ -125,14 +125,15 @@ export class ObjectComparison {
   }
 
   #report(): ObjectReport {
-    const differing = [...this.#results.values()].filter(({ differences }) =>
-      differences.length > 0
-    );
+    let room = reportCharactersMax;
     const results = [...this.#results].map(([kind, result]) => {
-      let room = reportCharactersMax / differing.length;
+      // Each kind leaves half of the room to the later ones.
+      let size = 0;
       const differences = result.differences
-        .filter((difference) => (room -= JSON.stringify(difference).length) >= 0);
-      return { ...result, kind, differences, partial: result.partial || room < 0 };
+        .filter((difference) => (size += JSON.stringify(difference).length) <= room / 2);
+      room -= JSON.stringify(differences).length;
+      const partial = result.partial || differences.length < result.differences.length;
+      return { ...result, kind, differences, partial };
     });
     const primary = this.#replica?.primary ?? null;
     return { primary, running: this.#running !== null, sameSeries: this.#sameSeries, results };

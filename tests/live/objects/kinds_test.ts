@@ -58,10 +58,10 @@ async function listKinds(list: Server["list"], wanted: readonly Kind[]) {
   return objects;
 }
 
-/** Runs a statement, and returns what a replica would run. */
-async function loggedForm(query: Query, sql: string): Promise<string> {
+/** Runs statements, and returns what a replica would run. */
+async function loggedForm(query: Query, statements: readonly string[]): Promise<string> {
   await query("FLUSH BINARY LOGS");
-  await query(sql);
+  for (const sql of statements) await query(sql);
   const file = (await query("SHOW BINARY LOGS")).at(-1)?.Log_name;
   return text((await query(`SHOW BINLOG EVENTS IN '${file}'`)).at(-1) ?? {}, "Info");
 }
@@ -92,7 +92,9 @@ async function checkKinds(test: Deno.TestContext, mysqld: string): Promise<void>
         await run(create.split("; "));
         const created = await list(kind);
         assert.equal(created.size, before.size + 1);
-        if (drop !== undefined) {
+        if (kind === "account" && version.major === 5) {
+          await assert.rejects(defineAccount(query, ["a", "%"]), /DROP USER IF EXISTS/);
+        } else if (drop !== undefined) {
           const key = [...created.keys()].find((id) => !before.has(id))!.split(keySeparator);
           const hashes = await query(hashesSql);
           const copy = kind === "account"
