@@ -27,13 +27,13 @@ export async function verifyObjects(cluster: Cluster, ids: readonly string[]) {
 /** Adds the result of `verifyObjects` to the report of a verification. */
 export function withFindings(
   output: Output,
-  { value, text }: Awaited<ReturnType<typeof verifyObjects>>,
+  { value, text, differ }: Awaited<ReturnType<typeof verifyObjects>>,
 ): Output {
   if (value.length === 0) return output;
   return {
     ...output,
     text: output.text + text,
-    value: { ...output.value as object, objects: value },
+    value: { ...output.value as object, ...differ && { result: "different" }, objects: value },
   };
 }
 

@@ -18,6 +18,7 @@ const config = '[server]\nendpoint = "192.168.0.109:8801"\n[rpc]\nsecret-file = 
   '[replication]\npasswd = "p"\n';
 const proven = { unlike: [], unreached: [] };
 const now = createFakeEnvironment().date();
+const noObjects = { primary: null, running: false, sameSeries: true, results: [] };
 
 interface Answering {
   readonly sight?: HostFacts;
@@ -33,7 +34,7 @@ function up(id: string, { sight = hostWith(), aheadMs = 0, status, answers }: An
     answers: {
       "node.checkup": diagnosticsOf(sight, now + aheadMs),
       "cluster.examine": proven,
-      "objects.compare": { primary: null, running: false, sameSeries: true, results: [] },
+      "objects.compare": noObjects,
       ...answers,
     },
   } as const satisfies FakeNode;
@@ -169,8 +170,9 @@ Deno.test("an unreachable member gives exit code 3 if nothing else is wrong", as
 
 Deno.test("an older agent is a note, and its health warnings are used instead", async () => {
   const warnings = [{ name: "server_id_twice", message: "two have one" }];
-  const old = { kind: "up", status: statusOf(first, { warnings }) } as const;
-  const nodes = { [first]: old, [second]: { kind: "up", status: statusOf(second) } } as const;
+  const answers = { "objects.compare": noObjects };
+  const old = { kind: "up", status: statusOf(first, { warnings }), answers } as const;
+  const nodes = { [first]: old, [second]: { ...old, status: statusOf(second) } };
   assert.deepEqual(await found(nodes), [
     `${first} error server_id_twice`,
     `${second} note agent_older`,

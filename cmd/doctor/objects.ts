@@ -47,11 +47,8 @@ export async function fixObjects(
     env.report(
       `Failed on ${failure.to} for ${describeObjects(failure)}: ${oneLine(failure.message)}`,
     );
-    env.report(
-      `  Remove the cause and repeat the command. Otherwise: ${
-        manualRemedy(failure.from, failure)
-      }`,
-    );
+    const remedy = manualRemedy(failure.from, failure);
+    env.report(`  Remove the cause and repeat the command. Otherwise: ${remedy}`);
   }
 }
 
