@@ -9,8 +9,13 @@ import {
   notesQuery,
   readEvents,
   restoreEvents,
+  type SchedulerNote,
+  schedulerQuery,
+  setScheduler,
   writeNote,
 } from "../plans/events.ts";
+import { text } from "../sql/rows.ts";
+import type { Sysvars } from "../sql/sysvars.ts";
 import type { Round } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import type { Sessions } from "../client/sessions.ts";
@@ -21,6 +26,7 @@ export interface EventSchedulerParts {
   readonly statementMs: () => number;
   /** Monotonic milliseconds. */
   readonly now: () => number;
+  readonly leaderSysvars: () => Sysvars;
 }
 
 /** The maximum age of the event record. Events changed after it are left to their owner. */
@@ -37,7 +43,10 @@ export class EventScheduler {
   #term = -1;
   #checkAt = -Infinity;
   #failures = 0;
-  #unknown: string | null = null;
+  #warning: string | null = null;
+  /** The last term in which event_scheduler was taken over, and the last in which it was ON. */
+  #takenOverIn = -1;
+  #ranIn = -1;
 
   constructor(parts: EventSchedulerParts) {
     this.#parts = parts;
@@ -48,13 +57,14 @@ export class EventScheduler {
     return term !== this.#term || this.#parts.now() >= this.#checkAt;
   }
 
-  /** The reconciliation result, with a warning about events whose intended state is unknown. */
+  /** The reconciliation result, with a warning about events that do not run. */
   get round(): Round {
-    return { settled: true, reason: this.#unknown };
+    return { settled: true, reason: this.#warning };
   }
 
   /**
-   * Re-enables the recorded events, then updates the record.
+   * Re-enables the recorded events, then updates the record. If it changes event_scheduler first, it
+   * returns a log message, and is due again at once.
    *
    * @throws {Error} if a statement fails; a later call continues.
    */
@@ -65,14 +75,14 @@ export class EventScheduler {
      * The replication account whose attribute stores the event record; null in a single-node cluster.
      */
     readonly account: string | null;
-  }): Promise<void> {
-    if (!this.isDue(term)) return;
+  }): Promise<string | null> {
+    if (!this.isDue(term)) return null;
     if (term !== this.#term) this.#failures = 0;
     this.#term = term;
     const { now, sessions, statementMs } = this.#parts;
     if (missingAcknowledgers(facts.semiSyncSource) !== null) {
       this.#checkAt = now() + waitMs;
-      return;
+      return null;
     }
     this.#checkAt = now() + Math.min(checkEveryMs * 2 ** this.#failures, retryMsMax);
     this.#failures++;
@@ -85,13 +95,62 @@ export class EventScheduler {
     let events = readEvents(await query(eventsQuery));
     const note = notes === null ? null : newestNote(await query(notes));
     const { statements, unknown } = restoreEvents(events, note);
+    const run = `${facts.serverUuid} ${facts.startedAt}`;
+    const needsScheduler = events.some(({ state }) => state !== "off");
+    const value = needsScheduler ? text((await query(schedulerQuery))[0] ?? {}, "scheduler") : null;
+    const previous = note?.scheduler?.run === run ? undefined : note?.scheduler?.value;
+    const change = this.#takenOverIn === term
+      ? null
+      : await this.#takeOver(runner, value, previous);
+    this.#takenOverIn = term;
+    if (change !== null) {
+      this.#checkAt = now();
+      this.#failures = 0;
+      return change;
+    }
+    if (value === "ON") this.#ranIn = term;
     await runner.run(statements);
     if (statements.length > 0) events = readEvents(await query(eventsQuery));
-    const next = notes === null ? null : nextNote(events, note, term);
+    // A server that cannot run events passes on the value of its predecessor.
+    const inherited = needsScheduler ? note?.scheduler : undefined;
+    const scheduler = isSwitch(value) ? { value, run } : inherited;
+    const next = notes === null ? null : nextNote(events, note, term, scheduler);
     if (next !== null && account !== null) await runner.run([writeNote(account, next)]);
-    this.#unknown = unknown.length === 0 ? null : unknownEventsMessage(unknown);
+    // An operator who stops the scheduler of a running primary needs no warning.
+    const isStopped = this.#ranIn !== term && events.some(({ state }) => state !== "off");
+    this.#warning = [
+      ...unknown.length > 0 ? [unknownEventsMessage(unknown)] : [],
+      ...isStopped && value !== null ? [stoppedSchedulerMessage(value)] : [],
+    ].join("; ") || null;
     this.#failures = 0;
+    return null;
   }
+
+  /** Sets event_scheduler, unless mysql.master-sysvars does. Returns a message if it changed. */
+  async #takeOver(runner: StatementRunner, own: string | null, previous: Switch | undefined) {
+    if (!isSwitch(own)) return null;
+    const isConfigured = this.#parts.leaderSysvars().settings
+      .some(({ name }) => name === "event_scheduler");
+    const value = isConfigured ? own : previous ?? own;
+    // Before 8.0.26, a scheduler that super_read_only has stopped does not restart by itself.
+    if (value !== own || value === "ON") await runner.run([setScheduler(value)]);
+    return value === own ? null : `Set event_scheduler to ${value}, as on the previous primary`;
+  }
+}
+
+type Switch = SchedulerNote["value"];
+
+/** The third value, DISABLED, changes only with a restart. */
+function isSwitch(value: string | null): value is Switch {
+  return value === "ON" || value === "OFF";
+}
+
+function stoppedSchedulerMessage(value: string): string {
+  const fix = value === "OFF"
+    ? 'run "xenon cluster set event_scheduler=ON"'
+    : 'set it to ON in my.cnf and run "xenon cluster restart"';
+  return `scheduled events do not run, because event_scheduler is ${value} on the primary: ` +
+    `${fix}, or disable each event with ALTER EVENT`;
 }
 
 function unknownEventsMessage(names: readonly string[]): string {

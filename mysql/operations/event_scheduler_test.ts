@@ -1,11 +1,19 @@
 import assert from "node:assert/strict";
 import { EventScheduler } from "./event_scheduler.ts";
+import type { Statement } from "../plans/plan.ts";
+import { eventsQuery, schedulerQuery } from "../plans/events.ts";
+import { parseSysvars } from "../sql/sysvars.ts";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 
 Deno.test("failed checks back off, and a new term resets the backoff", async () => {
   let [now, asked] = [0, 0];
   const sessions = { get: () => Promise.reject(new Error("it is locked")) };
-  const keeper = new EventScheduler({ sessions, statementMs: () => 1, now: () => now });
+  const keeper = new EventScheduler({
+    sessions,
+    statementMs: () => 1,
+    now: () => now,
+    leaderSysvars: () => parseSysvars(""),
+  });
   const keep = async (term: number) => {
     await assert.rejects(
       keeper.keep(null as never, { facts: followerFacts, term, account: null }),
@@ -19,4 +27,57 @@ Deno.test("failed checks back off, and a new term resets the backoff", async () 
   await keep(2);
   now += 5_000;
   assert.ok(keeper.isDue(2));
+});
+
+/** A primary with one enabled event, after its first checks. `recorded` is the note's scheduler. */
+async function afterPromotion(own: string, recorded: object | null, sysvars = "") {
+  let scheduler = own;
+  const event = {
+    event_schema: "d",
+    name: "e",
+    definer: "a@b",
+    status: "ENABLED",
+    character_set: "utf8",
+    collation: "utf8_bin",
+    altered_at: "1",
+    is_over: "0",
+  };
+  const query = (sql: string) => {
+    if (sql === eventsQuery) return [event];
+    return [
+      sql === schedulerQuery
+        ? { scheduler }
+        : { note: { term: 1, number: 1, scheduler: recorded } },
+    ];
+  };
+  const runner = {
+    guarded: (_: unknown, { run }: { run: () => unknown }) => run(),
+    run(statements: readonly Statement[]) {
+      for (const { sql } of statements) {
+        scheduler = /event_scheduler = (\w+)/.exec(sql)?.[1] ?? scheduler;
+      }
+    },
+  };
+  const keeper = new EventScheduler({
+    sessions: { get: () => Promise.resolve({ query } as never) },
+    statementMs: () => 1,
+    now: () => 0,
+    leaderSysvars: () => parseSysvars(sysvars),
+  });
+  while (keeper.isDue(2)) {
+    await keeper.keep(runner as never, { facts: followerFacts, term: 2, account: null });
+  }
+  return `${scheduler}${keeper.round.reason === null ? "" : " with a warning"}`;
+}
+
+Deno.test("event_scheduler is taken over only from another process, and never stays off silently", async () => {
+  const on = { value: "ON", run: "another" };
+  const ownRun = `${followerFacts.serverUuid} ${followerFacts.startedAt}`;
+  assert.equal(await afterPromotion("OFF", on), "ON");
+  assert.equal(await afterPromotion("ON", null), "ON");
+  assert.equal(await afterPromotion("OFF", null), "OFF with a warning");
+  assert.equal(await afterPromotion("DISABLED", on), "DISABLED with a warning");
+  assert.equal(await afterPromotion("OFF", { ...on, run: ownRun }), "OFF with a warning");
+  assert.equal(await afterPromotion("ON", { ...on, value: "OFF" }), "OFF with a warning");
+  assert.equal(await afterPromotion("ON", { ...on, value: "OFF" }, "event_scheduler=on"), "ON");
 });

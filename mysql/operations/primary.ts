@@ -80,7 +80,8 @@ export async function reconcile(
   // Scheduled events are restored once they can write.
   if (goal.readOnly) return { settled: true, reason: null, mustFence: false };
   const [account = null] = goal.replicas.map((replica) => accounts.nameOf(replica)).sort();
-  await events.keep(runner, { facts, term: goal.term, account });
+  const corrected = await events.keep(runner, { facts, term: goal.term, account });
+  if (corrected !== null) return unsettled({ corrected });
   return { ...events.round, mustFence: false };
 }
 

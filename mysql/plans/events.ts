@@ -4,9 +4,11 @@
  *
  * The primary therefore keeps a record (the "note") of which events are enabled, with the time of
  * each one's last change. The note is an attribute of a replication account, so it is replicated
- * like the events. The next primary restores the state of every event that has not changed since.
+ * like the events. The next primary restores the state of every event that has not changed since,
+ * and takes over the value of event_scheduler.
  */
 
+import { isRecord } from "../../lib/json.ts";
 import { flag, integer, type Row, rowsOf, text } from "../sql/rows.ts";
 import { type Statement, statement } from "./plan.ts";
 import { quoteAccount, quoteIdentifier, quoteString } from "../sql/quote.ts";
@@ -37,6 +39,20 @@ export interface EventNote {
   readonly number: number;
   readonly on: readonly EventKey[];
   readonly off: readonly EventKey[];
+  /** Absent while all events are disabled, and in the notes of older agents. */
+  readonly scheduler?: SchedulerNote;
+}
+
+export interface SchedulerNote {
+  readonly value: "ON" | "OFF";
+  /** The mysqld process that had this value. Any other value there is an operator's change. */
+  readonly run: string;
+}
+
+export const schedulerQuery = "SELECT @@GLOBAL.event_scheduler AS scheduler";
+
+export function setScheduler(value: SchedulerNote["value"]): Statement {
+  return statement(`SET GLOBAL event_scheduler = ${value}`, `set event_scheduler to ${value}`);
 }
 
 /** Includes the change time, so an altered event no longer matches. */
@@ -93,9 +109,12 @@ function readNote(row: Row): EventNote | null {
   // The driver returns JSON as text or already parsed.
   const found: unknown = typeof value === "string" ? JSON.parse(value) : value;
   if (typeof found !== "object" || found === null) return null;
-  const { term, number, on, off } = found as Readonly<Record<string, unknown>>;
+  const { term, number, on, off, scheduler } = found as Readonly<Record<string, unknown>>;
   if (typeof term !== "number" || typeof number !== "number") return null;
-  return { term, number, on: keysOf(on), off: keysOf(off) };
+  const note = { term, number, on: keysOf(on), off: keysOf(off) };
+  const { value: state, run } = isRecord(scheduler) ? scheduler : {};
+  const isValid = (state === "ON" || state === "OFF") && typeof run === "string";
+  return isValid ? { ...note, scheduler: { value: state, run } } : note;
 }
 
 function keysOf(list: unknown): readonly EventKey[] {
@@ -128,19 +147,25 @@ export function nextNote(
   events: readonly EventRow[],
   newest: EventNote | null,
   term: number,
+  scheduler?: SchedulerNote,
 ): EventNote | null {
   const those = (state: EventRow["state"]) =>
     events.filter((event) => event.state === state).map(keyOf);
-  const now = { on: those("on"), off: those("off") };
+  const now = { on: those("on"), off: those("off"), ...scheduler && { scheduler } };
   const { on = [], off = [], number = 0 } = newest ?? {};
-  if (JSON.stringify({ on, off }) === JSON.stringify(now)) return null;
+  if (JSON.stringify({ on, off, scheduler: newest?.scheduler }) === JSON.stringify(now)) {
+    return null;
+  }
   // A note from the upstream of a former standby may have a higher term.
   return { term: Math.max(term, newest?.term ?? 0), number: number + 1, ...now };
 }
 
 /** Stores the note on one of the cluster's replication accounts. */
 export function writeNote(user: string, note: EventNote): Statement {
-  const value = quoteString(JSON.stringify({ [attribute]: note }));
+  // MySQL merges the attribute with the previous one, and only null removes a key.
+  const value = quoteString(
+    JSON.stringify({ [attribute]: { ...note, scheduler: note.scheduler ?? null } }),
+  );
   const sql = `ALTER USER IF EXISTS ${quoteAccount(user, "%")} ATTRIBUTE ${value}`;
   return statement(sql, "record which scheduled events are enabled", {
     deadline: "acknowledged",

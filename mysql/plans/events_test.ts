@@ -70,7 +70,7 @@ Deno.test("a note is an account attribute, if the version supports those", () =>
   assert.equal(
     writeNote("repl_1", { term: 1, number: 1, on: [["a'b", "c", 5]], off: [] }).sql,
     `ALTER USER IF EXISTS 'repl_1'@'%' ATTRIBUTE '{"xenon_events":` +
-      `{"term":1,"number":1,"on":[["a''b","c",5]],"off":[]}}'`,
+      `{"term":1,"number":1,"on":[["a''b","c",5]],"off":[],"scheduler":null}}'`,
   );
 });
 

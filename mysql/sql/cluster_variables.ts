@@ -27,8 +27,8 @@ export function variableRefusal(
 ): string | null {
   const { unshared, severity, value: wanted } = entryOf(name);
   if (!namePattern.test(name)) return malformed(name, value);
-  if (isReserved(name)) return `${name} is managed by xenon`;
   if (unshared !== undefined) return `${name} ${unshared}`;
+  if (isReserved(name)) return `${name} is managed by xenon`;
   let isKnown = true;
   const found = problemWith(name, value, (other) => {
     isKnown = globals !== undefined;

@@ -69,7 +69,17 @@ export type Row = readonly [names: string, columns: Columns];
 export const perHost = { compared: "never" } as const;
 export const behavior = { compared: "warning" } as const;
 export const results = { compared: "results" } as const;
-export const managed = { unshared: "is managed by xenon, or a failover depends on it" } as const;
+/** Only for variables that the agent sets. */
+export const managed = { unshared: "is managed by xenon" } as const;
+/** For those that it only checks. */
+export const checked = {
+  unshared: 'affects failovers: set it on each server, and check it with "xenon doctor"',
+} as const;
+export const replicationState = { unshared: "belongs to the replication of one server" } as const;
+export const clonePlugin = {
+  unshared: "belongs to the clone plugin, which not every member has loaded",
+  ...perHost,
+} as const;
 export const byRole = { ...managed, ...perHost } as const;
 export const code = { unshared: "names a file or runs code" } as const;
 export const path = { ...code, ...perHost } as const;

@@ -1,11 +1,11 @@
 /** The rows of the table that have no effect on xenon. `make test-settings` tests that. */
 import {
   behavior,
-  byRole,
+  clonePlugin,
   identity,
-  managed,
   path,
   perHost,
+  replicationState,
   results,
   type Row,
   secret,
@@ -16,7 +16,8 @@ export const harmless: readonly Row[] = [
   ["ft_stopword_file", { replayed: true, ...path }],
   ["gtid_executed gtid_owned rpl_semi_sync_replica_trace_level rpl_semi_sync_source_trace_level", {
     reserved: true,
-    ...byRole,
+    ...replicationState,
+    ...perHost,
   }],
   [
     `admin_ssl_ca admin_ssl_capath admin_ssl_cert admin_ssl_crl admin_ssl_crlpath admin_ssl_key
@@ -30,9 +31,11 @@ export const harmless: readonly Row[] = [
     `clone_autotune_concurrency clone_block_ddl clone_buffer_size clone_ddl_timeout
     clone_delay_after_data_drop clone_donor_timeout_after_network_failure clone_enable_compression
     clone_max_concurrency clone_max_data_bandwidth clone_max_network_bandwidth clone_ssl_cert
-    clone_ssl_key event_scheduler relay_log_basename relay_log_index relay_log_info_file`,
-    byRole,
+    clone_ssl_key`,
+    clonePlugin,
   ],
+  ["event_scheduler", behavior],
+  ["relay_log_basename relay_log_index relay_log_info_file", path],
   [
     `basedir character_sets_dir core_file datadir general_log_file innodb_buffer_pool_filename
     innodb_data_home_dir innodb_directories innodb_doublewrite_dir innodb_log_group_home_dir
@@ -73,7 +76,7 @@ export const harmless: readonly Row[] = [
   ],
   ["ft_query_expansion_limit innodb_rollback_on_timeout", { tuning: true, ...behavior }],
   ["mandatory_roles", { ...security, ...behavior }],
-  ["sql_replica_skip_counter", { ...managed, ...behavior }],
+  ["sql_replica_skip_counter", { ...replicationState, ...behavior }],
   [
     `binlog_row_image binlog_row_metadata character_set_connection character_set_database
     character_set_filesystem character_set_system collation_database cte_max_recursion_depth
@@ -87,7 +90,7 @@ export const harmless: readonly Row[] = [
     behavior,
   ],
   ["automatic_sp_privileges innodb_file_per_table max_heap_table_size", { replayed: true }],
-  ["gtid_executed_compression_period gtid_next", { reserved: true, ...managed }],
+  ["gtid_executed_compression_period gtid_next", { reserved: true, ...replicationState }],
   [
     `back_log innodb_adaptive_hash_index_parts innodb_buffer_pool_chunk_size
     innodb_buffer_pool_instances innodb_ddl_threads innodb_encryption_threads innodb_ft_cache_size
@@ -115,7 +118,10 @@ export const harmless: readonly Row[] = [
     utility_user_dynamic_privileges utility_user_privileges utility_user_schema_access`,
     security,
   ],
-  ["group_replication_consistency relay_log_info_repository source_info_repository", managed],
+  [
+    "group_replication_consistency relay_log_info_repository source_info_repository",
+    replicationState,
+  ],
   ["innodb_buffer_pool_dump_now innodb_buffer_pool_load_abort innodb_buffer_pool_load_now", {
     unshared: "starts an action and is no setting",
   }],

@@ -3,6 +3,7 @@ import {
   atLeastOf,
   behavior,
   byRole,
+  checked,
   identity,
   managed,
   matches,
@@ -114,12 +115,13 @@ export const refused: readonly Row[] = [
     fix: "set gtid_mode=ON in my.cnf " +
       '(outside a cluster, "xenon cluster add --enable-gtid" does it without a restart)',
     reserved: true,
+    ...checked,
   }],
   ["enforce_gtid_consistency", {
     reason: "gtid_mode cannot be ON",
     value: "ON",
     fix: "set enforce_gtid_consistency=ON in my.cnf",
-    ...managed,
+    ...checked,
   }],
   ["log_bin", {
     reason: "no replica can follow this server",
@@ -148,7 +150,7 @@ export const refused: readonly Row[] = [
     reason: "the server cannot apply or commit transactions",
     value: "OFF",
     polled: true,
-    ...managed,
+    ...checked,
   }],
   ["innodb_force_recovery", {
     reason: "the server cannot apply or commit transactions, and its data may be damaged",

@@ -4,7 +4,8 @@
  */
 import {
   behavior,
-  byRole,
+  checked,
+  clonePlugin,
   type Columns,
   type Entry,
   path,
@@ -44,7 +45,8 @@ const families: readonly (readonly [RegExp, Entry])[] = [
     class: "refused",
     reason: "Group Replication would compete with xenon",
     check: "server_unfit",
-    ...byRole,
+    ...checked,
+    ...perHost,
   }],
   [/^(rocksdb|tokudb|ndb)/, {
     class: "warned",
@@ -66,9 +68,10 @@ const guesses: readonly (readonly [RegExp, Columns])[] = [
   [/_(now|abort)$/, { unshared: "starts an action and is no setting" }],
   [/^(rpl_semi_sync|gtid)_|(^|\.)((super_)?read_only|offline_mode)$/, {
     reserved: true,
-    ...byRole,
+    ...checked,
+    ...perHost,
   }],
-  [/^clone_/, byRole],
+  [/^clone_/, clonePlugin],
 ];
 
 /** The name in the table: with underscores, and the newer of two spellings. */

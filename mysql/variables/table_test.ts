@@ -8,6 +8,7 @@ import {
 import { whyIneligible } from "../eligibility.ts";
 import { parseSysvars } from "../sql/sysvars.ts";
 import { corrections, polledValues } from "./corrections.ts";
+import { managed } from "./entry.ts";
 import { canonicalName, entries, entryOf, namesWhere, problemWith } from "./table.ts";
 
 Deno.test("each name has one row, and every class but the last gives a reason", () => {
@@ -88,4 +89,11 @@ Deno.test("a variable of an unknown plugin is judged by its name", () => {
 
 Deno.test("a statement in a value is never quoted", () => {
   assert.match(problemWith("init_slave", "SET @a = 'secret'") ?? "", /^init_slave is set, so/);
+});
+
+Deno.test("only a variable that the agent sets is refused as managed by xenon", () => {
+  const mislabeled = namesWhere(({ unshared, reserved, class: kind }) =>
+    (unshared === managed.unshared || (reserved && unshared === undefined)) && kind !== "enforced"
+  );
+  assert.deepEqual(mislabeled, []);
 });

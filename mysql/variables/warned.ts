@@ -3,12 +3,12 @@ import {
   atLeastOf,
   atMostOf,
   behavior,
-  byRole,
+  checked,
   code,
   lacks,
-  managed,
   matches,
   path,
+  perHost,
   type Row,
   security,
   unlimitedOr,
@@ -97,7 +97,7 @@ const binaryLog: readonly Row[] = [
     reason: "some statements can produce different rows on replicas, and none can be rewound",
     value: "ROW",
     live: true,
-    ...managed,
+    ...checked,
     ...behavior,
   }],
   ["binlog_checksum", {
@@ -116,7 +116,7 @@ const binaryLog: readonly Row[] = [
     reason: "XtraBackup may record a position that does not match its copy",
     value: "ON",
     live: true,
-    ...managed,
+    ...checked,
   }],
   ["binlog_expire_logs_seconds", {
     reason: "MySQL deletes binary logs that a restarted replica or the archive still needs",
@@ -148,14 +148,14 @@ const binaryLog: readonly Row[] = [
       "the error log does not show whether a shutdown confirmed unacknowledged commits to clients",
     safe: lacks(/11145|ER_SEMISYNC_FORCED_SHUTDOWN/),
     fix: "remove MY-011145 from it, also in my.cnf and the persisted variables",
-    ...managed,
+    ...checked,
   }],
   ["log_error_services", {
     reason:
       "the error log does not show whether a shutdown confirmed unacknowledged commits to clients",
     safe: matches(/LOG_SINK_INTERNAL/),
     fix: "add log_sink_internal to it, also in my.cnf and the persisted variables",
-    ...managed,
+    ...checked,
   }],
   ["log_error log_bin_basename log_bin_index", {
     reason: "a former primary cannot be rewound",
@@ -186,20 +186,20 @@ const replication: readonly Row[] = [
     value: "STRICT",
     safe: lacks(/IDEMPOTENT/),
     check: "replica_skips_changes",
-    ...managed,
+    ...checked,
   }],
   ["replica_type_conversions", {
     ...skips,
     value: "ALL_NON_LOSSY",
     safe: lacks(/ALL_LOSSY/),
     check: "replica_skips_changes",
-    ...managed,
+    ...checked,
   }],
   ["relay_log_recovery", {
     reason: "each restart discards acknowledged transactions, which makes the server an " +
       "uncertain voter until it has caught up",
     value: "OFF",
-    ...managed,
+    ...checked,
   }],
   ["sync_relay_log", {
     reason: "commits wait while this replica syncs every event; that protects writes only if " +
@@ -214,22 +214,24 @@ const replication: readonly Row[] = [
     value: "ON",
     severity: "note",
     live: true,
-    ...managed,
+    ...checked,
   }],
   ["relay_log_space_limit", {
     reason: "a lagging or held replica stops acknowledging at that size, and commits can wait",
     value: "0",
-    ...managed,
+    ...checked,
   }],
   ["replica_parallel_type", {
     reason: "parallel workers do not commit in the primary's order",
     value: "LOGICAL_CLOCK",
-    ...byRole,
+    ...checked,
+    ...perHost,
   }],
   ["replica_preserve_commit_order", {
     reason: "parallel workers do not commit in the primary's order",
     value: "ON",
-    ...byRole,
+    ...checked,
+    ...perHost,
   }],
   ["replica_sql_verify_checksum", {
     reason: "an event that a host crash has damaged in the relay log is applied",
@@ -242,7 +244,7 @@ const replication: readonly Row[] = [
     safe: (value, other) =>
       Number(value) >= Math.min(2 ** 30, 2 * Number(other("max_allowed_packet"))),
     live: true,
-    ...managed,
+    ...checked,
   }],
   ["replica_transaction_retries", {
     reason: "a deadlock between applier workers stops the applier",
@@ -271,7 +273,7 @@ const replication: readonly Row[] = [
     value: "OFF",
     severity: "error",
     session: true,
-    ...managed,
+    ...checked,
     ...behavior,
   }],
   ["init_replica", {

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { ServerSettingFacts } from "./host_facts.ts";
 import { type Finding, passed } from "../../base/schemas/checks.ts";
+import { has } from "../../../mysql/capabilities.ts";
 import { entryOf } from "../../../mysql/variables/table.ts";
 
 type Variables = Readonly<Record<string, string>>;
@@ -21,7 +22,11 @@ export function comparedVariables(server: ServerSettingFacts, { mysql }: Config)
     // Without performance_schema all its sizes are 0, and that has a finding of its own.
     (server.facts.performanceSchema || !name.startsWith("performance_schema"))
   );
-  return Object.fromEntries(compared.map(([name, value]) => [name, shown(name, value)]));
+  const values = Object.fromEntries(compared.map(([name, value]) => [name, shown(name, value)]));
+  // A new primary takes over either value, but cannot change DISABLED.
+  const followsPrimary = ["ON", "OFF"].includes(values.event_scheduler ?? "") &&
+    has(server.facts.version, "account attributes");
+  return followsPrimary ? { ...values, event_scheduler: "ON or OFF" } : values;
 }
 
 /** SQL and URLs may contain secrets, and viewers can read the result. */
