@@ -6,6 +6,7 @@ import type { Acknowledger } from "../../../mysql/replication/acknowledgers.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { isLoopback, parseEndpoint } from "../../base/config/endpoint.ts";
 import type { Fingerprint } from "../../base/schemas/cluster.ts";
+import { compareClientKeys } from "./client_keys.ts";
 import type { Durations } from "./durations.ts";
 import { describe, type Diagnostics, type Finding, passed } from "../../base/schemas/checks.ts";
 import { remedies } from "./remedies.ts";
@@ -198,7 +199,7 @@ export interface Member {
   readonly aheadMs: number;
 }
 
-/** Compares the clocks and the variables of the members, for doctor. */
+/** Compares the clocks, keys and variables of the members, for doctor. */
 export function* compareDiagnostics(members: readonly Member[]): Iterable<Finding> {
   const [slowest, ...rest] = members.toSorted((one, other) => one.aheadMs - other.aheadMs);
   const fastest = rest.at(-1);
@@ -209,5 +210,6 @@ export function* compareDiagnostics(members: readonly Member[]): Iterable<Findin
   yield skewMs < 2_000
     ? { name: "clocks_differ", ...passed("the clocks of all members agree") }
     : { name: "clocks_differ", message, fix: remedies.timeSync };
+  yield* compareClientKeys(members.map(({ diagnostics }) => diagnostics));
   yield* compareVariables(members.map(({ id, diagnostics: { variables } }) => ({ id, variables })));
 }
