@@ -35,8 +35,8 @@ export function sandboxOptionFile(options: SandboxOptions): string {
     ...replicationLines(version),
     // Small, because a demo or a test starts several of them on one machine.
     "performance_schema=ON",
-    // Nothing reads these tables, and allocating them costs 140 MB and a third of the start time.
-    "loose_performance_schema_digests_size=100",
+    // At their default sizes, these tables cost 140 MB and a third of the start time.
+    "loose_performance_schema_digests_size=1000",
     "loose_performance_schema_error_size=0",
     ...["waits", "stages", "statements", "transactions"].map((events) =>
       `loose_performance_schema_events_${events}_history_long_size=0`

@@ -287,6 +287,18 @@ Deno.test("a forced rebuild keeps the old data of a dead server", async () => {
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/ibdata1"), "old");
 });
 
+Deno.test("only --force rebuilds a server with unlogged writes, and keeps its data", async () => {
+  const node = new FakeNode();
+  node.unloggedWrites = "only here";
+  const rebuild = (change: object) =>
+    rebuildServer(optionsOf(node), taskOf().task, { ...rebuildRequest, ...change });
+  for (const change of [{}, { automatic: true }, { force: true, discardOld: true }]) {
+    await assert.rejects(rebuild(change), /only here/);
+  }
+  await rebuild({ force: true });
+  assert.equal(node.disk.files.get("/db/data/.xenon-old-7/ibdata1"), "old");
+});
+
 Deno.test("files left by failed starts in an emptied data directory do not count as data", async () => {
   const node = new FakeNode({ "/db/data/auto.cnf": "old", "/db/data/binlog.index": "" });
   node.running = false;

@@ -11,6 +11,7 @@ import {
   summarizeReport,
 } from "../../agent/shared/verify/report.ts";
 import type { Gathered } from "../../agent/shared/cluster/gather.ts";
+import { onlyCopyAdvice } from "../../agent/shared/verify/only_copy.ts";
 import { primaryOf } from "../../agent/shared/verify/members.ts";
 import {
   type CommandLine,
@@ -197,7 +198,7 @@ function reportOutput(report: VerifyReport, summary: VerifySummary): Output {
 }
 
 function advice(
-  { primary, members }: VerifyReport,
+  report: VerifyReport,
   { differing, upstream }: VerifySummary,
 ): string[] {
   if (differing.length === 0) return [];
@@ -207,6 +208,9 @@ function advice(
       'Repeat your "xenon cluster follow" command with --replace, or repair the rows and verify again.',
     ];
   }
+  const onlyCopies = onlyCopyAdvice(report);
+  if (onlyCopies.length > 0) return ["", ...onlyCopies];
+  const { primary, members } = report;
   const suspectsPrimary =
     members.some(({ id, suspectSince }) => id === primary && suspectSince !== null) ||
     differing.length === members.length - 1;

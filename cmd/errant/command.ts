@@ -4,7 +4,7 @@ import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { collectTopology } from "../../agent/shared/cluster/topology.ts";
 import { createCluster } from "../../agent/shared/cluster/agents.ts";
 import type { Gathered } from "../../agent/shared/cluster/gather.ts";
-import { servesClients } from "../../agent/shared/cluster/conditions.ts";
+import { hasWarning, servesClients } from "../../agent/shared/cluster/conditions.ts";
 import { outputOption, parseNode, parseNodes } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";
@@ -149,6 +149,14 @@ function statusOf({ nodes }: Gathered, id: string): NodeStatus {
 
 /** Only a replica with errant transactions is rebuilt, and only while the others have all writes and a quorum. */
 async function demandRebuildable(cluster: Cluster, gathered: Gathered, replica: NodeStatus) {
+  if (hasWarning(replica, "unlogged_writes")) {
+    throw new CommandError(
+      `Cannot rebuild ${replica.id}: it has changes that are in no binary log`,
+      {
+        next: "copy them to the primary, then run xenon mysql rebuildme --force there",
+      },
+    );
+  }
   const { id } = replica;
   const refuse = (reason: string, next: string) => {
     throw new CommandError(`Cannot rebuild ${id}: ${reason}`, { next });

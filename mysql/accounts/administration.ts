@@ -32,6 +32,7 @@ import { quoteString } from "../sql/quote.ts";
 import { pause, within } from "../../lib/real_clock.ts";
 import { ErrantServer } from "../errant/errant_server.ts";
 import { replacePassword } from "./passwords.ts";
+import { type Hint, readHint } from "../verify/unlogged_hints.ts";
 import type { CloneDonorParts } from "../operations/clone_donor.ts";
 import { readPreviousGtids } from "../binary_log/previous_gtids.ts";
 
@@ -249,6 +250,11 @@ export class Administration {
       ...reader,
       ofCluster: isReplicationAccount(this.#parts.replicationUser, reader.user),
     }));
+  }
+
+  /** Whether a session has set sql_log_bin; see `readHint`. */
+  unloggedHint(since: number): Promise<Hint | null> {
+    return readHint((sql) => this.#parts.sessions.diagnose(sql), since);
   }
 
   /** When the server's TLS certificate expires, in milliseconds since 1970; null without TLS. */

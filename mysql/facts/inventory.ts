@@ -11,6 +11,8 @@ import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
 import { firstPoll } from "./read_facts.ts";
 import { systemSchemasSql } from "./tables.ts";
+import { type ClientKeys, readClientKeys } from "./client_keys.ts";
+import { recordsDigests } from "../verify/unlogged_hints.ts";
 
 export interface ServerInventory {
   readonly facts: ServerFacts;
@@ -27,6 +29,9 @@ export interface ServerInventory {
   readonly keylessTables: readonly string[] | null;
   /** Some non-InnoDB application tables; null likewise. */
   readonly otherEngines: readonly EngineTable[] | null;
+  readonly clientKeys?: ClientKeys;
+  /** Whether performance_schema would show that a session has set sql_log_bin. */
+  readonly recordsDigests?: boolean;
   /** CURRENT_USER(). */
   readonly account: string;
   /** Its global privileges, as SHOW GRANTS names them. */
@@ -92,7 +97,9 @@ export async function readServerInventory(
     listenAddress: await readListenAddress(ask),
     untouched: from("COMPILED"),
     persisted: from("PERSISTED"),
+    clientKeys: await readClientKeys(ask, new Map(variables)),
     // A missing privilege is reported separately.
+    recordsDigests: await recordsDigests(ask).catch(() => true),
     namedAccounts: (await ask(namedAccountsQuery).catch(() => [])).map((row) =>
       text(row, "account")
     ),

@@ -171,7 +171,7 @@ async function trySnapshots(
 }
 
 /** A transaction releases its locks before it is added to gtid_executed. */
-function visibleGtids({ executed, owned }: GtidPosition): string {
+export function visibleGtids({ executed, owned }: GtidPosition): string {
   return owned === "" ? executed : formatLine(union(parse(executed), parse(owned)));
 }
 

@@ -23,6 +23,7 @@ export class FakeNode {
   readonly disk: MemoryDirectories;
   readonly calls: string[] = [];
   running = true;
+  unloggedWrites: string | undefined;
   position = `${others}:1-10`;
   role = "FOLLOWER";
   cluster: ClusterState = clusterOf(`${others}:1-10`);
@@ -101,6 +102,7 @@ export class FakeNode {
       position: running ? position : null,
       executed: position,
       onlyCopy: null,
+      unloggedWrites: this.unloggedWrites,
       message: "",
     };
   }

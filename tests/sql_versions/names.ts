@@ -43,6 +43,9 @@ export const everywhere: ReadonlySet<string> = new Set([
   ...list(`
     automatic filter foreign_key_checks in_use open plugin_type replicate_ignore_table
     replicate_wild_do_table replicate_wild_ignore_table`),
+  ...list(`
+    digest events_statements_summary_by_digest first_seen floor from_unixtime last_seen lower
+    performance_schema_digests_size update_time event_scheduler`),
   ...list(`enabled_ssl slave_master_info table_schema user_name user_password`),
   ...list(
     `member_state replication_group_members schema_name schemata log_error_verbosity uninstall warn off_permissive on_permissive`,
@@ -118,7 +121,6 @@ export const limited: Readonly<Record<string, Capability>> = {
   events_errors_summary_global_by_error: "error summary tables",
   error_number: "error summary tables",
   sum_error_raised: "error summary tables",
-  last_seen: "error summary tables",
   persisted_globals_load: "SET PERSIST",
   persisted_variables: "SET PERSIST",
   check_clause: "expressions in the data dictionary",

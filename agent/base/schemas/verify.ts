@@ -82,6 +82,7 @@ const differenceSchema = v.object({
 export const reportSchema = v.object({
   /** The time of the last checkpoint. */
   savedAt: count,
+  startedAt: v.exactOptional(count),
   /** The `tables` of the request. */
   selection: list(text),
   primary: text,
@@ -93,6 +94,10 @@ export const reportSchema = v.object({
     serverUuid: text,
     /** `changedAt` of its suspicion; null if it was not suspect. */
     suspectSince: v.nullable(count),
+    /** It has replicated with a setting that skips changes. */
+    skipsChanges: v.exactOptional(v.boolean()),
+    /** It had the warning `unlogged_writes`. */
+    unlogged: v.exactOptional(v.boolean()),
     selected: v.boolean(),
     /** Why it is not compared, or null. */
     skipped: v.nullable(text),
@@ -157,6 +162,15 @@ export const suspicionSchema = v.object({
   damaged: v.exactOptional(text),
 });
 
+/** Changes that only one server has, and that are in no binary log. */
+export const unloggedSchema = v.object({
+  serverUuid: text,
+  /** Only a verification that started later can clear it. */
+  changedAt: count,
+  /** Some of the tables. */
+  tables: list(text),
+});
+
 /** The result of a check of a member's page checksums. */
 export const checkedParams = v.object({ damaged: v.nullable(text) });
 
@@ -166,6 +180,10 @@ export const recordParams = v.object({
   verdict: v.picklist(["verified", "differs", "unknown"]),
   /** Null while the job is running. */
   summary: v.nullable(summarySchema),
+  /** Some tables in which only this member has certain rows. */
+  onlyCopies: v.exactOptional(list(text)),
+  /** The start of a complete run that found no difference on any member. */
+  equalSince: v.exactOptional(count),
 });
 
 export const reportParams = v.object({ job: count });
@@ -175,4 +193,5 @@ export type VerifyReport = v.InferOutput<typeof reportSchema>;
 export type Checkpoint = v.InferOutput<typeof checkpointSchema>;
 export type VerifySummary = v.InferOutput<typeof summarySchema>;
 export type Suspicion = v.InferOutput<typeof suspicionSchema>;
+export type UnloggedRecord = v.InferOutput<typeof unloggedSchema>;
 export type MemberResult = v.InferOutput<typeof recordParams>;

@@ -13,7 +13,7 @@ import { healthRecordSchema } from "../schemas/health_events.ts";
 import { readerSchema } from "../schemas/readers.ts";
 import { durableSchema, encodeDurable } from "../schemas/raft.ts";
 import { recordSchema } from "../schemas/errant_record.ts";
-import { summarySchema, suspicionSchema } from "../schemas/verify.ts";
+import { summarySchema, suspicionSchema, unloggedSchema } from "../schemas/verify.ts";
 import { appliedSchema } from "../schemas/settings.ts";
 
 export interface Stored {
@@ -103,6 +103,9 @@ const memorySchema = v.object({
   hostNames: v.exactOptional(v.record(v.string(), v.string())),
   healthEvents: v.exactOptional(healthRecordSchema),
   suspicion: v.exactOptional(v.nullable(suspicionSchema)),
+  unlogged: v.exactOptional(v.nullable(unloggedSchema)),
+  /** From when this primary or former primary must still look for unlogged writes, in seconds. */
+  unloggedSince: v.exactOptional(v.nullable(v.number())),
   /** When the mysqld started whose crash recovery would read redo log without checksums. */
   uncheckedRedo: v.exactOptional(v.nullable(v.number())),
   /** The last result of "xenon cluster verify". */

@@ -74,7 +74,9 @@ export function startRejoin(context: AgentContext, jobs: Jobs): () => void {
         onlyCopy: status?.upstream !== undefined ||
           [...status?.warnings ?? [], ...status?.ineligible?.reasons ?? []].some((
             { name },
-          ) => ["only_copy", "replication_held", "replica_delayed"].includes(name)),
+          ) =>
+            ["only_copy", "unlogged_writes", "replication_held", "replica_delayed"].includes(name)
+          ),
       };
     },
     begin: () => jobs.submit("rebuild", { from: null, automatic: true }),

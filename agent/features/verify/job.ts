@@ -17,6 +17,7 @@ import {
   obstacleOf,
   primaryOf,
 } from "../../shared/verify/members.ts";
+import { onlyCopyResult } from "../../shared/verify/only_copy.ts";
 import { remoteServer } from "../../shared/verify/remote_server.ts";
 import {
   describeSummary,
@@ -81,7 +82,9 @@ export class VerifyJob {
   constructor(options: VerifyOptions, task: JobTask, checkpoint: Checkpoint) {
     this.#options = options;
     this.#task = task;
-    this.#checkpoint = checkpoint;
+    const isNew = checkpoint.report.savedAt === 0;
+    const report = { ...checkpoint.report, ...isNew && { startedAt: options.date() } };
+    this.#checkpoint = { ...checkpoint, report };
     this.#progressAt = options.clock.now();
   }
 
@@ -154,7 +157,8 @@ export class VerifyJob {
     const expected = report.members.filter(isCompared).map(({ id }) => id);
     const members = fresh.report.members
       .map((member) => expected.includes(member.id) ? { ...member, skipped: null } : member);
-    this.#checkpoint = { ...fresh, report: { ...fresh.report, members } };
+    const startedAt = this.#options.date();
+    this.#checkpoint = { ...fresh, report: { ...fresh.report, members, startedAt } };
   }
 
   async #compareTables(): Promise<void> {
@@ -320,7 +324,8 @@ export class VerifyJob {
       const { id, serverUuid, suspectSince } = member;
       const verdict = verdictOf(report, member, finished);
       if (summary === null && verdict === "unknown") return;
-      const params = { serverUuid, suspectSince, verdict, summary };
+      const onlyCopy = onlyCopyResult(report, member, finished);
+      const params = { serverUuid, suspectSince, verdict, summary, ...onlyCopy };
       const call = { method: "verify.record", params, deadlineMs: callMs } as const;
       const answer = await callPeer(this.#options.cluster, id, call);
       if ("ok" in answer || verdict === "unknown") return;

@@ -11,6 +11,7 @@ import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import type { MemberResult, Suspicion } from "../../base/schemas/verify.ts";
 import type { Context } from "../context.ts";
 import { text } from "../../../mysql/sql/rows.ts";
+import { recordUnlogged, unloggedOf } from "./unlogged_record.ts";
 
 export type SuspicionOptions = Pick<Context, "reportFindings" | "date" | "log" | "store" | "query">;
 
@@ -51,9 +52,10 @@ export class SuspicionTracker {
         this.#options.log.write("error", `Cannot write the state file: ${messageOf(error)}`, {})
       );
     }
+    const hasOnlyCopy = unloggedOf(this.#options, this.#serverUuid) !== null;
     this.#options.reportFindings(
       "suspicion",
-      this.current === null ? [] : [findingOf(this.current)],
+      this.current === null ? [] : [findingOf(this.current, hasOnlyCopy)],
     );
   }
 
@@ -75,10 +77,16 @@ export class SuspicionTracker {
     this.observe(null);
   }
 
-  async record({ serverUuid, suspectSince, verdict, summary }: MemberResult): Promise<void> {
+  async record(result: MemberResult): Promise<void> {
+    const { serverUuid, suspectSince, verdict, summary, onlyCopies, equalSince = 0 } = result;
     const { store, log } = this.#options;
     if (summary !== null) await store.remember({ verification: summary });
     if (serverUuid !== (this.#serverUuid ?? serverUuid)) return;
+    if (onlyCopies !== undefined) await recordUnlogged(this.#options, serverUuid, onlyCopies);
+    const unlogged = unloggedOf(this.#options, serverUuid);
+    if (unlogged !== null && unlogged.changedAt < equalSince) {
+      await store.remember({ unlogged: null });
+    }
     const { current } = this;
     if (verdict === "differs") await this.#change(serverUuid, { differs: true });
     if (verdict === "verified" && current?.changedAt === suspectSince) {
@@ -117,7 +125,10 @@ export class SuspicionTracker {
   }
 }
 
-function findingOf({ settings, skipping, differs, donor, damaged }: Suspicion): Finding {
+function findingOf(
+  { settings, skipping, differs, donor, damaged }: Suspicion,
+  hasOnlyCopy: boolean,
+): Finding {
   if (damaged !== undefined) {
     const message =
       `this server has a damaged InnoDB page in ${damaged}, and crashes if it reads it`;
@@ -140,6 +151,8 @@ function findingOf({ settings, skipping, differs, donor, damaged }: Suspicion): 
       "then rebuild it, or repair it and verify again"
     : `${skipping ? "remove the setting, then " : ""}run "xenon cluster verify"`;
   const message = `this server is suspect and is promoted last, because ${cause}`;
+  // `unlogged_writes` has the remedy.
+  if (differs && hasOnlyCopy) return { name: "data_suspect", message, countsAt: Infinity };
   const command = differs ? "xenon mysql rebuildme" : "xenon cluster verify";
   return { name: "data_suspect", message, fix, command, countsAt: Infinity };
 }

@@ -106,6 +106,14 @@ const serverChecks: Checks<LoggedIn> = {
     const fix = "run xenon as root or as the owner of MySQL's files";
     return rewind.kind === "inaccessible" ? { message, fix } : { message };
   },
+  digests_unavailable({ server }) {
+    if (server.recordsDigests !== false || !server.facts.performanceSchema) return null;
+    const message = "statement digests are disabled or their table is full, so writes with " +
+      "sql_log_bin = 0 may not be noticed";
+    const fix = "enable the consumer statements_digest; if it is enabled, raise " +
+      "performance_schema_digests_size or truncate events_statements_summary_by_digest";
+    return { message, fix };
+  },
   keyless_tables({ server }) {
     if (server.keylessTables === null) return notScanned("keys");
     const about = server.keylessTables.join(", ");
@@ -314,6 +322,7 @@ export function diagnosticsOf(host: HostFacts, date: number): Diagnostics {
     date,
     findings: checkHost(host).map(toJson),
     variables: login?.kind === "in" ? comparedVariables(login.server, host.config) : {},
+    ...login?.kind === "in" && login.server.clientKeys && { clientKeys: login.server.clientKeys },
     destination: needsXtrabackup(host)
       ? {
         user: backup.sshUser,

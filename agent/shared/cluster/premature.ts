@@ -37,6 +37,9 @@ function isTarget({ role, ineligible }: NodeStatus): boolean {
 
 function beforeRebuild(fix: string, status: NodeStatus, cluster: Gathered): string | null {
   const [{ id: self, role, mysql }, { nodes, view }] = [status, cluster];
+  if (hasWarning(status, "unlogged_writes")) {
+    return "once the rows that only this server has are copied to the primary, and then with --force";
+  }
   if (["", self].includes(view.leader)) return "once another member is the primary";
   if (isLastAcknowledger(cluster, self)) {
     return "once another replica is back or added, because a rebuild now would block all writes";

@@ -4,7 +4,7 @@ import type { StatusResult } from "../cluster/gather.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { isCompared, type Member } from "./report.ts";
 import type { Checkpoint, VerifyRequest } from "../../base/schemas/verify.ts";
-import { isDelayed, servesClients } from "../cluster/conditions.ts";
+import { hasWarning, isDelayed, servesClients } from "../cluster/conditions.ts";
 
 /** Null unless the leader has finished its promotion. */
 export function primaryOf({ view }: ClusterView): NodeStatus | null {
@@ -37,6 +37,8 @@ export function firstCheckpoint(
       id,
       serverUuid: status?.mysql.serverUuid ?? "",
       suspectSince: status?.suspect?.changedAt ?? null,
+      ...status?.suspect?.settings.length ? { skipsChanges: true } : {},
+      ...status !== null && hasWarning(status, "unlogged_writes") && { unlogged: true },
       selected: request.nodes.length === 0 || id === primary.id || request.nodes.includes(id),
       skipped: obstacleOf(node),
       differingTables: 0,

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type Member, summarizeReport, type TableChunk, verdictOf, withChunk } from "./report.ts";
+import { onlyCopyAdvice, onlyCopyResult } from "./only_copy.ts";
 import type { Checkpoint, VerifyReport } from "../../base/schemas/verify.ts";
 
 /** The first member is the primary. */
@@ -76,4 +77,39 @@ Deno.test("the last listed range covers all further differences", () => {
   const [found] = reportAfter(chunkOf(Array.from({ length: 500 }, (_, at) => 2 * at))).differences;
   assert.equal(found?.ranges.length, 100);
   assert.equal(found?.ranges.at(-1)?.keyRange, "`id` > 197 AND `id` <= 998");
+});
+
+Deno.test("a member with rows that no other has is never the one to rebuild", () => {
+  const rows = (node: string, replicaRows: number) =>
+    ({
+      node,
+      table: "d.t",
+      kind: "rows",
+      ranges: [{ keyRange: "", primaryRows: 5, replicaRows }],
+    }) as const;
+  const cases = [
+    [[rows("b", 9)], {}, "b"],
+    [[{ ...rows("b", 5), kind: "extra" }], {}, "b"],
+    [[rows("b", 0), rows("c", 0)], {}, "a"],
+    [[rows("b", 0)], {}, ""],
+    [[rows("b", 9), rows("c", 9)], {}, ""],
+    [[rows("b", 9)], { skipsChanges: true }, ""],
+    [[rows("b", 5)], { unlogged: true }, "b"],
+  ] as const;
+  for (const [differences, second, holder] of cases) {
+    const advice = onlyCopyAdvice({ ...reportOf({}, second, {}), differences });
+    assert.equal(advice.map((line) => line[0]).join(), holder);
+    assert.equal(advice.join().includes("rebuildme"), holder === "a");
+  }
+});
+
+Deno.test("only a complete run without a difference ends the warning about unlogged writes", () => {
+  const ends = (report: VerifyReport, finished = true) =>
+    onlyCopyResult({ ...report, startedAt: 7 }, report.members[1]!, finished).equalSince === 7;
+  assert.ok(ends(reportOf({}, {}, {})));
+  assert.ok(!ends(reportOf({}, {}, {}), false));
+  assert.ok(!ends(reportOf({}, away, {})));
+  assert.ok(!ends(reportOf({}, {}, differs)));
+  assert.ok(!ends(reportOf({}, {}, { selected: false })));
+  assert.ok(!ends({ ...reportOf({}, {}, {}), selection: ["shop"] }));
 });

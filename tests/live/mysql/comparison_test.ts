@@ -5,6 +5,11 @@ import { waitFor } from "../../../lab/wait.ts";
 import { describeRange, wholeTable } from "../../../mysql/verify/checksum_sql.ts";
 import { compareTable, type Comparison } from "../../../mysql/verify/compare_table.ts";
 import { ComparisonSession } from "../../../mysql/verify/comparison_session.ts";
+import {
+  type ProbeCursor,
+  type ProbeResult,
+  probeTable,
+} from "../../../mysql/verify/probe_table.ts";
 import { compareChecksums, recordChecksums } from "../../../mysql/verify/server_checksums.ts";
 import { equalSmallTables } from "../../../mysql/verify/small_tables.ts";
 import { TableReader } from "../../../mysql/verify/table_reader.ts";
@@ -49,6 +54,7 @@ async function run(test: Deno.TestContext, mysqlds: readonly string[]): Promise<
   await test.step("each planted difference is found in its range", () => differences(pair));
   await test.step("definitions are compared", () => definitions(pair));
   await test.step("writes neither cause nor hide a difference", () => underWrites(pair));
+  await test.step("a probe without locks tells writes from differences", () => probes(pair));
   await test.step("a lagging replica is waited for", () => lag(pair));
   await test.step("a lock ends by itself", () => lockExpires(pair));
 }
@@ -230,6 +236,37 @@ async function underWrites(pair: Pair): Promise<void> {
     await pair.replica.sql(update(6));
     assert.deepEqual((await compare(pair, name)).kinds, ["rows"]);
   }
+}
+
+async function probe({ source, replica }: Pair, name: string) {
+  const servers = {
+    own: source.session,
+    primary: source.session,
+    others: [replica.session],
+    exceeds: (_: unknown, rows: number) => Promise.resolve(rows === 0),
+    now: () => performance.now(),
+  };
+  let cursor: ProbeCursor | null = null;
+  while (true) {
+    const result: ProbeResult = await probeTable(servers, { schema: "shop", name }, cursor);
+    if (typeof result === "string") return result;
+    cursor = result;
+  }
+}
+
+async function probes(pair: Pair): Promise<void> {
+  const unlogged = (sql: string) =>
+    pair.source.sql("SET sql_log_bin = 0", sql, "SET sql_log_bin = 1");
+  await pair.source.sql(
+    "CREATE TABLE shop.flags (id INT PRIMARY KEY, v INT)",
+    "INSERT INTO shop.flags SELECT n, 0 FROM shop.numbers",
+  );
+  await using _ = write(pair, ["UPDATE shop.flags SET v = 1 - v WHERE id = 5"]);
+  for (let round = 0; round < 200; round++) assert.equal(await probe(pair, "flags"), "done");
+  await unlogged("UPDATE shop.flags SET v = 7 WHERE id = 8");
+  assert.equal(await probe(pair, "flags"), "differs");
+  await unlogged("CREATE TABLE shop.only_here AS SELECT 1 AS id");
+  assert.equal(await probe(pair, "only_here"), "differs");
 }
 
 async function lag(pair: Pair): Promise<void> {
