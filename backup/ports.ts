@@ -81,6 +81,8 @@ export interface LocalNode {
   readonly readPosition?: string;
   /** A message if this node has the only copy of data that its binary log cannot restore. */
   readonly onlyCopy: string | null;
+  /** A message if only this node has changes that no GTID names. */
+  readonly unloggedWrites?: string | undefined;
   /** After a reset of its GTID history, the primary may lack any of its transactions. */
   readonly reusedGtids?: boolean;
   /** As the primary it committed without a binary log, so no GTID names what the primary lacks. */

@@ -114,7 +114,7 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#accounts = new ReplicaAccounts(own);
     this.#replica = new ReplicaReconciler(this.#executor, this.#accounts);
     this.#maintenance = new ReplicaMaintenance(settings, this.#sessions);
-    this.#events = new EventScheduler(own);
+    this.#events = new EventScheduler({ ...own, leaderSysvars: () => settings.leaderSysvars });
     this.logins = new Logins(own);
     const parts: CloneDonorParts = {
       ...own,

@@ -284,6 +284,7 @@ export class Node implements RunningNode {
     health.found("exits", [...exits, ...this.#parts.watch.starter.findings()]);
     health.evaluate(facts);
     this.#parts.suspicion.observe(facts);
+    this.#parts.unlogged.observe(facts);
     const at = clock.now();
     const complete = completeView(view, config.mysql.followerSysvars.settings, {
       unappliedMs: this.#parts.downtime.observe(this.state, view, at),

@@ -29,6 +29,7 @@ import { Exchanges } from "../features/failover/exchanges.ts";
 import { Counters } from "../features/status/counters.ts";
 import { leaderOf } from "../features/status/snapshot.ts";
 import { SuspicionTracker } from "../features/verify/suspicion.ts";
+import { UnloggedWrites } from "../features/verify/unlogged_writes.ts";
 import { StateDirectoryCheck } from "../features/checks/state_directory.ts";
 import { Health } from "../features/checks/health.ts";
 import { promotionCheck } from "../features/checks/read_host_facts.ts";
@@ -73,6 +74,7 @@ export class NodeParts {
   readonly health: Health;
   readonly stateDirectory: StateDirectoryCheck;
   readonly suspicion: SuspicionTracker;
+  readonly unlogged: UnloggedWrites;
   readonly healthChecks: HealthProbes;
   readonly exchanges: Exchanges;
   readonly interpreter: Interpreter;
@@ -110,6 +112,7 @@ export class NodeParts {
     this.watch = this.#createWatch(node);
     this.health = new Health(context);
     this.suspicion = new SuspicionTracker(context);
+    this.unlogged = new UnloggedWrites(context);
     this.healthChecks = this.#createProbes();
     this.stateDirectory = new StateDirectoryCheck(context);
     const { counters, errants, health, stateDirectory, traffic, watch } = this;

@@ -259,6 +259,12 @@ async function errantProblems(
 ): Promise<readonly string[]> {
   const { extra, empty, local } = findings;
   if (empty) return [];
+  if (local.unloggedWrites !== undefined && (!request.force || request.discardOld)) {
+    return [
+      `${local.unloggedWrites}. To give up those changes, use --force without --discard-old, ` +
+      "which keeps the old data",
+    ];
+  }
   if (extra === null) {
     if (request.force) return [];
     if (local.onlyCopy !== null) return [local.onlyCopy];
@@ -321,6 +327,7 @@ function initialCheckpoint(
     ran: local.running,
     // Data that could not be checked for errant transactions is never deleted.
     keepOld: (keepOld && !request.discardOld) || local.reusedGtids === true ||
+      local.unloggedWrites !== undefined ||
       (extra === null && found.holdsData),
     ...request.discardOld && found.holdsData && { discard: "planned" as const },
     member: cluster.member,

@@ -84,9 +84,11 @@ export const checks = {
   only_copy: ["error", "A rebuild would delete data that only this node has"],
   diverged: ["error", "Errant transactions may have changed data"],
   data_suspect: ["warning", "The data differs, or the replica may have skipped changes"],
+  unlogged_writes: ["warning", "Only this server has changes that are in no binary log"],
+  digests_unavailable: ["note", "Writes with sql_log_bin = 0 would not be noticed"],
   memory_table_emptied: ["warning", "A restart emptied a MEMORY table on this replica"],
   foreign_channel: ["warning", "The primary has a replication channel that xenon did not create"],
-  events_disabled: ["warning", "Replication left scheduled events disabled on the primary"],
+  events_disabled: ["warning", "Scheduled events do not run on the primary"],
   upstream_failed: ["error", "A standby does not replicate from its upstream"],
   old_site_writable: ["warning", "After a forced promotion, the old site has not been reached"],
   // Between members.
@@ -100,6 +102,7 @@ export const checks = {
   older_than_leader: ["warning", "MySQL is of an older series than on the primary"],
   newer_than_others: ["warning", "MySQL is of a newer series than on other replicas"],
   ca_key_single: ["warning", "Only one member has the key of the cluster's CA"],
+  client_keys_differ: ["note", "The servers have different CA certificates or RSA keys"],
   clocks_differ: ["warning", "The clocks of two members differ"],
   member_unreached: ["error", "A member cannot reach another member's agent or MySQL"],
   copy_way: ["warning", "A member cannot send data to another over ssh"],
@@ -223,6 +226,8 @@ export const diagnosticsSchema = v.object({
   ),
   /** See `comparedVariables`. */
   variables: v.record(v.string(), text),
+  /** See `ClientKeys`. */
+  clientKeys: v.exactOptional(v.object({ ca: v.nullable(text), rsa: v.nullable(text) })),
   /** Where this host receives XtraBackup streams; null if it uses the clone plugin. */
   destination: v.nullable(destinationSchema),
 });

@@ -5,7 +5,7 @@
 import { seconds } from "./changes.ts";
 import type { SuccessorsAnswer } from "../../base/schemas/cluster.ts";
 import { type Cluster, Refusal } from "./agents.ts";
-import { hasServingPrimary } from "./conditions.ts";
+import { hasServingPrimary, hasWarning } from "./conditions.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs, statusesOf } from "./gather.ts";
 import { askHistory } from "./history.ts";
 import { currentObjectWarnings } from "./objects.ts";
@@ -134,9 +134,15 @@ export async function planSwitchover(
   return {
     ...candidates,
     to,
-    warnings: [...others ?? [], ...objects ?? []],
+    warnings: [...others ?? [], ...objects ?? [], ...unloggedWarnings(gathered)],
     ...gathered.view?.readOnly && { readOnly: true },
   };
+}
+
+function unloggedWarnings({ view }: ClusterView): readonly SuccessorWarning[] {
+  const name = "unlogged_writes";
+  if (view === null || !hasWarning(view, name)) return [];
+  return [{ name, message: `it may lack the unlogged changes on ${view.id}: see "xenon status"` }];
 }
 
 /** For a dry run: the checks that the target makes when a switchover begins. */
