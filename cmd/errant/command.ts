@@ -149,18 +149,14 @@ function statusOf({ nodes }: Gathered, id: string): NodeStatus {
 
 /** Only a replica with errant transactions is rebuilt, and only while the others have all writes and a quorum. */
 async function demandRebuildable(cluster: Cluster, gathered: Gathered, replica: NodeStatus) {
-  if (hasWarning(replica, "unlogged_writes")) {
-    throw new CommandError(
-      `Cannot rebuild ${replica.id}: it has changes that are in no binary log`,
-      {
-        next: "copy them to the primary, then run xenon mysql rebuildme --force there",
-      },
-    );
-  }
   const { id } = replica;
   const refuse = (reason: string, next: string) => {
     throw new CommandError(`Cannot rebuild ${id}: ${reason}`, { next });
   };
+  if (hasWarning(replica, "unlogged_writes")) {
+    const next = "copy them to the primary, then run xenon mysql rebuildme --force there";
+    refuse("it has changes that are in no binary log", next);
+  }
   if ((await askReport(cluster, id)).classes.length === 0) {
     refuse("it has no errant transactions", "find the affected replica with xenon errant list");
   }
