@@ -112,7 +112,10 @@ export class NodeParts {
     this.watch = this.#createWatch(node);
     this.health = new Health(context);
     this.suspicion = new SuspicionTracker(context);
-    this.unlogged = new UnloggedWrites(context);
+    this.unlogged = new UnloggedWrites({
+      ...context,
+      onHint: () => services.objects.compareSoon(),
+    });
     this.healthChecks = this.#createProbes();
     this.stateDirectory = new StateDirectoryCheck(context);
     const { counters, errants, health, stateDirectory, traffic, watch } = this;

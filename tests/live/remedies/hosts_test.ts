@@ -78,7 +78,7 @@ const accessSteps = (cluster: NamespaceCluster): Steps<NamespaceNode> => ({
     await lockOut(primary);
     assert.match((await primary.xenon(["why"])).stdoutTail, /may or may not be writable/);
     const said = refusal(await primary.xenon(["mysql", "stop"]));
-    assert.match(said, /"xenon mysql stop --force"/);
+    assert.match(said, /agent cannot connect to its MySQL[^]*"xenon mysql stop --force"/);
     assert.equal(await cluster.primary(), primary);
     await primary.xenonOk("mysql", "stop", "--force");
     await primary.xenonOk("mysql", "start");
