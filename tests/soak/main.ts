@@ -30,6 +30,8 @@ const waitUntilHealthy = `xenon status --wait --timeout ${recoveryMs / 1_000}`;
 const writesPerSecond = 50;
 /** Five seconds of the load, so that a late failover is counted for the event that caused it. */
 const writesBetweenEvents = 5 * writesPerSecond;
+/** No event makes the members differ, or hides one from the clients. */
+const falseAlarms = "objects_differ|unlogged_writes|events_disabled|load_balancer_missing";
 
 interface Run {
   readonly deployment: Deployment;
@@ -39,11 +41,14 @@ interface Run {
   readonly started: string[];
   /** The agents' log lines about killed servers. */
   readonly kills: Set<string>;
+  /** Their lines with one of `falseAlarms`. */
+  readonly alarms: Set<string>;
   readonly failures: {
     needlessFailovers: number;
     needlessKills: number;
     failedCommands: number;
     interventions: number;
+    falseAlarms: number;
   };
 }
 
@@ -85,8 +90,22 @@ async function soak(
   await waitUntilArchived(deployment, jobMs);
   const load = sysbenchLoad(deployment.target, writesPerSecond);
   const { results } = load;
-  const failures = { needlessFailovers: 0, needlessKills: 0, failedCommands: 0, interventions: 0 };
-  const run: Run = { deployment, results, samples: [], started: [], kills: new Set(), failures };
+  const failures = {
+    needlessFailovers: 0,
+    needlessKills: 0,
+    failedCommands: 0,
+    interventions: 0,
+    falseAlarms: 0,
+  };
+  const run: Run = {
+    deployment,
+    results,
+    samples: [],
+    started: [],
+    kills: new Set(),
+    alarms: new Set(),
+    failures,
+  };
   let agentProcesses: number;
   try {
     await runEvents(run, minutes, chosen);
@@ -163,6 +182,8 @@ async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise
   const kills = await collectKills(run);
   const mayKill = event.changesPrimary === "if it is the target" && onPrimary;
   if (!mayKill) failures.needlessKills += kills;
+  const alarms = { pattern: falseAlarms, label: "FALSE ALARM", seen: run.alarms };
+  failures.falseAlarms += await collectLines(deployment, alarms);
   const seconds = Math.round((performance.now() - startedAt) / 1_000);
   print(
     `  ${seconds} s, primary ${after.host.name}, longest stall ${
@@ -190,19 +211,30 @@ async function recover({ deployment, results, samples, failures }: Run): Promise
   for (const host of deployment.members) samples.push(await sampleAgent(host));
 }
 
-/** Prints and counts new kills. It runs after each event, because a power loss shortens the journal. */
-async function collectKills({ deployment, kills }: Run): Promise<number> {
-  const before = kills.size;
-  for (const host of deployment.members) {
+function collectKills({ deployment, kills }: Run): Promise<number> {
+  return collectLines(deployment, { pattern: "Killing the server", label: "KILLED", seen: kills });
+}
+
+/** Prints and counts new log lines. It runs after each event, because a power loss shortens the journal. */
+async function collectLines(
+  { members }: Deployment,
+  { pattern, label, seen }: {
+    readonly pattern: string;
+    readonly label: string;
+    readonly seen: Set<string>;
+  },
+): Promise<number> {
+  const before = seen.size;
+  for (const host of members) {
     const lines = await host.must(
-      "journalctl -u xenon -o short-precise >/run/agent.log\ngrep 'Killing the server' /run/agent.log | tail",
+      `journalctl -u xenon -o short-precise >/run/agent.log\ngrep -E '${pattern}' /run/agent.log | tail`,
     );
-    for (const line of lines.split("\n").filter((line) => line !== "" && !kills.has(line))) {
-      kills.add(line);
-      print(`  KILLED: ${line}`);
+    for (const line of lines.split("\n").filter((line) => line !== "" && !seen.has(line))) {
+      seen.add(line);
+      print(`  ${label}: ${line}`);
     }
   }
-  return kills.size - before;
+  return seen.size - before;
 }
 
 async function sampleAgent(host: DebianHost): Promise<Sample> {
@@ -222,7 +254,8 @@ function report({ started, kills, failures, samples }: Run): void {
   print(
     `${started.length} events, ${failures.needlessFailovers} needless failovers, ` +
       `${kills.size} servers killed by xenon (${failures.needlessKills} needlessly), ` +
-      `${failures.failedCommands} failed commands, ${failures.interventions} manual interventions`,
+      `${failures.failedCommands} failed commands, ${failures.interventions} manual interventions, ` +
+      `${failures.falseAlarms} false alarms`,
   );
   for (const { name } of [...events, replacement, powerFailure]) {
     if (!started.includes(name)) print(`NOT RUN: ${name}`);
