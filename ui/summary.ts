@@ -18,7 +18,7 @@ const verdicts: Readonly<Record<ClusterDocument["verdict"]["name"], readonly [To
   writes_open: ["ok", "Healthy"],
   read_only: ["warn", "Read-only"],
   no_cluster: ["neutral", "Not in a cluster"],
-  writes_wait: ["bad", "Commits are blocked"],
+  writes_wait: ["bad", "Writes are blocked"],
   leader_opening: ["warn", "Promoting the new primary"],
   leader_silent: ["warn", "The primary is unreachable from this node"],
   majority_silent: ["bad", "No quorum"],

@@ -102,7 +102,7 @@ export interface Server {
 export type Administration = Omit<MysqlAdministration, "certificateExpiry">;
 
 /** Temporary accounts with which nodes test their logins to each other's MySQL. */
-export type TemporaryAccountsPort = Omit<TemporaryAccounts, "sweep">;
+export type TemporaryAccountsPort = Omit<TemporaryAccounts, "sweep" | "repeatSweep">;
 
 /** How the agent's jobs affect the node. */
 export interface JobView {

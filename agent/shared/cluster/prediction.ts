@@ -43,6 +43,9 @@ import {
 } from "./gather.ts";
 import { oneLine } from "./text.ts";
 
+/** The leader does not consider these warnings when it chooses a successor. */
+const unranked = ["objects_differ", "password_expiry", "unlogged_writes"];
+
 /** One voter with a MySQL server. The keys here and in `Outlook` appear in JSON output. */
 export interface CandidateOutlook extends Pick<NodeStatus, "id" | "priority" | "zone"> {
   /** Why it would not become the primary; null if it is eligible. */
@@ -89,9 +92,8 @@ export function nextLeader(gathered: Gathered, lost: readonly string[] = []): Fo
     const wins = elected.some(({ id, readOnly }) => id === node.id && !readOnly);
     const blocker = blockerOf(node, wins) ?? (interim ? null : dataBlocker(result?.defeat));
     const { priority = PRIORITY_MAX, zone = "", ...preference } = preferenceOf(node);
-    const rank = "failed" in node
-      ? 4
-      : 2 * Number(blocker !== null) + Number(node.ok.warnings.length > 0);
+    const rank = "failed" in node ? 4 : 2 * Number(blocker !== null) +
+      Number(node.ok.warnings.some(({ name }) => !unranked.includes(name)));
     return {
       ...preference,
       id: node.id,
