@@ -43,7 +43,6 @@ const saidOnlyTo: Readonly<Record<string, Capability>> = {
 const askedFor = new Set([
   ...[
     "backup/recovery/copy_objects.ts",
-    "mysql/objects/definitions.ts",
     "mysql/sql/sysvars.ts",
     "mysql/sql/set_global.ts",
     "mysql/buffer_pool/temporary_variables.ts",

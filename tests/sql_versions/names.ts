@@ -46,6 +46,8 @@ export const everywhere: ReadonlySet<string> = new Set([
   ...list(`
     digest events_statements_summary_by_digest first_seen floor from_unixtime last_seen lower
     performance_schema_digests_size update_time event_scheduler`),
+  ...list(`
+    function procedure real returns time_zone_id time_zone_transition time_zone_transition_type use`),
   ...list(`enabled_ssl slave_master_info table_schema user_name user_password`),
   ...list(
     `member_state replication_group_members schema_name schemata log_error_verbosity uninstall warn off_permissive on_permissive`,
@@ -111,6 +113,14 @@ export const limited: Readonly<Record<string, Capability>> = {
   innodb_datafiles: "the table INNODB_TABLESPACES",
   innodb_sys_datafiles: "the table INNODB_SYS_TABLESPACES",
   innodb_sys_tablespaces: "the table INNODB_SYS_TABLESPACES",
+  component: "the data dictionary",
+  default_roles: "the data dictionary",
+  resource: "the data dictionary",
+  resource_group_name: "the data dictionary",
+  resource_groups: "the data dictionary",
+  role: "the data dictionary",
+  thread_priority: "the data dictionary",
+  vcpu: "the data dictionary",
   user_attributes: "account attributes",
   replication_applier_filters: "replication filter tables",
   replication_applier_global_filters: "replication filter tables",

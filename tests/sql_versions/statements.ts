@@ -32,6 +32,7 @@ import { sandboxOptionFile } from "../../lab/sandbox_options.ts";
 import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
 import { originsQuery } from "../../mysql/facts/inventory.ts";
 import type { Version } from "../../mysql/version.ts";
+import { objectStatements } from "./object_statements.ts";
 import { saidInRelease } from "./release_statements.ts";
 import { skipSettingColumns } from "../../mysql/replication/skip_settings.ts";
 import { sharedLockClause } from "../../mysql/verify/checksum_sql.ts";
@@ -62,6 +63,7 @@ export async function saidTo(
     "mysql/client/session_settings.ts": [sessionSettings, tableCreationSettings].map(setSession),
     "mysql/client/slow_logins.ts": statementsOf(waitLonger(silent) ?? { kind: "done" })
       .map(({ sql }) => sql),
+    "mysql/objects/definitions.ts": await objectStatements(version),
     "mysql/sql/dialect.ts": ownWords(dialect),
     "mysql/plans/events.ts": [notesQuery(version)].filter((sql) => sql !== null),
     "mysql/facts/poll.ts": [
