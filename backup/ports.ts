@@ -83,6 +83,8 @@ export interface LocalNode {
   readonly onlyCopy: string | null;
   /** A message if only this node has changes that no GTID names. */
   readonly unloggedWrites?: string | undefined;
+  /** A verification found rows that no other member has. */
+  readonly extraRows?: boolean;
   /** After a reset of its GTID history, the primary may lack any of its transactions. */
   readonly reusedGtids?: boolean;
   /** As the primary it committed without a binary log, so no GTID names what the primary lacks. */

@@ -326,7 +326,8 @@ function initialCheckpoint(
     ...named,
     ran: local.running,
     // Data that could not be checked for errant transactions is never deleted.
-    keepOld: (keepOld && !request.discardOld) || local.reusedGtids === true ||
+    keepOld: ((keepOld || local.extraRows === true) && !request.discardOld) ||
+      local.reusedGtids === true ||
       local.unloggedWrites !== undefined ||
       (extra === null && found.holdsData),
     ...request.discardOld && found.holdsData && { discard: "planned" as const },

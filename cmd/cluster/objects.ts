@@ -20,20 +20,19 @@ export async function verifyObjects(cluster: Cluster, ids: readonly string[]) {
   return {
     value,
     text: joinLines(lines.length === 0 ? [] : ["", "Objects other than tables:", ...lines]),
-    differ: value.some(({ severity }) => severity === "warning"),
   };
 }
 
-/** Adds the result of `verifyObjects` to the report of a verification. */
+/** Adds the result of `verifyObjects` to the report of a verification, whose own result is about tables. */
 export function withFindings(
   output: Output,
-  { value, text, differ }: Awaited<ReturnType<typeof verifyObjects>>,
+  { value, text }: Awaited<ReturnType<typeof verifyObjects>>,
 ): Output {
   if (value.length === 0) return output;
   return {
     ...output,
     text: output.text + text,
-    value: { ...output.value as object, ...differ && { result: "different" }, objects: value },
+    value: { ...output.value as object, objects: value },
   };
 }
 

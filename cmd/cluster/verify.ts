@@ -114,8 +114,7 @@ async function verifyCluster(
   const compared = report.members.filter(({ selected }) => selected && withObjects);
   const objects = await verifyObjects(cluster, compared.map(({ id }) => id));
   const { stdout } = render(withFindings(reportOutput(report, summary), objects), context);
-  const code = codes[objects.differ ? "different" : summary.result];
-  return finished ? success(stdout, code) : { ...followed, stdout };
+  return finished ? success(stdout, codes[summary.result]) : { ...followed, stdout };
 }
 
 /** The job that the command refers to, which it submits if necessary. */

@@ -160,6 +160,8 @@ export const suspicionSchema = v.object({
   donor: v.exactOptional(text),
   /** The file in which a page checksum was wrong. */
   damaged: v.exactOptional(text),
+  /** With `differs`: it has rows that no other member has. */
+  extraRows: v.exactOptional(v.boolean()),
 });
 
 /** Changes that only one server has, and that are in no binary log. */
@@ -180,8 +182,10 @@ export const recordParams = v.object({
   verdict: v.picklist(["verified", "differs", "unknown"]),
   /** Null while the job is running. */
   summary: v.nullable(summarySchema),
-  /** Some tables in which only this member has certain rows. */
+  /** Some tables in which only this member, the primary, has certain rows. */
   onlyCopies: v.exactOptional(list(text)),
+  /** This replica has rows that no other member has. */
+  extraRows: v.exactOptional(v.boolean()),
   /** The start of a complete run that found no difference on any member. */
   equalSince: v.exactOptional(count),
 });

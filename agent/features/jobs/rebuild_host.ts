@@ -98,6 +98,7 @@ function localOf(node: RunningNode): LocalNode {
     readPosition: `${mysql.sourceLogFile}:${mysql.sourceLogPosition}`,
     onlyCopy: status.warnings.find(({ name }) => name === "only_copy")?.message ?? null,
     unloggedWrites: status.warnings.find(({ name }) => name === "unlogged_writes")?.message,
+    extraRows: status.suspect?.extraRows === true,
     reusedGtids: gtidFault(state.durable)?.name === "gtids_reset",
     binlogClosed: gtidFault(state.durable)?.name === "binlog_closed",
     message: status.message,

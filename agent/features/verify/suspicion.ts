@@ -9,6 +9,7 @@ import type { Finding } from "../../base/schemas/checks.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import type { MemberResult, Suspicion } from "../../base/schemas/verify.ts";
+import { copyRowsAdvice } from "../../shared/verify/only_copy.ts";
 import type { Context } from "../context.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { recordUnlogged, unloggedOf } from "./unlogged_record.ts";
@@ -88,7 +89,9 @@ export class SuspicionTracker {
       await store.remember({ unlogged: null });
     }
     const { current } = this;
-    if (verdict === "differs") await this.#change(serverUuid, { differs: true });
+    if (verdict === "differs") {
+      await this.#change(serverUuid, { differs: true, ...result.extraRows && { extraRows: true } });
+    }
     if (verdict === "verified" && current?.changedAt === suspectSince) {
       const remains = current.skipping || current.damaged !== undefined;
       await store.remember({ suspicion: remains ? { ...current, differs: false } : null });
@@ -126,7 +129,7 @@ export class SuspicionTracker {
 }
 
 function findingOf(
-  { settings, skipping, differs, donor, damaged }: Suspicion,
+  { settings, skipping, differs, donor, damaged, extraRows }: Suspicion,
   hasOnlyCopy: boolean,
 ): Finding {
   if (damaged !== undefined) {
@@ -153,6 +156,12 @@ function findingOf(
   const message = `this server is suspect and is promoted last, because ${cause}`;
   // `unlogged_writes` has the remedy.
   if (differs && hasOnlyCopy) return { name: "data_suspect", message, countsAt: Infinity };
+  if (differs && extraRows) {
+    const command = "xenon cluster verify --last";
+    const fix = `"${command}" lists rows that no other member has; do not rebuild it unless ` +
+      `they are unwanted, but ${copyRowsAdvice}, and verify again`;
+    return { name: "data_suspect", message, fix, command, countsAt: Infinity };
+  }
   const command = differs ? "xenon mysql rebuildme" : "xenon cluster verify";
   return { name: "data_suspect", message, fix, command, countsAt: Infinity };
 }

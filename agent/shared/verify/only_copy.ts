@@ -41,9 +41,12 @@ export function onlyCopyResult(
   report: VerifyReport,
   member: Member,
   finished: boolean,
-): Pick<MemberResult, "onlyCopies" | "equalSince"> {
+): Pick<MemberResult, "onlyCopies" | "extraRows" | "equalSince"> {
   const onlyCopies = onlyCopiesOn(report, member).slice(0, tablesMax);
-  if (onlyCopies.length > 0) return { onlyCopies };
+  // On a replica, such rows may also come from an errant transaction or a skipped DELETE.
+  if (onlyCopies.length > 0) {
+    return member.id === report.primary ? { onlyCopies } : { extraRows: true };
+  }
   const { members, selection, startedAt } = report;
   const allEqual = finished && selection.length === 0 && isCompared(member) &&
     members.every((peer) => peer.selected && peer.differingTables + peer.uncomparedTables === 0);
@@ -54,7 +57,11 @@ export function onlyCopyResult(
 export function onlyCopyAdvice(report: VerifyReport): readonly string[] {
   const holders = report.members
     .filter((member) => member.unlogged || onlyCopiesOn(report, member).length > 0);
-  return holders.map(({ id }) => {
+  return holders.map(({ id, unlogged }) => {
+    if (id !== report.primary && !unlogged) {
+      return `${id} has rows that no other member has. Do not rebuild it unless they are unwanted: ` +
+        `${copyRowsAdvice}, and verify again.`;
+    }
     const found = `${id} has changes that are in no binary log, and may have their only copy.`;
     if (id !== report.primary) {
       return `${found} Do not rebuild it: ${copyRowsAdvice}, and verify again.`;

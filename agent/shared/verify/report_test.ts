@@ -113,3 +113,10 @@ Deno.test("only a complete run without a difference ends the warning about unlog
   assert.ok(!ends(reportOf({}, {}, { selected: false })));
   assert.ok(!ends({ ...reportOf({}, {}, {}), selection: ["shop"] }));
 });
+
+Deno.test("a table that only a replica has is no proof of unlogged writes", () => {
+  const differences = [{ node: "b", table: "d.t", kind: "extra", ranges: [] }] as const;
+  const report = { ...reportOf({}, differs, {}), differences };
+  assert.deepEqual(onlyCopyResult(report, report.members[1]!, true), { extraRows: true });
+  assert.doesNotMatch(onlyCopyAdvice(report).join(), /binary log/);
+});
