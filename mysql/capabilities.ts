@@ -95,6 +95,7 @@ const spans = {
     until: "9.5.0",
     source: "manual, Installing Semisynchronous Replication",
   },
+  "the component classic_hashing": { from: "9.6.0", source: notes("9.6.0") },
   "the plugin clone": { from: "8.0.17", source: notes("8.0.17") },
   "mysql_native_password enabled by default": {
     from: first,

@@ -50,6 +50,7 @@ async function doctor(
   const services = {
     openCluster: () => Promise.resolve(cluster),
     openDoctor: () => Promise.resolve({ readHost: () => Promise.resolve(hostWith()) }),
+    openSetup: () => Promise.resolve({ interactive: false }),
     checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
   } as unknown as Services;
   const env = createFakeEnvironment({
@@ -177,4 +178,15 @@ Deno.test("an older agent is a note, and its health warnings are used instead", 
     `${first} error server_id_twice`,
     `${second} note agent_older`,
   ]);
+});
+
+Deno.test("xenon doctor --fix prints its findings if it may not create objects", async () => {
+  const differences = [{ key: ["shop", "v"], state: "missing" }];
+  const results = [{ kind: "view", differences, partial: false, failure: null }];
+  const answers = { "objects.compare": { ...noObjects, primary: leader, results } };
+  const { stdout, calls } = await doctor({ [second]: up(second, { answers }) }, {
+    words: "--fix -o json",
+  });
+  assert.match(stdout, /lacks the view shop\.v/);
+  assert.ok(!calls.some(({ method }) => method === "objects.copy"));
 });

@@ -1,4 +1,4 @@
-/** The part of `xenon doctor --fix` that creates missing objects on the members. */
+/** The part of `xenon doctor --fix` that creates missing objects on the replicas. */
 import { describeObjects, manualRemedy } from "../../agent/shared/checks/objects.ts";
 import { statusesOf } from "../../agent/shared/cluster/gather.ts";
 import { compareObjects, planCopies, runCopies } from "../../agent/shared/cluster/objects.ts";
@@ -34,13 +34,7 @@ export async function fixObjects(
       `  from ${from} on ${where}: ${describeObjects(copy, kind === "time_zone" ? 5 : Infinity)}`,
     );
   }
-  if (!yes) {
-    await requireConfirmation(context, {
-      question: "Create these objects?",
-      withoutTerminal: "refuse",
-      next: "pass --yes to confirm, or list the findings with xenon doctor",
-    });
-  }
+  if (!yes && !await isConfirmed(context)) return;
   const failures = await runCopies(cluster, nodes.map(({ id }) => id), copies);
   for (const alike of Map.groupBy(failures, ({ kind, from, to }) => kind + from + to).values()) {
     const failure = { ...alike[0]!, keys: alike.flatMap(({ keys }) => keys) };
@@ -49,6 +43,20 @@ export async function fixObjects(
     );
     const remedy = manualRemedy(failure.from, failure);
     env.report(`  Remove the cause and repeat the command. Otherwise: ${remedy}`);
+  }
+}
+
+/** A refusal does not end the command, which may have changed settings and has yet to print its findings. */
+async function isConfirmed(context: CommandContext): Promise<boolean> {
+  const question = "Create these objects?";
+  const next = "confirm in a terminal, or pass --yes";
+  try {
+    await requireConfirmation(context, { question, withoutTerminal: "refuse", next });
+    return true;
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    context.env.report(`No object was created. To create them, ${next}.`);
+    return false;
   }
 }
 

@@ -12,12 +12,15 @@ type Define = (query: Query, key: Key) => Promise<readonly string[]>;
 
 /** By the value of mysql.func.ret. */
 const returnTypes = ["STRING", "REAL", "INTEGER", "ROW", "DECIMAL"];
+const keyringAdvice = "A keyring plugin needs early-plugin-load in my.cnf, and a restart";
 const zoneTables = ["time_zone", "time_zone_transition_type", "time_zone_transition"];
 
 const definitions: Partial<Record<Kind, Define>> = {
   component: (_, [urn = ""]) => Promise.resolve([`INSTALL COMPONENT ${quoteString(urn)}`]),
   async plugin(query, [name = ""]) {
     const row = await find(query, "information_schema.PLUGINS", { PLUGIN_NAME: name });
+    // INSTALL PLUGIN loads it after InnoDB, which could then not recover its encrypted tables.
+    if (text(row, "PLUGIN_TYPE") === "KEYRING") throw new Error(keyringAdvice);
     return [`INSTALL PLUGIN ${quoteIdentifier(name)} SONAME ${quoted(row, "PLUGIN_LIBRARY")}`];
   },
   async loadable_function(query, [name = ""]) {
@@ -72,13 +75,12 @@ const definitions: Partial<Record<Kind, Define>> = {
   },
 };
 
-/** On the primary these would give access or change writes, and may have been removed on purpose. */
-const onlyFromPrimary: readonly Kind[] = ["account", "privilege", "default_role", "trigger"];
-
-/** Whether the object can safely be created on the servers that lack it. */
+/**
+ * Whether the object can safely be created on a replica. What the primary lacks may have been removed
+ * on purpose: UNINSTALL, for example, leaves a plugin on all replicas.
+ */
 export function canCopy(kind: Kind, state: Difference["state"]): boolean {
-  if (state === "changed" || state === "extra" && onlyFromPrimary.includes(kind)) return false;
-  return kind === "account" || kind in definitions;
+  return state === "missing" && (kind === "account" || kind in definitions);
 }
 
 /** The statements for one session. Accounts are refused; see `defineAccount`. */

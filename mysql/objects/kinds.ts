@@ -5,6 +5,17 @@ import { names, type Source } from "./source.ts";
 
 const needs = "the data dictionary";
 
+export const classicHashing = "file://component_classic_hashing";
+
+/** A release that has MD5() and SHA1() built in counts as having their component. */
+const builtInHashing: Source = {
+  table: "(SELECT 1) AS built_in",
+  key: [`'${classicHashing}'`],
+  where: "TRUE /*!90600 AND FALSE */",
+  onlyOneHas: "the component classic_hashing",
+  needs,
+};
+
 /** Zones are matched by name, because their numbers depend on the order of loading. */
 function zonePart(table: string, values: readonly string[]): Source {
   const join = "JOIN mysql.time_zone_name USING (Time_zone_id)";
@@ -13,7 +24,7 @@ function zonePart(table: string, values: readonly string[]): Source {
 
 /** In the order of creation: an object depends only on its own and earlier kinds. */
 const sources = {
-  component: [{ table: "mysql.component", key: ["component_urn"], needs }],
+  component: [{ table: "mysql.component", key: ["component_urn"], needs }, builtInHashing],
   plugin: [{
     table: "information_schema.PLUGINS",
     key: ["PLUGIN_NAME"],

@@ -16,6 +16,8 @@ export interface Source {
   readonly details?: readonly (string | { readonly sql: string; readonly needs: Capability })[];
   /** Both servers must have it. */
   readonly needs?: Capability;
+  /** Exactly one of the servers must have it. */
+  readonly onlyOneHas?: Capability;
   /** The whole source is compared only between servers of the same release. */
   readonly sameRelease?: true;
   /** Its rows describe objects that an earlier source lists, such as the columns of tables. */
@@ -40,7 +42,9 @@ export const keySeparator = "\0";
 const localUsers = "^(mysql[.](sys|session|infoschema)|debian-sys-maint|percona[.]telemetry|" +
   "xenon_(clone|restore|trial_.*|agent_.*))$";
 
-export function isComparable({ needs, sameRelease }: Source, scope: Scope): boolean {
+export function isComparable({ needs, onlyOneHas, sameRelease }: Source, scope: Scope): boolean {
+  const [one, other] = scope.versions;
+  if (onlyOneHas && has(one, onlyOneHas) === has(other, onlyOneHas)) return false;
   return bothHave(scope, needs) && (!sameRelease || isSameRelease(scope));
 }
 

@@ -114,13 +114,13 @@ async function openPair(
   };
 }
 
-/** Creates objects of the member `from` here. For accounts, that member is this one, the primary. */
+/** Creates objects of the primary `from` here. For accounts, the primary itself is called. */
 async function copy(
   context: AgentContext,
   writer: ObjectWriter,
   { from, kind, keys }: Params<"objects.copy">,
 ): Promise<void> {
-  if (!membersOf(context).includes(from)) throw new Error(`${from} is not a member`);
+  if (from !== context.node()?.leader()?.leader) throw new Error(`${from} is not the primary`);
   if (kind === "account") {
     for (const key of keys) await writer.writeLogged(await defineAccount(context.query, key));
     return;
@@ -128,9 +128,7 @@ async function copy(
   const call = { method: "objects.define", params: { kind, keys }, deadlineMs: callMs } as const;
   const { statements, executed } = await callOrThrow(context.peers, from, call);
   // The objects may depend on transactions that are not applied yet, such as a copied account.
-  if (isReplicated(kind) && from === context.node()?.leader()?.leader) {
-    await waitFor(context.query, executed);
-  }
+  if (isReplicated(kind)) await waitFor(context.query, executed);
   // A privilege on a missing table must not prevent the other ones.
   await writer.writeUnlogged(statements, { mayFail: kind === "privilege" });
 }

@@ -6,7 +6,7 @@ import { truncate } from "../../../lib/text.ts";
 import { describeGrant } from "../../../mysql/objects/account_sources.ts";
 import type { Difference } from "../../../mysql/objects/compare.ts";
 import { canCopy } from "../../../mysql/objects/definitions.ts";
-import { isKind, isReplicated, type Kind } from "../../../mysql/objects/kinds.ts";
+import { classicHashing, isKind, isReplicated, type Kind } from "../../../mysql/objects/kinds.ts";
 import { quoteAccount } from "../../../mysql/sql/quote.ts";
 import { type Finding, passed } from "../../base/schemas/checks.ts";
 import type { ObjectReport } from "../../base/schemas/objects.ts";
@@ -27,7 +27,7 @@ const namedMax = 5;
 const warningsMax = 16;
 
 export function differenceGroups(
-  { results, sameSeries }: ObjectReport,
+  { results, sameSeries }: Pick<ObjectReport, "results" | "sameSeries">,
 ): readonly DifferenceGroup[] {
   return results.flatMap(({ kind, differences, partial }) => {
     if (!isKind(kind)) return [];
@@ -36,6 +36,17 @@ export function differenceGroups(
     return [...Map.groupBy(differences, ({ state }) => state)]
       .map(([state, list]) => ({ kind, state, keys: list.map(({ key }) => key), partial, isNote }));
   });
+}
+
+/** Whether `doctor --fix` creates the objects. A later series may have removed a plugin. */
+export function isCopied({ kind, state, isNote }: DifferenceGroup): boolean {
+  return canCopy(kind, state) && (!isNote || kind === "component");
+}
+
+/** For a member that may become the primary. These include what an upgrade has taken from it. */
+export function successorWarnings(replica: string, report: ObjectReport): readonly Finding[] {
+  return differenceGroups(report).filter(({ isNote, state }) => !isNote || state === "missing")
+    .map((group) => findingOf(replica, group));
 }
 
 /** For status. They never reduce the failure tolerance. */
@@ -83,6 +94,7 @@ export function describeObjects(
 
 function labelOf(kind: Kind, key: Difference["key"]): string {
   if (kind === "privilege") return describeGrant(key);
+  if (key[0] === classicHashing) return `${classicHashing} (for MD5() and SHA1())`;
   const [user = "", host = ""] = key;
   const isAccount = ["account", "password", "default_role"].includes(kind);
   return isAccount ? quoteAccount(user, host) : key.join(".");
@@ -98,9 +110,9 @@ function findingOf(replica: string, group: DifferenceGroup): Finding {
       ? `${objects} may differ from the primary's, because the times of the last change do`
       : `this replica and the primary differ in ${objects}`,
   };
-  const finding = { name, about: kind, message: messages[state] } as const;
-  if (isNote) return { ...finding, severity: "note", fix: manualRemedy(replica, group) };
-  if (!canCopy(kind, state)) return { ...finding, fix: manualRemedy(replica, group) };
+  const severity = isNote ? "note" : "warning";
+  const finding = { name, about: kind, message: messages[state], severity } as const;
+  if (!isCopied(group)) return { ...finding, fix: manualRemedy(replica, group) };
   const command = "xenon doctor --fix";
   return { ...finding, command, fix: `run "${command}" to create what is missing` };
 }
@@ -111,16 +123,20 @@ export function manualRemedy(
   { kind, state }: Pick<DifferenceGroup, "kind" | "state">,
 ): string {
   if (!isReplicated(kind)) {
-    return "MySQL does not replicate this, so change it on each server while that is the primary " +
-      '("xenon cluster switchover --to NODE")';
+    const action = state === "extra"
+      ? "create it on the primary if it is needed, or else remove"
+      : "change";
+    return `MySQL does not replicate this, so ${action} it on each server while that is the ` +
+      'primary ("xenon cluster switchover --to NODE")';
   }
   const holder = { missing: "the primary", extra: replica, changed: "the correct server" }[state];
   switch (kind) {
     case "table":
     case "check_constraint":
       return "stop writes to each table, save it from every server that has it with " +
-        '"mysqldump --single-transaction --set-gtid-purged=OFF SCHEMA TABLE", and load the file ' +
-        `from ${holder} on the primary, once all members have the schema`;
+        '"mysqldump --single-transaction --set-gtid-purged=OFF SCHEMA TABLE", and on the ' +
+        `primary load ${state === "missing" ? "its own file" : `the file from ${holder}`}, ` +
+        "once all members have the schema";
     case "time_zone":
       return 'on the primary, run "mysql_tzinfo_to_sql /usr/share/zoneinfo | mysql mysql", ' +
         "which replaces the zones on all members";

@@ -1,5 +1,4 @@
 /** Asks the members to compare their objects with the primary's, and copies the missing ones. */
-import { canCopy } from "../../../mysql/objects/definitions.ts";
 import { kinds } from "../../../mysql/objects/kinds.ts";
 import { callPeer, isError, type NodeResult, type Peers } from "../../base/schemas/calls.ts";
 import { describe, type Finding } from "../../base/schemas/checks.ts";
@@ -7,9 +6,10 @@ import { copiedMax, type ObjectReport, type Start } from "../../base/schemas/obj
 import {
   type DifferenceGroup,
   differenceGroups,
+  isCopied,
   notCompared,
   objectFindings,
-  objectWarnings,
+  successorWarnings,
 } from "../checks/objects.ts";
 
 export type MemberReports = readonly NodeResult<ObjectReport>[];
@@ -57,7 +57,10 @@ export function findingsOfMembers(reports: MemberReports): readonly (Finding & {
 export async function currentObjectWarnings(peers: Peers, id: string) {
   const answer = await ask(peers, id, "quick");
   if ("failed" in answer) return null;
-  return objectWarnings(id, answer.ok).map((one) => ({ name: one.name, message: describe(one) }));
+  return successorWarnings(id, answer.ok).map((one) => ({
+    name: one.name,
+    message: describe(one),
+  }));
 }
 
 /** The copies that are safe, in the order of their dependencies. */
@@ -67,46 +70,21 @@ export function planCopies(reports: MemberReports): readonly Copy[] {
     return [{ ...report.ok, id: report.id, primary: report.ok.primary }];
   });
   if (new Set(replicas.map(({ primary }) => primary)).size > 1) return [];
-  return kinds.flatMap((kind) => {
+  const copies = replicas.flatMap(({ id, primary: from, ...report }) => {
     // After a failed comparison, the differences may be outdated.
-    const compared = replicas.flatMap((replica) => {
-      const results = replica.results.filter((one) => one.kind === kind && one.failure === null);
-      const groups = differenceGroups({ ...replica, results })
-        .filter(({ state, isNote }) => !isNote && canCopy(kind, state));
-      return results.length === 0 ? [] : [{ ...replica, groups }];
-    });
-    return copiesOfKind(compared);
+    const results = report.results.filter(({ failure }) => failure === null);
+    return differenceGroups({ ...report, results }).filter(isCopied)
+      .map(({ kind, state, keys }) => ({ kind, state, keys, from, to: id }));
   });
-}
-
-interface ComparedReplica {
-  readonly id: string;
-  readonly primary: string;
-  readonly groups: readonly DifferenceGroup[];
-}
-
-function copiesOfKind(replicas: readonly ComparedReplica[]): readonly Copy[] {
-  const placeOf = (id: string, key: readonly string[]) => JSON.stringify([id, key]);
-  // Where an object exists already, or will after an earlier copy.
-  const present = new Set(
-    replicas.flatMap(({ id, groups }) =>
-      groups.find(({ state }) => state === "extra")?.keys.map((key) => placeOf(id, key)) ?? []
-    ),
-  );
-  const copies: Copy[] = [];
-  const add = ({ kind, state, keys: all }: DifferenceGroup, from: string, to: string) => {
-    const keys = all.filter((key) => !present.has(placeOf(to, key)));
-    for (const key of keys) present.add(placeOf(to, key));
-    if (keys.length > 0) copies.push({ kind, state, keys, from, to });
-  };
-  for (const { id, primary, groups } of replicas) {
-    for (const group of groups) {
-      if (group.state === "missing") add(group, primary, group.kind === "account" ? primary : id);
-      // The primary is last, so that nothing that depends on the object is replicated before it.
-      else for (const to of [...replicas.map(({ id }) => id), primary]) add(group, id, to);
-    }
-  }
-  return copies;
+  return kinds.flatMap((kind) => {
+    const ofKind = copies.filter((copy) => copy.kind === kind);
+    const [first] = ofKind;
+    if (kind !== "account" || first === undefined) return ofKind;
+    const accounts = new Map(
+      ofKind.flatMap(({ keys }) => keys).map((key) => [JSON.stringify(key), key]),
+    );
+    return [{ ...first, to: first.from, keys: [...accounts.values()] }];
+  });
 }
 
 type Failure = Copy & { readonly message: string };

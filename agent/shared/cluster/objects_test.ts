@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { type Difference, differenceStates } from "../../../mysql/objects/compare.ts";
 import { kinds } from "../../../mysql/objects/kinds.ts";
 import { errorResult } from "../../base/schemas/calls.ts";
+import { objectWarnings, successorWarnings } from "../checks/objects.ts";
 import { findingsOfMembers, type MemberReports, planCopies } from "./objects.ts";
 
 function report(
@@ -17,9 +18,16 @@ function report(
 
 const plan = (...reports: MemberReports) => planCopies(reports).map(({ from, to }) => from + to);
 
-Deno.test("what only replicas have is copied once to each other member, the primary last", () => {
-  const holders = [report("a", "view", "extra"), report("b", "view", "extra")];
-  assert.deepEqual(plan(...holders, report("c", "view", null)), ["ac", "ap"]);
+Deno.test("objects are copied only from the primary, where one may have been removed", () => {
+  for (const kind of kinds) assert.deepEqual(plan(report("a", kind, "extra")), []);
+  assert.deepEqual(plan(report("a", "view", "missing"), report("b", "view", null)), ["pa"]);
+});
+
+Deno.test("a component that a newer series lacks is named before a switchover, and copied", () => {
+  const upgraded = report("a", "component", "missing", { sameSeries: false });
+  assert.deepEqual(objectWarnings("a", upgraded.ok), []);
+  assert.equal(successorWarnings("a", upgraded.ok)[0]?.command, "xenon doctor --fix");
+  assert.deepEqual(plan(upgraded), ["pa"]);
 });
 
 Deno.test("the primary logs a missing account once", () => {
@@ -30,7 +38,6 @@ Deno.test("the primary logs a missing account once", () => {
 
 Deno.test("nothing is copied that is unsafe or uncertain", () => {
   for (const kind of kinds) assert.deepEqual(plan(report("a", kind, "changed")), []);
-  assert.deepEqual(plan(report("a", "privilege", "extra")), []);
   assert.deepEqual(plan(report("a", "table", "missing")), []);
   assert.deepEqual(plan(report("a", "view", "missing", { failure: "behind" })), []);
   assert.deepEqual(plan(report("a", "plugin", "missing", { sameSeries: false })), []);

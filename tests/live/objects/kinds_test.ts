@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Sandbox } from "../../../lab/sandbox.ts";
 import { defineAccount, defineObjects } from "../../../mysql/objects/definitions.ts";
 import { excludedTables } from "../../../mysql/objects/excluded.ts";
-import { type Kind, kinds, sourcesOf } from "../../../mysql/objects/kinds.ts";
+import { classicHashing, type Kind, kinds, sourcesOf } from "../../../mysql/objects/kinds.ts";
 import { readIdentity, readPrimary } from "../../../mysql/objects/read.ts";
 import { bucketCount, keySeparator, type Scope } from "../../../mysql/objects/source.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
@@ -125,9 +125,15 @@ async function checkKinds(test: Deno.TestContext, mysqld: string): Promise<void>
 
 async function checkBetweenSeries(older: string, newer: string): Promise<void> {
   const versions = [await versionOf(older), await versionOf(newer)] as const;
-  const listAll = async ({ run, list }: Server) => {
+  const listAll = async ({ query, run, list }: Server) => {
     for (const { create, changes = [] } of samplesFor(versions[0])) {
       await run(["SET timestamp = 1700000000", ...create.split("; "), ...changes]);
+    }
+    const hasMd5 = await run(["DO MD5('')"]).then(() => true, () => false);
+    if (!hasMd5) {
+      assert.ok(!(await list("component")).has(classicHashing));
+      await run(await defineObjects(query, "component", [[classicHashing]]));
+      await run(["DO MD5('')"]);
     }
     await run(["CREATE USER dba", "GRANT ALL ON *.* TO dba"]);
     return await listKinds(list, kinds);

@@ -86,7 +86,7 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     assert.deepEqual(await kindsOn(replica), new Set(copied.map(({ kind }) => kind)));
     assert.equal((await advised(cluster, replica, "objects_differ")).fix, "xenon doctor --fix");
     const verified = await primary.xenon(["cluster", "verify"]);
-    assert.ok(!succeeded(verified));
+    assert.ok(succeeded(verified));
     assert.match(verified.stdoutTail, /lacks the view app\.v/);
     await fix(replica);
     const definition = `SHOW CREATE USER ${account}`;
@@ -114,6 +114,13 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     assert.match(switched, /lacks the component/);
     await cluster.waitHealthy();
     assert.match((await advised(cluster, former, "objects_differ")).message, /the only copy/);
+    await successor.sql(
+      "INSTALL COMPONENT 'file://component_query_attributes'",
+      "CREATE DATABASE IF NOT EXISTS late",
+      "DROP VIEW IF EXISTS late.a, late.b",
+      "CREATE VIEW late.b AS SELECT 1 AS n",
+      "CREATE VIEW late.a AS SELECT n FROM late.b",
+    );
     await fix(former);
     const left = await findings(former);
     assert.deepEqual(left.map(({ about }) => about), ["account", "table", "event", "privilege"]);
