@@ -18,7 +18,7 @@ const config = '[server]\nendpoint = "192.168.0.109:8801"\n[rpc]\nsecret-file = 
   '[replication]\npasswd = "p"\n';
 const proven = { unlike: [], unreached: [] };
 const now = createFakeEnvironment().date();
-const noObjects = { primary: null, running: false, sameSeries: true, results: [] };
+const noObjects = { primary: leader, running: false, sameSeries: true, results: [] };
 
 interface Answering {
   readonly sight?: HostFacts;
@@ -183,7 +183,7 @@ Deno.test("an older agent is a note, and its health warnings are used instead", 
 Deno.test("xenon doctor --fix prints its findings if it may not create objects", async () => {
   const differences = [{ key: ["shop", "v"], state: "missing" }];
   const results = [{ kind: "view", differences, partial: false, failure: null }];
-  const answers = { "objects.compare": { ...noObjects, primary: leader, results } };
+  const answers = { "objects.compare": { ...noObjects, results } };
   const { stdout, calls } = await doctor({ [second]: up(second, { answers }) }, {
     words: "--fix -o json",
   });

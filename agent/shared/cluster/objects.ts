@@ -45,6 +45,11 @@ export function compareObjects(
 
 /** An older agent has no finding here, because its version is reported elsewhere. */
 export function findingsOfMembers(reports: MemberReports): readonly (Finding & { node: string })[] {
+  if (
+    reports.length > 1 && reports.every((report) => "ok" in report && report.ok.primary === null)
+  ) {
+    return reports.map(({ id }) => ({ ...notCompared("no member follows a primary"), node: id }));
+  }
   return reports.flatMap((report) => {
     const node = report.id;
     if ("ok" in report) return objectFindings(node, report.ok).map((one) => ({ ...one, node }));

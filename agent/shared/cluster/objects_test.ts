@@ -58,3 +58,12 @@ Deno.test("older and newer agents cause no warning", () => {
   const findings = findingsOfMembers([older, report("b", "future_kind", "missing")]);
   assert.deepEqual(findings.map(({ severity }) => severity), ["good"]);
 });
+
+Deno.test("during a failover, the findings say that nothing was compared", () => {
+  const ok = { primary: null, running: false, sameSeries: true, results: [] };
+  assert.equal(
+    findingsOfMembers([{ id: "a", ok }, { id: "b", ok }])[0]?.name,
+    "objects_not_compared",
+  );
+  assert.deepEqual(findingsOfMembers([{ id: "a", ok }]), []);
+});
