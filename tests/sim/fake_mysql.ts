@@ -9,7 +9,7 @@ import { ErrantRecord } from "./errant.ts";
 import { compactPositions, MARKER, type Transaction, TransactionSet } from "./transactions.ts";
 import type { Flaws } from "./flaws.ts";
 import type { Connection } from "./replication.ts";
-import type { ServerView } from "../../raft/types.ts";
+import { ServerFaults } from "./server_faults.ts";
 
 /** A client connection with at most one write. */
 export interface Session {
@@ -43,7 +43,7 @@ const unsyncedMax = 3;
 
 const nobody: Receiver = { source: null, account: "", running: false };
 
-export class FakeServer {
+export class FakeServer extends ServerFaults {
   readonly index: number;
   readonly settings: RelaySettings;
   /** The server_uuid. A rebuilt server has a new one. */
@@ -53,27 +53,13 @@ export class FakeServer {
   hung = false;
   /** It is hung because it has received SIGTERM. */
   shuttingDown = false;
-  /** The applier is busy with one transaction, or with the rollback of a partly received one. */
-  applierBusy = false;
-  /** The applier's statement delays super_read_only, which an operator has turned off. */
-  applierLocks = false;
-  /** A client's large transaction delays super_read_only, also after its KILL. */
-  rollsBack = false;
-  /** It works, but has not answered a poll for busy-timeout. */
-  overloaded = false;
   /** The process exists, but accepts no connection yet. */
   starting = false;
-  /** Until then, any operation may take minutes. */
-  slowUntil = 0;
   thawedAt = -Infinity;
   /** "open" once it may accept writes, and "closing" once it has told a fence that it does not. */
   exposure: "none" | "open" | "closing" = "none";
   /** Running statements that turn a read-only flag off. */
   opening = 0;
-  /** Changing the source does not complete. */
-  slowRepoint = false;
-  /** The maximum duration of an agent's statement; 0 for a fast server. */
-  statementMs = 0;
   process = 1;
   boot = 1;
   /** The current sync_relay_log. A restart restores the option file's value. */
@@ -98,12 +84,6 @@ export class FakeServer {
   superReadOnly = true;
   /** super_read_only was requested and is blocked behind waiting commits. */
   superPending = false;
-  /** The applier stops with an error at the next transaction, whenever it is started. */
-  applierFails = false;
-  /** A broken server never starts again, and a crashing one is known to keep exiting. */
-  damage: "broken" | "crashing" | null = null;
-  reach: Pick<ServerView, "reachable" | "vipDownSince" | "unrouted"> = {};
-  tableLocked = false;
   /** An operator stopped the applier, or set a delay longer than the run. */
   hold: "stopped" | "delayed" | null = null;
   /** The agent's dump sessions that never acknowledge. */
@@ -145,6 +125,7 @@ export class FakeServer {
   readonly #flaws: Flaws;
 
   constructor(index: number, origin: string, given: { settings: RelaySettings; flaws: Flaws }) {
+    super();
     this.index = index;
     this.origin = origin;
     this.settings = given.settings;

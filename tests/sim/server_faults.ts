@@ -1,0 +1,25 @@
+/** The conditions that injected faults put a simulated server in. */
+import type { ServerView } from "../../raft/types.ts";
+
+export class ServerFaults {
+  /** The applier is busy with one transaction, or with the rollback of a partly received one. */
+  applierBusy = false;
+  /** The applier's statement delays super_read_only, which an operator has turned off. */
+  applierLocks = false;
+  /** A client's large transaction delays super_read_only, also after its KILL. */
+  rollsBack = false;
+  /** It works, but has not answered a poll for busy-timeout. */
+  overloaded = false;
+  /** Until then, any operation may take minutes. */
+  slowUntil = 0;
+  /** Changing the source does not complete. */
+  slowRepoint = false;
+  /** The maximum duration of an agent's statement; 0 for a fast server. */
+  statementMs = 0;
+  /** The applier stops with an error at the next transaction, whenever it is started. */
+  applierFails = false;
+  /** A broken server never starts again, and a crashing one is known to keep exiting. */
+  damage: "broken" | "crashing" | null = null;
+  reach: Pick<ServerView, "reachable" | "vipDownSince" | "unrouted"> = {};
+  tableLocked = false;
+}
