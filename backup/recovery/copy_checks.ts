@@ -98,10 +98,9 @@ export function checkTargets(request: CopyRequest, targets: Targets): void {
   const onPrimary = nameRule(targets.nameMode);
   if (copySession !== null) throw otherCopy(copySession);
   if (readOnly !== undefined) {
+    const schema = quoteIdentifier(readOnly);
     throw new Error(
-      `The schema ${
-        quoteIdentifier(readOnly)
-      } is READ ONLY on the primary: use another schema with --into`,
+      `The schema ${schema} is READ ONLY on the primary: use another schema with --into`,
     );
   }
   const occupant = (table: TableName) =>

@@ -116,11 +116,10 @@ function unusable(copy: TableCopy, index: DefinedIndex, difference: string): Err
 function reportTypes({ report }: CopyOptions, copy: TableCopy, found: ExactDefinition): void {
   for (const index of copy.indexes) {
     const types = typesOf(indexIn(found, index));
-    if (types === typesOf(index)) continue;
+    const original = typesOf(index);
+    if (types === original) continue;
     report(
-      `Warning: the index ${indexLabel(copy, index)} holds ${types} instead of ${
-        typesOf(index)
-      }, ` +
+      `Warning: the index ${indexLabel(copy, index)} holds ${types} instead of ${original}, ` +
         "because it was computed with the primary's version and global settings",
     );
   }

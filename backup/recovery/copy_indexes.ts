@@ -53,7 +53,7 @@ export async function readIndexes(
   );
   const columns = parts.length === 0
     ? []
-    : await server.query(`SHOW EXTENDED FULL COLUMNS FROM ${quoteTable(table)}`);
+    : await server.query(`SHOW /*!80013 EXTENDED */ FULL COLUMNS FROM ${quoteTable(table)}`);
   const hidden = columns.filter((column) =>
     text(column, "Extra", "").includes("VIRTUAL") &&
     !rows.some((row) => text(row, "name") === text(column, "Field"))

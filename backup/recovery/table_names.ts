@@ -66,11 +66,10 @@ export async function readTargets(query: Query, wanted: TargetNames): Promise<Ta
   }
   const readOnlySchemas: string[] = [];
   for (const schema of wanted.schemas.map(rule)) {
+    const name = quoteString(schema);
     const readOnly =
       "SCHEMATA /*!80022 JOIN information_schema.SCHEMATA_EXTENSIONS USING (SCHEMA_NAME) */ " +
-      `WHERE SCHEMA_NAME = ${
-        quoteString(schema)
-      } AND (FALSE /*!80022 OR OPTIONS LIKE '%READ ONLY=1%' */)`;
+      `WHERE SCHEMA_NAME = ${name} AND (FALSE /*!80022 OR OPTIONS LIKE '%READ ONLY=1%' */)`;
     if (await isListed(readOnly)) readOnlySchemas.push(schema);
   }
   const [lock = {}] = await query("SELECT IS_USED_LOCK('xenon_copy') AS id");

@@ -34,11 +34,10 @@ export async function readDdl(
   query: Query,
   state: keyof typeof conditions,
 ): Promise<string | null> {
+  const condition = conditions[state];
   const [row] = await query(
     "SELECT ID AS id, USER AS user, HOST AS host, LEFT(INFO, 1000) AS statement " +
-      `FROM information_schema.PROCESSLIST WHERE ${
-        conditions[state]
-      } ORDER BY TIME DESC, ID LIMIT 1`,
+      `FROM information_schema.PROCESSLIST WHERE ${condition} ORDER BY TIME DESC, ID LIMIT 1`,
   );
   if (row === undefined) return null;
   const words = text(row, "statement", "").replace(/(\/\*.*?\*\/|[\s\p{Cc}])+/gsu, " ").trim();

@@ -10,7 +10,7 @@ const list = (text: string): readonly string[] => text.trim().toLowerCase().spli
 /** Keywords, functions, tables, columns and variables; case-insensitive. */
 export const everywhere: ReadonlySet<string> = new Set([
   ...list(`
-    account all alter and as attribute begin binary binlog relaylog grantee privilege_type replace root by change commit connection convert create
+    account add all alter and as attribute begin binary binlog relaylog grantee privilege_type replace root by change commit connection convert create
     data database databases definer delete desc directory disable distinct drop enable escape escaped event
     events exists fields files for from global grant grants group having host identified if in insert install instance
     into io_thread is join key kill left like limit lock log logs mysql no not null off on option or order
