@@ -2,6 +2,7 @@
 
 import { type Capability, has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
+import { grantAdvice } from "./advice.ts";
 
 /** The privileges that the agent's account lacks. */
 export interface PrivilegeFacts {
@@ -82,7 +83,7 @@ export function privilegesLacking(
   return {
     reason: `the agent's account ${account} lacks ${names}, so it cannot prepare ` +
       "or fence its server",
-    remedy: `GRANT ${names} ON *.* TO ${account}, and restart the agent`,
+    remedy: grantAdvice(names, account),
   };
 }
 
@@ -94,6 +95,6 @@ export function fenceCosts(
   return {
     reason: `the agent's account ${account} lacks SYSTEM_USER, so a fence has to kill mysqld ` +
       "if an account such as root is logged in",
-    remedy: `GRANT SYSTEM_USER ON *.* TO ${account}, and restart the agent`,
+    remedy: grantAdvice("SYSTEM_USER", account),
   };
 }

@@ -49,12 +49,12 @@ for (const [name, of, grants, missing] of cases) {
   });
 }
 
-Deno.test("privilegesLacking() names the GRANT", () => {
+Deno.test("privilegesLacking() names the GRANT, and where to run it", () => {
   const lacking = privilegesLacking(missingPrivileges([`GRANT SELECT ${to}`, dynamic], version));
   assert.match(lacking?.reason ?? "", /lacks PROCESS, /);
   assert.match(
     lacking?.remedy ?? "",
-    /^GRANT PROCESS ON \*\.\* TO `xen`@`localhost`, and restart the agent$/,
+    /^run "GRANT PROCESS ON \*\.\* TO `xen`@`localhost`" on the primary .* read-only server, stop/,
   );
   assert.equal(privilegesLacking(missingPrivileges([], version)), null);
 });
@@ -63,7 +63,7 @@ Deno.test("fenceCosts() asks for SYSTEM_USER on versions that have it", () => {
   const grants = [`GRANT PROCESS ${to}`, `GRANT ${first},PERSIST_RO_VARIABLES_ADMIN ${to}`];
   const costs = (of: Version) => fenceCosts(missingPrivileges(grants, of));
   assert.match(costs(at(16))?.reason ?? "", /such as root is logged in$/);
-  assert.match(costs(at(16))?.remedy ?? "", /^GRANT SYSTEM_USER ON \*\.\* TO `xen`@`local/);
+  assert.match(costs(at(16))?.remedy ?? "", /^run "GRANT SYSTEM_USER ON \*\.\* TO `xen`@`local/);
   assert.equal(costs(at(15)), null);
   assert.equal(fenceCosts(missingPrivileges([...grants, dynamic], version)), null);
 });

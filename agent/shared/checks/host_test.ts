@@ -63,7 +63,7 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
       ),
     },
     "warning privilege_missing",
-    /^GRANT SYSTEM_USER/,
+    /^run "GRANT SYSTEM_USER/,
   ],
   "a setting": [
     { login: loginWith(serverWith({ gtidMode: "OFF" })) },
