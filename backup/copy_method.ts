@@ -135,6 +135,13 @@ export class CopyRetries {
 /** Thrown by a check. If no method is usable, only this is reported, because replication needs that port too. */
 export class DonorUnreachable extends Error {}
 
+/** Thrown by a check, for a problem that another donor is unlikely to have. */
+export class DonorUnsuitable extends CopyInterrupted {
+  constructor(message: string) {
+    super(message, "other");
+  }
+}
+
 /** Every call rejects with an Error whose message is meant for the operator. */
 export interface CopyMethod {
   readonly name: CopyMethodName;
@@ -159,22 +166,32 @@ export interface CopyMethod {
   readonly abandon?: (request: CopyRequest) => Promise<void>;
 }
 
+interface MethodChoice {
+  readonly method: CopyMethod | null;
+  readonly problems: readonly string[];
+  /** Set if no method is usable, but one may be with another donor. */
+  readonly unsuitable?: DonorUnsuitable;
+}
+
 /** The first method that `choice` allows and that has no problems, or else the problems of all. */
 export async function chooseMethod(
   methods: readonly CopyMethod[],
   choice: CopyChoice,
   problemsOf: (method: CopyMethod) => Promise<readonly string[]>,
-): Promise<{ readonly method: CopyMethod | null; readonly problems: readonly string[] }> {
+): Promise<MethodChoice> {
   const allowed = methods.filter(({ name }) => choice === "auto" || name === choice);
   const problems = allowed.length > 0 ? [] : [`This agent does not support the method "${choice}"`];
   let unreachable: readonly string[] | undefined;
+  let unsuitable: DonorUnsuitable | undefined;
   for (const method of allowed) {
     const found = await problemsOf(method).catch((error) => {
       if (error instanceof DonorUnreachable) return unreachable = [error.message];
-      throw error;
+      if (!(error instanceof DonorUnsuitable)) throw error;
+      unsuitable = error;
+      return [error.message];
     });
     if (found.length === 0) return { method, problems: [] };
     problems.push(...found.map((problem) => `${method.name}: ${problem}`));
   }
-  return { method: null, problems: unreachable ?? problems };
+  return { method: null, problems: unreachable ?? problems, ...unsuitable && { unsuitable } };
 }

@@ -112,6 +112,12 @@ export function problemOf(
   return behind > secondsBehindMax ? refuse(`it is ${behind} s behind the primary`) : null;
 }
 
+/** Whether automatic selection finds a donor whose data is not suspect. */
+export function hasTrustedDonor(candidates: readonly DonorCandidate[], self: string): boolean {
+  const choice = chooseDonor(candidates, { self, from: null });
+  return choice.kind === "donor" && !choice.donor.status?.suspect;
+}
+
 export function isSuspect(members: readonly DonorCandidate[], id: string): boolean {
   return members.some((member) => member.id === id && member.status?.suspect === true);
 }

@@ -33,7 +33,7 @@ import {
   type CopyRequest,
   CopyRetries,
 } from "../copy_method.ts";
-import { chooseDonor } from "../donor.ts";
+import { chooseDonor, hasTrustedDonor } from "../donor.ts";
 import { syncDirectory } from "../files/trees.ts";
 import type { FixedSettings } from "../fixed_settings.ts";
 import type { Inventory } from "../inventory.ts";
@@ -153,8 +153,9 @@ async function discardInterrupted(
 async function choose(
   options: BackupOptions,
   task: JobTask,
-  { errors, excluded }: CopyRetries,
+  retries: CopyRetries,
 ): Promise<Backup> {
+  const { errors, excluded } = retries;
   const { host, limits } = options;
   const request = decodeBackupRequest(task.request);
   await task.save({ step: "S1", checkpoint: null });
@@ -189,6 +190,12 @@ async function choose(
       : copyProblems(options, inventory, { method: candidate.name, version }),
     ...await candidate.check(draft.copy, task),
   ]);
+  const others = untried.filter((member) => member.id !== id);
+  if (method.unsuitable && !retries.named && hasTrustedDonor(others, host.self)) {
+    retries.after(method.unsuitable, id);
+    task.report(`${method.unsuitable.message}: trying another donor`);
+    return await choose(options, task, retries);
+  }
   const found = [full, whyNotVerifiable(version, serverVersion)].filter((problem) =>
     problem !== null
   );

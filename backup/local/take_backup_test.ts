@@ -358,3 +358,18 @@ Deno.test("an unverified table fails a local backup, and makes a repository's ba
   assert.equal(await stored([lossy]), "xtrabackup lacks audit");
   assert.equal(await stored([{ ...method, name: "clone" }, lossy]), "clone lacks audit");
 });
+
+Deno.test("a backup skips an unsuitable donor", async () => {
+  using place = new Place();
+  const members = [candidate(), { ...candidate(), id: "other:8801" }];
+  const check: CopyMethod["check"] = ({ donor }) =>
+    donor.id === "other:8801"
+      ? Promise.resolve([])
+      : Promise.reject(new DonorUnsuitable("old data"));
+  const given = options(place, {
+    members,
+    methods: [{ ...method, check }],
+    store: (_, { source }) => Promise.resolve(source),
+  });
+  assert.equal(await takeBackup(given, task(place).job), "other:8801");
+});

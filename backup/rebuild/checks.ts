@@ -21,7 +21,7 @@ import {
   type CopyMethod,
   type CopyRequest,
 } from "../copy_method.ts";
-import { chooseDonor, type DonorChoice, isSuspect } from "../donor.ts";
+import { chooseDonor, type DonorChoice, hasTrustedDonor, isSuspect } from "../donor.ts";
 import { fixedProblems } from "../fixed_settings.ts";
 import { inventoryProblems } from "../copy_losses.ts";
 import {
@@ -101,8 +101,12 @@ export type CheckResult =
 
 /**
  * Runs all checks that are independent of each other, so that one problem does not hide another.
+ * `skipped` are the donors that earlier checks have found unsuitable.
  */
-export async function checkRebuild(options: CheckOptions): Promise<CheckResult> {
+export async function checkRebuild(
+  options: CheckOptions,
+  skipped: readonly string[] = [],
+): Promise<CheckResult> {
   const { host, request, control, methods, limits } = options;
   const [{ local, cluster }, found] = await Promise.all([
     readClusterState(options),
@@ -111,7 +115,9 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   control.report(
     cluster.leader === null ? "The cluster has no primary" : `Primary: ${cluster.leader.id}`,
   );
-  const choice = chooseDonor(cluster.members, { self: host.self, from: request.from });
+  const members = cluster.members.filter(({ id }) => !skipped.includes(id));
+  const from = skipped.length === 0 ? request.from : null;
+  const choice = chooseDonor(members, { self: host.self, from });
   if (choice.kind === "donor") control.report(`Donor: ${choice.donor.id} (${choice.why})`);
   const extra = errantTransactions(local, cluster);
   const problems = [
@@ -146,7 +152,7 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
   const named = await jobDirectories(options.directories, locations, options.job);
   const findings = { choice, cluster, local, extra, dataBytes, named };
   const draft = initialCheckpoint(options, { ...findings, found: { ...found, locations } });
-  const { method, problems: unusable } = await chooseMethod(
+  const { method, problems: unusable, unsuitable } = await chooseMethod(
     methods,
     request.method,
     async (candidate) => [
@@ -160,6 +166,13 @@ export async function checkRebuild(options: CheckOptions): Promise<CheckResult> 
       ...await candidate.check(copyRequestOf(draft, limits), control),
     ],
   );
+  // A new host names a donor only to find the cluster.
+  const isNamed = request.from !== null && cluster.member;
+  const others = members.filter((member) => member.id !== id);
+  if (unsuitable && !isNamed && problems.length === 0 && hasTrustedDonor(others, host.self)) {
+    control.report(`${unsuitable.message}: trying another donor`);
+    return await checkRebuild(options, [...skipped, id]);
+  }
   problems.push(...unusable, ...await spaceProblems(options.directories, draft, request));
   if (method === null || problems.length > 0) return { kind: "problems", problems };
   for (const link of found.links) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { CopyMethod } from "../copy_method.ts";
+import { type CopyMethod, DonorUnsuitable } from "../copy_method.ts";
 import {
   clusterOf,
   FakeNode,
@@ -360,4 +360,23 @@ Deno.test("a node is marked busy from before it reads the cluster until the rebu
   const dry = taskOf();
   await rebuildServer(options, dry.task, { ...rebuildRequest, dryRun: true });
   assert.deepEqual(dry.words, []);
+});
+
+Deno.test("an unsuitable donor is skipped, unless it is named or the last one", async () => {
+  const rebuild = async (unsuitable: readonly string[], from: string | null) => {
+    const node = new FakeNode();
+    const method: CopyMethod = {
+      ...methodOf(node, "works"),
+      check: ({ donor: { id } }) =>
+        unsuitable.includes(id)
+          ? Promise.reject(new DonorUnsuitable(`${id} has old data`))
+          : Promise.resolve([]),
+    };
+    const { task, lines } = taskOf();
+    await rebuildServer(optionsOf(node, method), task, { ...rebuildRequest, from });
+    return lines.join("\n");
+  };
+  assert.match(await rebuild(["b:1"], null), /b:1 has old data: trying.*rebuilt from c:1/s);
+  await assert.rejects(rebuild(["b:1"], "b:1"), /nothing was changed.*b:1 has old data/);
+  await assert.rejects(rebuild(["b:1", "c:1"], null), /nothing was changed.*c:1 has old data/);
 });

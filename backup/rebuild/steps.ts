@@ -259,8 +259,13 @@ async function withNextDonor(
   task.report(`${retries.errors.get(donor.id)}: trying ${id} (${choice.why})`);
   const suspect = isSuspect(members, id);
   const at = { ...checkpoint, donor: { ...donor, id, mysql, version }, suspect };
-  const problems = await method.check(copyRequestOf(at, limits), task);
-  if (problems.length > 0) throw new Error([...errors, ...problems].join("; "));
+  try {
+    const problems = await method.check(copyRequestOf(at, limits), task);
+    if (problems.length > 0) throw new Error([...errors, ...problems].join("; "));
+  } catch (error) {
+    retries.after(error, id);
+    return await withNextDonor(run, at, { method, retries });
+  }
   await untilDonorReady(run, at, { maySend: false, signal: task.signal });
   return at;
 }

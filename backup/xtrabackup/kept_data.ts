@@ -27,6 +27,6 @@ export async function keptDataProblems(
   }
   return kept.map((path) =>
     `XtraBackup 8 would take the old data in "${path}" for this server's tablespaces: move it out ` +
-    "of MySQL's directories, remove it if it is no longer needed, or name another donor with --from"
+    "of MySQL's directories, or remove it if it is no longer needed"
   );
 }

@@ -92,6 +92,12 @@ export interface SendOutcome {
   readonly checksums?: string;
 }
 
+interface Findings {
+  readonly problems: readonly string[];
+  /** One of the problems is from kept_data.ts. */
+  readonly hasKeptData?: boolean;
+}
+
 const versionMs = 15_000;
 const helpBytesMax = 1024 ** 2;
 const loginMs = 20_000;
@@ -118,10 +124,9 @@ export class Sending {
   }
 
   /** Checks the tool, the server and the ssh login. Each problem includes its remedy. */
-  async check(destination: SendDestination): Promise<{
-    readonly problems: readonly string[];
-    readonly toolVersion: string | null;
-  }> {
+  async check(
+    destination: SendDestination,
+  ): Promise<Findings & { readonly toolVersion: string | null }> {
     const problem = sshTargetProblem(destination);
     if (problem !== null) return { problems: [problem], toolVersion: null };
     const { toolDirectory } = this.#settings;
@@ -133,7 +138,8 @@ export class Sending {
     const tool = toolVersion === null
       ? [`xtrabackup is not in "${toolDirectory}": install Percona XtraBackup`]
       : [];
-    return { problems: [...tool, ...server, ...login === null ? [] : [login]], toolVersion };
+    const problems = [...tool, ...server.problems, ...login === null ? [] : [login]];
+    return { ...server, problems, toolVersion };
   }
 
   /** Streams one copy, and removes its temporary files afterwards. */
@@ -295,7 +301,7 @@ export class Sending {
   }
 
   /** xtrabackup itself would report missing privileges one at a time, in the middle of the copy. */
-  async #serverProblems(): Promise<readonly string[]> {
+  async #serverProblems(): Promise<Findings> {
     const { user } = this.#settings.server;
     try {
       await using connection = await this.#connect();
@@ -305,18 +311,16 @@ export class Sending {
         await ask("SELECT CURRENT_USER() AS account, VERSION() AS version"),
       );
       const read = parseVersion(text(row, "version"));
-      if (!read.ok) return [read.reason];
+      if (!read.ok) return { problems: [read.reason] };
       const account = text(row, "account");
       const kept = has(read.version, "the table INNODB_TABLESPACES")
         ? await keptDataProblems(realDirectories, await readVariables(ask, searchedVariables))
         : [];
-      return [
-        ...missingGrants({ grants: lines.map(String), account, version: read.version }),
-        ...kept,
-      ];
+      const grants = missingGrants({ grants: lines.map(String), account, version: read.version });
+      return { problems: [...grants, ...kept], ...kept.length > 0 && { hasKeptData: true } };
     } catch (error) {
       const reason = messageOf(error);
-      return [`Cannot check the server as ${user}: ${reason}`];
+      return { problems: [`Cannot check the server as ${user}: ${reason}`] };
     }
   }
 

@@ -37,6 +37,7 @@ export const transferParams = v.object({ id: word });
 export const checkedSchema = v.object({
   problems: v.pipe(v.array(message), v.readonly()),
   toolVersion: v.nullable(message),
+  hasKeptData: v.optional(v.boolean()),
 });
 /** `waitsFor` is a session, and `blocks` a statement. For the other optional keys, see backup/xtrabackup/sending.ts. */
 export const sentSchema = v.variant("state", [

@@ -10,6 +10,7 @@ import {
   type CopyProgress,
   type CopyRequest,
   DamagedPages,
+  DonorUnsuitable,
 } from "../../../backup/copy_method.ts";
 import { EarlyCopy, untilReady } from "../../../backup/early_copy.ts";
 import { sshTargetProblem } from "../../../backup/xtrabackup/ssh.ts";
@@ -101,9 +102,11 @@ async function check(
     ? ["xtrabackup is not in [backup] xtrabackup-bindir of this host: install Percona XtraBackup"]
     : versionProblems(here, donor.version);
   if ("failed" in answer) return [...own, `donor ${donor.id}: ${answer.failed.message}`];
-  const { problems, toolVersion } = answer.ok;
+  const { problems, toolVersion, hasKeptData } = answer.ok;
   const theirs = toolVersion === null ? [] : versionProblems(toolVersion, donor.version);
-  return [...own, ...[...problems, ...theirs].map((problem) => `donor ${donor.id}: ${problem}`)];
+  const ofDonor = [...problems, ...theirs].map((problem) => `donor ${donor.id}: ${problem}`);
+  if (hasKeptData && own.length === 0) throw new DonorUnsuitable(ofDonor.join("; "));
+  return [...own, ...ofDonor];
 }
 
 function versionProblems(tool: string, serverVersion: string): readonly string[] {

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
-import type { CopyControl, CopyRequest } from "../../../backup/copy_method.ts";
+import {
+  type CopyControl,
+  type CopyRequest,
+  DonorUnsuitable,
+} from "../../../backup/copy_method.ts";
 import type { Peers } from "../../base/schemas/calls.ts";
 import { Sender, type SenderTools } from "./sender.ts";
 import { RpcError } from "../../base/schemas/rpc.ts";
@@ -267,4 +271,10 @@ Deno.test("a donor sends one copy at a time", async () => {
   await assert.rejects(method.copy(request, control()), /already streaming to another host/);
   await donor[Symbol.asyncDispose]();
   assert.equal(donor.busy, false);
+});
+
+Deno.test("check() asks for another donor if this one has kept old data", async () => {
+  const checked = { problems: ["old data"], toolVersion: "8.0.35-31", hasKeptData: true };
+  const { method } = open({ sender: { check: () => Promise.resolve(checked) } });
+  await assert.rejects(method.check(request, control()), DonorUnsuitable);
 });

@@ -27,7 +27,9 @@ const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     const kept = `${dataDirectory}/.xenon-old-7`;
     Deno.mkdirSync(kept);
     Deno.copyFileSync(`${dataDirectory}/mysql.ibd`, `${kept}/mysql.ibd`);
-    assert.match(refusal(await replica.xenon(rebuildme)), /nothing was changed.*\.xenon-old-7"/);
+    const named = await replica.xenon([...rebuildme, `--from=${donor.id}`]);
+    assert.match(refusal(named), /nothing was changed.*\.xenon-old-7"/);
+    assert.match(await replica.xenonOk(...rebuildme, "--dry-run"), /trying another donor/);
     Deno.renameSync(kept, `${dataDirectory}/.saved`);
     const output = await replica.xenonOk(...rebuildme);
     Deno.renameSync(`${dataDirectory}/.saved`, `${copies.cluster.directory}/saved`);
