@@ -23,6 +23,7 @@ import {
 } from "../copy_method.ts";
 import { chooseDonor, type DonorChoice, hasTrustedDonor, isSuspect } from "../donor.ts";
 import { fixedProblems } from "../fixed_settings.ts";
+import type { Inventory } from "../inventory.ts";
 import { inventoryProblems } from "../copy_losses.ts";
 import {
   type JobDirectories,
@@ -107,7 +108,7 @@ export async function checkRebuild(
   options: CheckOptions,
   skipped: readonly string[] = [],
 ): Promise<CheckResult> {
-  const { host, request, control, methods, limits } = options;
+  const { host, request, control } = options;
   const [{ local, cluster }, found] = await Promise.all([
     readClusterState(options),
     findLocations(options),
@@ -152,20 +153,7 @@ export async function checkRebuild(
   const named = await jobDirectories(options.directories, locations, options.job);
   const findings = { choice, cluster, local, extra, dataBytes, named };
   const draft = initialCheckpoint(options, { ...findings, found: { ...found, locations } });
-  const { method, problems: unusable, unsuitable } = await chooseMethod(
-    methods,
-    request.method,
-    async (candidate) => [
-      ...inventory === null ? [] : inventoryProblems(inventory, {
-        method: candidate.name,
-        purpose: "rebuild",
-        seeds: options.seeds,
-        discardsOld: draft.discard !== undefined,
-        version: draft.donor.version,
-      }),
-      ...await candidate.check(copyRequestOf(draft, limits), control),
-    ],
-  );
+  const { method, problems: unusable, unsuitable } = await methodFor(options, draft, inventory);
   // A new host names a donor only to find the cluster.
   const isNamed = request.from !== null && cluster.member;
   const others = members.filter((member) => member.id !== id);
@@ -183,6 +171,27 @@ export async function checkRebuild(
   const checkpoint = { ...draft, method: method.name };
   const checked = { checkpoint, method, extra, oldData: found.oldData };
   return { kind: "ready", checked: { ...checked, primary: cluster.leader?.id } };
+}
+
+function methodFor(
+  { request, control, methods, limits, seeds }: CheckOptions,
+  draft: RebuildCheckpoint,
+  inventory: Inventory | null,
+) {
+  return chooseMethod(
+    methods,
+    request.method,
+    async (candidate) => [
+      ...inventory === null ? [] : inventoryProblems(inventory, {
+        method: candidate.name,
+        purpose: "rebuild",
+        seeds,
+        discardsOld: draft.discard !== undefined,
+        version: draft.donor.version,
+      }),
+      ...await candidate.check(copyRequestOf(draft, limits), control),
+    ],
+  );
 }
 
 /** After a long preflight or wait, the cluster may no longer be the one that was checked. */
