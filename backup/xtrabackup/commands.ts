@@ -213,6 +213,11 @@ export function startsOtherEngines(line: string): boolean {
   return line.includes("Starting to backup non-InnoDB tables and files");
 }
 
+/** The tool writes this line shortly before it releases its `TableLock`. */
+export function endsOtherEngines(line: string): boolean {
+  return line.includes("Finished backing up non-InnoDB tables and files");
+}
+
 export type LockStage = "waiting" | "locking" | "unlocked";
 
 /** The stage of the global read lock that this line of the tool's output reports, if any. */

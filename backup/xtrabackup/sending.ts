@@ -4,6 +4,7 @@ import { isAbsolute, normalize, relative as relativePath } from "node:path";
 import { removeSoon } from "../files/trees.ts";
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
 import { unlessMissing } from "../../lib/files.ts";
+import { after } from "../../lib/real_clock.ts";
 import { messageOf } from "../../lib/text.ts";
 import { lastErrorLine, run, succeeded } from "../../lib/process.ts";
 import { integer, type Query, rowsOf, text } from "../../mysql/sql/rows.ts";
@@ -31,12 +32,10 @@ import {
   readToolVersion,
   receiveCommand,
   type ServerLocation,
-  startsOtherEngines,
-  type TableLock,
-  tableLockIn,
 } from "./commands.ts";
 import { cancelRequest, GlobalLock, type GlobalLockParts } from "./global_lock.ts";
 import { keptDataProblems, searchedVariables } from "./kept_data.ts";
+import { readUnderLock } from "./locked_read.ts";
 import { DonorChecksums } from "./table_checksums.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import { flushTables } from "../flush_tables.ts";
@@ -218,7 +217,11 @@ export class Sending {
       giveUp: (reason, retry) => failure.abort({ reason, retry }),
     });
     Deno.writeTextFileSync(`${workDirectory}/${gateName}`, String(lock.gateId));
-    const locked = readUnderLock(tables, (reason) => failure.abort({ reason, retry: "any" }));
+    const locked = readUnderLock({
+      after,
+      read: (held) => tables.underLock(held),
+      fail: (reason) => failure.abort({ reason, retry: "any" }),
+    });
     let ranDdl = false;
     const onLine = (line: string, suspend: () => Disposable) => {
       lock.observe(line);
@@ -341,27 +344,6 @@ async function readVariables(ask: Query, names: readonly string[]): Promise<Map<
   const list = names.map((name) => `'${name}'`).join(", ");
   const rows = await ask(`SHOW GLOBAL VARIABLES WHERE Variable_name IN (${list})`);
   return new Map(rows.map((row) => [text(row, "Variable_name"), text(row, "Value", "")]));
-}
-
-/**
- * Suspends the tool under its lock while the changed tables are read. If the lock has ended by then,
- * a later write fails the comparison. `GlobalLock` limits how long clients wait.
- */
-function readUnderLock(tables: DonorChecksums, fail: (reason: string) => void) {
-  let lock: TableLock | undefined;
-  let reading: Promise<void> | undefined;
-  const read = async (held: TableLock, suspend: () => Disposable) => {
-    using _suspended = suspend();
-    await tables.underLock(held);
-  };
-  return {
-    observe(line: string, suspend: () => Disposable): void {
-      lock = tableLockIn(line) ?? lock;
-      if (lock === undefined || !startsOtherEngines(line)) return;
-      reading ??= read(lock, suspend).catch((error) => fail(messageOf(error)));
-    },
-    finished: () => reading,
-  };
 }
 
 /** The failure for a line of the tool's output that rejects a file of the donor, or null. */
