@@ -334,9 +334,10 @@ async function verify(
     version: donor.version,
   });
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
-  if (unverified.length > 0 && addTables === undefined) {
-    throw unverifiedError(unverified, started.inventory.tables);
-  }
+  // A partial backup must name each table that it lacks.
+  const tablesOf = tableFinder(started.inventory.tables);
+  const unlisted = unverified.filter((file) => !addTables || tablesOf(file).length === 0);
+  if (unlisted.length > 0) throw unverifiedError(unlisted, started.inventory.tables);
   await compareTables({
     donor: donor.id,
     before: tables,
@@ -350,7 +351,7 @@ async function verify(
   task.report("Verified: MySQL starts on the backup and has all of the donor's transactions");
   const excluded = reportExcluded(task, await addTables?.(target, signal) ?? [], [
     ...uncopiedTables(started.inventory, method),
-    ...new Set(unverified.flatMap(tableFinder(started.inventory.tables))),
+    ...new Set(unverified.flatMap(tablesOf)),
   ]);
   return {
     format: 1,

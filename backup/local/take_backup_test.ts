@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { BackupOptions } from "./request.ts";
 import type { JobTask } from "../ports.ts";
-import { type CopyMethod, DamagedPages } from "../copy_method.ts";
+import { type CopyMethod, DamagedPages, DonorUnsuitable } from "../copy_method.ts";
 import type { DonorCandidate } from "../donor.ts";
 import { plainInventory } from "../inventory.ts";
 import { packTableList } from "../table_list.ts";
@@ -357,6 +357,8 @@ Deno.test("an unverified table fails a local backup, and makes a repository's ba
     }, task(place).job);
   assert.equal(await stored([lossy]), "xtrabackup lacks audit");
   assert.equal(await stored([{ ...method, name: "clone" }, lossy]), "clone lacks audit");
+  tables.pop();
+  await assert.rejects(stored([lossy]), /shop\/audit\.ARZ are not copied/);
 });
 
 Deno.test("a backup skips an unsuitable donor", async () => {

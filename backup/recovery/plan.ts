@@ -138,13 +138,17 @@ function warningsOf(
   const remedy = complete === undefined
     ? ""
     : `. To restore them too, use --backup ${complete.name}`;
+  // XtraBackup's files of such a table are stored as they were, and its changes are not replayed.
+  const loss = backup.method === "xtrabackup"
+    ? "INCOMPLETE, empty or unreadable, because the backup has no consistent copy of their rows"
+    : "EMPTY, because the backup lacks their rows";
   const selection = describeSelection(tables).join(" ");
   const drill = failedDrills(catalog, backup, gtids).at(-1);
   return [
     backup.server === undefined &&
     "this backup has no record of the server's settings, so this host's option file and time zone are used",
     empty !== "" &&
-    `these tables are restored EMPTY, because the backup lacks their rows: ${empty}${remedy}`,
+    `these tables are restored ${loss}: ${empty}${remedy}`,
     !isEmpty(skip) && `the changes of ${formatLine(skip)} are left out`,
     selection !== "" && `not all tables are restored (${selection})`,
     drill !== undefined &&

@@ -15,7 +15,7 @@ import { stagesOf } from "./replay_server.ts";
 const firstTerm = { forcedTerm: 0, leaseMs: 0 };
 
 /** Transactions 2 to 12, a backup by MySQL 8.0 after 2 and one by 8.4 after 8. The time zone is set before 5. */
-async function archived({ purged = "" } = {}) {
+async function archived({ purged = "", newest = {} } = {}) {
   const path = await Deno.makeTempDir();
   const settings = {
     location: { kind: "directory", path },
@@ -50,7 +50,7 @@ async function archived({ purged = "" } = {}) {
     };
     while ((await archiver.round(round))?.behind !== false);
   }
-  for (const one of [backup(2, { serverVersion: "8.0.40" }), backup(8)]) {
+  for (const one of [backup(2, { serverVersion: "8.0.40" }), backup(8, newest)]) {
     await repository.write(keys.backup(one.name), {
       ...one,
       gtids: upTo(one.takenAt / day),
@@ -158,4 +158,13 @@ Deno.test("settings change at the right transaction, and an older backup gets th
   assert.deepEqual(await stages(7), ["SYSTEM to 4", "+08:00 to 7"]);
   assert.deepEqual(await stages(2), ["-05:00 to 2"]);
   assert.match((await archive.plan(time(2))).warnings.join(), /this host's option file/);
+});
+
+Deno.test("the plan for a partial backup calls a table empty only if a clone has emptied it", async () => {
+  const excluded = [{ schema: "shop", name: "audit", engine: "ARCHIVE" }];
+  for (const [method, state] of [["clone", "EMPTY"], ["xtrabackup", "INCOMPLETE"]]) {
+    await using archive = await archived({ newest: { method, excluded } });
+    const { warnings } = await archive.plan({});
+    assert.match(warnings.join(), new RegExp(`restored ${state}, .* shop.audit .* --backup b2`));
+  }
 });
