@@ -132,9 +132,7 @@ async function dryRun(
       await checkHost(run, plan, state);
     }
   } catch (error) {
-    const next = error instanceof CommandError
-      ? error.next
-      : "correct that, and repeat the command";
+    const { next } = refusal(error);
     throw new CommandError(messageOf(error), { details: planLines(plan), next });
   }
   const later = "Only the restore shows whether the names of --copy existed at that point.";
@@ -143,6 +141,12 @@ async function dryRun(
     ...warnings.map(warningLine),
     ...options.copy === undefined ? [] : [later],
   ]);
+}
+
+/** The error of a check that precedes the download. */
+function refusal(error: unknown): CommandError {
+  if (error instanceof CommandError) return error;
+  return new CommandError(messageOf(error), { next: "correct that, and repeat the command" });
 }
 
 async function restoreInto(
@@ -170,7 +174,10 @@ async function restoreInto(
         : undefined,
       async checkPlan({ backup }) {
         if (options.copy === undefined) return;
-        (await checkCopy(context, options, backup)).map(warningLine).forEach(report);
+        const warnings = await checkCopy(context, options, backup).catch((error) => {
+          throw refusal(error);
+        });
+        warnings.map(warningLine).forEach(report);
       },
       request,
       result: options.datadir === undefined ? "server" : "datadir",
