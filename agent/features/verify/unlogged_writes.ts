@@ -43,6 +43,8 @@ export interface UnloggedOptions extends
 }
 
 const everyMs = 15_000;
+/** The pause between two rounds of one comparison, whose total time the queue limits. */
+const nextRoundMs = 2_000;
 const callMs = 5_000;
 
 export class UnloggedWrites {
@@ -139,7 +141,7 @@ export class UnloggedWrites {
   }
 
   async #compare(serverUuid: string): Promise<void> {
-    const { peers, self, log } = this.#options;
+    const { peers, self, clock, log } = this.#options;
     const gathered = await gatherCluster(createCluster(peers, self), callMs);
     await using resources = new AsyncDisposableStack();
     const probe = await this.#openProbe(gathered, resources);
@@ -154,6 +156,9 @@ export class UnloggedWrites {
         return null;
       })
     );
+    if (this.#queue.tables.length > 0) {
+      this.#dueAt = Math.min(this.#dueAt, clock.now() + nextRoundMs);
+    }
     if (differing.length > 0) {
       await recordUnlogged(this.#options, serverUuid, differing.map(tableLabel));
     }
