@@ -52,6 +52,7 @@ Deno.test("replicas that only the command cannot reach are no reason for a force
   const status = await outputOf("status", state, id);
   assert.match(status, /primary and writable[^]*check the network/);
   assert.doesNotMatch(status, risksData);
+  assert.doesNotMatch(await outputOf("why", state, id), /election needs|writes are down/);
   const dryRun = await outputOf(
     `cluster failover --to ${id} --allow-data-loss --dry-run`,
     state,

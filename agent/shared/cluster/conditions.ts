@@ -201,6 +201,11 @@ export function leaderReaches({ view }: ClusterView, id: string): boolean {
   return isRated && !reasons.some(({ node, name }) => node === id && name === "silent");
 }
 
+/** A refused connection does not count, because the leader notices the end of an agent later. */
+export function isUnreachableOnlyFromHere(cluster: ClusterView, node: StatusResult): boolean {
+  return "failed" in node && node.failed.kind !== "refused" && leaderReaches(cluster, node.id);
+}
+
 /** A voter may replicate and still be disabled, uncertain, or stopped by an operator. */
 function fullTolerance(gathered: Gathered): string | null {
   const leader = leaderOf(gathered.nodes);

@@ -7,6 +7,7 @@ import { checks } from "../../base/schemas/checks.ts";
 import type { Change } from "./changes.ts";
 import type { Advice } from "./advice.ts";
 import { assessMember, assessWithAdvice, rateReplication } from "./assessment.ts";
+import { isUnreachableOnlyFromHere } from "./conditions.ts";
 import { type ClusterView, failureName, type StatusResult } from "./gather.ts";
 import { statusWithConditions } from "./member_problems.ts";
 import {
@@ -74,17 +75,22 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
   const next = { winner, chances, votes, needed };
   const losses = nextLosses(gathered);
   const title = leads ? `Candidates to replace ${view.id}` : "Candidates in an election now";
+  const predictions = [
+    { title, lines: outlookLines(next) },
+    { title: "If one more node fails", lines: losses.map((loss) => lossLine(loss, gathered)) },
+    {
+      title: "Zones",
+      lines: zoneLines(gathered).map((message) => ({ node: "", message })),
+    },
+  ];
+  const isPartial = nodes.some((node) => isUnreachableOnlyFromHere(gathered, node));
+  const unknown = { node: "", message: `Unknown from here: run xenon why on ${view.id}` };
   return {
     verdict,
     sections: [
       statuses,
       changed,
-      { title, lines: outlookLines(next) },
-      { title: "If one more node fails", lines: losses.map((loss) => lossLine(loss, gathered)) },
-      {
-        title: "Zones",
-        lines: zoneLines(gathered).map((message) => ({ node: "", message })),
-      },
+      ...isPartial ? [{ title, lines: [unknown] }] : predictions,
       remedies,
     ],
     value: toReleased({ ...common, leader: leads ? view.id : null, term: view.term, next, losses }),

@@ -9,7 +9,7 @@ import {
   isDelayed,
   isIntended,
   isStoppedByJob,
-  leaderReaches,
+  isUnreachableOnlyFromHere,
   readLockOf,
   servesClients,
   unhealthy,
@@ -112,8 +112,7 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
     if (how === "refused") {
       return [{ name: "agent_refuses", message: oneLine(node.failed.message), state }];
     }
-    // The leader notices only after some seconds that an agent has ended.
-    const onlyFromHere = how !== "gone" && leaderReaches(cluster, node.id);
+    const onlyFromHere = isUnreachableOnlyFromHere(cluster, node);
     return [{ name: `agent_${how}`, ...onlyFromHere ? checkPath : unreachable[how], state }];
   }
   const { ok: status } = node;
