@@ -22,6 +22,8 @@ export interface ServerStatus {
    * too.
    */
   readonly superReadOnly: boolean;
+  /** Both are reported as ON, because the agent's SET waits for the applier and blocks new writes. */
+  readonly readOnlyPending?: boolean;
   readonly gtidMode: string;
   readonly enforceGtidConsistency: string;
   readonly logBin: boolean;

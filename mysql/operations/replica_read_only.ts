@@ -76,7 +76,8 @@ export class ReplicaReadOnly {
     const waitedBefore = this.#waiting !== null;
     const facts = await readFacts();
     const blocksWrites = waitedBefore || this.#waiting !== null;
-    return blocksWrites ? { ...facts, readOnly: true, superReadOnly: true } : facts;
+    if (!blocksWrites) return facts;
+    return { ...facts, readOnly: true, superReadOnly: true, readOnlyPending: true };
   }
 
   async #send(): Promise<void> {

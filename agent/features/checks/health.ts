@@ -36,6 +36,15 @@ const diskEveryMs = 10_000;
 const relogMs = 600_000;
 const loggedMax = 64;
 
+const readOnlyPending: Finding = {
+  name: "read_only_pending",
+  message:
+    "super_read_only takes effect when the applier has finished its current statement, for " +
+    "which a promotion would wait too. Until then the agent closes the sessions that try to write",
+  fix: "wait for that statement",
+  countsAt: Infinity,
+};
+
 export class Health {
   private replication = new ReplicationChecks();
   private readonly durations = new Durations<"installing" | "lacking">();
@@ -89,6 +98,7 @@ export class Health {
       ...checkServer(withoutClosedLog(facts, state), now - since("installing") > installMs),
       ...isLeading(state) && now - state.since > cleanupMs ? checkForeignChannel(facts) : [],
       ...this.replication.history(facts, now),
+      ...facts.readOnlyPending ? [readOnlyPending] : [],
     ]);
     const recent = state.role === "leader" && now - since("lacking") < inTransitMs;
     this.found("data", recent ? [] : data);

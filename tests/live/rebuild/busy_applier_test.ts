@@ -75,7 +75,9 @@ async function elects(cluster: NamespaceCluster): Promise<void> {
   for (const [node, variable] of [[replica, "super_read_only"], [other, "read_only"]] as const) {
     await node.sql(`SET GLOBAL ${variable} = OFF`);
     await waitFor(() => waitsForReadOnly(node));
-    await node.waitForStatus(({ election }) => election?.fencing !== true);
+    await node.waitForStatus(({ troubles }) =>
+      troubles.some(({ name }) => name === "read_only_pending")
+    );
     await assert.rejects(node.sql("CREATE USER queued"), DatabaseError);
   }
 
