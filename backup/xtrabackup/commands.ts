@@ -163,14 +163,19 @@ const quotedQuery =
   /Waiting for query [\s\S]*?(?=\d{6} [\d:]{8} |\d{4}-\d\d-\d\dT\d|(xtrabackup|InnoDB|Error): |$)/g;
 const errorLine = /\[ERROR\]|\berror:|\bfailed\b[ :]|\bfailed\.?$/i;
 const errorsMax = 3;
+/** The time, thread, level and code of a log entry. A line may quote other entries. */
+const logPrefix = /(\d{4}-\d\d-\d\dT\S+ \d+ )?\[(ERROR|Warning|Note)\] (\[MY-\d+\] )?/g;
 
 /** A stack trace follows a fatal error. Other errors are followed by their consequences. */
 function errorsIn(lines: readonly string[]): string {
   const fatal = lines.findIndex((line) => /\[FATAL\]|Assertion failure/.test(line));
   const errors = fatal >= 0
     ? lines.slice(fatal, fatal + 2)
-    : lines.filter((line) => errorLine.test(line)).slice(-errorsMax);
-  return errors.map((line) => line.replace(/^.*\[(MY-\d+|ERROR)\] /, "")).join(" ");
+    : lines.filter((line) => errorLine.test(line));
+  const last = errors.slice(-errorsMax);
+  const cause = errors.slice(0, -errorsMax).find((line) => line.includes("[ERROR]"));
+  const shown = cause === undefined ? last : [cause, ...last];
+  return shown.map((line) => line.replaceAll(logPrefix, "")).join(" ");
 }
 
 /** Whether the tool failed because DDL wrote an index without redo logging. */

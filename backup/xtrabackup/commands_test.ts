@@ -165,3 +165,11 @@ Deno.test("readToolVersion() recognizes only xtrabackup", () => {
   assert.equal(readToolVersion(line), "8.0.35-31");
   assert.equal(readToolVersion("mariadb-backup based on MariaDB server 10.11.19"), undefined);
 });
+
+Deno.test("whyUnfinished() keeps the cause before its consequences, also within one line", () => {
+  const entries = ["Different settings.", "No dictionary.", "No engine.", "Aborting"];
+  const logged = entries.map((text) => `2027-01-01T07:38:57.355Z 0 [ERROR] [MY-010119] ${text}`);
+  for (const separator of ["\n", " "]) {
+    assert.equal(whyUnfinished(logged.join(separator)), entries.join(" "));
+  }
+});
