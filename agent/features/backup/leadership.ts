@@ -3,7 +3,7 @@ import { formatVersion } from "../../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { callEach, isError } from "../../base/schemas/calls.ts";
 import { LeaderArchive, type LeaderArchiveOptions, type LeaderPosition } from "./leader_archive.ts";
-import { BackupScheduler } from "./scheduler.ts";
+import { BackupScheduler, type SchedulerOptions } from "./scheduler.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
 import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
 import type { DonorCandidate } from "../../../backup/donor.ts";
@@ -13,6 +13,7 @@ interface LeadershipStart
   extends Pick<LeaderArchiveOptions, "settings" | "inherited" | "mayCreate"> {
   /** From `leadershipKey`. */
   readonly key: string;
+  readonly previous: SchedulerOptions["previous"];
   readonly onJobEnded: () => void;
 }
 
@@ -33,7 +34,7 @@ export class Leadership {
   readonly #options: ServiceOptions;
   #unconfigured = { nextAt: 0, error: null as string | null };
 
-  constructor(options: ServiceOptions, { key, onJobEnded, ...start }: LeadershipStart) {
+  constructor(options: ServiceOptions, { key, previous, onJobEnded, ...start }: LeadershipStart) {
     const { config, members, peers } = this.#options = options;
     this.key = key;
     this.archive = new LeaderArchive({ ...options, ...start });
@@ -45,6 +46,7 @@ export class Leadership {
         drill: schedule(config.repository.drillSchedule),
       }),
       members,
+      previous,
       jobsOf: async (node) => {
         const call = { method: "jobs.list", params: {}, deadlineMs: callMs } as const;
         return (await callOrNull(peers, node, call))?.jobs ?? null;

@@ -28,6 +28,8 @@ export interface SchedulerOptions {
   readonly submit: (node: string, kind: string, params: JobParams) => Promise<number>;
   /** A job has ended, so the repository may have changed. */
   readonly ended: () => void;
+  /** The last status of an earlier term, if this node has seen one. */
+  readonly previous: Pick<RepositoryStatus, "overview" | "lastBackupError"> | null;
 }
 
 type Running = NonNullable<RepositoryStatus["running"]>;
@@ -85,7 +87,9 @@ export class BackupScheduler {
       running: running === null
         ? null
         : { node: running.node, kind: running.kind, job: running.job },
-      lastBackupError: backup === undefined ? null : `${backup.node}: ${backup.message}`,
+      lastBackupError: backup === undefined
+        ? this.inheritedError(overview)
+        : `${backup.node}: ${backup.message}`,
       nextBackupAt: nextRun(schedules().backup, date()),
       backupDueAt: overview === null ? null : nextDue(schedules().backup, overview, date()),
     } satisfies Partial<RepositoryStatus>;
@@ -138,6 +142,14 @@ export class BackupScheduler {
     } finally {
       this.starting = false;
     }
+  }
+
+  /** A failure in an earlier term is reported until the repository has a new backup. */
+  private inheritedError(overview: Overview | null): string | null {
+    const { previous } = this.options;
+    if (!previous?.lastBackupError) return null;
+    const known = new Set(previous.overview?.backups.map(({ name }) => name));
+    return overview?.backups.some(({ name }) => !known.has(name)) ? null : previous.lastBackupError;
   }
 
   private due(kind: RepositoryJobKind, overview: Overview, now: number): number | null {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { DonorCandidate } from "../../../backup/donor.ts";
 import type { JobSummary } from "../../base/schemas/jobs.ts";
 import { timeOfName } from "../../../backup/local/directory.ts";
-import { BackupScheduler } from "./scheduler.ts";
+import { BackupScheduler, type SchedulerOptions } from "./scheduler.ts";
 import type { Overview } from "../../base/schemas/backup.ts";
 
 /** Three members with their jobs, and a repository with yesterday's backup. "a" is the primary. */
@@ -18,7 +18,7 @@ class Cluster {
   backupVersion = "8.0.40";
   scheduler = this.elect();
 
-  elect(): BackupScheduler {
+  elect(previous: SchedulerOptions["previous"] = null): BackupScheduler {
     const timeZone = "UTC";
     return this.scheduler = new BackupScheduler({
       date: () => this.now,
@@ -38,6 +38,7 @@ class Cluster {
       },
       submit: (node, kind, { name }) =>
         Promise.resolve(this.jobs.push({ node, kind, name, state: "running" })),
+      previous,
       ended: () => {},
     });
   }
@@ -190,4 +191,19 @@ Deno.test("a failed drill starts one backup, even across a failover", async () =
   cluster.end("done");
   cluster.elect();
   assert.equal((await cluster.pass(7_200)).length, 1);
+});
+
+Deno.test("a failed backup is reported across failovers until another one succeeds", async () => {
+  const cluster = new Cluster();
+  const status = () => cluster.scheduler.status(cluster.overview);
+  await cluster.pass(5);
+  cluster.end("failed");
+  await cluster.pass(5);
+  cluster.elect(status());
+  await cluster.pass(5);
+  cluster.elect(status());
+  assert.equal(status().lastBackupError, "b: no space");
+  // The previous leader started this backup.
+  cluster.end("done");
+  assert.equal(status().lastBackupError, null);
 });

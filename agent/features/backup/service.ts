@@ -19,6 +19,7 @@ import { backupWarnings } from "./warnings.ts";
 import type {
   BackupStatus,
   RepositoryJobKind,
+  RepositoryStatus,
   RepositorySummary,
   Started,
 } from "../../base/schemas/backup.ts";
@@ -41,6 +42,8 @@ export class BackupService implements AsyncDisposable {
   #leadership: Leadership | null = null;
   #summary = { at: -Infinity, value: null as RepositorySummary | null };
   #knownLocation: string | null = null;
+  /** The last status from any leader. It is kept when this node resigns, because it may be elected again. */
+  #reported: RepositoryStatus | null = null;
 
   constructor(options: ServiceOptions) {
     this.#options = options;
@@ -205,6 +208,7 @@ export class BackupService implements AsyncDisposable {
       key,
       settings,
       inherited: this.#follower.status(location),
+      previous: this.#reported?.location === location ? this.#reported : null,
       mayCreate: async () => await this.#readLocation() !== location,
       onJobEnded: () => this.#rounds.runNow(),
     });
@@ -239,7 +243,9 @@ export class BackupService implements AsyncDisposable {
   #report(): void {
     const { config: { repository: { archiveIntervalMs } }, report } = this.#options;
     this.#summary.at = -Infinity;
-    report(backupWarnings(this.status(), { now: Date.now(), archiveIntervalMs }));
+    const status = this.status();
+    if (status.repository?.overview) this.#reported = status.repository;
+    report(backupWarnings(status, { now: Date.now(), archiveIntervalMs }));
   }
 }
 
