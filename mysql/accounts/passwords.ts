@@ -19,6 +19,9 @@ export const passwordPlugins = [
 export const exemptFromPolicy =
   "PASSWORD EXPIRE NEVER /*!80003 PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY */";
 
+/** For advice: only setting the password undoes a plain PASSWORD EXPIRE. */
+export const samePasswordAgain = `IDENTIFIED BY '<its password>' ${exemptFromPolicy}`;
+
 /** The session's account. */
 export async function readOwnAccount(query: Query) {
   const [row = {}] = await query(

@@ -7,6 +7,7 @@
 import type { Connection, ConnectOptions, Endpoint } from "./client.ts";
 import { DatabaseError, type DatabaseErrorDetails, tlsFailed } from "./client_error.ts";
 import { accountChangeAdvice, alterAccount } from "../accounts/advice.ts";
+import { samePasswordAgain } from "../accounts/passwords.ts";
 import { quoteAccount } from "../sql/quote.ts";
 
 export interface LoginSettings {
@@ -180,10 +181,17 @@ const remedies: ReadonlyMap<number, string> = new Map([
   [3159, "TLS failed or is disabled: check mysql.ssl-mode, or set mysql.socket"],
 ]);
 
-const neverExpire = { change: "PASSWORD EXPIRE NEVER" };
+interface AccountChange {
+  readonly change: string;
+  readonly first?: string;
+  /** The change for a password that was marked as expired. */
+  readonly ifMarked?: string;
+}
+
+const neverExpire = { change: "PASSWORD EXPIRE NEVER", ifMarked: samePasswordAgain };
 
 /** The remedies that change the account, by error number. */
-const accountChanges = new Map<number, { readonly change: string; readonly first?: string }>([
+const accountChanges = new Map<number, AccountChange>([
   [1226, {
     change: "WITH MAX_USER_CONNECTIONS 0 MAX_CONNECTIONS_PER_HOUR 0 MAX_QUERIES_PER_HOUR 0",
   }],
@@ -244,9 +252,13 @@ export function loginAdvice(
   if (code === tlsFailed) {
     return "check that MySQL's certificate has not expired, and mysql.ssl-mode and mysql.ssl-ca";
   }
-  const { change, first = "" } = accountChanges.get(errno) ?? {};
+  const { change, first = "", ifMarked } = accountChanges.get(errno) ?? {};
   if (change === undefined) return remedies.get(errno) ?? "check mysql.admin and mysql.passwd";
   // A refused login shows neither the host of the account nor why its password has expired.
-  const advice = accountChangeAdvice(alterAccount(quoteAccount(user, "localhost"), change));
-  return `${first}${advice}; if the login still fails, see "Agent account" in docs/requirements.md`;
+  const alter = (clause: string) => alterAccount(quoteAccount(user, "localhost"), clause);
+  const advice = accountChangeAdvice(alter(change));
+  const marked = ifMarked === undefined
+    ? ""
+    : `; after a manual PASSWORD EXPIRE, use "${alter(ifMarked)}" instead`;
+  return `${first}${advice}${marked}; if the login still fails, see "Agent account" in docs/requirements.md`;
 }

@@ -137,3 +137,10 @@ Deno.test("a missing socket file comes with a remedy, and a network failure does
     "Cannot connect to db: connect EHOSTUNREACH db",
   );
 });
+
+Deno.test("the remedy for an expired password covers a manual PASSWORD EXPIRE", () => {
+  for (const errno of [1820, 1862]) {
+    assert.match(loginAdvice(answered(errno), "dba"), /'dba'@'localhost' IDENTIFIED BY '<its/);
+  }
+  assert.doesNotMatch(loginAdvice(answered(3118), "dba"), /IDENTIFIED/);
+});

@@ -1,7 +1,7 @@
 /** Warns before the password of the agent or of a replica expires. Pure. */
 import { accountChangeAdvice, alterAccount } from "../../../mysql/accounts/advice.ts";
 import type { PasswordExpiry } from "../../../mysql/accounts/expiry.ts";
-import { exemptFromPolicy } from "../../../mysql/accounts/passwords.ts";
+import { samePasswordAgain } from "../../../mysql/accounts/passwords.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { Result } from "../../base/schemas/checks.ts";
 
@@ -12,9 +12,7 @@ export function checkPasswordExpiry(
   { account, day, secondsLeft, isMarked }: PasswordExpiry,
   { executed, superReadOnly }: Pick<ServerFacts, "executed" | "superReadOnly">,
 ): Result {
-  const change = isMarked
-    ? `IDENTIFIED BY '<its password>' ${exemptFromPolicy}`
-    : "PASSWORD EXPIRE NEVER";
+  const change = isMarked ? samePasswordAgain : "PASSWORD EXPIRE NEVER";
   const sql = alterAccount(account, change);
   const when = secondsLeft > 0 ? `expires on ${day}, after which` : "has expired, so";
   const message = `the password of ${account} ${when} the logins that a failover needs are refused`;
