@@ -75,14 +75,22 @@ export function printLines(lines: readonly string[]): Outcome {
 
 /** An outcome with one error line on stderr, preceded by any details. */
 export function failure(code: ExitCode, reason: string, details: readonly string[] = []): Outcome {
-  const shown = details.slice(0, detailsMax).map((detail) => errorLine(detail));
+  const shown = details.slice(0, detailsMax).map(detailLine);
   if (details.length > detailsMax) shown.push(`and ${details.length - detailsMax} more`);
   const lines = [...shown, `xenon: ${errorLine(reason)}`];
   return { code, stdout: "", stderr: joinLines(lines) };
 }
 
 function errorLine(text: string, lengthMax = lineLengthMax): string {
-  const line = oneLine(text);
+  return shortened(oneLine(text), lengthMax);
+}
+
+/** A single line keeps its inner spaces, which may align columns. */
+function detailLine(text: string): string {
+  return /[^\S ]/.test(text) ? errorLine(text) : shortened(text.trim(), lineLengthMax);
+}
+
+function shortened(line: string, lengthMax: number): string {
   return line.length > lengthMax ? `${line.slice(0, lengthMax - 3)}...` : line;
 }
 

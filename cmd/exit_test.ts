@@ -49,3 +49,8 @@ Deno.test("a long message is shortened, and its next step is kept", () => {
   const { stderr } = explain(new CommandError("x".repeat(5000), { next: "add --skip" }));
   assert.match(stderr, /x\.\.\.; next: add --skip\n$/);
 });
+
+Deno.test("details keep their column alignment", () => {
+  const { stderr } = failure(exitCodes.failed, "Refused", ["Backup:    a", "Last kept: b  c"]);
+  assert.equal(stderr, "Backup:    a\nLast kept: b  c\nxenon: Refused\n");
+});
