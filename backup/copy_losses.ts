@@ -43,14 +43,15 @@ export function uncopiedTables(
   return tables.filter(({ engine }) => !copied.includes(engine.toUpperCase()));
 }
 
-/** Tables that XtraBackup 8 copies without a lock, so that any write invalidates their copy. */
+/** Tables that XtraBackup copies without a lock that flushes them, so that any write invalidates their copy. */
 export function unlockedTables(
-  { tables }: Inventory,
+  { tables, hasBackupLocks }: Inventory,
   method: CopyMethodName,
 ): readonly EngineTable[] {
   const locks = tables.some(({ engine }) => engine.toUpperCase() === "MYISAM");
-  if (method !== "xtrabackup" || locks) return [];
-  return tables.filter(({ engine }) => xtrabackupEngines.includes(engine.toUpperCase()));
+  if (method !== "xtrabackup" || (locks && !hasBackupLocks)) return [];
+  const unlocked = locks ? ["ARCHIVE", "CSV"] : xtrabackupEngines;
+  return tables.filter(({ engine }) => unlocked.includes(engine.toUpperCase()));
 }
 
 /** The error for `Copied.unverified`. A file that belongs to none of `tables` is named itself. */

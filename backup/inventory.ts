@@ -39,6 +39,8 @@ export const inventorySchema = v.object({
   waiting: v.optional(v.boolean(), false),
   /** True for a primary whose clients wait for a missing replica: a copy would wait for their commits. */
   blocked: v.optional(v.boolean(), false),
+  /** True for Percona Server, where XtraBackup uses LOCK TABLES FOR BACKUP. */
+  hasBackupLocks: v.exactOptional(v.boolean()),
 });
 
 export type Inventory = Readonly<v.InferOutput<typeof inventorySchema>>;
@@ -117,6 +119,8 @@ export async function readBufferedTables(ask: Query): Promise<readonly EngineTab
 
 const logsQuery = "SHOW GLOBAL VARIABLES WHERE Value = 'ON' AND Variable_name IN " +
   "('innodb_redo_log_encrypt', 'innodb_undo_log_encrypt', 'binlog_encryption')";
+const backupLocksQuery =
+  "SHOW GLOBAL VARIABLES WHERE Value = 'YES' AND Variable_name = 'have_backup_locks'";
 
 /** Reads the inventory of a running server. `complete` lists all tables, beyond `entriesMax`. */
 export async function readInventory(
@@ -129,9 +133,11 @@ export async function readInventory(
   const rows: Row[] = [];
   for (const sql of dictionaryQueries(read.version, { complete })) rows.push(...await ask(sql));
   const grants = (await ask("SHOW GRANTS")).flatMap((row) => Object.values(row).map(String));
+  const hasBackupLocks = (await ask(backupLocksQuery)).length > 0;
   return {
     ...inventoryOf(rows.map((row) => text(row, "entry"))),
     encryptedLogs: (await ask(logsQuery)).map((row) => text(row, "Variable_name")),
     missingGrant: grantToSeeAllTables(grants, text(self, "account")),
+    ...hasBackupLocks && { hasBackupLocks },
   };
 }

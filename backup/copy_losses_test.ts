@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { inventoryProblems } from "./copy_losses.ts";
+import { plainInventory } from "./inventory.ts";
+
+function discardProblems(engines: readonly string[], server = {}): string {
+  const tables = engines.map((engine) => ({ schema: "s", name: "t", engine }));
+  const kind = { method: "xtrabackup", purpose: "rebuild", discardsOld: true } as const;
+  return inventoryProblems({ ...plainInventory, ...server, tables }, kind).join();
+}
+
+Deno.test("--discard-old is refused for the tables that the donor's lock does not flush", () => {
+  const percona = { hasBackupLocks: true };
+  const mixed = ["MyISAM", "ARCHIVE", "CSV"];
+  assert.match(discardProblems(mixed, percona), /write to s\.t \(ARCHIVE\), s\.t \(CSV\) would/);
+  assert.equal(discardProblems(["MyISAM"], percona), "");
+  assert.equal(discardProblems(mixed), "");
+  assert.match(discardProblems(["CSV"]), /omit --discard-old/);
+});
