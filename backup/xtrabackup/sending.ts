@@ -93,8 +93,8 @@ export interface SendOutcome {
 
 interface Findings {
   readonly problems: readonly string[];
-  /** One of the problems is from kept_data.ts. */
-  readonly hasKeptData?: boolean;
+  /** Those of the problems that are from kept_data.ts. */
+  readonly keptData?: readonly string[];
 }
 
 const versionMs = 15_000;
@@ -320,7 +320,7 @@ export class Sending {
         ? await keptDataProblems(realDirectories, await readVariables(ask, searchedVariables))
         : [];
       const grants = missingGrants({ grants: lines.map(String), account, version: read.version });
-      return { problems: [...grants, ...kept], ...kept.length > 0 && { hasKeptData: true } };
+      return { problems: [...grants, ...kept], ...kept.length > 0 && { keptData: kept } };
     } catch (error) {
       const reason = messageOf(error);
       return { problems: [`Cannot check the server as ${user}: ${reason}`] };

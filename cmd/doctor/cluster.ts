@@ -234,12 +234,17 @@ async function checkSsh(
   members: readonly Member[],
   deadlineMs: number,
 ): Promise<readonly Finding[]> {
+  const keptBy = new Map<string, readonly string[]>();
   const checks = members.flatMap(({ id: to, diagnostics: { destination } }) =>
     members.map(async ({ id: from }) => {
       if (destination === null || from === to) return [];
       const call = { method: "backup.check", params: { destination }, deadlineMs } as const;
       const answer = await callPeer(cluster, from, call);
-      const problems = "ok" in answer ? answer.ok.problems : [answer.failed.message];
+      const kept = "ok" in answer ? answer.ok.keptData ?? [] : [];
+      if (kept.length > 0) keptBy.set(from, kept);
+      const problems = "ok" in answer
+        ? answer.ok.problems.filter((problem) => !kept.includes(problem))
+        : [answer.failed.message];
       const results = problems.length === 0
         ? [passed(`${from} can send data to ${to} over ssh`)]
         : problems.map((problem) => ({
@@ -252,7 +257,30 @@ async function checkSsh(
       }));
     })
   );
-  return (await Promise.all(checks)).flat();
+  const ofPairs = (await Promise.all(checks)).flat();
+  return [...ofPairs, ...checkKeptData(members, keptBy)];
+}
+
+/** Old data on a donor prevents only XtraBackup copies, to any recipient. */
+function checkKeptData(
+  members: readonly Member[],
+  keptBy: ReadonlyMap<string, readonly string[]>,
+): readonly Finding[] {
+  const needsXtrabackup = members.some(({ diagnostics: { destination, canClone, findings } }) =>
+    (destination !== null && !canClone) ||
+    findings.some(({ name }) => name === "unsafe_engines")
+  );
+  const impact = needsXtrabackup
+    ? "cannot send data with XtraBackup"
+    : "can send data only by clone";
+  return members.flatMap(({ id }) =>
+    (keptBy.get(id) ?? []).map((problem): Finding => ({
+      name: "copy_way",
+      about: id,
+      severity: needsXtrabackup ? "warning" : "note",
+      message: `${id} ${impact}: ${problem}`,
+    }))
+  );
 }
 
 function checkBackups(members: readonly { readonly repository?: unknown }[]): readonly Finding[] {

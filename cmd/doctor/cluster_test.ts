@@ -9,7 +9,7 @@ import {
   statusOf,
 } from "../../tests/fakes/cluster.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
-import { hostWith, loginWith, serverWith } from "../../tests/fakes/host_facts.ts";
+import { configOf, hostWith, loginWith, serverWith } from "../../tests/fakes/host_facts.ts";
 import type { Services } from "../ports.ts";
 import { run } from "../program.ts";
 
@@ -189,4 +189,26 @@ Deno.test("xenon doctor --fix prints its findings if it may not create objects",
   });
   assert.match(stdout, /lacks the view shop\.v/);
   assert.ok(!calls.some(({ method }) => method === "objects.copy"));
+});
+
+Deno.test("kept old data is reported once, and as a warning only if copies need XtraBackup", async () => {
+  const check = async (sight: HostFacts) => {
+    const host = { ...sight, config: configOf('[backup]\nssh-key = "/root/key"') };
+    const nodes = guideNodes.map((id) => {
+      const keptData = id === first ? ["old data"] : [];
+      const answers = { "backup.check": { problems: keptData, keptData, toolVersion: "9.7.0-1" } };
+      return [id, up(id, { sight: host, answers })];
+    });
+    return (await found(Object.fromEntries(nodes))).filter((line) => line.includes("copy_way"));
+  };
+  const rebuildTools = { clone: true, xtrabackup: "9.7.0-1", ssh: true, xbstream: true };
+  assert.deepEqual(await check(hostWith({ rebuildTools })), [`note copy_way ${first}`]);
+  const warning = [`warning copy_way ${first}`];
+  assert.deepEqual(
+    await check(hostWith({ rebuildTools: { ...rebuildTools, clone: false } })),
+    warning,
+  );
+  const otherEngines = [{ schema: "shop", name: "t", engine: "MyISAM" }];
+  const login = loginWith({ ...serverWith(), otherEngines });
+  assert.deepEqual(await check(hostWith({ rebuildTools, login })), warning);
 });

@@ -231,6 +231,8 @@ export const diagnosticsSchema = v.object({
   clientKeys: v.exactOptional(v.object({ ca: v.nullable(text), rsa: v.nullable(text) })),
   /** Where this host receives XtraBackup streams; null if it uses the clone plugin. */
   destination: v.nullable(destinationSchema),
+  /** Whether this host has the clone plugin. */
+  canClone: v.exactOptional(v.boolean()),
 });
 
 export type Diagnostics = Readonly<v.InferOutput<typeof diagnosticsSchema>>;

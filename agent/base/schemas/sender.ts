@@ -37,7 +37,8 @@ export const transferParams = v.object({ id: word });
 export const checkedSchema = v.object({
   problems: v.pipe(v.array(message), v.readonly()),
   toolVersion: v.nullable(message),
-  hasKeptData: v.optional(v.boolean()),
+  /** Those of the problems that name old data on the donor. */
+  keptData: v.optional(v.pipe(v.array(message), v.readonly())),
 });
 /** `waitsFor` is a session, and `blocks` a statement. For the other optional keys, see backup/xtrabackup/sending.ts. */
 export const sentSchema = v.variant("state", [

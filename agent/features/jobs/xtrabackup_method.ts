@@ -102,10 +102,10 @@ async function check(
     ? ["xtrabackup is not in [backup] xtrabackup-bindir of this host: install Percona XtraBackup"]
     : versionProblems(here, donor.version);
   if ("failed" in answer) return [...own, `donor ${donor.id}: ${answer.failed.message}`];
-  const { problems, toolVersion, hasKeptData } = answer.ok;
+  const { problems, toolVersion, keptData = [] } = answer.ok;
   const theirs = toolVersion === null ? [] : versionProblems(toolVersion, donor.version);
   const ofDonor = [...problems, ...theirs].map((problem) => `donor ${donor.id}: ${problem}`);
-  if (hasKeptData && own.length === 0) throw new DonorUnsuitable(ofDonor.join("; "));
+  if (keptData.length > 0 && own.length === 0) throw new DonorUnsuitable(ofDonor.join("; "));
   return [...own, ...ofDonor];
 }
 

@@ -274,7 +274,7 @@ Deno.test("a donor sends one copy at a time", async () => {
 });
 
 Deno.test("check() asks for another donor if this one has kept old data", async () => {
-  const checked = { problems: ["old data"], toolVersion: "8.0.35-31", hasKeptData: true };
+  const checked = { problems: ["old data"], toolVersion: "8.0.35-31", keptData: ["old data"] };
   const { method } = open({ sender: { check: () => Promise.resolve(checked) } });
   await assert.rejects(method.check(request, control()), DonorUnsuitable);
 });

@@ -323,6 +323,7 @@ export function diagnosticsOf(host: HostFacts, date: number): Diagnostics {
     findings: checkHost(host).map(toJson),
     variables: login?.kind === "in" ? comparedVariables(login.server, host.config) : {},
     ...login?.kind === "in" && login.server.clientKeys && { clientKeys: login.server.clientKeys },
+    canClone: login?.kind === "in" && canClone(host, login.server),
     destination: needsXtrabackup(host)
       ? {
         user: backup.sshUser,
