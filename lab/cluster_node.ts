@@ -413,6 +413,8 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
       directory: `${storage}/mysql${number}${earlier === 0 ? "" : `-${earlier}`}`,
       cacheDirectory,
       template: this.setup.template,
+      initialOptions: serverLines.filter((line) => line.startsWith("lower_case_table_names"))
+        .map((line) => `--${line.replaceAll(" ", "")}`),
       // A replica skips events with its own server_id, but a reset node needs its old writes too.
       serverId: number + serverIdStep * earlier,
       port: this.address.mysqlPort,

@@ -25,6 +25,8 @@ export interface CreateSandbox {
   readonly cacheDirectory: string;
   /** A data directory to copy; see tests/lab/profile/data_sets.ts. Default: an empty one. */
   readonly template?: string | undefined;
+  /** Options that the empty data directory must be initialized with. */
+  readonly initialOptions?: readonly string[];
   readonly serverId: number;
   readonly port: number;
   /** Default: 127.0.0.1. */
@@ -219,7 +221,7 @@ async function initialise(options: InitialiseOptions): Promise<string> {
 async function templateName(options: InitialiseOptions): Promise<string> {
   const text = `${options.mysqld}\n${options.version.text}\n${
     accountStatements(options.rootPassword)
-  }\n${Deno.uid()}`;
+  }\n${Deno.uid()}${options.initialOptions?.join() ?? ""}`;
   const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));
   const { major, minor, patch } = options.version;
   return `template-${major}.${minor}.${patch}-${new Uint8Array(digest).toHex().slice(0, 12)}`;
@@ -240,6 +242,7 @@ async function makeTemplate(template: string, options: InitialiseOptions): Promi
     `--datadir=${unfinished}/data`,
     `--init-file=${accounts}`,
     `--${redoLogLine(options.version)}`,
+    ...options.initialOptions ?? [],
   ], { deadlineMs: initialiseMs });
   Deno.removeSync(accounts);
   if (!succeeded(result)) {

@@ -103,7 +103,7 @@ const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
 };
 
 await testWithHosts("XtraBackup 8 copies every row, or names what prevents it", async (test) => {
-  await using copies = await SshSetup.open();
+  await using copies = await SshSetup.open({ serverLines: ["lower_case_table_names = 1"] });
   const { primary, replica, other: donor } = await copies.cluster.roles();
   await primary.sql(
     "CREATE DATABASE shop",

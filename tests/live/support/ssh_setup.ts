@@ -40,15 +40,18 @@ export class SshSetup implements AsyncDisposable {
     );
   }
 
-  static async open(options: NetworkOptions = {}): Promise<SshSetup> {
+  static async open(
+    options: NetworkOptions & { readonly serverLines?: readonly string[] } = {},
+  ): Promise<SshSetup> {
     const cluster = await startCluster({
       hosts: "namespace",
       ...options,
       edit: (config, node) => config + backupSection(node),
       // The stand-in for xtrabackup copies with that plugin.
-      serverLines: canClone
-        ? ["require_secure_transport=ON", "plugin_load_add=mysql_clone.so"]
-        : [],
+      serverLines: [
+        ...canClone ? ["require_secure_transport=ON", "plugin_load_add=mysql_clone.so"] : [],
+        ...options.serverLines ?? [],
+      ],
     });
     try {
       if (usesRealTool) installRealTool(toolDirectoryOf(cluster.directory));
