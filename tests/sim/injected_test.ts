@@ -142,7 +142,8 @@ function storeSeed({ name }: InjectedBug, seed: number): void {
 /** The violation that the bug causes with this seed, or null. */
 function withBug({ options, foundBy, leavesGap = false }: InjectedBug, seed: number): Found | null {
   try {
-    const { violation } = run(seed, { ...plain, ...options });
+    const allowsDeposing = !foundBy.includes("leaderStays");
+    const { violation } = run(seed, { ...plain, allowsDeposing, ...options });
     if (violation === null) return null;
     return { expected: foundBy.includes(violation.checker), message: violation.message };
   } catch (error) {

@@ -75,6 +75,8 @@ export interface RunOptions {
   readonly unmanagedAcknowledger?: boolean;
   /** From this time the primary must stay. Only the faults lose messages. */
   readonly stableFromMs?: number;
+  /** Continues after a healthy leader was deposed, so that an injected bug can go on to lose data. */
+  readonly allowsDeposing?: boolean;
   /** The end of the fault phase, for faults that take minutes. */
   readonly faultsEndMs?: number;
   /** Only the faults lose messages. */
@@ -345,7 +347,7 @@ function watchTime(
     readonly agents: readonly SimAgent[];
     readonly servers: readonly FakeServer[];
   },
-  { stableFromMs = Infinity }: RunOptions,
+  { stableFromMs = Infinity, allowsDeposing = false }: RunOptions,
 ): readonly HostAddress[] {
   const { clock, random, agents, servers } = world;
   const addresses = servers.map(({ index }) =>
@@ -356,7 +358,7 @@ function watchTime(
   const leaders = new HealthyLeaders(clock, agents);
   checkers.onStepped = (agent) => {
     checks.stepped(agent);
-    leaders.stepped(agent);
+    if (!allowsDeposing) leaders.stepped(agent);
   };
   return addresses;
 }
