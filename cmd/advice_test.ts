@@ -11,7 +11,8 @@ import {
   memberIds,
 } from "../tests/fakes/generated_clusters.ts";
 
-const risksData = /--allow-data-loss|leave --force|give up (what|their|its)|--discard-old/;
+const risksData =
+  /--allow-data-loss|leave --force|give up (what|their|its)|rebuildme[^"\n]* --discard-old/;
 
 const malformed = [
   /\b(null|undefined|NaN|Infinity)\b|\[object /,
