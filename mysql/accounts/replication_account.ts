@@ -57,6 +57,11 @@ export function isReplicationAccount(user: string, name: string): boolean {
     (name.startsWith(prefix) && /^[0-9a-f]{10}$/.test(name.slice(prefix.length)));
 }
 
+/** An SQL condition: the column has the name of a member's account for this `replication.user`. */
+export function isMemberAccountSql(column: string, user: string): string {
+  return `${column} LIKE ${quotePrefix(prefixOf(user))} AND ${column} RLIKE '_[0-9a-f]{10}$'`;
+}
+
 /** MySQL's limit for SOURCE_PASSWORD. An account itself may have a longer one. */
 const passwordBytesMax = 32;
 

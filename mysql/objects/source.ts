@@ -1,4 +1,5 @@
 /** Describes how objects are read from a system table, and builds the queries for their checksums. */
+import { isMemberAccountSql } from "../accounts/replication_account.ts";
 import { type Capability, has } from "../capabilities.ts";
 import { quoteString } from "../sql/quote.ts";
 import type { Version } from "../version.ts";
@@ -72,9 +73,15 @@ export function checksumQuery(source: Source, scope: Scope, buckets: readonly nu
     `FROM ${table} ${join} WHERE ${conditions.join(" AND ")} GROUP BY 1`;
 }
 
-function isComparedAccount({ key: [user, host] }: Source, { ignoredAccounts }: Scope): string {
+function isComparedAccount({ key: [user = "", host] }: Source, { ignoredAccounts }: Scope): string {
   const ignored = ["root@localhost", ...ignoredAccounts].map(quoteString);
-  return `${user} NOT RLIKE '${localUsers}' AND CONCAT(${user}, '@', ${host}) NOT IN (${ignored})`;
+  // Each primary maintains the members' replication accounts, which are named after the shared one.
+  const shared = new Set(ignoredAccounts.flatMap((account) => /^(.+)@%$/.exec(account)?.[1] ?? []));
+  return [
+    `${user} NOT RLIKE '${localUsers}'`,
+    `CONCAT(${user}, '@', ${host}) NOT IN (${ignored})`,
+    ...[...shared].map((name) => `NOT (${isMemberAccountSql(user, name)})`),
+  ].join(" AND ");
 }
 
 function bothHave({ versions }: Scope, capability: Capability | undefined): boolean {
