@@ -35,7 +35,7 @@ async function withServer<T>(
   await using connection = await connectAsXenon(server.sandbox);
   const query: Query = (sql) => connection.query(sql, limit);
   await query("SET GLOBAL read_only = OFF");
-  const scope = { versions, ignoredAccounts: [(await readIdentity(query)).account] };
+  const scope = { versions, ignoredAccounts: [(await readIdentity(query)).account, "repl@%"] };
   return await work({
     sandbox: server.sandbox,
     query,
