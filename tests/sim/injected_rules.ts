@@ -221,7 +221,7 @@ export const ruleBugs: readonly InjectedBug[] = [
       aim: returnOfTheOldList,
       shape: { hosts: 5, founders: 3, idle: [] },
     },
-    foundBy: ["acknowledgedIsKept", "oneLeaderATerm", "oneAcknowledger"],
+    foundBy: ["acknowledgedIsKept", "oneLeaderATerm", "oneAcknowledger", "leaderStays"],
     seedsMax: 600,
   },
   {
