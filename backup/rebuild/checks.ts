@@ -74,6 +74,8 @@ export interface RebuildOptions {
   /** The configured data directory; null if only the server's options define it. */
   readonly configuredDirectory: string | null;
   readonly keepOld: boolean;
+  /** Describes the accounts and definitions that this server has and the primary lacks. */
+  readonly extraObjects?: () => Promise<readonly string[]>;
   /** For `cluster follow`: this node is the primary, and the donor is outside its cluster. */
   readonly seeds?: boolean;
   /** Unix time in milliseconds, for mysqld-auto.cnf. */
@@ -109,6 +111,7 @@ export async function checkRebuild(
   skipped: readonly string[] = [],
 ): Promise<CheckResult> {
   const { host, request, control } = options;
+  const objects = await options.extraObjects?.() ?? [];
   const [{ local, cluster }, found] = await Promise.all([
     readClusterState(options),
     findLocations(options),
@@ -129,6 +132,7 @@ export async function checkRebuild(
       ? discardProblems(host.self, { local, cluster, extra, force: request.force })
       : [],
     ...await errantProblems(options, { local, extra, empty: !found.holdsData }),
+    ...found.holdsData ? objectProblems(options, objects) : [],
   ];
   if (choice.kind === "none" || found.locations.length === 0) return { kind: "problems", problems };
   const { id } = choice.donor;
@@ -151,7 +155,7 @@ export async function checkRebuild(
   if (inventory?.blocked === true) problems.push(blockedProblem(id, host.self, cluster));
   const locations = [...found.locations, ...external.locations];
   const named = await jobDirectories(options.directories, locations, options.job);
-  const findings = { choice, cluster, local, extra, dataBytes, named };
+  const findings = { choice, cluster, local, extra, objects, dataBytes, named };
   const draft = initialCheckpoint(options, { ...findings, found: { ...found, locations } });
   const { method, problems: unusable, unsuitable } = await methodFor(options, draft, inventory);
   // A new host names a donor only to find the cluster.
@@ -171,6 +175,23 @@ export async function checkRebuild(
   const checkpoint = { ...draft, method: method.name };
   const checked = { checkpoint, method, extra, oldData: found.oldData };
   return { kind: "ready", checked: { ...checked, primary: cluster.leader?.id } };
+}
+
+function objectProblems(
+  { request, control }: CheckOptions,
+  objects: readonly string[],
+): readonly string[] {
+  if (objects.length === 0) return [];
+  const found = `may have the only copy of ${objects.join("; ")}`;
+  if (request.discardOld && !request.force) {
+    return [
+      `This node ${found}: copy what is needed to the primary as "xenon doctor" describes, ` +
+      "or use --force to delete it",
+    ];
+  }
+  const outcome = request.discardOld ? "deleted" : "kept";
+  control.report(`warning: this node ${found}. The old data will be ${outcome}`);
+  return [];
 }
 
 function methodFor(
@@ -326,12 +347,14 @@ function initialCheckpoint(
     readonly found: FoundLocations;
     readonly local: LocalNode;
     readonly extra: GtidSet | null;
+    readonly objects: readonly string[];
     readonly dataBytes: number | null;
     readonly named: JobDirectories;
   },
 ): RebuildCheckpoint {
   const { choice, cluster, found, local, extra, dataBytes, named } = findings;
   const { id } = choice.donor;
+  const hasMore = local.extraRows === true || findings.objects.length > 0;
   const { mysql = { host: "", port: 0 }, version = "", executed = "" } = choice.donor.status ?? {};
   return {
     phase: "checking",
@@ -348,7 +371,7 @@ function initialCheckpoint(
     ...named,
     ran: local.running,
     // Data that could not be checked for errant transactions is never deleted.
-    keepOld: ((keepOld || local.extraRows === true) && !request.discardOld) ||
+    keepOld: ((keepOld || hasMore) && !request.discardOld) ||
       local.reusedGtids === true ||
       local.unloggedWrites !== undefined ||
       (extra === null && found.holdsData),

@@ -299,6 +299,23 @@ Deno.test("only --force rebuilds a server with unlogged writes, and keeps its da
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/ibdata1"), "old");
 });
 
+Deno.test("a rebuild names objects that the primary lacks, and keeps the old data", async () => {
+  const extraObjects = () => Promise.resolve(["the procedure app.p"]);
+  const oldDataAfter = async (change: object) => {
+    const node = new FakeNode();
+    const { task, lines } = taskOf();
+    const options = { ...optionsOf(node), extraObjects };
+    await rebuildServer(options, task, { ...rebuildRequest, ...change });
+    assert.match(lines.join(), /only copy of the procedure app\.p/);
+    return node.disk.files.get("/db/data/.xenon-old-7/ibdata1");
+  };
+  for (const change of [{}, { automatic: true }, { force: true }]) {
+    assert.equal(await oldDataAfter(change), "old");
+  }
+  await assert.rejects(oldDataAfter({ discardOld: true }), /app\.p: .* --force/);
+  assert.equal(await oldDataAfter({ discardOld: true, force: true }), undefined);
+});
+
 Deno.test("files left by failed starts in an emptied data directory do not count as data", async () => {
   const node = new FakeNode({ "/db/data/auto.cnf": "old", "/db/data/binlog.index": "" });
   node.running = false;

@@ -69,7 +69,7 @@ export const switchoverCommand = command({
       const cold = options.warm ? await measureTarget(cluster, plan.to) : [];
       return dryRunOutput({ ...plan, warnings: [...plan.warnings, ...cold] }, env.columns);
     }
-    if (!options.yes) await confirmPlan(context, plan);
+    await confirmPlan(context, plan, options.yes);
     const deadlineMs = changeDeadlineMs(context);
     if (
       options.warm && await warmTarget(cluster, plan.to, { report: (line) => env.report(line) })
@@ -101,11 +101,16 @@ export const switchoverCommand = command({
   },
 });
 
-/** Asks only at a terminal. */
+/** Asks only at a terminal, but always shows the warnings. */
 async function confirmPlan(
   context: CommandContext,
   { leader, to, warnings }: SwitchoverPlan,
+  yes: boolean,
 ): Promise<void> {
+  if (yes || !(await context.services.openSetup()).interactive) {
+    for (const { message } of warnings) context.env.report(`Warning: ${to}: ${message}`);
+    return;
+  }
   const lines = warnings.map(({ message }) => `${to}: ${message}\n`).join("");
   await requireConfirmation(context, {
     question: `${lines}${leader} becomes read-only and ${to} becomes the primary. Continue?`,

@@ -35,6 +35,8 @@ interface Place {
   readonly warming?: unknown;
   readonly leaderless?: boolean;
   readonly targetDies?: boolean;
+  /** After the request there is no leader for this time, and then the target leads. */
+  readonly electionMs?: number;
 }
 
 async function switchover(words: string, place: Place = {}) {
@@ -67,16 +69,37 @@ async function switchover(words: string, place: Place = {}) {
         ? Promise.resolve(errorResult("methodNotFound", "unknown method"))
         : fake.call(endpoint, question, deadline),
   };
+  let electedAt: number | null = null;
+  const call: Cluster["call"] = (id, question, deadline) => {
+    if (question.method === "raft.tryToLeader" && place.electionMs) {
+      electedAt = env.now() + place.electionMs;
+    }
+    if (electedAt === null || question.method !== "node.status") {
+      return cluster.call(id, question, deadline);
+    }
+    const elected = env.now() < electedAt ? "" : first;
+    const status = statusOf(id === elected ? leader : second, { id, leader: elected, term: 183 });
+    return createFakeCluster({ [id]: { kind: "up", status } }).call(id, question, deadline);
+  };
+  const reported: string[] = [];
   const services = {
-    openCluster: () => Promise.resolve(cluster),
+    openCluster: () => Promise.resolve({ ...cluster, call }),
     openSetup: () =>
       Promise.resolve({ interactive: typed !== null, ask: () => Promise.resolve(typed) }),
   } as unknown as Services;
-  const env = createFakeEnvironment({ readText: () => Promise.resolve("[server]") });
+  const env = createFakeEnvironment({
+    readText: () => Promise.resolve("[server]"),
+    report: (line) => void reported.push(line),
+  });
   const typedWords = ["cluster", "switchover", ...words.split(" ").filter((word) => word !== "")];
   const outcome = await run(typedWords, { env, services });
   const asked = fake.calls.filter(({ method }) => /tryTo|orderS/.test(method));
-  return { ...outcome, asked: asked.map(({ endpoint }) => endpoint), unanswered: outdated.length };
+  return {
+    ...outcome,
+    reported,
+    asked: asked.map(({ endpoint }) => endpoint),
+    unanswered: outdated.length,
+  };
 }
 
 Deno.test("cluster switchover promotes the best candidate, from any member", async () => {
@@ -205,4 +228,20 @@ Deno.test("cluster switchover describes the cluster only after the leader has lo
   const { code, stderr, unanswered } = await switchover("--yes", { outdated, targetDies: true });
   assert.deepEqual([code, unanswered], [1, 0]);
   assert.match(stderr, /failed: connection reset/);
+});
+
+Deno.test("cluster switchover prints the warnings when it does not ask", async () => {
+  const findings = [{ severity: "error", name: "other", about: "", sentence: "bad", fix: null }];
+  for (const words of ["--yes", ""]) {
+    const { reported } = await switchover(words, { findings });
+    assert.ok(reported.includes(`Warning: ${first}: bad`));
+  }
+});
+
+Deno.test("cluster switchover waits for an election that outlasts its request", async () => {
+  const refusal = "the request timed out";
+  const late = await switchover("--yes", { refusal, electionMs: 5_000 });
+  assert.match(late.stdout, /Switchover complete/);
+  const open = await switchover("--yes", { refusal, electionMs: 60_000 });
+  assert.match(open.stderr, /run xenon status, and try again only if/);
 });

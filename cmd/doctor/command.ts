@@ -26,7 +26,8 @@ import { render } from "../output/output.ts";
 import type { CommandContext, Doctor, FoundConfig, Services, Setup } from "../ports.ts";
 import { checkCluster, type ClusterFindings, mergeServerFindings, noCluster } from "./cluster.ts";
 import { fixObjects } from "./objects.ts";
-import { isOutsideCluster, observedFindings, observedSteps } from "./observed.ts";
+import { isOutsideCluster, localStatus, observedFindings, observedSteps } from "./observed.ts";
+import { allowForProxy, isUnbound } from "./proxy.ts";
 import { needsWork, shownFindings } from "./show.ts";
 
 export const doctorCommand = command({
@@ -51,8 +52,12 @@ export const doctorCommand = command({
     const doctor = await services.openDoctor();
     const check = async () => {
       const facts = config === null ? null : await doctor.readHost(config);
-      const findings = facts === null ? [] : checkHost(facts);
+      const found = facts === null ? [] : checkHost(facts);
       const open = async () => lookup.found && await services.openCluster(lookup.found);
+      const status = found.some(isUnbound)
+        ? await localStatus(open, readDeadlineMs(context))
+        : null;
+      const findings = allowForProxy(found, status);
       const observed = facts?.login?.kind === "in" && doctor.replication &&
           await isOutsideCluster(open, readDeadlineMs(context))
         ? await doctor.replication(facts.config)

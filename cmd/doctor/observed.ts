@@ -12,15 +12,22 @@ const observing = "This host is not in a cluster: the agent only observes, and c
 const gtidSettings = ["gtid_mode", "enforce_gtid_consistency"];
 const setOnline = namesWhere(({ corrected }) => corrected);
 
+function unknown(error: unknown): null {
+  if (error instanceof CommandError) return null;
+  throw error;
+}
+
+/** Null if the agent does not respond. */
+export async function localStatus(open: () => Promise<Cluster | null>, deadlineMs: number) {
+  const cluster = await open().catch(unknown);
+  return cluster && await askLocal(cluster, deadlineMs).catch(unknown);
+}
+
 /** Asks the agent, or reads its state file if it is not running. */
 export async function isOutsideCluster(
   open: () => Promise<Cluster | null>,
   deadlineMs: number,
 ): Promise<boolean> {
-  const unknown = (error: unknown) => {
-    if (error instanceof CommandError) return null;
-    throw error;
-  };
   const cluster = await open().catch(unknown);
   if (cluster === null) return true;
   if ((await cluster.members?.() ?? null) !== null) return false;

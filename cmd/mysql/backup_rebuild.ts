@@ -1,5 +1,6 @@
 /** The commands of `xenon mysql` that copy data. They run as jobs of the agent, and survive a lost terminal. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import { findExtraObjects } from "../../agent/shared/cluster/objects.ts";
 import { copyChoices } from "../../backup/copy_method.ts";
 import { parseNode } from "../arguments.ts";
 import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
@@ -89,10 +90,10 @@ export const copyCommands = [
         )
         .option("--discard-old", "Delete the old data first, if the disk cannot hold two copies")
         .option("--dry-run", "Run the checks and show the steps; change nothing")
-        .option("--yes", "Do not ask for confirmation before rebuilding a healthy node"),
+        .option("--yes", "Do not ask for confirmation"),
     async run(context, { from = null, method, force = false, dryRun = false, yes, discardOld }) {
       const cluster = await openCluster(context);
-      if (!force && !dryRun && !yes) await confirmHealthy(cluster, context);
+      if (!dryRun && !yes) await confirmRebuild(cluster, context, force);
       const request = { from, method, force, dryRun, ...discardOld && { discardOld } };
       return await submitJob(cluster, { kind: "rebuild", request }, context);
     },
@@ -109,16 +110,30 @@ function absolutePath(path: string, workingDirectory: string): string {
   return `/${parts.join("/")}`;
 }
 
-/** Guards against running the command on the wrong host. Scripts are not asked. */
-async function confirmHealthy(cluster: Cluster, context: CommandContext): Promise<void> {
+/** Guards against running the command on the wrong host, or on an only copy. Scripts are not asked. */
+async function confirmRebuild(
+  cluster: Cluster,
+  context: CommandContext,
+  force: boolean,
+): Promise<void> {
   if (!(await context.services.openSetup()).interactive) return;
   const { id, role, leader, mysql, warnings } = await askLocal(cluster, queryDeadlineMs(context));
+  const declined = `the rebuild of ${id} was not confirmed`;
+  const objects = await findExtraObjects(cluster, { id, leader });
+  if (objects.length > 0) {
+    return await requireConfirmation(context, {
+      question: `${id} may have the only copy of ${objects.join("; ")}. Replace its data anyway?`,
+      withoutTerminal: "continue",
+      declined,
+      next: "copy what is needed to the primary as xenon doctor describes, or confirm with --yes",
+    });
+  }
   const replicates = mysql.state === "ALIVE" && mysql.receiverRunning && mysql.applierRunning;
-  if (role !== "FOLLOWER" || !replicates || warnings.length > 0) return;
+  if (force || role !== "FOLLOWER" || !replicates || warnings.length > 0) return;
   await requireConfirmation(context, {
     question: `${id} is healthy and replicates from ${leader}. Replace its data anyway?`,
     withoutTerminal: "continue",
-    declined: `the rebuild of ${id} was not confirmed`,
+    declined,
     next: "check which node needs a rebuild with xenon cluster status, or confirm with --yes",
   });
 }

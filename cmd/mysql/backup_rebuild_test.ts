@@ -10,10 +10,20 @@ import { run } from "../program.ts";
 const [follower = ""] = guideNodes;
 
 /** Runs a command on a replica. `answer` is the reply to the confirmation prompt. */
-async function xenon(line: string, answer?: string, changes: Partial<NodeStatus> = {}) {
+async function xenon(
+  line: string,
+  answer?: string,
+  changes: Partial<NodeStatus> = {},
+  results: readonly object[] = [],
+) {
+  const report = { primary: "p", running: false, sameSeries: true, results };
   const status = statusOf(follower, changes);
   const cluster = createFakeCluster({
-    [follower]: { kind: "up", status, answers: { "jobs.submit": { number: 1 } } },
+    [follower]: {
+      kind: "up",
+      status,
+      answers: { "jobs.submit": { number: 1 }, "objects.compare": report },
+    },
   });
   const questions: string[] = [];
   const ask = (question: string) => {
@@ -63,4 +73,16 @@ Deno.test("a backup directory is resolved against the command's working director
   assert.equal(await directoryOf("mysql backup --to=backup", "to"), "/home/op/backup");
   assert.equal(await directoryOf("mysql backup --to=../backup/", "to"), "/home/backup");
   assert.equal(await directoryOf("mysql restore --from=./a//b", "from"), "/home/op/a/b");
+});
+
+Deno.test("rebuildme asks before it replaces an object that the primary lacks", async () => {
+  const differences = [{ key: ["app", "p"], state: "extra" }];
+  const results = [{ kind: "procedure", differences, partial: false, failure: null }];
+  for (const line of ["mysql rebuildme", "mysql rebuildme --force"]) {
+    const { questions, wish } = await xenon(line, "no", { role: "INVALID" }, results);
+    assert.match(questions.join(), /only copy of the procedure app\.p/);
+    assert.equal(wish, undefined);
+    assert.ok((await xenon(line, undefined, {}, results)).wish);
+    assert.ok((await xenon(`${line} --yes`, "no", {}, results)).wish);
+  }
 });

@@ -15,6 +15,8 @@ export const differenceStates = ["missing", "extra", "changed"] as const;
 export interface Difference {
   readonly key: readonly string[];
   readonly state: typeof differenceStates[number];
+  /** For a password: it was equal, and has since been set on the primary alone. */
+  readonly setOnPrimary?: boolean;
 }
 
 export interface KindResult {

@@ -14,6 +14,7 @@ export const readMs = 300_000;
 
 const kind = v.picklist(kinds);
 const key = v.array(v.string());
+const state = v.picklist(differenceStates);
 const natural = v.pipe(v.number(), v.integer(), v.minValue(0));
 
 export const identitySchema = v.object({
@@ -59,11 +60,15 @@ export const reportSchema = v.object({
   results: v.array(v.object({
     /** A newer agent may know more kinds. */
     kind: v.string(),
-    differences: v.array(v.object({ key, state: v.picklist(differenceStates) })),
+    differences: v.array(v.object({ key, state, setOnPrimary: v.exactOptional(v.boolean()) })),
     partial: v.boolean(),
     /** Why the last attempt failed. The differences are then those of an earlier one. */
     failure: v.nullable(v.string()),
   })),
+  /** What differed before the primary or the server changed, in kinds not compared since. */
+  earlier: v.exactOptional(
+    v.array(v.object({ primary: v.string(), kind: v.string(), state, objects: v.string() })),
+  ),
 });
 
 export type ObjectReport = DeepReadonly<v.InferOutput<typeof reportSchema>>;

@@ -36,8 +36,10 @@ const packagedDirectory = "/var/lib/mysql";
 /** Opens the journal and registers every job kind. No job runs before `resume`. */
 export async function openJobs(
   context: AgentContext,
+  extraObjects: () => Promise<readonly string[]>,
   more: Readonly<Record<string, JobKind>>,
 ): Promise<Jobs> {
+  const options = () => ({ ...rebuildOptions(context), extraObjects });
   return await Jobs.open({
     journal: new JobJournal(
       { read, writeDurably, list, remove },
@@ -47,7 +49,7 @@ export async function openJobs(
     log: context.log,
     date: localTime,
     kinds: {
-      ...jobKinds(context.config, context.location, () => rebuildOptions(context)),
+      ...jobKinds(context.config, context.location, options),
       ...more,
     },
   });

@@ -6,9 +6,15 @@ import { atMost } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { compareKind, type KindResult, type Pair } from "../../../mysql/objects/compare.ts";
 import { isReplicated, type Kind, kinds } from "../../../mysql/objects/kinds.ts";
+import { PasswordComparison } from "../../../mysql/objects/passwords.ts";
 import { BehindError } from "../../../mysql/objects/read.ts";
 import type { ObjectReport, Start } from "../../base/schemas/objects.ts";
-import { objectWarnings } from "../../shared/checks/objects.ts";
+import {
+  describeObjects,
+  differenceGroups,
+  notCompared,
+  objectWarnings,
+} from "../../shared/checks/objects.ts";
 import type { Context } from "../context.ts";
 
 export interface Replica {
@@ -46,6 +52,8 @@ export class ObjectComparison {
   /** A kind has no entry while it is being compared, so that a request made meanwhile is kept. */
   readonly #dueAt = new Map<Kind, number>();
   #replica: Replica | null = null;
+  #earlier: NonNullable<ObjectReport["earlier"]> = [];
+  #passwords = new PasswordComparison();
   #sameSeries = true;
   #running: Promise<void> | null = null;
 
@@ -56,6 +64,11 @@ export class ObjectComparison {
   /** Compares the kinds that are due. A new primary makes all of them due. Never rejects. */
   runDue(): Promise<void> {
     return this.#running ??= this.#run().finally(() => this.#running = null);
+  }
+
+  /** Called for every poll, so that the comparison with a new primary starts at once. */
+  observe(): void {
+    if (this.#options.replica()?.epoch !== this.#replica?.epoch) void this.runDue();
   }
 
   /** Returns the result so far if the comparison takes longer than `waitMs`. */
@@ -78,19 +91,29 @@ export class ObjectComparison {
     }
   }
 
-  /** Discards results that refer to another primary or server. */
+  /** Sets aside results that refer to another primary or server. */
   #refresh(): Replica | null {
     const replica = this.#options.replica();
     if (replica?.epoch !== this.#replica?.epoch) {
+      const primary = this.#replica?.primary ?? "";
+      const found = differenceGroups(this.#report()).filter(({ isNote }) => !isNote)
+        .map((group) => ({
+          primary,
+          kind: group.kind,
+          state: group.state,
+          objects: describeObjects(group),
+        }));
+      this.#earlier = [...this.#earlier, ...found];
+      this.#passwords = new PasswordComparison();
       this.#results.clear();
       for (const kind of kinds) this.#schedule(kind, "requested");
-      this.#options.reportFindings("objects", []);
+      this.#publish(replica);
     }
     return this.#replica = replica;
   }
 
   async #compare(replica: Replica, due: readonly Kind[]): Promise<void> {
-    const { self, clock, openPair, reportFindings } = this.#options;
+    const { clock, openPair } = this.#options;
     const isCurrent = () => this.#options.replica()?.epoch === replica.epoch;
     let opening: ReturnType<typeof openPair> | undefined;
     for (const kind of due) {
@@ -101,7 +124,10 @@ export class ObjectComparison {
       try {
         const pair = await (opening ??= openPair(replica.primary));
         this.#sameSeries = pair.sameSeries;
-        result = { ...await compareKind(pair, kind, before.differences), failure: null };
+        const compared = kind === "password"
+          ? await this.#passwords.compare(pair, before.differences)
+          : await compareKind(pair, kind, before.differences);
+        result = { ...compared, failure: null };
       } catch (error) {
         // Waiting puts no load on the servers.
         if (error instanceof BehindError) startedAt += error.waitedMs;
@@ -111,8 +137,21 @@ export class ObjectComparison {
       this.#results.set(kind, result);
       this.#lastRuns.set(kind, { endedAt: clock.now(), tookMs: clock.now() - startedAt });
       this.#schedule(kind, pauseAfter(kind, result));
+      if (result.failure === null) this.#earlier = this.#earlier.filter((one) => one.kind !== kind);
+      if (result.differences.length > before.differences.length) this.#publish(replica);
     }
-    const warnings = objectWarnings(self, this.#report());
+    this.#publish(replica);
+  }
+
+  #publish(compared: Replica | null): void {
+    const { self, replica, reportFindings } = this.#options;
+    const warnings = [...objectWarnings(self, this.#report())];
+    const [unconfirmed] = this.#earlier;
+    if (compared !== null && unconfirmed !== undefined) {
+      const finding = notCompared(`${unconfirmed.objects} differed in an earlier comparison`);
+      warnings.push({ ...finding, fix: 'run "xenon doctor"', countsAt: Infinity });
+    }
+    const isCurrent = () => replica()?.epoch === compared?.epoch;
     reportFindings("objects", () => warnings.length > 0 && isCurrent() ? warnings : []);
   }
 
@@ -136,11 +175,13 @@ export class ObjectComparison {
       return { ...result, kind, differences, partial };
     });
     const primary = this.#replica?.primary ?? null;
-    return { primary, running: this.#running !== null, sameSeries: this.#sameSeries, results };
+    const running = this.#running !== null;
+    return { primary, running, sameSeries: this.#sameSeries, results, earlier: this.#earlier };
   }
 }
 
 function pauseAfter(kind: Kind, { failure, differences }: Result): keyof typeof pauses {
-  if (failure !== null || differences.length > 0 && kind !== "password") return "unsettled";
+  const differs = differences.some(({ setOnPrimary }) => kind !== "password" || setOnPrimary);
+  if (failure !== null || differs) return "unsettled";
   return isReplicated(kind) ? "equal" : "notReplicated";
 }

@@ -3,6 +3,7 @@ import { BehindError } from "../../../mysql/objects/read.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import type { Findings } from "../../base/schemas/checks.ts";
+import { extraObjects } from "../../shared/checks/objects.ts";
 import { ObjectComparison } from "./comparison.ts";
 
 function setUp() {
@@ -75,4 +76,20 @@ Deno.test("lag neither raises nor clears a warning, but a new primary clears it"
   }
   world.epoch = "2";
   assert.deepEqual(warnings(), []);
+});
+
+Deno.test("a new primary is compared at once, and earlier differences stay known until then", async () => {
+  const { world, comparison, kindsAfter, warnings } = setUp();
+  world.onlyOnPrimary = "view";
+  await kindsAfter(0);
+  world.epoch = "2";
+  world.isBehind = true;
+  comparison.observe();
+  assert.match(warnings()[0]!.message, /the view a differed/);
+  const report = await comparison.request("none", 1_000);
+  assert.deepEqual(extraObjects("db1", null, report), ["the view a"]);
+  assert.deepEqual(extraObjects("db3", null, report), []);
+  world.onlyOnPrimary = "";
+  assert.deepEqual(await kindsAfter(30_000), []);
+  assert.deepEqual(extraObjects("db1", await comparison.request("none", 0), report), []);
 });

@@ -15,6 +15,7 @@ import { requireVersion } from "../../../mysql/version.ts";
 import { callEach, callPeer, isError } from "../../base/schemas/calls.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { type Identity, OBJECTS_FORMAT, readMs } from "../../base/schemas/objects.ts";
+import { findExtraObjects } from "../../shared/cluster/objects.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { AgentContext } from "../context.ts";
 import { callOrThrow } from "../peer_calls.ts";
@@ -58,7 +59,16 @@ export function openObjects(
     const others = membersOf(context).filter((id) => id !== context.self);
     void callEach(peers, others, { method: "objects.compare", params, deadlineMs: callMs });
   };
-  return { methods, compareSoon };
+  const findExtra = () => {
+    const member = { id: context.self, leader: node()?.status().leader ?? "" };
+    return findExtraObjects(peers, member, (start, waitMs) => comparison.request(start, waitMs));
+  };
+  /** A promotion in progress would be slowed by the comparison, and would close its connection. */
+  const observe = (): void => {
+    const state = node()?.state;
+    if (state?.role === "follower" && state.leader?.writable) comparison.observe();
+  };
+  return { methods, compareSoon, findExtra, observe };
 }
 
 function membersOf({ store }: AgentContext): readonly string[] {

@@ -208,10 +208,13 @@ export function variableFindings(own: MemberVariables, primary?: MemberVariables
     const message =
       `${name} is "${here}" here and "${there}" on the primary, so a failover would change results`;
     const zone = { fix: "give the hosts the same time zone, or set time_zone for the cluster" };
+    const { command, fix } = remedy(name, there);
+    const either = `${fix}; if this member has the intended value, as a former primary may, ` +
+      `${remedy(name, here).fix} instead`;
     return [{
       name: "setting_differs",
       message,
-      ...name === "system_time_zone" ? zone : remedy(name, there),
+      ...name === "system_time_zone" ? zone : { command, fix: either },
     }];
   });
   return [...unset, ...edited, ...different];

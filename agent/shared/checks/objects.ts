@@ -32,9 +32,13 @@ export function differenceGroups(
   return results.flatMap(({ kind, differences, partial }) => {
     if (!isKind(kind)) return [];
     // What is built into one series is a plugin or a component in another.
-    const isNote = kind === "password" || !sameSeries && ["plugin", "component"].includes(kind);
-    return [...Map.groupBy(differences, ({ state }) => state)]
-      .map(([state, list]) => ({ kind, state, keys: list.map(({ key }) => key), partial, isNote }));
+    const mayDiffer = kind === "password" || !sameSeries && ["plugin", "component"].includes(kind);
+    const bySeverity = Map.groupBy(differences, ({ setOnPrimary }) => mayDiffer && !setOnPrimary);
+    return [...bySeverity].flatMap(([isNote, alike]) =>
+      [...Map.groupBy(alike, ({ state }) => state)].map(([state, list]) => {
+        return { kind, state, keys: list.map(({ key }) => key), partial, isNote };
+      })
+    );
   });
 }
 
@@ -43,9 +47,10 @@ export function isCopied({ kind, state, isNote }: DifferenceGroup): boolean {
   return canCopy(kind, state) && (!isNote || kind === "component");
 }
 
-/** For a member that may become the primary. These include what an upgrade has taken from it. */
+/** For a member that may become the primary. These include the notes that may affect clients. */
 export function successorWarnings(replica: string, report: ObjectReport): readonly Finding[] {
-  return differenceGroups(report).filter(({ isNote, state }) => !isNote || state === "missing")
+  return differenceGroups(report)
+    .filter(({ isNote, kind, state }) => !isNote || kind === "password" || state === "missing")
     .map((group) => findingOf(replica, group));
 }
 
@@ -53,6 +58,27 @@ export function successorWarnings(replica: string, report: ObjectReport): readon
 export function objectWarnings(replica: string, report: ObjectReport): readonly Finding[] {
   return differenceGroups(report).filter(({ isNote }) => !isNote).slice(0, warningsMax)
     .map((group) => ({ ...findingOf(replica, group), countsAt: Infinity }));
+}
+
+/**
+ * Describes the replicated objects that a member has and the primary lacks. A former primary that
+ * has diverged cannot compare, so what its successor lacked as a replica counts too.
+ */
+export function extraObjects(
+  member: string,
+  own: ObjectReport | null,
+  ofPrimary: ObjectReport | null,
+): readonly string[] {
+  const isCompared = (kind: string) =>
+    own?.results.some((result) => result.kind === kind && result.failure === null);
+  const current = (own === null ? [] : differenceGroups(own))
+    .map((group) => ({ ...group, objects: describeObjects(group) }));
+  const extra = [...current, ...own?.earlier ?? []].filter(({ state }) => state === "extra");
+  const lacked = (ofPrimary?.earlier ?? []).filter(({ primary, kind, state }) =>
+    primary === member && state === "missing" && !isCompared(kind)
+  );
+  const replicated = [...extra, ...lacked].filter(({ kind }) => isKind(kind) && isReplicated(kind));
+  return [...new Set(replicated.map(({ objects }) => objects))];
 }
 
 /** For commands, with the notes and what could not be compared. */
@@ -103,12 +129,13 @@ function labelOf(kind: Kind, key: Difference["key"]): string {
 function findingOf(replica: string, group: DifferenceGroup): Finding {
   const { kind, state, partial, isNote } = group;
   const objects = describeObjects(group) + (partial ? ", among others" : "");
+  const password = isNote
+    ? `${objects} may differ from the primary's, because the times of the last change do`
+    : `this replica lacks an unlogged change of ${objects}, so logins may fail after a failover`;
   const messages = {
     missing: `this replica lacks ${objects}, which the primary has`,
     extra: `the primary lacks ${objects}, of which this replica may have the only copy`,
-    changed: kind === "password"
-      ? `${objects} may differ from the primary's, because the times of the last change do`
-      : `this replica and the primary differ in ${objects}`,
+    changed: kind === "password" ? password : `this replica and the primary differ in ${objects}`,
   };
   const severity = isNote ? "note" : "warning";
   const finding = { name, about: kind, message: messages[state], severity } as const;
@@ -148,7 +175,8 @@ export function manualRemedy(
       return "to be sure, set each password again on the primary with ALTER USER";
     case "account":
       return "once all members have its plugin and roles, " +
-        `read SHOW CREATE USER on ${holder}, and run it on the primary as ` +
+        `read SHOW CREATE USER on ${holder} (from MySQL 8.0.17, after ` +
+        '"SET print_identified_with_as_hex = ON"), and run it on the primary as ' +
         (state === "changed" ? "ALTER USER" : "CREATE USER IF NOT EXISTS");
     case "privilege":
       return "once all members have the accounts and objects, run GRANT for each on the primary, " +

@@ -6,6 +6,7 @@ import { copiedMax, type ObjectReport, type Start } from "../../base/schemas/obj
 import {
   type DifferenceGroup,
   differenceGroups,
+  extraObjects,
   isCopied,
   notCompared,
   objectFindings,
@@ -66,6 +67,24 @@ export async function currentObjectWarnings(peers: Peers, id: string) {
     name: one.name,
     message: describe(one),
   }));
+}
+
+/** The objects that a rebuild of this member would remove. Its own agent passes `own`. */
+export async function findExtraObjects(
+  peers: Peers,
+  { id, leader }: { readonly id: string; readonly leader: string },
+  own?: (start: Start, waitMs: number) => Promise<ObjectReport>,
+): Promise<readonly string[]> {
+  if (leader === id) return [];
+  const reportOf = async (member: string, start: Start) => {
+    const answer = await ask(peers, member, start);
+    return "ok" in answer ? answer.ok : null;
+  };
+  const reports = await Promise.all([
+    own?.("quick", waitMs) ?? reportOf(id, "quick"),
+    leader === "" ? null : reportOf(leader, "none"),
+  ]);
+  return extraObjects(id, ...reports);
 }
 
 /** The copies that are safe, in the order of their dependencies. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type Difference, differenceStates } from "../../../mysql/objects/compare.ts";
 import { kinds } from "../../../mysql/objects/kinds.ts";
 import { errorResult } from "../../base/schemas/calls.ts";
-import { objectWarnings, successorWarnings } from "../checks/objects.ts";
+import { extraObjects, objectWarnings, successorWarnings } from "../checks/objects.ts";
 import { findingsOfMembers, type MemberReports, planCopies } from "./objects.ts";
 
 function report(
@@ -66,4 +66,16 @@ Deno.test("during a failover, the findings say that nothing was compared", () =>
     "objects_not_compared",
   );
   assert.deepEqual(findingsOfMembers([{ id: "a", ok }]), []);
+});
+
+Deno.test("a password that may differ is named before a switchover, but not in status", () => {
+  const { ok } = report("a", "password", "changed");
+  assert.deepEqual(objectWarnings("a", ok), []);
+  assert.match(successorWarnings("a", ok)[0]!.message, /password of .* may differ/);
+});
+
+Deno.test("only replicated objects that the primary lacks matter to a rebuild", () => {
+  assert.equal(extraObjects("a", report("a", "view", "extra").ok, null).length, 1);
+  assert.deepEqual(extraObjects("a", report("a", "plugin", "extra").ok, null), []);
+  assert.deepEqual(extraObjects("a", report("a", "view", "missing").ok, null), []);
 });

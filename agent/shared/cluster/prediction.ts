@@ -44,7 +44,7 @@ import {
 import { oneLine } from "./text.ts";
 
 /** The leader does not consider these warnings when it chooses a successor. */
-const unranked = ["objects_differ", "password_expiry", "unlogged_writes"];
+const unranked = ["objects_differ", "objects_not_compared", "password_expiry", "unlogged_writes"];
 
 /** One voter with a MySQL server. The keys here and in `Outlook` appear in JSON output. */
 export interface CandidateOutlook extends Pick<NodeStatus, "id" | "priority" | "zone"> {

@@ -38,6 +38,7 @@ export type Timing = Parameters<typeof pollUntil>[0];
 const downtimeWaitMs = 2_000;
 const transferWaitMs = 15_000;
 const pollMs = 100;
+const electionPollMs = 500;
 /** The leader has just responded, so a late answer means a busy host. */
 const candidatesMs = 10_000;
 /** How long the leader may take to learn from a heartbeat that a member is eligible again. */
@@ -219,19 +220,30 @@ export async function runSwitchover(
   });
   if ("failed" in answer) {
     if (isUnreachable(answer.failed)) await awaitTransfer(cluster, leader, timing);
-    const { message } = assessCluster(await gatherCluster(cluster, roundDeadlineMs));
-    throw new Refusal(
-      `Switchover from ${leader} to ${to} failed: ${answer.failed.message}. Now: ${message}`,
-      {
-        next: "run xenon why, then try again",
-      },
-    );
+    const now = await awaitPrimary(cluster, timing);
+    if (!hasServingPrimary(now) || now.view.id !== to) {
+      const { message } = assessCluster(now);
+      throw new Refusal(
+        `Switchover from ${leader} to ${to} failed: ${answer.failed.message}. Now: ${message}`,
+        { next: `run xenon status, and try again only if ${leader} is still the primary` },
+      );
+    }
   }
   const downtimeMs = await measuredDowntime(cluster, plan, timing);
   const downtime = downtimeMs === null || plan.readOnly
     ? ""
     : ` Write downtime: ${seconds(downtimeMs)}.`;
   return { message: `Switchover complete: ${to} is the primary.${downtime}`, downtimeMs };
+}
+
+/** An election can outlast the request that started it. */
+async function awaitPrimary(cluster: Cluster, timing: Timing): Promise<ClusterView> {
+  const polling = { everyMs: electionPollMs, limitMs: transferWaitMs };
+  const settled = await pollUntil(timing, polling, async () => {
+    const gathered = await gatherCluster(cluster, roundDeadlineMs);
+    return hasServingPrimary(gathered) && gathered;
+  });
+  return settled ?? await gatherCluster(cluster, roundDeadlineMs);
 }
 
 /** The leader continues a switchover whose target no longer answers. */

@@ -127,7 +127,8 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     assert.doesNotMatch(JSON.stringify(left), /rebuild/);
     const dumpOptions = /"mysqldump (.*) SCHEMA TABLE"/.exec(left[1]!.fix)?.[1];
     await reload(mysqld, former.sandbox, successor.sandbox, `${dumpOptions} app only`);
-    const [shown = {}] = await former.sql("SHOW CREATE USER late");
+    const asHex = /"(SET .*)"/.exec(left[0]!.fix)![1]!;
+    const [shown = {}] = await former.sql(asHex, "SHOW CREATE USER late");
     await successor.sql(
       String(Object.values(shown)[0]).replace("CREATE USER", "$& IF NOT EXISTS"),
       "GRANT SELECT ON app.* TO late",
@@ -136,6 +137,8 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
       "ALTER USER late IDENTIFIED BY 'Secret-3'",
     );
     assert.equal((await successor.sql("SELECT id FROM app.only, late.a"))[0]?.id, 42);
+    // This ends the warning about the unlogged row.
+    await successor.xenonOk("cluster", "verify");
   },
 
   async "a password that was set separately is only a note"(cluster) {
@@ -158,6 +161,36 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     await primary.sql("DROP DATABASE busy");
     assert.deepEqual((await findings(primary)).map(({ name }) => name), ["objects_not_compared"]);
     await delay(0);
+    await cluster.waitHealthy();
+  },
+
+  async "an unlogged password change on the primary is a warning"(cluster) {
+    const { primary, replica } = await cluster.roles();
+    const setPassword = "ALTER USER late IDENTIFIED BY 'Secret-4'";
+    await primary.sql(unlogged, setPassword);
+    assert.match(
+      await primary.xenonOk("switchover", "--dry-run", "-o", "json"),
+      /password of 'late'/,
+    );
+    assert.deepEqual(await kindsOn(replica), new Set(["password"]));
+    assert.match((await advised(cluster, replica, "objects_differ")).message, /unlogged change/);
+    await primary.sql(setPassword);
+  },
+
+  async "switchover --yes warns, and a rebuild keeps the only copy of a procedure"(cluster) {
+    const { primary: former, replica: successor } = await cluster.roles();
+    await former.sql(unlogged, "CREATE PROCEDURE app.single() DO 1");
+    assert.deepEqual(await kindsOn(successor), new Set(["procedure"]));
+    const switched = await former.xenon(["switchover", "--to", successor.id, "--yes"]);
+    assert.match(switched.stderrTail, /Warning: .* lacks the procedure app\.single/);
+    await cluster.waitHealthy();
+    const refused = await former.xenon(["mysql", "rebuildme", "--discard-old"]);
+    assert.ok(!succeeded(refused));
+    assert.match(refused.stderrTail, /only copy of the procedure app\.single/);
+    const rebuilt = await former.xenon(["mysql", "rebuildme"], { deadlineMs: 120_000 });
+    const output = rebuilt.stdoutTail + rebuilt.stderrTail;
+    assert.ok(succeeded(rebuilt), output);
+    assert.match(output, /only copy of the procedure app\.single.*The old data is kept in/s);
     await cluster.waitHealthy();
   },
 };

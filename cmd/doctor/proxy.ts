@@ -1,0 +1,16 @@
+/** Only a running agent knows whether a proxy takes the place of MySQL at the virtual IP. */
+import type { Finding } from "../../agent/base/schemas/checks.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+
+export function isUnbound({ name }: Pick<Finding<string>, "name">): boolean {
+  return name === "virtual_address_unbound";
+}
+
+/** Removes the finding about bind_address if the host's agent has found a proxy. */
+export function allowForProxy<Name extends string>(
+  findings: readonly Finding<Name>[],
+  status: NodeStatus | null | undefined,
+): readonly Finding<Name>[] {
+  const hasProxy = status?.clients?.bound === false && !status.warnings.some(isUnbound);
+  return hasProxy ? findings.filter((finding) => !isUnbound(finding)) : findings;
+}
