@@ -62,7 +62,8 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     () => jobRunner,
     resources,
   );
-  const jobRunner: Jobs = await openJobs(context, {
+  const objects = openObjects(context, database.objectWriter, resources);
+  const jobRunner: Jobs = await openJobs(context, objects.findExtra, {
     ...kinds,
     ...restart.kinds,
     verify: verification.kind,
@@ -79,7 +80,6 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
   const server = { ...serverPort(context.mysqlServer), start };
   const certificates = openCertificates(config, database.administration, security.tls.files);
   const warming = openWarming(context, resources);
-  const objects = openObjects(context, database.objectWriter, resources);
   const methods: RpcMethods = {
     ...objects.methods,
     ...warming.methods,

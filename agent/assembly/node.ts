@@ -285,6 +285,7 @@ export class Node implements RunningNode {
     health.evaluate(facts);
     this.#parts.suspicion.observe(facts);
     this.#parts.unlogged.observe(facts);
+    this.#services.objects.observe();
     const at = clock.now();
     const complete = completeView(view, config.mysql.followerSysvars.settings, {
       unappliedMs: this.#parts.downtime.observe(this.state, view, at),

@@ -19,6 +19,7 @@ import type { NodeFinding } from "./show.ts";
 import { valuesIn } from "../calls/request.ts";
 import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
 import { repositoryLines } from "../../agent/shared/cluster/text.ts";
+import { allowForProxy } from "./proxy.ts";
 
 interface LocalHost extends CommandContext {
   /** Null if the configuration is invalid. */
@@ -41,6 +42,7 @@ const notes = [
   ...["majority_gone", "servers_gone", "quorum_silent", "writes_wait", "election_pending"],
   "forced_failover",
 ];
+const coveredByObjects = ["objects_differ", "objects_not_compared"];
 
 /** Health warnings that the preflight reports with more detail. */
 const coveredByPreflight = [
@@ -98,16 +100,15 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       ),
     ...preflight.length > 0 ? coveredByPreflight : [],
     "setting_differs",
-    ...objects.some((report) => report.id === id && "ok" in report) ? ["objects_differ"] : [],
+    ...objects.some((report) => report.id === id && "ok" in report) ? coveredByObjects : [],
   ];
-  const on = (node: string, findings: Iterable<Finding<string>>) =>
-    [...findings].map((finding) => ({ ...finding, node }));
+  const statusOf = (id: string) => statusesOf(nodes).find((status) => status.id === id);
   return {
     findings: [
       ...assessed(withLocalNode(gathered)).filter(({ node, name }) =>
         !covered(node).includes(name)
       ),
-      ...remote.flatMap(({ id, findings }) => on(id, findings)),
+      ...remote.flatMap(({ id, findings }) => on(id, allowForProxy(findings, statusOf(id)))),
       ...on("", [...compareDiagnostics(members), ...preflight, ...ssh, ...caKey]),
       ...findingsOfMembers(objects),
       ...on("", checkVersions(nodes, local.env.version)),
@@ -117,6 +118,10 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
     unreachable: unreachableIn(gathered),
     leads: view?.role === "LEADER" && view.id === cluster.local,
   };
+}
+
+function on(node: string, findings: Iterable<Finding<string>>) {
+  return [...findings].map((finding) => ({ ...finding, node }));
 }
 
 function unreachableIn(gathered: ClusterView): readonly NodeFinding[] {
