@@ -22,7 +22,6 @@ import { pause, TimeLeft } from "../../lib/real_clock.ts";
 import type { TemporaryAccountsParts } from "../accounts/temporary_accounts.ts";
 import { whyIneligible } from "../eligibility.ts";
 import type { Logins } from "../client/login_probe.ts";
-import { ApplierBusy, findLongTransactions } from "../replication/busy_applier.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { Following, Round } from "../database_types.ts";
 import { changeOption, changeSource, type SourceAddress } from "../sql/dialect.ts";
@@ -144,7 +143,7 @@ async function runPlan(runner: StatementRunner, plan: Plan): Promise<boolean> {
 
 export interface AdoptingReplicaParts
   extends Pick<TemporaryAccountsParts, "changed" | "statementMs"> {
-  readonly sessions: Pick<Sessions, "get" | "diagnose">;
+  readonly sessions: Pick<Sessions, "get">;
   readonly facts: () => Promise<ServerFacts>;
   readonly follow: (following: Following, facts: ServerFacts) => Promise<Round>;
   readonly logins: Pick<Logins, "replica">;
@@ -153,7 +152,6 @@ export interface AdoptingReplicaParts
 type Attachment = Following & { readonly source: NonNullable<Following["source"]> };
 
 const connectMs = 10_000;
-const applierMs = 5_000;
 const pollMs = 20;
 const thread = { deadline: "thread" } as const;
 
@@ -179,15 +177,7 @@ export class AdoptingReplica {
     const set = statement("SET GLOBAL super_read_only = ON", "set super_read_only");
     await this.#parts.changed(
       "set super_read_only",
-      async (runner, { superReadOnly, readOnly }) => {
-        if (superReadOnly && readOnly) return;
-        const gtids = await findLongTransactions(
-          (sql) => this.#parts.sessions.diagnose(sql),
-          applierMs,
-        );
-        if (gtids !== null) throw new ApplierBusy(gtids);
-        await runner.run([set]);
-      },
+      (runner, { superReadOnly, readOnly }) => runner.run(superReadOnly && readOnly ? [] : [set]),
     );
   }
 

@@ -42,11 +42,8 @@ export async function readApplying(query: Query): Promise<GtidSet> {
  * Returns null as soon as the transactions in progress have ended, or else their GTIDs. A loaded
  * replica is never idle, so transactions that begin meanwhile are not waited for.
  */
-export async function findLongTransactions(
-  query: Query,
-  longMs = shortTransactionMs,
-): Promise<string | null> {
-  const time = new TimeLeft(longMs);
+export async function findLongTransactions(query: Query): Promise<string | null> {
+  const time = new TimeLeft(shortTransactionMs);
   let running = await readApplying(query);
   while (!isEmpty(running)) {
     if (time.over) return formatLine(running);
