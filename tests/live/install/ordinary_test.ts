@@ -81,6 +81,7 @@ await testWithHosts("typical hosts survive faults of the primary", async (test) 
     // The fixture leaves the package's unit unchanged on each host.
     assert.deepEqual(whole.findings.map(({ name }) => name), [
       ...Array(3).fill("unit_starts"),
+      "client_keys_differ",
       "repository_missing",
     ]);
     const checked = whole.checks.map(({ name }) => name);
