@@ -236,7 +236,7 @@ async function shutdowns(test: Deno.TestContext, cluster: Cluster): Promise<void
     const followers = await followersOf(cluster);
     await Promise.all(followers.map((node) => succeed(node, ["mysql", "shutdown"])));
     const refused = await xenon(leader, ["mysql", "shutdown"]);
-    assert.match(failureOf(refused), /Nothing was changed: this node is the leader.*--force/);
+    assert.match(failureOf(refused), /Nothing was changed: this node is the primary.*--force/);
     assert.ok(await leader.isWritable(), "the primary is still writable");
     const forced = await succeed(leader, ["mysql", "shutdown", "--force"]);
     assert.match(forced, /^mysqld is stopped/);
