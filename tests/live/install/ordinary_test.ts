@@ -85,9 +85,10 @@ await testWithHosts("typical hosts survive faults of the primary", async (test) 
       "repository_missing",
     ]);
     const checked = whole.checks.map(({ name }) => name);
-    for (const name of ["member_unreached", "clocks_differ", "rewind"]) {
+    for (const name of ["member_unreached", "clocks_differ"]) {
       assert.ok(checked.includes(name));
     }
+    assert.ok(!checked.includes("rewind"), "a unit that restarts mysqld prevents a rewind");
     await mendedByDoctor(follower);
     await cluster.waitHealthy();
   });
