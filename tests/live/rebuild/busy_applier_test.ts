@@ -7,10 +7,30 @@ import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { isolated } from "../../lab/hosts/network_faults.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { testWithHosts } from "../support/hosts.ts";
+import { testWithHosts, whyNoHosts } from "../support/hosts.ts";
+import { testWithSeries } from "../support/series.ts";
+import { whyNotNow } from "../support/thorough.ts";
 
 await testWithHosts("a replica whose applier is in a long statement", async (test) => {
   await using cluster = await startCluster({ hosts: "namespace" });
+  await createTables(cluster);
+  await test.step("stays read-only and keeps its readers as a donor", () => donates(cluster));
+  await test.step("votes and is promoted although its fence waits", () =>
+    electsWithBlockedWorker(cluster));
+});
+
+await testWithSeries(
+  "a replica of MySQL 5.7 votes and is promoted although its fence waits",
+  { series: ["5.7"], later: whyNotNow ?? await whyNoHosts() },
+  async (_, [mysqld = ""]) => {
+    await using cluster = await startCluster({ hosts: "namespace", mysqld });
+    await createTables(cluster);
+    // MySQL 5.7 has no rewind, so the former primary does not rejoin.
+    await elects(cluster);
+  },
+);
+
+async function createTables(cluster: Cluster): Promise<void> {
   const { primary } = await cluster.roles();
   await primary.sql(
     "CREATE TABLE xenon_demo.large (id INT PRIMARY KEY, body MEDIUMBLOB)",
@@ -18,9 +38,7 @@ await testWithHosts("a replica whose applier is in a long statement", async (tes
     "CREATE TABLE xenon_demo.small (id INT PRIMARY KEY, n INT)",
     "INSERT INTO xenon_demo.small VALUES (1, 0)",
   );
-  await test.step("stays read-only and keeps its readers as a donor", () => donates(cluster));
-  await test.step("votes and is promoted although its fence waits", () => elects(cluster));
-});
+}
 
 async function donates(cluster: Cluster): Promise<void> {
   const { primary, replica: donor, other: recipient } = await cluster.roles();
@@ -45,10 +63,8 @@ async function donates(cluster: Cluster): Promise<void> {
   await assertWritable(cluster);
 }
 
-/** Both replicas have half of a transaction, so that one has to vote and the other to take over. */
-async function elects(cluster: NamespaceCluster): Promise<void> {
-  const { primary, replica, other, replicas } = await cluster.roles();
-  const from = primary.host.name;
+async function electsWithBlockedWorker(cluster: NamespaceCluster): Promise<void> {
+  const { primary, replicas } = await cluster.roles();
   // The fence closes these sessions. The second statement then waits behind its request.
   using readers = new DisposableStack();
   for (const node of replicas) {
@@ -62,13 +78,24 @@ async function elects(cluster: NamespaceCluster): Promise<void> {
     "INSERT INTO xenon_demo.small VALUES (2, 1)",
     "COMMIT",
   );
+  const successor = await elects(cluster);
+  assert.equal((await successor.sql("SELECT id FROM xenon_demo.small WHERE n = 1")).length, 2);
+  await assertWritable(cluster);
+  assert.equal(await cluster.primary(), successor);
+  await assert.rejects(primary.sql("DELETE FROM xenon_demo.large"), { errno: 1290 });
+}
+
+/** Both replicas have half of a transaction, so that one has to vote and the other to take over. */
+async function elects(cluster: NamespaceCluster): Promise<ClusterNode> {
+  const { primary, replica, other, replicas } = await cluster.roles();
+  const from = primary.host.name;
   await cluster.network.fault(replicas.map(({ host }) => {
     const fromTcpPort = primary.address.mysqlPort;
     return { from, to: host.name, fromTcpPort, overKilobytesPerSecond: 1_000 };
   }));
+  const rows = Array.from({ length: 1_000 }, (_, index) => `(${index + 1}, REPEAT('x', 50000))`);
   const insert = primary.sql(
-    "INSERT INTO xenon_demo.large WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL " +
-      "SELECT n + 1 FROM numbers WHERE n < 1000) SELECT n, REPEAT('x', 50000) FROM numbers",
+    `INSERT INTO xenon_demo.large VALUES ${rows.join(", ")}`,
   );
   const unconfirmed = assert.rejects(insert, { kind: "lost" });
   for (const node of replicas) await waitFor(() => hasUncommittedRows(node));
@@ -84,15 +111,13 @@ async function elects(cluster: NamespaceCluster): Promise<void> {
   await cluster.network.fault(isolated(from));
   const successor = await cluster.waitForPrimary({ except: primary });
   await successor.sql("INSERT INTO xenon_demo.large VALUES (1, 'after the failover')");
-  assert.equal((await successor.sql("SELECT id FROM xenon_demo.small WHERE n = 1")).length, 2);
   await cluster.network.heal();
   await unconfirmed;
-  await assertWritable(cluster);
-  assert.equal(await cluster.primary(), successor);
   assert.deepEqual(replicas.map((node) => node.serverKills()), [0, 0]);
-  for (const node of cluster.nodes.filter((node) => node !== successor)) {
-    await assert.rejects(node.sql("DELETE FROM xenon_demo.large"), { errno: 1290 });
-  }
+  const voter = successor === replica ? other : replica;
+  assert.ok(await voter.catchUp(await successor.executed()));
+  await assert.rejects(voter.sql("DELETE FROM xenon_demo.large"), { errno: 1290 });
+  return successor;
 }
 
 async function isApplying(node: ClusterNode): Promise<boolean> {
