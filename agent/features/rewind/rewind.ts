@@ -78,6 +78,8 @@ interface Others {
 interface Polled extends Required<Others> {
   /** Voters whose replies timed out. */
   readonly late: readonly string[];
+  /** Voters whose agents are not running or not reachable. */
+  readonly absent: readonly string[];
   /** Their executed and received GTID sets. */
   readonly sets: readonly string[];
 }
@@ -148,6 +150,8 @@ export class Rewind {
   #tooFewAt = -Infinity;
   /** When each voter was last seen able to vote, or restarting its server. */
   readonly #expectedAt = new Map<string, number>();
+  /** The voters that were absent in the previous poll. */
+  #absent: readonly string[] = [];
   #later: KnownLeader | null = null;
   /** The GTIDs in the stopped server's binary log, read once in a long wait. */
   #logged: Promise<string> | null = null;
@@ -189,6 +193,7 @@ export class Rewind {
     }
     this.#deadSince = null;
     this.#expectedAt.clear();
+    this.#absent = [];
     this.#refused = null;
     if (verdict !== "rewind") return null;
     this.#busy = true;
@@ -232,12 +237,20 @@ export class Rewind {
    * Starting the server cannot be undone, so one late reply, or one between two phases of a
    * restart, must not end the wait. Such a voter counts as restarting for one more election
    * timeout. If even its first reply is late, that timeout counts from `deadSince`.
+   *
+   * Hosts that failed together often return together. When one returns and cannot vote yet, all
+   * that were absent get that timeout to report their restart.
    */
-  #withRecent({ late, ...others }: Polled, deadSince: number): Required<Others> {
+  #withRecent({ late, absent, ...others }: Polled, deadSince: number): Required<Others> {
     const { clock, protocol } = this.#options;
     const now = clock.now();
     for (const id of [...others.able, ...others.restarting]) this.#expectedAt.set(id, now);
     for (const id of late) if (!this.#expectedAt.has(id)) this.#expectedAt.set(id, deadSince);
+    const unable = others.heard.filter((id) => !others.able.includes(id));
+    if (unable.some((id) => this.#absent.includes(id))) {
+      for (const id of this.#absent) this.#expectedAt.set(id, now);
+    }
+    this.#absent = absent;
     const recent = [...this.#expectedAt].flatMap(([id, at]) =>
       now - at < protocol.electionMs && !others.able.includes(id) ? id : []
     );
@@ -274,6 +287,7 @@ export class Rewind {
     const heard = answers.flat();
     return {
       late,
+      absent: others.filter((id) => !late.includes(id) && heard.every((voter) => voter.id !== id)),
       sets: heard.flatMap(({ id, status }) =>
         status && couldVote(id, status) ? [status.mysql.executed, status.mysql.received] : []
       ),

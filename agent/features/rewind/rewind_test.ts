@@ -259,3 +259,33 @@ Deno.test("Rewind waits for a distant voter's status as long as for any other ca
   await clock.advance(2 * protocol.electionMs);
   assert.notEqual(await rewind.startBlocker(false), null, "both voters can elect a leader");
 });
+
+Deno.test("Rewind waits for voters that return together and have yet to start their servers", async () => {
+  const clock = new FakeClock();
+  const alive = { ...fakeStatus("b"), leader: "" };
+  const down = { ok: { ...alive, mysql: { ...alive.mysql, state: "DEAD" } } };
+  const absent = { failed: { kind: "refused", message: "no agent" } } as const;
+  let ofB: typeof down | typeof absent = absent;
+  const rewind = new Rewind({
+    facts: () => null,
+    config: fakeConfig(),
+    protocol,
+    clock,
+    log: { write: () => {} },
+    state: () => stateOf({}),
+    peers: { call: (id) => Promise.resolve(id === "b" ? ofB : absent) },
+    post: () => {},
+    store: fakeStore(),
+    open: () => Promise.reject(new Error("unused")),
+  });
+  const waitsAfter = async (ms: number, answer: typeof ofB) => {
+    await clock.advance(ms);
+    ofB = answer;
+    return await rewind.startBlocker(false) !== null;
+  };
+  assert.equal(await waitsAfter(0, absent), true);
+  assert.equal(await waitsAfter(5_000, down), true, "the other agent may be about to start");
+  assert.equal(await waitsAfter(protocol.electionMs, down), false, "it did not return");
+  assert.equal(await waitsAfter(0, absent), true);
+  assert.equal(await waitsAfter(5_000, { ok: alive }), false, "only this server is missing");
+});
