@@ -102,7 +102,7 @@ const steps: Steps = {
       "GRANT ALL ON *.* TO dba WITH GRANT OPTION",
       "REVOKE SYSTEM_USER ON *.* FROM root@localhost",
     );
-    await repaired(replica, { privilege_missing: /GRANT [^,]+/ }, async (sql) => {
+    await repaired(replica, { privilege_missing: /GRANT [^"]+/ }, async (sql) => {
       await runStatements(primary.connect({ user: "dba", password: "x" }), sql);
       for (const node of cluster.nodes) {
         await restartAgent(node);
