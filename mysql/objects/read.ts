@@ -1,6 +1,7 @@
 /** Reads the checksums of one server's objects. */
 import { globalPrivileges } from "../accounts/privileges.ts";
 import { has } from "../capabilities.ts";
+import { ownedOf } from "../facts/poll.ts";
 import { formatLine, intersect, parse } from "../gtid.ts";
 import { quoteString } from "../sql/quote.ts";
 import { flag, integer, type Query, text } from "../sql/rows.ts";
@@ -73,7 +74,7 @@ export function replicaReader(query: Query, scope: Scope, mayCatchUp: boolean) {
 export async function readPrimary(query: Query, scope: Scope, request: ReadRequest) {
   if (request.after !== "") {
     const [row = {}] = await query("SELECT @@GLOBAL.gtid_owned AS owned");
-    const committing = parse(text(row, "owned", "").replace(/#\d+/g, ""));
+    const committing = parse(ownedOf(text(row, "owned", "")));
     await waitFor(query, formatLine(intersect(committing, parse(request.after))));
   }
   return await read(query, scope, request);
