@@ -38,7 +38,7 @@ async function xenon(
   const env = createFakeEnvironment({ readText: () => Promise.resolve("[server]") });
   const { result } = await cluster.finish(run(line.split(" "), { env, services }));
   const submitted = cluster.calls.filter(({ method }) => method === "jobs.submit");
-  return { ...result, questions, wish: submitted[0]?.params["wish"] };
+  return { ...result, questions, request: submitted[0]?.params["wish"] };
 }
 
 Deno.test("rebuildme asks for confirmation before replacing a healthy replica", async () => {
@@ -53,23 +53,23 @@ Deno.test("rebuildme asks for confirmation before replacing a healthy replica", 
       kept.questions.join(),
       /is healthy and replicates from 192.*\. Replace its data anyway/,
     );
-    assert.equal(kept.wish, undefined);
+    assert.equal(kept.request, undefined);
   }
-  assert.ok((await xenon("mysql rebuildme", "yes")).wish);
+  assert.ok((await xenon("mysql rebuildme", "yes")).request);
 });
 
 Deno.test("rebuildme does not ask in a script, with --yes, or on an unhealthy replica", async () => {
   for (const option of ["", " --yes", " --force", " --dry-run"]) {
     const answer = option === "" ? undefined : "no";
-    const { questions, wish } = await xenon(`mysql rebuildme${option}`, answer);
-    assert.deepEqual([questions, typeof wish], [[], "object"], option);
+    const { questions, request } = await xenon(`mysql rebuildme${option}`, answer);
+    assert.deepEqual([questions, typeof request], [[], "object"], option);
   }
   assert.deepEqual((await xenon("mysql rebuildme", "no", { role: "INVALID" })).questions, []);
 });
 
 Deno.test("a backup directory is resolved against the command's working directory", async () => {
   const directoryOf = async (line: string, key: string) =>
-    ((await xenon(line)).wish as Readonly<Record<string, unknown>>)[key];
+    ((await xenon(line)).request as Readonly<Record<string, unknown>>)[key];
   assert.equal(await directoryOf("mysql backup --to=backup", "to"), "/home/op/backup");
   assert.equal(await directoryOf("mysql backup --to=../backup/", "to"), "/home/backup");
   assert.equal(await directoryOf("mysql restore --from=./a//b", "from"), "/home/op/a/b");
@@ -79,10 +79,10 @@ Deno.test("rebuildme asks before it replaces an object that the primary lacks", 
   const differences = [{ key: ["app", "p"], state: "extra" }];
   const results = [{ kind: "procedure", differences, partial: false, failure: null }];
   for (const line of ["mysql rebuildme", "mysql rebuildme --force"]) {
-    const { questions, wish } = await xenon(line, "no", { role: "INVALID" }, results);
+    const { questions, request } = await xenon(line, "no", { role: "INVALID" }, results);
     assert.match(questions.join(), /only copy of the procedure app\.p/);
-    assert.equal(wish, undefined);
-    assert.ok((await xenon(line, undefined, {}, results)).wish);
-    assert.ok((await xenon(`${line} --yes`, "no", {}, results)).wish);
+    assert.equal(request, undefined);
+    assert.ok((await xenon(line, undefined, {}, results)).request);
+    assert.ok((await xenon(`${line} --yes`, "no", {}, results)).request);
   }
 });

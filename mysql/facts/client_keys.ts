@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import type { ServerVariables } from "../server/server_variables.ts";
-import { type Row, text } from "../sql/rows.ts";
+import { type Query, text } from "../sql/rows.ts";
 
 /** Checksums; null if the server has no such key, or it cannot be read. */
 export interface ClientKeys {
@@ -16,7 +16,7 @@ const rsaQuery = "SHOW STATUS WHERE Variable_name IN " +
   "('Caching_sha2_password_rsa_public_key', 'Rsa_public_key')";
 
 export async function readClientKeys(
-  query: (sql: string) => Promise<readonly Row[]>,
+  query: Query,
   variables: ServerVariables,
 ): Promise<ClientKeys> {
   const [rsa = {}] = await query(rsaQuery);

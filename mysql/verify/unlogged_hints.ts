@@ -8,9 +8,7 @@ import { setSession } from "../client/session_settings.ts";
 import { quoteTable, type TableName } from "../facts/engines.ts";
 import { systemSchemas, systemSchemasSql } from "../facts/tables.ts";
 import { quoteString } from "../sql/quote.ts";
-import { flag, integer, type Row, text } from "../sql/rows.ts";
-
-type Query = (sql: string) => Promise<readonly Row[]>;
+import { flag, integer, type Query, text } from "../sql/rows.ts";
 
 const digests = "performance_schema.events_statements_summary_by_digest";
 const setsLogBin = "DIGEST_TEXT LIKE 'SET %' AND LOWER(DIGEST_TEXT) REGEXP 'sql_log_bin`? :?='";

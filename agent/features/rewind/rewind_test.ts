@@ -7,7 +7,7 @@ import type { State } from "../../../raft/state.ts";
 import type { Config } from "../../../raft/types.ts";
 import { FakeClock } from "../../../tests/fakes/clock.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
-import { laterLeader, mayStart, type OfflineBinlog, Rewind } from "./rewind.ts";
+import { laterLeader, mayStart, type OfflineBinlog, Rewind, type RewindOptions } from "./rewind.ts";
 import { fakeStatus } from "../../../tests/fakes/status.ts";
 import { fakeConfig, fakeStore } from "../../../tests/fakes/context.ts";
 
@@ -15,6 +15,22 @@ const protocol = { id: "a", electionMs: 1_000, positions: gtidPositions } as unk
 const own = "11111111-1111-1111-1111-111111111111";
 const second = "22222222-2222-2222-2222-222222222222";
 const cluster = "cccccccc-cccc-cccc-cccc-cccccccccccc";
+
+function rewindWith(options: Partial<RewindOptions>): Rewind {
+  return new Rewind({
+    facts: () => null,
+    config: fakeConfig(),
+    protocol,
+    clock: new FakeClock(),
+    log: { write: () => {} },
+    state: () => stateOf({}),
+    peers: { call: () => Promise.resolve({ ok: {} }) },
+    post: () => {},
+    store: fakeStore(),
+    open: () => Promise.reject(new Error("unused")),
+    ...options,
+  });
+}
 
 /** Node `a`, the crashed leader of term 3, and what it knows of a later leader. */
 function stateOf(
@@ -107,19 +123,12 @@ Deno.test("Rewind waits a limited time for a restarting voter and then for the e
   const late = { failed: { kind: "timeout", message: "no answer" } } as const;
   let logged = alive.mysql.executed;
   let ofB: unknown = dead(true);
-  const rewind = new Rewind({
-    facts: () => null,
-    config: fakeConfig(),
-    protocol,
+  const rewind = rewindWith({
     clock,
-    log: { write: () => {} },
-    state: () => stateOf({}),
     peers: {
       call: (id) =>
         Promise.resolve(id === "b" && ofB === null ? late : { ok: id === "b" ? ofB : alive }),
     },
-    post: () => {},
-    store: fakeStore(),
     open: () => Promise.resolve({ gtids: parse(logged) } as OfflineBinlog),
   });
   const waitsAfter = async (ms: number, status: unknown) => {
@@ -168,14 +177,9 @@ Deno.test("Rewind removes exactly what the leader lacks, and reports where it is
   const events: Event[] = [];
   let state = stateOf({});
   let checked = false;
-  const rewind = new Rewind({
-    facts: () => null,
-    config: fakeConfig(),
-    protocol,
-    clock: new FakeClock(),
+  const rewind = rewindWith({
     log: { write: (_, message) => void said.push(message) },
     state: () => state,
-    peers: { call: () => Promise.resolve({ ok: {} }) },
     post: (event) => void events.push(event),
     store: fakeStore(() => ({ errant: `${own}:6`, semiSyncCheck: checked })),
     open: () => {
@@ -217,16 +221,9 @@ Deno.test("Rewind reports why a diverged node was not rewound", async () => {
   const invalid = { kind: "extra", set: `${own}:6` };
   const state = { ...stateOf({ leader: { term: 4, writable: true } }), invalid } as State;
   let executed = "";
-  const rewind = new Rewind({
+  const rewind = rewindWith({
     facts: () => ({ executed }) as ServerFacts,
-    config: fakeConfig(),
-    protocol,
-    clock: new FakeClock(),
-    log: { write: () => {} },
     state: () => state,
-    peers: { call: () => Promise.resolve({ ok: {} }) },
-    post: () => {},
-    store: fakeStore(),
     open: () => Promise.reject(new Error('"binlog.000001" is encrypted')),
   });
   assert.match(rewind.note ?? "", /^they are in its relay log/);
@@ -240,20 +237,13 @@ Deno.test("Rewind waits for a distant voter's status as long as for any other ca
   const clock = new FakeClock();
   const late = { failed: { kind: "timeout", message: "no answer" } } as const;
   const ok = { ...fakeStatus("b"), leader: "" };
-  const rewind = new Rewind({
-    facts: () => null,
-    config: fakeConfig(),
+  const rewind = rewindWith({
     protocol: { ...protocol, requestMs: 500 },
     clock,
-    log: { write: () => {} },
-    state: () => stateOf({}),
     peers: {
       call: (id, _, { deadlineMs }) =>
         Promise.resolve(id === "b" && deadlineMs < 400 ? late : { ok }),
     },
-    post: () => {},
-    store: fakeStore(),
-    open: () => Promise.reject(new Error("unused")),
   });
   await rewind.startBlocker(false);
   await clock.advance(2 * protocol.electionMs);
@@ -266,17 +256,9 @@ Deno.test("Rewind waits for voters that return together and have yet to start th
   const down = { ok: { ...alive, mysql: { ...alive.mysql, state: "DEAD" } } };
   const absent = { failed: { kind: "refused", message: "no agent" } } as const;
   let ofB: typeof down | typeof absent = absent;
-  const rewind = new Rewind({
-    facts: () => null,
-    config: fakeConfig(),
-    protocol,
+  const rewind = rewindWith({
     clock,
-    log: { write: () => {} },
-    state: () => stateOf({}),
     peers: { call: (id) => Promise.resolve(id === "b" ? ofB : absent) },
-    post: () => {},
-    store: fakeStore(),
-    open: () => Promise.reject(new Error("unused")),
   });
   const waitsAfter = async (ms: number, answer: typeof ofB) => {
     await clock.advance(ms);
