@@ -60,6 +60,10 @@ const plugin: Deno.lint.Plugin = {
     "no-any": { create: noAny },
     "pure": { create: pure },
     "no-decision-on-message": { create: noDecisionOnMessage },
+    "no-private-keyword": { create: noPrivateKeyword },
+    "no-packed-declaration": { create: noPackedDeclaration },
+    "no-conditional-chain": { create: noConditionalChain },
+    "no-broken-interpolation": { create: noBrokenInterpolation },
   },
 };
 
@@ -99,6 +103,49 @@ function noAny(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
   return {
     TSAnyKeyword(node) {
       context.report({ node, message: "Type any, use unknown and decode it" });
+    },
+  };
+}
+
+function noPrivateKeyword(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
+  function check(node: Deno.lint.Node & { readonly accessibility?: string | undefined }): void {
+    // A constructor has no form with #.
+    const isConstructor = node.type === "MethodDefinition" && node.kind === "constructor";
+    if (node.accessibility === "private" && !isConstructor) {
+      context.report({ node, message: "Keyword private, use a #name" });
+    }
+  }
+  return { PropertyDefinition: check, MethodDefinition: check, TSParameterProperty: check };
+}
+
+function noPackedDeclaration(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
+  return {
+    VariableDeclarator(node) {
+      const value = node.init?.type === "TSAsExpression" ? node.init.expression : node.init;
+      if (node.id.type !== "ArrayPattern" || value?.type !== "ArrayExpression") return;
+      if (value.elements.some(({ type }) => type === "SpreadElement")) return;
+      context.report({ node, message: "Packed declaration, declare each variable on its own" });
+    },
+  };
+}
+
+function noConditionalChain(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
+  const isConditional = ({ type }: Deno.lint.Node) => type === "ConditionalExpression";
+  return {
+    ConditionalExpression(node) {
+      if (!isConditional(node.parent) && [node.consequent, node.alternate].some(isConditional)) {
+        context.report({ node, message: "Chain of conditional operators, use early returns" });
+      }
+    },
+  };
+}
+
+function noBrokenInterpolation(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
+  return {
+    TemplateLiteral(node) {
+      if (context.sourceCode.getText(node).includes("${\n")) {
+        context.report({ node, message: "Line break in an interpolation, name the value first" });
+      }
     },
   };
 }
