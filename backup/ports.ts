@@ -3,11 +3,11 @@
  * system.
  */
 import type { ServerVariables } from "../mysql/server/server_variables.ts";
-import type { CopyControl, CopyProgress } from "./copy_method.ts";
-import type { DonorCandidate } from "./donor.ts";
-import type { FixedSettings } from "./fixed_settings.ts";
-import type { Inventory } from "./inventory.ts";
-import type { TableList } from "./table_list.ts";
+import type { CopyControl, CopyProgress } from "./physical/copy_method.ts";
+import type { DonorCandidate } from "./physical/donor.ts";
+import type { FixedSettings } from "./physical/fixed_settings.ts";
+import type { Inventory } from "./physical/inventory.ts";
+import type { TableList } from "./physical/table_list.ts";
 import { type Json } from "../lib/json.ts";
 
 /** The context of a running job. */

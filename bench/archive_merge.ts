@@ -14,7 +14,7 @@ import { zstdCompressSync } from "node:zlib";
 import { Archiver } from "../backup/archive/archiver.ts";
 import { maintain } from "../backup/archive/maintenance.ts";
 import { newSegmentName, openPieces, piecesOf } from "../backup/archive/pieces.ts";
-import { planRestore } from "../backup/recovery/plan.ts";
+import { planRestore } from "../backup/restore/plan.ts";
 import { noDamage } from "../backup/repository/catalog.ts";
 import { keys, sha256Of } from "../backup/repository/records.ts";
 import { Repository } from "../backup/repository/repository.ts";

@@ -10,7 +10,7 @@ import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { findTransactions } from "../backup/archive/find.ts";
 import { maintain } from "../backup/archive/maintenance.ts";
-import { planRestore } from "../backup/recovery/plan.ts";
+import { planRestore } from "../backup/restore/plan.ts";
 import { findDamage, readCatalog } from "../backup/repository/catalog_reader.ts";
 import { Repository } from "../backup/repository/repository.ts";
 import { settingsOf } from "../backup/repository/settings.ts";

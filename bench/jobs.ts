@@ -11,7 +11,7 @@ import { parseArgs } from "node:util";
 import * as v from "valibot";
 import { backupStatusSchema } from "../agent/base/schemas/backup.ts";
 import { realDirectories } from "../backup/files/real_directories.ts";
-import { removeRestore } from "../backup/recovery/restore_state.ts";
+import { removeRestore } from "../backup/restore/restore_state.ts";
 import { Progress } from "../cmd/join/progress.ts";
 import { findMysqld } from "../tests/lab/checkout.ts";
 import { type ClusterNode, outputOf } from "../lab/cluster_node.ts";

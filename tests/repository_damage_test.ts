@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { SyntheticPrimary } from "./lab/synthetic_primary.ts";
-import { planRestore } from "../backup/recovery/plan.ts";
+import { planRestore } from "../backup/restore/plan.ts";
 import { findDamage, readCatalog, verifyObjects } from "../backup/repository/catalog_reader.ts";
 import { Repository } from "../backup/repository/repository.ts";
 

@@ -32,17 +32,17 @@ const openName = new RegExp(
 /** Files that are used only with servers that have the feature, as their own tests show. */
 const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "agent/features/settings/server_variables.ts": "SET PERSIST",
-  "backup/clone/clone.ts": "the plugin clone",
-  "backup/recovery/copy_expressions.ts": "expressions in the data dictionary",
-  "backup/recovery/copy_histograms.ts": "histograms",
-  "backup/recovery/copy_json.ts": "the function JSON_TABLE",
+  "backup/physical/clone/clone.ts": "the plugin clone",
+  "backup/table_import/expressions.ts": "expressions in the data dictionary",
+  "backup/table_import/histograms.ts": "histograms",
+  "backup/table_import/json.ts": "the function JSON_TABLE",
   "mysql/operations/clone_donor.ts": "the plugin clone",
   "mysql/operations/upstream.ts": "the applier's current transaction",
 };
 /** Names given by an operator, or just read from the server. */
 const askedFor = new Set([
   ...[
-    "backup/recovery/copy_objects.ts",
+    "backup/table_import/objects.ts",
     "mysql/sql/sysvars.ts",
     "mysql/sql/set_global.ts",
     "mysql/buffer_pool/temporary_variables.ts",

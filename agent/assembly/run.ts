@@ -27,7 +27,7 @@ import { messageOf } from "../../lib/text.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
 import { checkAutoStart } from "../features/server/server.ts";
 import { readFingerprint } from "../features/members/config_fingerprint.ts";
-import { startRejoin } from "../features/jobs/service.ts";
+import { startRejoin } from "../features/rebuild/service.ts";
 import { flushMs, openAgentLog, openRing } from "../features/log/open.ts";
 import { openMetrics } from "../features/metrics/service.ts";
 import { configEditor } from "../features/reload/write_setting.ts";

@@ -34,7 +34,7 @@ import {
   type ObservedSettings,
   type ServerSettings,
   settingsAt,
-} from "../server_settings.ts";
+} from "../temporary/server_settings.ts";
 import { chooseHistory } from "./choose_history.ts";
 import { openLogFile } from "../../mysql/binary_log/files.ts";
 import { contentOf, type Cut, LogCutter } from "./log_cutter.ts";

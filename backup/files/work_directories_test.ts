@@ -10,7 +10,7 @@ import {
 } from "../../tests/fakes/rebuild_node.ts";
 import { jobDirectories, mountPointProblem } from "./work_directories.ts";
 import { rebuildServer } from "../rebuild/rebuild.ts";
-import type { CopyMethod, CopyMethodName } from "../copy_method.ts";
+import type { CopyMethod, CopyMethodName } from "../physical/copy_method.ts";
 
 Deno.test("jobDirectories() skips a number that is used in any location", async () => {
   const locations = [

@@ -22,7 +22,7 @@ import {
   sealShape,
   wrongSeal,
 } from "./manifest.ts";
-import type { CopyControl } from "../copy_method.ts";
+import type { CopyControl } from "../physical/copy_method.ts";
 
 /** A manifest whose list of files stays on disk. */
 export interface StoredManifest extends ManifestHead {

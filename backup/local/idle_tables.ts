@@ -5,7 +5,7 @@
 import { readdir } from "node:fs/promises";
 import type { EngineTable } from "../../mysql/facts/engines.ts";
 import { type Row, text } from "../../mysql/sql/rows.ts";
-import { flushTable } from "../flush_tables.ts";
+import { flushTable } from "../physical/flush_tables.ts";
 
 /** Copies into a data directory, and returns the tables whose rows it now has. */
 export type CopyIdleTables = (

@@ -3,9 +3,9 @@ import { createHash } from "node:crypto";
 import * as v from "valibot";
 import { formatLine, parse } from "../../mysql/gtid.ts";
 import { parseVersion } from "../../mysql/version.ts";
-import { copyMethodNames } from "../copy_method.ts";
-import { settingsSchema } from "../fixed_settings.ts";
-import { engineTableSchema } from "../inventory.ts";
+import { copyMethodNames } from "../physical/copy_method.ts";
+import { settingsSchema } from "../physical/fixed_settings.ts";
+import { engineTableSchema } from "../physical/inventory.ts";
 
 export const manifestName = "manifest.json";
 /** The subdirectory of a backup that holds the server's files. */

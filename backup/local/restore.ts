@@ -21,12 +21,12 @@ import {
   targetOf,
   workOf,
 } from "../files/moves.ts";
-import { abbreviateNames, uncopiedTables } from "../copy_losses.ts";
+import { abbreviateNames, uncopiedTables } from "../physical/copy_losses.ts";
 import type { Directories, Host, JobTask } from "../ports.ts";
-import { gtidsOfCopy, waitForServer } from "../started_copy.ts";
+import { gtidsOfCopy, waitForServer } from "../physical/started_copy.ts";
 import { decodeRestoreRequest } from "./request.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
-import { DamagedPages } from "../copy_method.ts";
+import { DamagedPages } from "../physical/copy_method.ts";
 import {
   checkpointSchema,
   checkRestore,

@@ -14,10 +14,10 @@ import type { Directories, Host, JobTask, Ticker } from "../ports.ts";
 import { manifestName, whyNotRestorable } from "./manifest.ts";
 import { decodeRestoreRequest } from "./request.ts";
 import { whyWritable } from "../files/first_start.ts";
-import { copyMethodNames } from "../copy_method.ts";
+import { copyMethodNames } from "../physical/copy_method.ts";
 import { findHostFiles, keeping } from "../files/host_files.ts";
 import { jobDirectories } from "../files/work_directories.ts";
-import { fixedProblems } from "../fixed_settings.ts";
+import { fixedProblems } from "../physical/fixed_settings.ts";
 import { backupsIn } from "./directory.ts";
 
 export interface RestoreOptions {

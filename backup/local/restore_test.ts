@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { RestoreFixture, task } from "../../tests/fakes/restore.ts";
 import { restoreLocalBackup } from "./restore.ts";
-import { DamagedPages } from "../copy_method.ts";
+import { DamagedPages } from "../physical/copy_method.ts";
 
 Deno.test("a backup is restored onto an empty host and starts read-only", async () => {
   using fixture = await new RestoreFixture().describe();

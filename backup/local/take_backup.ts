@@ -32,11 +32,11 @@ import {
   type CopyMethod,
   type CopyRequest,
   CopyRetries,
-} from "../copy_method.ts";
-import { chooseDonor, hasTrustedDonor } from "../donor.ts";
+} from "../physical/copy_method.ts";
+import { chooseDonor, hasTrustedDonor } from "../physical/donor.ts";
 import { syncDirectory } from "../files/trees.ts";
-import type { FixedSettings } from "../fixed_settings.ts";
-import type { Inventory } from "../inventory.ts";
+import type { FixedSettings } from "../physical/fixed_settings.ts";
+import type { Inventory } from "../physical/inventory.ts";
 import {
   abbreviateNames,
   type CopyKind,
@@ -44,13 +44,13 @@ import {
   uncopiedTables,
   unlockedTables,
   unverifiedError,
-} from "../copy_losses.ts";
+} from "../physical/copy_losses.ts";
 import { dataName, manifestName, whyNotVerifiable } from "./manifest.ts";
 import { realPathOf } from "../files/locations.ts";
 import { messageOf, plural } from "../../lib/text.ts";
-import { tableFinder } from "../table_files.ts";
-import { compareTables } from "../table_list.ts";
-import { gtidsOfCopy, missingFrom } from "../started_copy.ts";
+import { tableFinder } from "../physical/table_files.ts";
+import { compareTables } from "../physical/table_list.ts";
+import { gtidsOfCopy, missingFrom } from "../physical/started_copy.ts";
 
 /** Allows for logs and temporary files. */
 const spaceFactor = 1.1;

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import type { BackupOptions } from "./request.ts";
 import type { JobTask } from "../ports.ts";
-import { type CopyMethod, DamagedPages, DonorUnsuitable } from "../copy_method.ts";
-import type { DonorCandidate } from "../donor.ts";
-import { plainInventory } from "../inventory.ts";
-import { packTableList } from "../table_list.ts";
+import { type CopyMethod, DamagedPages, DonorUnsuitable } from "../physical/copy_method.ts";
+import type { DonorCandidate } from "../physical/donor.ts";
+import { plainInventory } from "../physical/inventory.ts";
+import { packTableList } from "../physical/table_list.ts";
 import { decodeManifest, sealShape } from "./manifest.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import { takeBackup } from "./take_backup.ts";

@@ -1,6 +1,6 @@
 /** The state that a rebuild stores in its job journal, and the rules for rollback and resume. */
 import * as v from "valibot";
-import { copyMethodNames } from "../copy_method.ts";
+import { copyMethodNames } from "../physical/copy_method.ts";
 import { locationSchema } from "../files/locations.ts";
 
 /**

@@ -20,11 +20,11 @@ import {
   type CopyLimits,
   type CopyMethod,
   type CopyRequest,
-} from "../copy_method.ts";
-import { chooseDonor, type DonorChoice, hasTrustedDonor, isSuspect } from "../donor.ts";
-import { fixedProblems } from "../fixed_settings.ts";
-import type { Inventory } from "../inventory.ts";
-import { inventoryProblems } from "../copy_losses.ts";
+} from "../physical/copy_method.ts";
+import { chooseDonor, type DonorChoice, hasTrustedDonor, isSuspect } from "../physical/donor.ts";
+import { fixedProblems } from "../physical/fixed_settings.ts";
+import type { Inventory } from "../physical/inventory.ts";
+import { inventoryProblems } from "../physical/copy_losses.ts";
 import {
   type JobDirectories,
   jobDirectories,

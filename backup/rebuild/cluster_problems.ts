@@ -1,6 +1,6 @@
 /** Why the state of the other members forbids a rebuild now. The advice to rebuild checks it too. */
 import { plural } from "../../lib/text.ts";
-import type { DonorCandidate } from "../donor.ts";
+import type { DonorCandidate } from "../physical/donor.ts";
 import type { ClusterState, LocalNode } from "../ports.ts";
 
 interface Request {

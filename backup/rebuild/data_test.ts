@@ -1,6 +1,6 @@
 /** A rebuild's checks of the copied data, on an in-memory node. */
 import assert from "node:assert/strict";
-import type { CopyMethod } from "../copy_method.ts";
+import type { CopyMethod } from "../physical/copy_method.ts";
 import {
   FakeNode,
   methodOf,
@@ -10,7 +10,7 @@ import {
   rebuildRequest,
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
-import { plainInventory } from "../inventory.ts";
+import { plainInventory } from "../physical/inventory.ts";
 import { rebuildServer } from "./rebuild.ts";
 
 const myisam = { ...plainInventory, tables: [{ schema: "shop", name: "a`b", engine: "MyISAM" }] };

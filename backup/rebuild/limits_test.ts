@@ -12,7 +12,7 @@ import {
   rebuildRequest,
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
-import { CopyInterrupted, type CopyMethod } from "../copy_method.ts";
+import { CopyInterrupted, type CopyMethod } from "../physical/copy_method.ts";
 import type { Host } from "../ports.ts";
 import type { RebuildOptions } from "./checks.ts";
 import { rebuildServer } from "./rebuild.ts";

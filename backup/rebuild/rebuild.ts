@@ -8,7 +8,7 @@
  */
 import { messageOf, plural } from "../../lib/text.ts";
 import { formatLine, isEmpty } from "../../mysql/gtid.ts";
-import type { CopyMethod } from "../copy_method.ts";
+import type { CopyMethod } from "../physical/copy_method.ts";
 import {
   afterRestart,
   decodeCheckpoint,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type CopyMethod, DonorUnsuitable } from "../copy_method.ts";
+import { type CopyMethod, DonorUnsuitable } from "../physical/copy_method.ts";
 import {
   clusterOf,
   FakeNode,

@@ -3,7 +3,7 @@ import type { GtidSet } from "../../mysql/gtid.ts";
 import { dataOf, entriesOf } from "../files/moves.ts";
 import type { ClusterState, Directories, LocalNode } from "../ports.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
-import { problemOf } from "../donor.ts";
+import { problemOf } from "../physical/donor.ts";
 
 /** Extra disk space for temporary files and for writes during the copy. */
 const spareBytes = 512 * 1024 * 1024;

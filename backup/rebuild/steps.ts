@@ -2,9 +2,9 @@
  * The steps of a rebuild that change this node: stop MySQL, replace the data, start and verify the
  * new server. `rebuild.ts` decides when they run and handles failures.
  */
-import { type CopyMethod, CopyRetries } from "../copy_method.ts";
-import { chooseDonor, isSuspect, problemOf } from "../donor.ts";
-import { abbreviateNames, inventoryProblems, unverifiedError } from "../copy_losses.ts";
+import { type CopyMethod, CopyRetries } from "../physical/copy_method.ts";
+import { chooseDonor, isSuspect, problemOf } from "../physical/donor.ts";
+import { abbreviateNames, inventoryProblems, unverifiedError } from "../physical/copy_losses.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import type { RebuildJournal } from "./journal.ts";
 import {
@@ -23,10 +23,10 @@ import type { Host, JobTask, LocalNode } from "../ports.ts";
 import { copyRequestOf, type RebuildOptions } from "./checks.ts";
 import { commitsNeed } from "./cluster_problems.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
-import { gtidsOfCopy, missingFrom, waitForServer } from "../started_copy.ts";
+import { gtidsOfCopy, missingFrom, waitForServer } from "../physical/started_copy.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
 import { othersProblem } from "./space.ts";
-import { compareTables } from "../table_list.ts";
+import { compareTables } from "../physical/table_list.ts";
 import { stallTimer } from "../../lib/clock.ts";
 import { messageOf, plural } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";

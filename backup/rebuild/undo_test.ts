@@ -1,6 +1,6 @@
 /** Rollbacks of a rebuild that are interrupted or fail. */
 import assert from "node:assert/strict";
-import type { CopyMethod } from "../copy_method.ts";
+import type { CopyMethod } from "../physical/copy_method.ts";
 import {
   FakeNode,
   methodOf,

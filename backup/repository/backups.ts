@@ -4,11 +4,11 @@
  */
 import { createHash } from "node:crypto";
 import { formatLine, parse } from "../../mysql/gtid.ts";
-import type { CopyControl } from "../copy_method.ts";
+import type { CopyControl } from "../physical/copy_method.ts";
 import { type BackupFacts, beginManifest } from "../local/backup_files.ts";
 import { backupName, timeOfName } from "../local/directory.ts";
 import { dataName, type ManifestFile, manifestName } from "../local/manifest.ts";
-import { checkPages } from "../pages.ts";
+import { checkPages } from "../physical/pages.ts";
 import { removeDirectory } from "./expire.ts";
 import { type BackupRecord, backupSchema, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";

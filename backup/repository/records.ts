@@ -14,10 +14,10 @@
  */
 import { createHash } from "node:crypto";
 import * as v from "valibot";
-import { copyMethodNames } from "../copy_method.ts";
-import { settingsSchema } from "../fixed_settings.ts";
+import { copyMethodNames } from "../physical/copy_method.ts";
+import { settingsSchema } from "../physical/fixed_settings.ts";
 import { excludedSchema } from "../local/manifest.ts";
-import { serverSettingsSchema } from "../server_settings.ts";
+import { serverSettingsSchema } from "../temporary/server_settings.ts";
 import type { Bytes } from "./store.ts";
 
 /** Format 2 has the same layout. It locks out xenon 0.3.0, which knows no owner, key rotation or merging. */

@@ -8,7 +8,7 @@ import type { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { dictionaryScanMs, quoteTable } from "../../mysql/facts/engines.ts";
 import { realDirectories } from "../files/real_directories.ts";
-import { readInventory } from "../inventory.ts";
+import { readInventory } from "../physical/inventory.ts";
 import type { Isolation, KeyringFile } from "./isolation.ts";
 import type { Inspection, Owner } from "../ports.ts";
 

@@ -16,7 +16,7 @@ import {
 } from "../../mysql/server/server_process.ts";
 import { pause } from "../../lib/real_clock.ts";
 import type { Version } from "../../mysql/version.ts";
-import { killOrphans } from "../orphan_processes.ts";
+import { killOrphans } from "./orphan_processes.ts";
 import type { Owner } from "../ports.ts";
 import { realDirectories } from "../files/real_directories.ts";
 

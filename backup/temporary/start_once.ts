@@ -7,8 +7,8 @@ import { versionOf } from "../../mysql/server/server.ts";
 import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { realDirectories } from "../files/real_directories.ts";
-import { dictionaryQueries, type Inventory, inventoryOf } from "../inventory.ts";
-import { type TableList, tableListQueries } from "../table_list.ts";
+import { dictionaryQueries, type Inventory, inventoryOf } from "../physical/inventory.ts";
+import { type TableList, tableListQueries } from "../physical/table_list.ts";
 import { crashRecoveryMs, runServer, type TemporaryServerOptions } from "./server.ts";
 
 /** What the server found in the copy. */

@@ -4,7 +4,7 @@ import type { RepositoryStatus } from "../../agent/base/schemas/backup.ts";
 import { contentsOf } from "../../agent/shared/backup/overview.ts";
 import { describeReason } from "../../backup/archive/choose_history.ts";
 import { findTransactions, type Found } from "../../backup/archive/find.ts";
-import { formatTime } from "../../backup/recovery/target.ts";
+import { formatTime } from "../../backup/restore/target.ts";
 import {
   type Catalog,
   type Damage,
@@ -32,7 +32,7 @@ import type { CommandContext, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
 import { type FindOptions, type RepositoryFlags, settingsFor } from "./repository_options.ts";
 import { optionalConfig } from "../lookup.ts";
-import { applierErrorsOf } from "../../backup/recovery/ranges.ts";
+import { applierErrorsOf } from "../../backup/restore/ranges.ts";
 import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
 
 export { setup } from "./setup.ts";

@@ -6,7 +6,7 @@ import {
   type OptionValues,
 } from "@commander-js/extra-typings";
 import { type Config, repositorySettings } from "../../agent/base/config/config_shape.ts";
-import { parseZonedTime } from "../../backup/recovery/target.ts";
+import { parseZonedTime } from "../../backup/restore/target.ts";
 import {
   optionsProblem,
   type RepositoryOptions,

@@ -3,7 +3,7 @@
  * twice under write load, and checks that every acknowledged write is on every server. Then it drops
  * the table and restores it.
  */
-import { killOrphans } from "../../backup/orphan_processes.ts";
+import { killOrphans } from "../../backup/temporary/orphan_processes.ts";
 import { type Cluster, loopbackCluster } from "../../lab/cluster.ts";
 import type { ClusterNode } from "../../lab/cluster_node.ts";
 import { type Failover, failOver, waitForRejoin } from "../../lab/failover.ts";

@@ -5,7 +5,7 @@ import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
 import { candidateOf } from "../../agent/shared/cluster/donor_candidate.ts";
 import type { Gathered } from "../../agent/shared/cluster/gather.ts";
 import { topologyOf } from "../../agent/shared/cluster/topology.ts";
-import { chooseDonor } from "../../backup/donor.ts";
+import { chooseDonor } from "../../backup/physical/donor.ts";
 import { contains, parse } from "../../mysql/gtid.ts";
 import { changeDeadlineMs } from "../calls/connect.ts";
 import { valuesIn } from "../calls/request.ts";

@@ -1,7 +1,7 @@
 /** The commands of `xenon mysql` that copy data. They run as jobs of the agent, and survive a lost terminal. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { findExtraObjects } from "../../agent/shared/cluster/objects.ts";
-import { copyChoices } from "../../backup/copy_method.ts";
+import { copyChoices } from "../../backup/physical/copy_method.ts";
 import { parseNode } from "../arguments.ts";
 import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { askLocal } from "../calls/gather.ts";

@@ -6,8 +6,8 @@ import {
   checkSelected,
   checkTargets,
   targetNames,
-} from "../../backup/recovery/copy_checks.ts";
-import { nameRule } from "../../backup/recovery/table_names.ts";
+} from "../../backup/table_import/checks.ts";
+import { nameRule } from "../../backup/restore/table_names.ts";
 import type { Backup } from "../../backup/repository/catalog.ts";
 import { openLocalCluster, queryDeadlineMs, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../calls/gather.ts";

@@ -4,7 +4,7 @@ import {
   parseSingleGtid,
   parseTablePattern,
   type TablePattern,
-} from "../../backup/recovery/target.ts";
+} from "../../backup/restore/target.ts";
 import { emptySet, type GtidSet, parse, union } from "../../mysql/gtid.ts";
 import { type CommandLine, integerBetween, type OptionsOf, quantityBetween } from "../arguments.ts";
 import { parseTimeOrAge, withRepositoryOptions } from "../backup/repository_options.ts";

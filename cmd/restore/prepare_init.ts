@@ -1,8 +1,8 @@
 /** After a restore on a new host, gives `xenon init` a MySQL login, the repository and the lost cluster's settings. */
 import { acceptedSettings } from "../../agent/shared/backup/recorded_settings.ts";
 import { inheritedFiles } from "../../agent/shared/join/grant.ts";
-import { executedOn } from "../../backup/recovery/replay.ts";
-import type { HostData } from "../../backup/recovery/run_restore.ts";
+import { executedOn } from "../../backup/restore/replay.ts";
+import type { HostData } from "../../backup/restore/run_restore.ts";
 import { readCatalog } from "../../backup/repository/catalog_reader.ts";
 import { leaseOf } from "../../backup/repository/ownership.ts";
 import type { Repository } from "../../backup/repository/repository.ts";

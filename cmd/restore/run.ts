@@ -9,10 +9,10 @@ import {
   type PlanRequest,
   planRestore,
   type ShownTransaction,
-} from "../../backup/recovery/plan.ts";
-import { DamagedPages } from "../../backup/copy_method.ts";
-import { ReplayFailure } from "../../backup/recovery/replay.ts";
-import { readState, removeRestore, workName } from "../../backup/recovery/restore_state.ts";
+} from "../../backup/restore/plan.ts";
+import { DamagedPages } from "../../backup/physical/copy_method.ts";
+import { ReplayFailure } from "../../backup/restore/replay.ts";
+import { readState, removeRestore, workName } from "../../backup/restore/restore_state.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
 import {
   checkHost,
@@ -20,8 +20,8 @@ import {
   planFor,
   type RestoreHost,
   resumable,
-} from "../../backup/recovery/restore_checks.ts";
-import { type RestoreReporter, runRestore } from "../../backup/recovery/run_restore.ts";
+} from "../../backup/restore/restore_checks.ts";
+import { type RestoreReporter, runRestore } from "../../backup/restore/run_restore.ts";
 import { DamagedObject } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
@@ -42,7 +42,7 @@ import { copyToPrimary } from "./copy.ts";
 import { prepareInit } from "./prepare_init.ts";
 import type { RestoreOptions } from "./options.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
-import { formatTime, type Target } from "../../backup/recovery/target.ts";
+import { formatTime, type Target } from "../../backup/restore/target.ts";
 import { withoutControls } from "../../agent/shared/cluster/text.ts";
 import { onSignals, stopSignals } from "../real/terminal.ts";
 

@@ -1,7 +1,7 @@
 /** A backup and an empty host in temporary directories, for restore tests. */
 import { createHash } from "node:crypto";
 import { bytesOf } from "../../backup/local/backup_files.ts";
-import { plainInventory } from "../../backup/inventory.ts";
+import { plainInventory } from "../../backup/physical/inventory.ts";
 import { encodeManifest, type Manifest } from "../../backup/local/manifest.ts";
 import type { ClusterState, Host, Inspection, JobTask, LocalNode } from "../../backup/ports.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";

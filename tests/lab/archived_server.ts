@@ -1,11 +1,11 @@
 /** A single MySQL server whose archiving and backups the caller drives, without agents. For tests and benchmarks. */
 import { Archiver, type RoundResult } from "../../backup/archive/archiver.ts";
 import { backupName } from "../../backup/local/directory.ts";
-import type { RestoreHost } from "../../backup/recovery/run_restore.ts";
+import type { RestoreHost } from "../../backup/restore/run_restore.ts";
 import { uploadBackup } from "../../backup/repository/backups.ts";
 import { type Damage, noDamage } from "../../backup/repository/catalog.ts";
 import type { Repository } from "../../backup/repository/repository.ts";
-import { type ObservedSettings, observeSettings } from "../../backup/server_settings.ts";
+import { type ObservedSettings, observeSettings } from "../../backup/temporary/server_settings.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import type { Row } from "../../mysql/client/client.ts";
 import { readStartVariables } from "../../mysql/server/server_location.ts";

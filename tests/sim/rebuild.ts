@@ -70,7 +70,7 @@ function replace(
   });
 }
 
-/** A replica is preferred, as by `backup/donor.ts`. */
+/** A replica is preferred, as by `backup/physical/donor.ts`. */
 function donorOf({ agents, servers }: World, wanted: Position): FakeServer | undefined {
   const donors = servers.filter(({ index, alive, hung, executed }) =>
     alive && !hung && !agents[index]?.isWitness &&

@@ -1,10 +1,10 @@
 /** The SQL that xenon sends to a given release, by source file. */
 import { remedyFor } from "../../agent/shared/checks/variables.ts";
 import { dataFilesQuery } from "../../mysql/buffer_pool/data_files.ts";
-import { sizeQuery } from "../../backup/clone/offer.ts";
-import { fixedQuery } from "../../backup/fixed_settings.ts";
-import { settingsQueries } from "../../backup/server_settings.ts";
-import { missingGrants } from "../../backup/grants.ts";
+import { sizeQuery } from "../../backup/physical/clone/offer.ts";
+import { fixedQuery } from "../../backup/physical/fixed_settings.ts";
+import { settingsQueries } from "../../backup/temporary/server_settings.ts";
+import { missingGrants } from "../../backup/physical/xtrabackup/grants.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { readListenAddress } from "../../mysql/client/listen_address.ts";
 import {
@@ -52,12 +52,14 @@ export async function saidTo(
   return {
     "agent/shared/checks/variables.ts": persisted(version),
     ...saidInRelease(version),
-    "backup/clone/offer.ts": [sizeQuery(version)],
-    "backup/fixed_settings.ts": [fixedQuery],
-    "backup/server_settings.ts": Object.values(settingsQueries(version)).filter((sql) =>
+    "backup/physical/clone/offer.ts": [sizeQuery(version)],
+    "backup/physical/fixed_settings.ts": [fixedQuery],
+    "backup/temporary/server_settings.ts": Object.values(settingsQueries(version)).filter((sql) =>
       sql !== null
     ),
-    "backup/grants.ts": grantsIn(missingGrants({ grants: [], account: "a@b", version })),
+    "backup/physical/xtrabackup/grants.ts": grantsIn(
+      missingGrants({ grants: [], account: "a@b", version }),
+    ),
     "mysql/buffer_pool/data_files.ts": [dataFilesQuery(version)],
     "mysql/client/listen_address.ts": await heard((ask) => readListenAddress(ask), version),
     "mysql/client/session_settings.ts": [sessionSettings, tableCreationSettings].map(setSession),

@@ -5,10 +5,10 @@
  * Clusters are upgraded host by host: a new field must be optional, and an older agent may not know a new method.
  */
 import * as v from "valibot";
-import { offerSchema } from "../../../backup/clone/offer.ts";
-import { settingsSchema as fixedSettingsSchema } from "../../../backup/fixed_settings.ts";
-import { inventorySchema } from "../../../backup/inventory.ts";
-import { targetsParams, targetsSchema } from "../../../backup/recovery/table_names.ts";
+import { offerSchema } from "../../../backup/physical/clone/offer.ts";
+import { settingsSchema as fixedSettingsSchema } from "../../../backup/physical/fixed_settings.ts";
+import { inventorySchema } from "../../../backup/physical/inventory.ts";
+import { targetsParams, targetsSchema } from "../../../backup/restore/table_names.ts";
 import * as adoption from "./adoption.ts";
 import * as release from "./release.ts";
 import * as restart from "./restart.ts";

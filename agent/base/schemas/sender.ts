@@ -40,7 +40,7 @@ export const checkedSchema = v.object({
   /** Those of the problems that name old data on the donor. */
   keptData: v.optional(v.pipe(v.array(message), v.readonly())),
 });
-/** `waitsFor` is a session, and `blocks` a statement. For the other optional keys, see backup/xtrabackup/sending.ts. */
+/** `waitsFor` is a session, and `blocks` a statement. For the other optional keys, see backup/physical/xtrabackup/sending.ts. */
 export const sentSchema = v.variant("state", [
   v.object({
     state: v.literal("running"),

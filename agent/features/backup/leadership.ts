@@ -6,7 +6,7 @@ import { LeaderArchive, type LeaderArchiveOptions, type LeaderPosition } from ".
 import { BackupScheduler, type SchedulerOptions } from "./scheduler.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
 import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
-import type { DonorCandidate } from "../../../backup/donor.ts";
+import type { DonorCandidate } from "../../../backup/physical/donor.ts";
 import { callOrNull, callOrThrow } from "../peer_calls.ts";
 
 interface LeadershipStart

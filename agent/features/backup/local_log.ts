@@ -1,6 +1,9 @@
 /** Reads what the archiver needs from the local server: its binary log files and its settings. */
 import type { LocalLog } from "../../../backup/archive/archiver.ts";
-import { type ObservedSettings, observeSettings } from "../../../backup/server_settings.ts";
+import {
+  type ObservedSettings,
+  observeSettings,
+} from "../../../backup/temporary/server_settings.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { text } from "../../../mysql/sql/rows.ts";
 import { messageOf } from "../../../lib/text.ts";

@@ -2,18 +2,18 @@
 import * as v from "valibot";
 import { makeOpenDirectory } from "../../../lib/files.ts";
 import { realDirectories } from "../../../backup/files/real_directories.ts";
-import { readInventory } from "../../../backup/inventory.ts";
-import { uncopiedTables } from "../../../backup/copy_losses.ts";
-import { DamagedPages } from "../../../backup/copy_method.ts";
+import { readInventory } from "../../../backup/physical/inventory.ts";
+import { uncopiedTables } from "../../../backup/physical/copy_losses.ts";
+import { DamagedPages } from "../../../backup/physical/copy_method.ts";
 import type { Upload } from "../../../backup/repository/backups.ts";
 import type { BackupOptions } from "../../../backup/local/request.ts";
 import { watchTables } from "../../../backup/local/idle_tables.ts";
 import { takeBackup } from "../../../backup/local/take_backup.ts";
-import { reservedBytes } from "../../../backup/recovery/replay.ts";
-import { guardUndoSpace } from "../../../backup/recovery/undo_guard.ts";
+import { reservedBytes } from "../../../backup/restore/replay.ts";
+import { guardUndoSpace } from "../../../backup/restore/undo_guard.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
-import { observeSettings } from "../../../backup/server_settings.ts";
+import { observeSettings } from "../../../backup/temporary/server_settings.ts";
 import { recordChecksums, type ServerChecksums } from "../../../mysql/verify/server_checksums.ts";
 import { stallTimer, waitUnless } from "../../../lib/clock.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
@@ -35,12 +35,12 @@ import {
 } from "../../base/schemas/backup.ts";
 import { type CallOptions, runInWorker } from "./worker_process.ts";
 import type { AgentContext } from "../context.ts";
-import { missingFrom } from "../../../backup/started_copy.ts";
+import { missingFrom } from "../../../backup/physical/started_copy.ts";
 import { dictionaryScanMs } from "../../../mysql/facts/engines.ts";
-import { rebuildOptions } from "../jobs/service.ts";
-import { createCopyCalls } from "../jobs/copy_calls.ts";
-import { pagesNotChecked } from "../jobs/rebuild_host.ts";
-import { backupOptions } from "../jobs/job_kinds.ts";
+import { rebuildOptions } from "../rebuild/service.ts";
+import { createCopyCalls } from "../copies/copy_calls.ts";
+import { pagesNotChecked } from "../rebuild/rebuild_host.ts";
+import { backupOptions } from "../rebuild/job_kinds.ts";
 import { connect } from "./local_log.ts";
 
 interface JobContext extends AgentContext {

@@ -2,9 +2,9 @@
  * Runs on the leader and starts backups and restore drills on a replica. A scheduled backup is named after its
  * scheduled time and the repository accepts each name once, so a failover cannot duplicate it.
  */
-import { chooseDonor, type DonorCandidate } from "../../../backup/donor.ts";
+import { chooseDonor, type DonorCandidate } from "../../../backup/physical/donor.ts";
 import { backupName, timeOfName } from "../../../backup/local/directory.ts";
-import { seriesOf } from "../../../backup/recovery/ranges.ts";
+import { seriesOf } from "../../../backup/restore/ranges.ts";
 import { messageOf } from "../../../lib/text.ts";
 import type { JobSummary } from "../../base/schemas/jobs.ts";
 import { dueRun, nextRun, type Schedule } from "../../base/config/schedule.ts";

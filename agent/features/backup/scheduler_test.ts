@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { DonorCandidate } from "../../../backup/donor.ts";
+import type { DonorCandidate } from "../../../backup/physical/donor.ts";
 import type { JobSummary } from "../../base/schemas/jobs.ts";
 import { timeOfName } from "../../../backup/local/directory.ts";
 import { BackupScheduler, type SchedulerOptions } from "./scheduler.ts";

@@ -25,7 +25,7 @@ import type {
 } from "../../base/schemas/backup.ts";
 import { callOrNull, callOrThrow } from "../peer_calls.ts";
 import type { AgentContext } from "../context.ts";
-import { rebuildOptions } from "../jobs/service.ts";
+import { rebuildOptions } from "../rebuild/service.ts";
 import { localLogReader } from "./local_log.ts";
 import { repositoryJobs } from "./repository_jobs.ts";
 import { leaderPosition } from "./leader_archive.ts";

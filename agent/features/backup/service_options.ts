@@ -1,6 +1,6 @@
 /** What the parts of the backup service need from the agent. */
 import type { LocalLog } from "../../../backup/archive/archiver.ts";
-import type { DonorCandidate } from "../../../backup/donor.ts";
+import type { DonorCandidate } from "../../../backup/physical/donor.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { LeaderPosition } from "./leader_archive.ts";
 import type { Context } from "../context.ts";

@@ -1,7 +1,7 @@
 /** What is wrong with point-in-time recovery. None of it affects commits or failovers. */
 import { describeReason } from "../../../backup/archive/choose_history.ts";
-import { abbreviateNames } from "../../../backup/copy_losses.ts";
-import { formatTime } from "../../../backup/recovery/target.ts";
+import { abbreviateNames } from "../../../backup/physical/copy_losses.ts";
+import { formatTime } from "../../../backup/restore/target.ts";
 import type { CheckName, Finding } from "../../base/schemas/checks.ts";
 import type { BackupStatus, Overview, RepositoryStatus } from "../../base/schemas/backup.ts";
 

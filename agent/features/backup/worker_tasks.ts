@@ -1,8 +1,8 @@
 /** The tasks of the backup worker, a child process that keeps compression and repository I/O out of the agent. */
 import { Archiver, type ArchiveRound, type LocalLog } from "../../../backup/archive/archiver.ts";
-import { removeRestore } from "../../../backup/recovery/restore_state.ts";
-import { recordApplierError, runDrill } from "../../../backup/recovery/drill.ts";
-import { DamagedPages } from "../../../backup/copy_method.ts";
+import { removeRestore } from "../../../backup/restore/restore_state.ts";
+import { recordApplierError, runDrill } from "../../../backup/restore/drill.ts";
+import { DamagedPages } from "../../../backup/physical/copy_method.ts";
 import { freeBackupName, type Upload, uploadBackup } from "../../../backup/repository/backups.ts";
 import { maintain, type MaintenanceOptions } from "../../../backup/archive/maintenance.ts";
 import {

@@ -1,5 +1,5 @@
 /** Collects the facts about this host for the checks in `agent/shared/checks/`. Changes nothing. */
-import { toolVersionIn } from "../../../backup/xtrabackup/sending.ts";
+import { toolVersionIn } from "../../../backup/physical/xtrabackup/sending.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { readOnlyPolicy } from "../../../raft/priority.ts";
 import { firstNearlyFull } from "../../../mysql/server/server_directories.ts";

@@ -6,7 +6,7 @@
  * If the agent stops during a job, the next agent process runs the job again from its last
  * checkpoint. The job then continues or rolls back, and reports which.
  */
-import type { CopyProgress } from "../../../backup/copy_method.ts";
+import type { CopyProgress } from "../../../backup/physical/copy_method.ts";
 import type { Json } from "../../../lib/json.ts";
 import type { JobJournal, JobRecord } from "./job_journal.ts";
 import { advance, type Meter, shown } from "../../shared/backup/job_meter.ts";

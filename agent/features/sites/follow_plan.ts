@@ -1,5 +1,5 @@
 /** Decides whether a cluster can follow a source, and whether it needs a copy of its data first. */
-import { versionProblem } from "../../../backup/clone/offer.ts";
+import { versionProblem } from "../../../backup/physical/clone/offer.ts";
 import { plural } from "../../../lib/text.ts";
 import { globalPrivileges } from "../../../mysql/accounts/privileges.ts";
 import { has, replicatesFrom } from "../../../mysql/capabilities.ts";

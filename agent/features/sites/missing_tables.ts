@@ -1,5 +1,5 @@
 /** Finds an incomplete dump, whose GTID set claims all of the source's transactions. */
-import { abbreviateNames } from "../../../backup/copy_losses.ts";
+import { abbreviateNames } from "../../../backup/physical/copy_losses.ts";
 import { quoteTable } from "../../../mysql/facts/engines.ts";
 import { integer, type Query } from "../../../mysql/sql/rows.ts";
 import { listTables, systemSchemas } from "../../../mysql/facts/tables.ts";

@@ -3,14 +3,14 @@
  * this cluster's markers (see `raft/seed.ts`) and the agent's accounts. To the other members it then looks like a primary
  * that has loaded a dump.
  */
-import { createClone } from "../../../backup/clone/clone.ts";
-import type { CopyMethod, CopyRequest } from "../../../backup/copy_method.ts";
-import { fixedOptions, fixedQuery, readFixed } from "../../../backup/fixed_settings.ts";
-import { packTableList, readTableList } from "../../../backup/table_list.ts";
-import { readInventory } from "../../../backup/inventory.ts";
+import { createClone } from "../../../backup/physical/clone/clone.ts";
+import type { CopyMethod, CopyRequest } from "../../../backup/physical/copy_method.ts";
+import { fixedOptions, fixedQuery, readFixed } from "../../../backup/physical/fixed_settings.ts";
+import { packTableList, readTableList } from "../../../backup/physical/table_list.ts";
+import { readInventory } from "../../../backup/physical/inventory.ts";
 import type { ClusterState, Host } from "../../../backup/ports.ts";
 import type { RebuildOptions, RebuildRequest } from "../../../backup/rebuild/checks.ts";
-import { settingsOfHost, startOptions } from "../../../backup/server_settings.ts";
+import { settingsOfHost, startOptions } from "../../../backup/temporary/server_settings.ts";
 import { isolateServer } from "../../../backup/temporary/isolation.ts";
 import { startOnce } from "../../../backup/temporary/start_once.ts";
 import { agentAccount, copyOwnAccount } from "../../../mysql/accounts/agent_account.ts";
@@ -19,9 +19,9 @@ import { text } from "../../../mysql/sql/rows.ts";
 import { plus } from "../../base/schemas/errant_record.ts";
 import type { SourceRequest } from "../../base/schemas/sites.ts";
 import type { AgentContext } from "../context.ts";
-import { dataBytesOf, offerOf } from "../jobs/copy_calls.ts";
-import { checkMemoryBytes } from "../jobs/job_kinds.ts";
-import { rebuildOptions } from "../jobs/service.ts";
+import { dataBytesOf, offerOf } from "../copies/copy_calls.ts";
+import { checkMemoryBytes } from "../rebuild/job_kinds.ts";
+import { rebuildOptions } from "../rebuild/service.ts";
 import { type SourceServer, sourceServer } from "./source.ts";
 import { killServerIn, runServer } from "../../../backup/temporary/server.ts";
 import { formatLine, lastOf, ofSource, parse } from "../../../mysql/gtid.ts";

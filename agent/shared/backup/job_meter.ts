@@ -1,5 +1,5 @@
 /** A job's smoothed transfer rate and estimated time to completion. Pure. */
-import type { CopyProgress } from "../../../backup/copy_method.ts";
+import type { CopyProgress } from "../../../backup/physical/copy_method.ts";
 import type { JobProgress } from "../../base/schemas/jobs.ts";
 
 export interface Meter {

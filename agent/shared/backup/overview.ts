@@ -1,7 +1,7 @@
 /** Summarizes a catalog for the status, and decides whether the newest point can be restored from a backup. */
 import type { RoundResult } from "../../../backup/archive/archiver.ts";
-import { entriesMax } from "../../../backup/inventory.ts";
-import { failedDrills, isUnreadable, listedRanges } from "../../../backup/recovery/ranges.ts";
+import { entriesMax } from "../../../backup/physical/inventory.ts";
+import { failedDrills, isUnreadable, listedRanges } from "../../../backup/restore/ranges.ts";
 import {
   type Catalog,
   type Damage,

@@ -1,5 +1,5 @@
 /** The checks of one host and its MySQL, which `xenon doctor` runs. Pure. */
-import { toolVersionProblem } from "../../../backup/xtrabackup/commands.ts";
+import { toolVersionProblem } from "../../../backup/physical/xtrabackup/commands.ts";
 import { describeTable, toInnodb } from "../../../mysql/facts/engines.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { settingMismatches } from "../../../mysql/eligibility.ts";

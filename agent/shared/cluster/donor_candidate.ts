@@ -1,5 +1,5 @@
 /** Describes a member as a possible donor of a copy. */
-import type { DonorCandidate } from "../../../backup/donor.ts";
+import type { DonorCandidate } from "../../../backup/physical/donor.ts";
 import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
 import { parseEndpoint } from "../../base/config/endpoint.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";

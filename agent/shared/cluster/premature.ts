@@ -1,5 +1,5 @@
 /** What must happen before an advised command would be accepted, and would not block writes. */
-import { chooseDonor } from "../../../backup/donor.ts";
+import { chooseDonor } from "../../../backup/physical/donor.ts";
 import { clusterProblems } from "../../../backup/rebuild/cluster_problems.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { hasWarning } from "./conditions.ts";

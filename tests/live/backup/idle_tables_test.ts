@@ -1,8 +1,11 @@
 /** Copies the files of tables outside InnoDB while the server has buffered rows, and reads the copies. */
 import assert from "node:assert/strict";
-import { flushTables } from "../../../backup/flush_tables.ts";
+import { flushTables } from "../../../backup/physical/flush_tables.ts";
 import { watchTables } from "../../../backup/local/idle_tables.ts";
-import { DonorChecksums, unverifiedFiles } from "../../../backup/xtrabackup/table_checksums.ts";
+import {
+  DonorChecksums,
+  unverifiedFiles,
+} from "../../../backup/physical/xtrabackup/table_checksums.ts";
 import { integer, type Query, text } from "../../../mysql/sql/rows.ts";
 import { openForWrites } from "../../../lab/sandbox.ts";
 import { connectAsXenon, LabServer } from "../support/lab.ts";

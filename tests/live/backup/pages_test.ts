@@ -1,13 +1,13 @@
 /** Page checksums in every table format and MySQL series, and in a backup that was stored unchecked. */
 import assert from "node:assert/strict";
-import { checkPages } from "../../../backup/pages.ts";
+import { checkPages } from "../../../backup/physical/pages.ts";
 import { StreamedPages } from "../../../backup/repository/streamed_pages.ts";
 import { reusedBlocks, throughPrograms } from "../../../backup/repository/streams.ts";
 import { TarReader } from "../../../backup/repository/tar_reader.ts";
-import { runDrill } from "../../../backup/recovery/drill.ts";
-import { listedRanges } from "../../../backup/recovery/ranges.ts";
+import { runDrill } from "../../../backup/restore/drill.ts";
+import { listedRanges } from "../../../backup/restore/ranges.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
-import { findTool } from "../../../backup/tools.ts";
+import { findTool } from "../../../backup/temporary/tools.ts";
 import { labRestoreHost } from "../../lab/archived_server.ts";
 import { findMysqld, program } from "../../lab/checkout.ts";
 import { outputOf } from "../../../lab/cluster_node.ts";

@@ -7,9 +7,13 @@ import { cacheDirectory, findMysqld } from "../../lab/checkout.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { removeSoon } from "../../../backup/files/trees.ts";
-import { Sending } from "../../../backup/xtrabackup/sending.ts";
-import { sshCommand, type SshIdentity } from "../../../backup/xtrabackup/ssh.ts";
-import { sendCopy, type SendLimits, type SendResult } from "../../../backup/xtrabackup/stream.ts";
+import { Sending } from "../../../backup/physical/xtrabackup/sending.ts";
+import { sshCommand, type SshIdentity } from "../../../backup/physical/xtrabackup/ssh.ts";
+import {
+  sendCopy,
+  type SendLimits,
+  type SendResult,
+} from "../../../backup/physical/xtrabackup/stream.ts";
 import {
   backupCommand,
   optionFile,
@@ -18,7 +22,7 @@ import {
   readPosition,
   receiveCommand,
   whyUnfinished,
-} from "../../../backup/xtrabackup/commands.ts";
+} from "../../../backup/physical/xtrabackup/commands.ts";
 import { count, parse } from "../../../mysql/gtid.ts";
 import { run } from "../../../lib/process.ts";
 import {

@@ -1,6 +1,6 @@
 /** Shared by the tests of `restore --copy` that run without agents. */
-import { type CopyOptions, copyTables } from "../../../backup/recovery/copy_tables.ts";
-import { parseTablePattern } from "../../../backup/recovery/target.ts";
+import { type CopyOptions, copyTables } from "../../../backup/table_import/import_tables.ts";
+import { parseTablePattern } from "../../../backup/restore/target.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { TableReader } from "../../../mysql/verify/table_reader.ts";
 import { connectAsXenon } from "../support/lab.ts";

@@ -1,7 +1,7 @@
 /** Copies tables with every kind of column between two servers. */
 import assert from "node:assert/strict";
-import { differenceOf, readDefinition } from "../../../backup/recovery/copy_definition.ts";
-import { readTargets } from "../../../backup/recovery/table_names.ts";
+import { differenceOf, readDefinition } from "../../../backup/table_import/definition.ts";
+import { readTargets } from "../../../backup/restore/table_names.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import { assertSameData } from "../../../lab/safety.ts";

@@ -1,6 +1,6 @@
 /** The checks before a restore, and a lost repository.json, with lower_case_table_names = 1 and encryption. */
 import assert from "node:assert/strict";
-import { removeRestore } from "../../../backup/recovery/restore_state.ts";
+import { removeRestore } from "../../../backup/restore/restore_state.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { assertSameData } from "../../../lab/safety.ts";
 import { accountStatements } from "../../../lab/sandbox.ts";

@@ -5,7 +5,7 @@ import type { Cluster } from "../../../lab/cluster.ts";
 import { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { removeRestore } from "../../../backup/recovery/restore_state.ts";
+import { removeRestore } from "../../../backup/restore/restore_state.ts";
 import { Ledger } from "../../../lab/ledger.ts";
 import { findS3Server, S3Server } from "../../lab/s3_server.ts";
 import { tableName, Workload } from "../../../lab/workload.ts";

@@ -7,9 +7,9 @@ import { backupWarnings } from "../../../agent/features/backup/warnings.ts";
 import type { RepositoryStatus } from "../../../agent/base/schemas/backup.ts";
 import { Archiver } from "../../../backup/archive/archiver.ts";
 import { findTransactions } from "../../../backup/archive/find.ts";
-import { replay } from "../../../backup/recovery/replay.ts";
+import { replay } from "../../../backup/restore/replay.ts";
 import { stopServerIn } from "../../../backup/temporary/server.ts";
-import { formatTime, parseZonedTime } from "../../../backup/recovery/target.ts";
+import { formatTime, parseZonedTime } from "../../../backup/restore/target.ts";
 import { downloadBackup } from "../../../backup/repository/backups.ts";
 import { gapsOf, lineageOf, noDamage, rangesOf } from "../../../backup/repository/catalog.ts";
 import { findDamage, readCatalog } from "../../../backup/repository/catalog_reader.ts";
@@ -29,7 +29,7 @@ import {
   restoredAt,
 } from "./recovery_lab.ts";
 import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
-import { startReplayServer } from "../../../backup/recovery/replay_server.ts";
+import { startReplayServer } from "../../../backup/restore/replay_server.ts";
 
 const anyTime = { table: null, text: null, since: 0, until: Infinity, limit: 1 };
 

@@ -1,11 +1,11 @@
 /** Shared by the tests of point-in-time recovery that run without agents. */
 import { cacheDirectory } from "../../lab/checkout.ts";
-import { type PlanRequest, planRestore } from "../../../backup/recovery/plan.ts";
-import { removeRestore } from "../../../backup/recovery/restore_state.ts";
-import { type RestoreOptions, runRestore } from "../../../backup/recovery/run_restore.ts";
-import type { Target } from "../../../backup/recovery/target.ts";
+import { type PlanRequest, planRestore } from "../../../backup/restore/plan.ts";
+import { removeRestore } from "../../../backup/restore/restore_state.ts";
+import { type RestoreOptions, runRestore } from "../../../backup/restore/run_restore.ts";
+import type { Target } from "../../../backup/restore/target.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
-import { connectToRestored } from "../../../backup/recovery/replay_server.ts";
+import { connectToRestored } from "../../../backup/restore/replay_server.ts";
 import { ArchivedServer, labRestoreHost } from "../../lab/archived_server.ts";
 import { dialectOf, sourceKeyword } from "../../../mysql/sql/dialect.ts";
 

@@ -1,6 +1,6 @@
 /** A repository whose repository.json is missing or damaged. */
 import assert from "node:assert/strict";
-import { planRestore } from "../../../backup/recovery/plan.ts";
+import { planRestore } from "../../../backup/restore/plan.ts";
 import { readCatalog, verifyObjects } from "../../../backup/repository/catalog_reader.ts";
 import { backupSchema } from "../../../backup/repository/records.ts";
 import { Repository } from "../../../backup/repository/repository.ts";

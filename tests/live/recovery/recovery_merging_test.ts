@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
-import { listedRanges } from "../../../backup/recovery/ranges.ts";
+import { listedRanges } from "../../../backup/restore/ranges.ts";
 import { copied } from "../../../backup/repository/streams.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { backupSchema } from "../../../backup/repository/records.ts";

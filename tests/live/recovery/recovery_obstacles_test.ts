@@ -1,7 +1,7 @@
 /** Backups and restores of a cluster that has tables outside InnoDB, is idle, or has unlogged rows. */
 import assert from "node:assert/strict";
-import { entriesMax } from "../../../backup/inventory.ts";
-import { formatTime } from "../../../backup/recovery/target.ts";
+import { entriesMax } from "../../../backup/physical/inventory.ts";
+import { formatTime } from "../../../backup/restore/target.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { tableChecksums } from "../../../lab/safety.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { overviewOf } from "../../../agent/shared/backup/overview.ts";
 import { WorkerTasks } from "../../../agent/features/backup/worker_tasks.ts";
-import { listedRanges } from "../../../backup/recovery/ranges.ts";
+import { listedRanges } from "../../../backup/restore/ranges.ts";
 import { freeBackupName } from "../../../backup/repository/backups.ts";
 import { noDamage } from "../../../backup/repository/catalog.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";

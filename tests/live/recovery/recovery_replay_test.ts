@@ -1,11 +1,11 @@
 /** A replay uses the primary's settings, and an operator can get past a transaction that fails. */
 import assert from "node:assert/strict";
-import { runDrill } from "../../../backup/recovery/drill.ts";
-import type { PlanRequest } from "../../../backup/recovery/plan.ts";
-import { listedRanges } from "../../../backup/recovery/ranges.ts";
-import { ReplayFailure } from "../../../backup/recovery/replay.ts";
-import { removeRestore } from "../../../backup/recovery/restore_state.ts";
-import { allTables, parseTablePattern } from "../../../backup/recovery/target.ts";
+import { runDrill } from "../../../backup/restore/drill.ts";
+import type { PlanRequest } from "../../../backup/restore/plan.ts";
+import { listedRanges } from "../../../backup/restore/ranges.ts";
+import { ReplayFailure } from "../../../backup/restore/replay.ts";
+import { removeRestore } from "../../../backup/restore/restore_state.ts";
+import { allTables, parseTablePattern } from "../../../backup/restore/target.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import type { Repository } from "../../../backup/repository/repository.ts";
 import { type ArchivedServer, labRestoreHost } from "../../lab/archived_server.ts";

@@ -1,6 +1,6 @@
 /** Backups and restores across an in-place upgrade of MySQL. */
 import assert from "node:assert/strict";
-import { formatTime } from "../../../backup/recovery/target.ts";
+import { formatTime } from "../../../backup/restore/target.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { tableChecksums } from "../../../lab/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";

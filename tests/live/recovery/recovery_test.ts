@@ -4,7 +4,7 @@ import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { removeRestore } from "../../../backup/recovery/restore_state.ts";
+import { removeRestore } from "../../../backup/restore/restore_state.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { restoredAt } from "./recovery_lab.ts";

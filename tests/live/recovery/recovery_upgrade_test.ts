@@ -1,7 +1,7 @@
 /** Repositories that xenon 0.3.0 has written, or still uses. */
 import assert from "node:assert/strict";
 import { piecesOf } from "../../../backup/archive/pieces.ts";
-import { listedRanges } from "../../../backup/recovery/ranges.ts";
+import { listedRanges } from "../../../backup/restore/ranges.ts";
 import { readCatalog, verifyObjects } from "../../../backup/repository/catalog_reader.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";

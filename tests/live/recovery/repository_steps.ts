@@ -5,7 +5,7 @@ import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { backupStatusSchema, type RepositoryStatus } from "../../../agent/base/schemas/backup.ts";
-import { removeRestore } from "../../../backup/recovery/restore_state.ts";
+import { removeRestore } from "../../../backup/restore/restore_state.ts";
 import { tableChecksums } from "../../../lab/safety.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";

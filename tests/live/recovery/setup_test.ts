@@ -1,6 +1,6 @@
 /** `backup setup`, `webhook setup` and `restore --copy`, typed on a replica's host, and the maintenance of that repository. */
 import assert from "node:assert/strict";
-import { removeRestore } from "../../../backup/recovery/restore_state.ts";
+import { removeRestore } from "../../../backup/restore/restore_state.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { s3Error, S3Mock } from "../../lab/s3_mock.ts";

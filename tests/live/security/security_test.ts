@@ -11,7 +11,7 @@ import { waitFor } from "../../../lab/wait.ts";
 import { Secret } from "../../../agent/base/config/secret.ts";
 import { readBody } from "../../../agent/transport/http/body.ts";
 import { createHttpTransport } from "../../../agent/transport/http/transport.ts";
-import { cloneAccount } from "../../../agent/features/jobs/copy_calls.ts";
+import { cloneAccount } from "../../../agent/features/copies/copy_calls.ts";
 import { createClient } from "../../../agent/transport/rpc/client.ts";
 import { getPage } from "../../../lab/get_page.ts";
 import { configureTls, tlsDirectory } from "../../lab/tls.ts";

@@ -1,6 +1,6 @@
 /** A real sshd on a namespace host, with its own keys, configuration and known_hosts. */
 import { waitFor } from "../../../lab/wait.ts";
-import type { SshIdentity, SshTarget } from "../../../backup/xtrabackup/ssh.ts";
+import type { SshIdentity, SshTarget } from "../../../backup/physical/xtrabackup/ssh.ts";
 import { startDetached } from "../../../lib/process.ts";
 import type { Host } from "../../lab/hosts/network.ts";
 import { must, signalOne } from "../../lab/hosts/cleanup.ts";

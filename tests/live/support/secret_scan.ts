@@ -1,7 +1,7 @@
 /** Searches the logs and command output of a host cluster for its secrets. */
 import assert from "node:assert/strict";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
-import { cloneAccount } from "../../../agent/features/jobs/copy_calls.ts";
+import { cloneAccount } from "../../../agent/features/copies/copy_calls.ts";
 import { Secret } from "../../../agent/base/config/secret.ts";
 
 /** Commands that an operator runs after a rebuild or backup. */

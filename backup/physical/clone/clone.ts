@@ -1,0 +1,371 @@
+/**
+ * The copy method that uses MySQL's clone plugin (8.0.17 and later). It needs no ssh and no tools.
+ *
+ * Plain CLONE INSTANCE erases the recipient's data first; with DATA DIRECTORY it does not. A
+ * temporary "scratch" server therefore receives the clone into a separate directory, and the real
+ * server's data is not involved.
+ */
+import { Connection } from "../../../mysql/client/client.ts";
+import { DatabaseError } from "../../../mysql/client/client_error.ts";
+import { formatAddress, messageOf } from "../../../lib/text.ts";
+import { integer, rowsOf, text } from "../../../mysql/sql/rows.ts";
+import { versionOf } from "../../../mysql/server/server.ts";
+import { takesConnections } from "../../../mysql/server/reach.ts";
+import type { SourceTransport } from "../../../mysql/replication/source_tls.ts";
+import { type CloneOffer, versionProblem } from "./offer.ts";
+import {
+  type Copied,
+  type CopyControl,
+  CopyInterrupted,
+  type CopyMethod,
+  type CopyProgress,
+  type CopyRequest,
+  DonorUnreachable,
+} from "../copy_method.ts";
+import { EarlyCopy, untilReady } from "../early_copy.ts";
+import { isolateServer, type Isolation } from "../../temporary/isolation.ts";
+import { startScratchServer } from "./scratch_server.ts";
+import { stallTimer, waitUnless } from "../../../lib/clock.ts";
+import { after, stopwatch } from "../../../lib/real_clock.ts";
+import { killServerIn } from "../../temporary/server.ts";
+import type { ServerVariables } from "../../../mysql/server/server_variables.ts";
+import { connect, createServer, type Socket } from "node:net";
+import { once } from "node:events";
+import { quoteString } from "../../../mysql/sql/quote.ts";
+import { secondsBehindMax } from "../donor.ts";
+
+export interface CloneOptions {
+  /** Path of this host's mysqld. */
+  readonly mysqld: string;
+  /** The agent's state directory, which caches the scratch server's template. */
+  readonly ownDirectory: string;
+  /** The donor account with BACKUP_ADMIN. Every node can derive its password. */
+  readonly account: { readonly user: string; readonly password: string };
+  /** TLS settings between servers. By default MySQL prefers TLS. */
+  readonly transport: SourceTransport;
+  /** Asks the donor's agent to load the plugin and report its settings. */
+  readonly offer: (donor: string, control: CopyControl) => Promise<CloneOffer>;
+  /** Asks a member's agent to have the account created on the primary. */
+  readonly admit: (member: string) => Promise<void>;
+  /** The GTID set of a donor that may be a lagging replica. */
+  readonly position?: (donor: string) => Promise<string>;
+  /** Of the real server. */
+  readonly variables: () => Promise<ServerVariables>;
+}
+
+const connectMs = 5_000;
+/** The account reaches the donor by replication. This is the timeout without progress. */
+const admittedMs = 30_000;
+const admittedPollMs = 100;
+const pollMs = 500;
+/**
+ * Timeout without progress if the donor is unreachable: a tenth of the copy's duration so far,
+ * within these limits. MySQL resumes a clone for five minutes.
+ */
+const unreachableMs = { min: 10_000, max: 300_000 };
+/** Timeout without progress if the donor is reachable. A clone waits five minutes for DDL. */
+const stalledMs = 600_000;
+/** The longest timer possible: the copy has no overall timeout. */
+const copyMsMax = 2_147_483_000;
+/** ER_TOO_MANY_CONCURRENT_CLONES on the donor. The recipient reports it only in its error text. */
+const tooManyClones = /Clone Donor Error: 3634\b/;
+/** ER_NET_READ_ERROR to ER_NET_WRITE_INTERRUPTED, on the connection to the donor. */
+const networkErrors = [1158, 1159, 1160, 1161];
+const donorBusyRetryMs = 2_000;
+/** Length limit for server error texts. */
+const shownMax = 300;
+
+/** Creates the method for one job. */
+export function createClone(options: CloneOptions): CopyMethod {
+  let isolation: Isolation | null = null;
+  const early = new EarlyCopy(async (asked, control) => {
+    const { workDirectory, owner, inPlace: sharesKeys = false, externalTablespaces = false } =
+      asked.request;
+    isolation = await isolateServer(await options.variables(), {
+      workDirectory,
+      owner,
+      sharesKeys,
+      externalTablespaces,
+    });
+    return await copy(options, { ...asked, isolation }, control);
+  });
+  return {
+    name: "clone",
+    check: (request, control) => check(options, request, control),
+    begin: (request, start) => void early.begin(request, start),
+    copy: async (request, control) => {
+      const copied = await early.follow(request, control);
+      // Not earlier: a running server would overwrite the new key with the keys in its memory.
+      await isolation?.storeKeys();
+      return copied;
+    },
+    abandon: async ({ workDirectory }) => {
+      await early.end();
+      await killServerIn(workDirectory);
+    },
+  };
+}
+
+async function check(
+  options: CloneOptions,
+  request: CopyRequest,
+  control: CopyControl,
+): Promise<readonly string[]> {
+  const problems: string[] = [];
+  const add = (error: unknown) => {
+    if (error instanceof DonorUnreachable) throw error;
+    problems.push(messageOf(error));
+  };
+  try {
+    const wrong = versionProblem(request.donor.version, await versionOf(options.mysqld));
+    if (wrong !== null) problems.push(wrong);
+  } catch (error) {
+    add(error);
+  }
+  // A donor that cannot be cloned needs neither plugin nor account.
+  if (problems.length === 0) await options.offer(request.donor.id, control).catch(add);
+  if (problems.length === 0) await ensureAccount(options, request, control).catch(add);
+  return problems;
+}
+
+/** Logs in to the donor as the clone will, after having the account created if necessary. */
+async function ensureAccount(
+  options: CloneOptions,
+  request: CopyRequest,
+  control: CopyControl,
+): Promise<void> {
+  if (await mayClone(options, request)) return;
+  await options.admit(request.donor.id);
+  const { id } = request.donor;
+  const [stalled, elapsed] = [stallTimer(performance, admittedMs), stopwatch()];
+  for (let polls = 1; !await mayClone(options, request); polls++) {
+    if (stalled(await options.position?.(id)) || elapsed() > 1_000 * secondsBehindMax) {
+      throw new Error(
+        `The account "${options.account.user}" did not reach the donor ${id}: check replication on the donor`,
+      );
+    }
+    if (polls === 10) control.report(`Waiting for the clone account to replicate to ${id}`);
+    await waitUnless(control.signal, { after }, Math.min(polls * admittedPollMs, connectMs));
+  }
+}
+
+/** False if the account is missing or lacks BACKUP_ADMIN. Other failures throw. */
+async function mayClone(
+  { account, transport }: CloneOptions,
+  { donor }: CopyRequest,
+): Promise<boolean> {
+  try {
+    await using connection = await Connection.connect({
+      ...account,
+      ...donor.mysql,
+      // CLONE verifies the donor's CA, but not its name.
+      transport: transport.mode === "VERIFY_IDENTITY"
+        ? { ...transport, mode: "VERIFY_CA" }
+        : transport,
+      connectMs,
+      programName: "xenon-job",
+    });
+    const sql = "SELECT COUNT(*) AS granted FROM information_schema.USER_PRIVILEGES " +
+      "WHERE PRIVILEGE_TYPE = 'BACKUP_ADMIN'";
+    const [row = {}] = rowsOf(await connection.query(sql, { deadlineMs: connectMs }));
+    return integer(row, "granted") > 0;
+  } catch (error) {
+    if (!(error instanceof DatabaseError) || error.kind === "sql") throw error;
+    if (error.kind === "denied") return false;
+    throw new DonorUnreachable(
+      `${error.message}: open port ${donor.mysql.port} between all members, and check bind_address`,
+    );
+  }
+}
+
+async function copy(
+  options: CloneOptions,
+  { request, donorReady, isolation }: {
+    readonly request: CopyRequest;
+    readonly donorReady: Promise<void>;
+    readonly isolation: Isolation;
+  },
+  control: CopyControl,
+): Promise<Copied> {
+  const { donor, target } = request;
+  const { signal } = control;
+  control.report("Starting a temporary MySQL server to receive the clone");
+  // CLONE accepts no IPv6 address, with or without brackets.
+  using forwarded = donor.mysql.host.includes(":") ? await forward(donor.mysql) : null;
+  const from = forwarded?.address ?? donor.mysql;
+  // It is killed at the end: the clone is already synced, and its own data is disposable.
+  await using scratch = await startScratchServer({
+    ...request,
+    mysqld: options.mysqld,
+    stateDirectory: options.ownDirectory,
+    offer: await options.offer(donor.id, control),
+    donor: formatAddress(from.host, from.port),
+    isolation,
+    signal,
+  });
+  await untilReady(donorReady, signal);
+  await using receiver = await scratch.connect();
+  await using watcher = await scratch.connect();
+  control.report(
+    `Cloning from ${formatAddress(donor.mysql.host, donor.mysql.port)}`,
+  );
+  const { settings, clone } = cloneStatements({
+    account: options.account,
+    donor: from,
+    target,
+    transport: options.transport,
+  });
+  for (const sql of settings) await receiver.query(sql, { deadlineMs: connectMs });
+  const attempt = { receiver, watcher, clone, request, control };
+  for (let waited = false; await cloneOnce(attempt) === "donor busy"; waited = true) {
+    if (!waited) {
+      control.report(`Waiting for another clone from ${donor.id}, such as a backup, to end`);
+    }
+    await waitUnless(signal, { after }, donorBusyRetryMs);
+  }
+  const done = await progressOf(watcher);
+  control.progress(done);
+  return { gtids: null, bytes: done.bytesDone };
+}
+
+/** A donor serves only one clone at a time, and refuses another before any data is sent. */
+async function cloneOnce(
+  { receiver, watcher, clone, request, control }: {
+    readonly receiver: Connection;
+    readonly watcher: Connection;
+    readonly clone: string;
+    readonly request: CopyRequest;
+    readonly control: CopyControl;
+  },
+): Promise<"cloned" | "donor busy"> {
+  const cloning = receiver.query(clone, { deadlineMs: copyMsMax });
+  const watch = new AbortController();
+  const signal = AbortSignal.any([control.signal, watch.signal]);
+  const monitoring = monitorProgress(watcher, request, control, signal);
+  try {
+    await untilReady(Promise.race([cloning, monitoring]).then(() => {}), control.signal);
+    return "cloned";
+  } catch (error) {
+    control.signal.throwIfAborted();
+    const errorText = reasonOf(error);
+    if (tooManyClones.test(errorText)) return "donor busy";
+    const message = `Cannot clone ${request.donor.id}: ${errorText}`;
+    const isLost = error instanceof CopyInterrupted ||
+      error instanceof DatabaseError && networkErrors.includes(error.errno) ||
+      !await takesConnections(request.donor.mysql, connectMs);
+    throw isLost ? new CopyInterrupted(message, "any") : new Error(message);
+  } finally {
+    watch.abort();
+    // Killing the scratch server, which follows, also ends the statement.
+    cloning.catch(() => {});
+  }
+}
+
+/** Reports progress. Rejects if the donor is unreachable or stalls, or on abort. */
+async function monitorProgress(
+  watcher: Connection,
+  request: CopyRequest,
+  control: CopyControl,
+  signal: AbortSignal,
+): Promise<never> {
+  const startedAt = performance.now();
+  let bytes = -1;
+  let movedAt = performance.now();
+  let reachedAt = performance.now();
+  for (;;) {
+    await waitUnless(signal, { after }, pollMs);
+    const progress = await progressOf(watcher);
+    const now = performance.now();
+    // The final sync transfers nothing, and takes as long as the disk needs.
+    if (progress.bytesDone !== bytes || await isSyncing(watcher)) {
+      bytes = progress.bytesDone;
+      movedAt = now;
+      reachedAt = now;
+      control.progress(progress);
+      continue;
+    }
+    if (await takesConnections(request.donor.mysql, connectMs)) reachedAt = performance.now();
+    const silence = `sent no data for ${Math.round((now - movedAt) / 1_000)} s`;
+    const { min, max } = unreachableMs;
+    if (now - reachedAt > Math.min(max, Math.max(min, (movedAt - startedAt) / 10))) {
+      throw new CopyInterrupted(`the donor's MySQL server is unreachable and ${silence}`, "any");
+    }
+    if (now - movedAt > stalledMs) throw new CopyInterrupted(`the donor ${silence}`, "any");
+  }
+}
+
+async function isSyncing(watcher: Connection): Promise<boolean> {
+  const sql = "SELECT 1 FROM performance_schema.clone_progress " +
+    "WHERE STAGE = 'FILE SYNC' AND STATE = 'In Progress'";
+  return (await watcher.query(sql, { deadlineMs: stalledMs })).length > 0;
+}
+
+async function progressOf(watcher: Connection): Promise<CopyProgress> {
+  const sql = "SELECT COALESCE(SUM(DATA), 0) AS bytes, COALESCE(SUM(ESTIMATE), 0) AS estimate " +
+    "FROM performance_schema.clone_progress WHERE STAGE IN ('FILE COPY', 'PAGE COPY', 'REDO COPY')";
+  const [row = {}] = rowsOf(await watcher.query(sql, { deadlineMs: stalledMs }));
+  const estimate = Number(text(row, "estimate", "0"));
+  const bytesDone = Number(text(row, "bytes", "0"));
+  return { bytesDone, bytesTotal: estimate > 0 ? Math.max(estimate, bytesDone) : null };
+}
+
+/** The statement contains the password, so only the server's own error text is shown. */
+function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const serverText = error instanceof DatabaseError ? error.detail : error.message;
+  return /IDENTIFIED/i.test(serverText)
+    ? "the server rejected the statement"
+    : serverText.slice(0, shownMax);
+}
+
+/** The SET statements to run first, and the CLONE statement, which contains the password. Manual: "CLONE Statement". */
+export function cloneStatements(
+  { account, donor, target, transport }: {
+    readonly account: { readonly user: string; readonly password: string };
+    readonly donor: { readonly host: string; readonly port: number };
+    /** The directory that receives the clone. */
+    readonly target: string;
+    readonly transport: SourceTransport;
+  },
+): { readonly settings: readonly string[]; readonly clone: string } {
+  const { mode, caFile } = transport;
+  const verifies = mode === "VERIFY_CA" || mode === "VERIFY_IDENTITY";
+  const clone = [
+    `CLONE INSTANCE FROM ${quoteString(account.user)}@${quoteString(donor.host)}:${donor.port}`,
+    `IDENTIFIED BY ${quoteString(account.password)}`,
+    `DATA DIRECTORY = ${quoteString(target)}`,
+    // Without a clause the server tries TLS and falls back to an unencrypted connection.
+    ...(mode === "PREFERRED" ? [] : [mode === "DISABLED" ? "REQUIRE NO SSL" : "REQUIRE SSL"]),
+  ].join(" ");
+  const settings = verifies && caFile !== null
+    ? [`SET GLOBAL clone_ssl_ca = ${quoteString(caFile)}`]
+    : [];
+  return { settings, clone };
+}
+
+/**
+ * Forwards TCP connections from a loopback port to one server. Listens until it is disposed, which
+ * also closes every connection.
+ */
+async function forward(to: { readonly host: string; readonly port: number }) {
+  const sockets = new Set<Socket>();
+  const server = createServer({ noDelay: true }, (client) => {
+    const upstream = connect({ ...to, noDelay: true });
+    for (const [from, other] of [[client, upstream], [upstream, client]] as const) {
+      sockets.add(from);
+      from.on("error", () => other.destroy());
+      from.on("close", () => sockets.delete(from));
+      from.pipe(other);
+    }
+  });
+  const host = "127.0.0.1";
+  await once(server.listen(0, host), "listening");
+  const { port } = server.address() as { readonly port: number };
+  return {
+    address: { host, port },
+    [Symbol.dispose]() {
+      server.close();
+      for (const socket of sockets) socket.destroy();
+    },
+  };
+}

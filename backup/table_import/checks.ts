@@ -1,0 +1,136 @@
+/** The refusals of a copy that need no restored data, so that they come before the restore. Pure. */
+import type { TableName } from "../../mysql/facts/engines.ts";
+import { systemSchemas } from "../../mysql/facts/tables.ts";
+import { quoteIdentifier } from "../../mysql/sql/quote.ts";
+import { tableLabel } from "../../mysql/verify/table.ts";
+import {
+  covers,
+  isSelected,
+  type NameRule,
+  nameRule,
+  type TargetNames,
+  type Targets,
+} from "../restore/table_names.ts";
+import { describePattern, type TablePattern, type TableSelection } from "../restore/target.ts";
+
+export interface CopyRequest {
+  readonly patterns: readonly TablePattern[];
+  readonly into: string | undefined;
+  readonly selection: TableSelection;
+  /** The tables whose rows the backup lacks. */
+  readonly excluded: readonly (TableName & { readonly engine: string })[];
+  /** Of the restored server. */
+  readonly rule: NameRule;
+}
+
+export function conflict(kind: string, name: TableName): Error {
+  const label = tableLabel(name);
+  return new Error(
+    `The ${kind} ${label} exists on the primary and is never replaced: use another schema with --into`,
+  );
+}
+
+export function sameTarget(target: TableName): Error {
+  return new Error(`Two tables would become ${tableLabel(target)}: use a schema for each`);
+}
+
+export function lacksRows(table: TableName): Error {
+  const label = tableLabel(table);
+  return new Error(
+    `The backup lacks the rows of ${label}: restore with another --backup, or name other tables`,
+  );
+}
+
+export function otherCopy(session: string): Error {
+  return new Error(`Another copy is running in the primary's session ${session}: wait for it`);
+}
+
+/** Refuses names that no copy can have. */
+export function checkNames(
+  { patterns, into, rule }: Pick<CopyRequest, "patterns" | "into" | "rule">,
+): void {
+  const own = [into?.toLowerCase() ?? "", ...patterns.map(({ schema }) => rule(schema))]
+    .find((schema) => systemSchemas.includes(schema));
+  if (own !== undefined) throw new Error(`${own} is MySQL's own schema, which --copy does not use`);
+  for (const name of [into, ...patterns.flatMap(({ schema, name }) => [schema, name])]) {
+    if (typeof name !== "string" || /^[^\0\ud800-\udfff]{1,64}(?<! )$/.test(name)) continue;
+    throw new Error(
+      `MySQL does not accept the name ${JSON.stringify(name)}: ` +
+        "use 1 to 64 characters, without a final space or supplementary characters",
+    );
+  }
+}
+
+/** Refuses a copy of something that --exclude leaves out. Returns warnings about --only. */
+export function checkSelected(
+  { patterns, selection: { only, exclude }, rule }: CopyRequest,
+): readonly string[] {
+  const warnings: string[] = [];
+  for (const pattern of patterns) {
+    const name = describePattern(pattern);
+    if (exclude.some((other) => covers(rule, other, pattern))) {
+      throw new Error(`--exclude leaves out ${name}, which --copy needs: remove one of them`);
+    }
+    const overlaps = (other: TablePattern) =>
+      covers(rule, other, pattern) || covers(rule, pattern, other);
+    if (only.length > 0 && !only.some(overlaps)) {
+      warnings.push(
+        `--only leaves out ${name}, so --copy will fail unless a selected table references it`,
+      );
+    }
+  }
+  return warnings;
+}
+
+/** The names that `checkTargets` needs to have looked up on the primary. */
+export function targetNames(request: CopyRequest): TargetNames {
+  const { patterns, into, rule } = request;
+  return {
+    schemas: [...new Set(patterns.map(({ schema }) => into ?? rule(schema)))],
+    tables: [...namedTables(request), ...emptyTables(request)].map((table) =>
+      targetOf(request, table)
+    ),
+  };
+}
+
+export function checkTargets(request: CopyRequest, targets: Targets): void {
+  const { existing, readOnlySchemas: [readOnly], copySession } = targets;
+  const onPrimary = nameRule(targets.nameMode);
+  if (copySession !== null) throw otherCopy(copySession);
+  if (readOnly !== undefined) {
+    const schema = quoteIdentifier(readOnly);
+    throw new Error(
+      `The schema ${schema} is READ ONLY on the primary: use another schema with --into`,
+    );
+  }
+  const occupant = (table: TableName) =>
+    existing.find((other) => covers(onPrimary, other, targetOf(request, table)));
+  const named = namedTables(request);
+  for (const table of named) {
+    const found = occupant(table);
+    if (found !== undefined) throw conflict("table", found);
+    const target = targetOf(request, table);
+    const collides = (other: TableName) =>
+      !covers(request.rule, other, table) && covers(onPrimary, targetOf(request, other), target);
+    if (named.some(collides)) throw sameTarget(target);
+  }
+  // The copy of a schema skips the tables that exist.
+  const empty = emptyTables(request).find((table) => occupant(table) === undefined);
+  if (empty !== undefined) throw lacksRows(empty);
+}
+
+function namedTables({ patterns }: CopyRequest): readonly TableName[] {
+  return patterns.flatMap(({ schema, name }) => name === null ? [] : [{ schema, name }]);
+}
+
+/** No backup has the rows of a MEMORY table, so its definition is copied with a warning. */
+function emptyTables({ patterns, selection, excluded, rule }: CopyRequest): readonly TableName[] {
+  return excluded.filter((table) =>
+    table.engine !== "MEMORY" && isSelected(rule, selection, table) &&
+    patterns.some((pattern) => covers(rule, pattern, table))
+  );
+}
+
+function targetOf({ into, rule }: CopyRequest, { schema, name }: TableName): TableName {
+  return { schema: into ?? rule(schema), name: rule(name) };
+}

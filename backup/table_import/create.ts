@@ -1,0 +1,173 @@
+/** Creates and alters the copy of a table under its temporary name, and compares each result with the original. */
+import { isDeepStrictEqual } from "node:util";
+import { has } from "../../mysql/capabilities.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import { quoteIdentifier } from "../../mysql/sql/quote.ts";
+import { tableLabel } from "../../mysql/verify/table.ts";
+import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import { differenceOf, type ExactDefinition, readDefinition } from "./definition.ts";
+import {
+  collationsOf,
+  type DefinedIndex,
+  hasSameOrigin,
+  hasSameText,
+  typesOf,
+  variantsOf,
+} from "./indexes.ts";
+import type { CopyOptions, TableCopy } from "./plan.ts";
+import { computingSettings, indexSettings, runDdl, runDdlBytes, withSettings } from "./session.ts";
+import { changeList, type ForeignKey, toBytes } from "./sql.ts";
+
+/** ER_TOO_LONG_KEY, and the three errors for an illegal mix of collations. */
+const variantErrors = [1071, 1267, 1270, 1271];
+
+/** Creates the empty table with these foreign keys. */
+export async function createCopy(
+  options: CopyOptions,
+  copy: TableCopy,
+  keys: readonly ForeignKey[],
+): Promise<void> {
+  const { source, primary } = options;
+  await primary.query(`USE ${quoteIdentifier(copy.staging.schema)}`);
+  // MySQL 5.7 does not print its default collation, which later series have changed.
+  const implied = (collation: string) =>
+    primary.query(`/*!80011 SET SESSION default_collation_for_utf8mb4 = ${collation} */`);
+  await implied(
+    has(source.version, "utf8mb4_0900_ai_ci") ? "utf8mb4_0900_ai_ci" : "utf8mb4_general_ci",
+  );
+  const body = changeList(
+    copy.body,
+    /\(/,
+    (items) => [...items, ...keys.map(clauseOf).map(toBytes)],
+  );
+  const statement = toBytes(`CREATE TABLE ${quoteTable(copy.staging)}`) + body;
+  const { forCreation } = await computingSettings(primary);
+  await withSettings(
+    primary,
+    `${copy.zoneSetting}, ${forCreation}`,
+    () => runDdlBytes(primary, statement),
+  );
+  await implied("DEFAULT");
+  let found = await compareDefinition(primary, copy, { keys, altered: false });
+  const dropped = found.nullDefaults.filter((name) => !copy.nullDefaults.includes(name));
+  const clauses = dropped.map((name) => `ALTER COLUMN ${quoteIdentifier(name)} DROP DEFAULT`);
+  if (clauses.length > 0) found = await alterCopy(primary, copy, { clauses, keys });
+  const first = copy.indexes.findIndex((index) => !hasSameOrigin(index, indexIn(found, index)));
+  if (first >= 0) {
+    // The later ones are added again too, because the optimizer takes the first of two equal indexes.
+    for (const index of copy.indexes.slice(first)) await replaceIndex(primary, copy, index);
+    const replaced = await compareDefinition(primary, copy, { keys, altered: true });
+    const changed = found.indexes.find((index) => !hasSameText(index, indexIn(replaced, index)));
+    if (changed !== undefined) throw unusable(copy, changed, "another expression");
+    found = replaced;
+  }
+  assertCollations(copy, found);
+  reportTypes(options, copy, found);
+}
+
+function indexIn({ indexes }: ExactDefinition, { name }: DefinedIndex): DefinedIndex {
+  return indexes.find((index) => index.name === name)!;
+}
+
+/** Creates an index of the empty table again, until its hidden columns are those of the original. */
+async function replaceIndex(primary: TableReader, copy: TableCopy, index: DefinedIndex) {
+  const clauses = [
+    ...copy.floatDefaults,
+    "ALGORITHM=COPY",
+    `DROP KEY ${quoteIdentifier(index.name)}`,
+  ];
+  const start = toBytes(`ALTER TABLE ${quoteTable(copy.staging)} ${clauses}, ADD `);
+  for (const variant of variantsOf(index)) {
+    const settings = `${copy.zoneSetting}, ${indexSettings(variant)}`;
+    try {
+      await withSettings(primary, settings, () => runDdlBytes(primary, start + variant.clause));
+    } catch (error) {
+      if (error instanceof DatabaseError && variantErrors.includes(error.errno)) continue;
+      throw error;
+    }
+    if (hasSameOrigin(index, indexIn(await readDefinition(primary, copy.staging), index))) return;
+  }
+}
+
+function assertCollations(copy: TableCopy, found: ExactDefinition): void {
+  for (const index of copy.indexes) {
+    const collations = collationsOf(indexIn(found, index));
+    if (collations === collationsOf(index)) continue;
+    const wanted = collationsOf(index) || "none";
+    throw unusable(copy, index, `the collation ${collations || "none"} instead of ${wanted}`);
+  }
+}
+
+function unusable(copy: TableCopy, index: DefinedIndex, difference: string): Error {
+  return new Error(
+    `The index ${indexLabel(copy, index)} would have ${difference}, so queries might not use it: ` +
+      "copy this table with mysqldump, and create the index again with the application's settings",
+  );
+}
+
+/** Replicas use their global div_precision_increment, so the copy cannot take that of the original. */
+function reportTypes({ report }: CopyOptions, copy: TableCopy, found: ExactDefinition): void {
+  for (const index of copy.indexes) {
+    const types = typesOf(indexIn(found, index));
+    const original = typesOf(index);
+    if (types === original) continue;
+    report(
+      `Warning: the index ${indexLabel(copy, index)} holds ${types} instead of ${original}, ` +
+        "because it was computed with the primary's version and global settings",
+    );
+  }
+}
+
+function indexLabel({ table }: TableCopy, { name }: DefinedIndex): string {
+  return tableLabel({ schema: tableLabel(table), name });
+}
+
+async function compareDefinition(
+  primary: TableReader,
+  copy: TableCopy,
+  { keys, altered }: { readonly keys: readonly ForeignKey[]; readonly altered: boolean },
+) {
+  const found = await readDefinition(primary, copy.staging);
+  // MySQL treats both as the default, and the series print it differently.
+  const plain = (key: ForeignKey) => ({
+    ...key,
+    actions: key.actions.replace(/ ON \w+ (RESTRICT|NO ACTION)/g, ""),
+    // Their spelling is that of the parent only if it existed first.
+    parentColumns: key.parentColumns.map((name) => name.toLowerCase()),
+  });
+  const lacking = keys.find((key) =>
+    !found.foreignKeys.some((other) => isDeepStrictEqual(plain(key), plain(other)))
+  );
+  const added = found.nullDefaults.find((name) => altered && !copy.nullDefaults.includes(name));
+  const difference = differenceOf(copy, found, altered) ??
+    (lacking && `the foreign key ${lacking.name} differs`) ?? (added && `${added} has a default`);
+  if (difference === undefined) return found;
+  throw new Error(`The copy of ${tableLabel(copy.table)} has another definition: ${difference}`);
+}
+
+function clauseOf({ name, columns, parent, parentColumns, actions }: ForeignKey): string {
+  return `CONSTRAINT ${quoteIdentifier(name)} FOREIGN KEY (${columns}) ` +
+    `REFERENCES ${quoteTable(parent)} (${parentColumns})${actions}`;
+}
+
+export async function addForeignKeys(
+  primary: TableReader,
+  copy: TableCopy,
+  keys: readonly ForeignKey[],
+) {
+  if (keys.length === 0) return;
+  // Another algorithm would compute the checked indexes again.
+  const clauses = [...keys.map((key) => `ADD ${clauseOf(key)}`), "ALGORITHM=INPLACE"];
+  assertCollations(copy, await alterCopy(primary, copy, { clauses, keys }));
+}
+
+async function alterCopy(
+  primary: TableReader,
+  copy: TableCopy,
+  { clauses, keys }: { readonly clauses: readonly string[]; readonly keys: readonly ForeignKey[] },
+) {
+  const sql = `ALTER TABLE ${quoteTable(copy.staging)} ${[...copy.floatDefaults, ...clauses]}`;
+  await withSettings(primary, copy.zoneSetting, () => runDdl(primary, sql));
+  return await compareDefinition(primary, copy, { keys, altered: true });
+}
