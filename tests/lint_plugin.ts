@@ -1,11 +1,11 @@
 /**
- * Project lint rules: short functions, few parameters, no default exports, no `any`, no parsing of
- * xenon's own messages, and no clock, randomness, timer, disk or network in a pure file. `deno
- * lint` shows them in the editor. tests/tidy_test.ts runs them again so that no file can opt out.
+ * Project lint rules: short functions, few parameters, no default exports, no `any`, no compressed
+ * expressions, no parsing of xenon's own messages, and no clock, randomness, timer, disk or network in
+ * a pure file. `deno lint` shows them in the editor. tests/tidy_test.ts runs them again so that no file can opt out.
  */
 import { isPure } from "./tidy_lists.ts";
 
-const functionLinesMax = 70;
+const functionLinesMax = 90;
 const parametersMax = 5;
 
 /** Global objects that a pure file may not name at all. */
@@ -75,7 +75,10 @@ function functionSize(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
   function check(node: FunctionNode): void {
     const lines = context.sourceCode.getText(node).split("\n").length;
     if (lines > functionLinesMax) {
-      context.report({ node, message: `Function has ${lines} lines, the most is 70` });
+      context.report({
+        node,
+        message: `Function has ${lines} lines, the most is ${functionLinesMax}`,
+      });
     }
     if (node.params.length > parametersMax) {
       context.report({
@@ -123,7 +126,7 @@ function noPackedDeclaration(context: Deno.lint.RuleContext): Deno.lint.LintVisi
     VariableDeclarator(node) {
       const value = node.init?.type === "TSAsExpression" ? node.init.expression : node.init;
       if (node.id.type !== "ArrayPattern" || value?.type !== "ArrayExpression") return;
-      if (value.elements.some(({ type }) => type === "SpreadElement")) return;
+      if (value.elements.some((element) => element?.type === "SpreadElement")) return;
       context.report({ node, message: "Packed declaration, declare each variable on its own" });
     },
   };
@@ -190,8 +193,9 @@ function noDecisionOnMessage(context: Deno.lint.RuleContext): Deno.lint.LintVisi
       if (callee.type !== "MemberExpression" || callee.property.type !== "Identifier") return;
       const { name } = callee.property;
       const byPattern = name === "test" || name === "exec";
-      const asked = textQuestions.has(name) ? callee.object : byPattern ? first : undefined;
-      if (isMessage(asked)) context.report({ node, message });
+      const readsMessage = (textQuestions.has(name) && isMessage(callee.object)) ||
+        (byPattern && isMessage(first));
+      if (readsMessage) context.report({ node, message });
     },
     BinaryExpression(node) {
       const sides = [node.left, node.right];

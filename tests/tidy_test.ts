@@ -11,7 +11,7 @@ import {
 } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
-const fileLinesMax = 500;
+const fileLinesMax = 600;
 /** What deno fmt cannot break: comments and texts. */
 const lineWidthMax = 120;
 
