@@ -19,7 +19,7 @@ export const isBuilt = built !== "";
  * sources.
  */
 export const program: readonly string[] = isBuilt
-  ? ["env", `XENON_HOME=${root}.cache/unpacked-${userKey()}`, built]
+  ? fromExecutable(built, `${root}.cache`)
   : fromSource(`${root}main.ts`);
 
 /** The path of mysqld: XENON_MYSQLD, or the result of packaging/fetch_mysql.sh. */
@@ -35,6 +35,11 @@ export async function findMysqld(): Promise<string> {
 /** The command that runs a main module as the executable would. */
 export function fromSource(module: string): readonly string[] {
   return [Deno.execPath(), "run", "--quiet", "-A", v8Flags, module];
+}
+
+/** The command that runs an executable, which unpacks itself below `directory`. */
+export function fromExecutable(path: string, directory: string): readonly string[] {
+  return ["env", `XENON_HOME=${directory}/unpacked-${userKey()}`, path];
 }
 
 /** In a user namespace the same files have another owner, so the executable would keep replacing them. */
