@@ -16,7 +16,7 @@ export DENO_NO_UPDATE_CHECK := 1
 
 DENO := node_modules/.bin/deno
 RUN_TESTS = $(DENO) run -A tests/run.ts $(if $(RESUME),--resume) $(if $(LANES),--lanes=$(LANES)) \
-	$(if $(SHARD),--shard=$(SHARD))
+	$(if $(SHARD),--shard=$(SHARD)) $(if $(RECORD),--record)
 # A build reports its commit, so a new commit outdates it.
 GIT_LOG := $(wildcard $(shell git rev-parse --git-path logs/HEAD 2>/dev/null))
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \

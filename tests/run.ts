@@ -1,9 +1,10 @@
 /**
  * The test runner. Without names it runs a whole suite. THOROUGH=1 adds the slow variants of tests.
  * With --check it runs nothing, and fails unless the tests have already passed on these sources.
+ * With --record it stores the costs of the jobs that passed, by which later runs are scheduled.
  *
  *     deno run -A tests/run.ts [--suite=NAME] [--resume | --check] [--lanes=N] [--results=DIRECTORY]
- *         [--shard=NUMBER/COUNT] [--coverage=DIRECTORY] [PART | FILE]...
+ *         [--shard=NUMBER/COUNT] [--coverage=DIRECTORY] [--record] [PART | FILE]...
  */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
@@ -11,6 +12,7 @@ import { parseArgs } from "node:util";
 import { allPorts, portsVariable } from "../lab/sandbox.ts";
 import { messageOf } from "../lib/text.ts";
 import { thorough } from "./live/support/thorough.ts";
+import { recordCosts } from "./run/costs.ts";
 import { execute, type Lane } from "./run/execute.ts";
 import { inputsOf } from "./run/inputs.ts";
 import { schedule, slotCount } from "./run/schedule.ts";
@@ -50,6 +52,7 @@ async function main(): Promise<number> {
       coverage: { type: "string" },
       resume: { type: "boolean", default: false },
       check: { type: "boolean", default: false },
+      record: { type: "boolean", default: false },
       lanes: { type: "string", default: String(lanesDefault) },
       shard: { type: "string", default: "1/1" },
       results: { type: "string", default: `${root}.cache/test-results` },
@@ -58,6 +61,7 @@ async function main(): Promise<number> {
   if (!/^[1-9]\d?$/.test(values.lanes)) throw new RangeError("--lanes takes a number from 1 to 99");
   const suite = suites.find((name) => name === values.suite);
   if (suite === undefined) throw new RangeError(`--suite takes one of ${suites.join(", ")}`);
+  if (values.record && !thorough) throw new RangeError("Costs are recorded only by make test-all");
   const startedAt = performance.now();
   const files = listFiles(root);
   const tests = files.filter((path) => path.endsWith("_test.ts"));
@@ -74,11 +78,22 @@ async function main(): Promise<number> {
   if (values.check) return checkStored(jobs, suite, context);
   print(`== ${jobs.length} jobs in ${values.lanes} lanes, logs in ${results}`);
   const reports = await runAll(jobs, Number(values.lanes), context);
+  if (values.record) record(reports, tests);
   const ci = !["", "0", "false"].includes(Deno.env.get("CI") ?? "");
   const { text, success } = summarize({ reports, suite, ci, seconds: secondsSince(startedAt) });
   if (stop.signal.aborted) print("\nINTERRUPTED: add RESUME=1 to the make command to continue");
   print(`\n${text}`);
   return success && !stop.signal.aborted ? 0 : 1;
+}
+
+function record(reports: readonly Report[], tests: readonly string[]): void {
+  const names = select(tests, { names: [], suite: "test-all" }).map(({ name }) => name);
+  const complete = reports.filter((report) => isComplete(report) && report.retried === null);
+  recordCosts(names, new Map(complete.map((report) => [report.name, report])));
+}
+
+function isComplete({ failure, skips }: Report): boolean {
+  return failure === null && !skips.some(isUnexpected);
 }
 
 function checkStored(jobs: readonly Job[], suite: Suite, context: Context): number {
@@ -152,8 +167,7 @@ function resumed(job: Job, context: Context): Report | null {
     // The job has not run yet, or its report was cut short.
     return null;
   }
-  const complete = stored.failure === null && !stored.skips.some(isUnexpected);
-  const keep = complete || stored.failure === "safety";
+  const keep = isComplete(stored) || stored.failure === "safety";
   return keep && stored.fingerprint === context.fingerprint(job)
     ? { ...stored, resumed: true }
     : null;

@@ -135,7 +135,7 @@ Deno.test("the full suite runs every file once, also a new one that no list name
   const files = [...listFiles(root).filter((path) => path.endsWith("_test.ts")), added].sort();
   const pathsOf = (suite: Suite) => select(files, { names: [], suite }).flatMap((job) => job.paths);
   assert.deepEqual(pathsOf("test-all").sort(), files);
-  assert.deepEqual(pathsOf("test-integration"), integration);
+  assert.deepEqual(pathsOf("test-integration").sort(), integration.toSorted());
   const short = new Set(pathsOf("test"));
   assert.deepEqual(
     files.filter((path) => short.has(path) === path.startsWith("tests/live/")),
@@ -149,4 +149,16 @@ Deno.test("the full suite runs every file once, also a new one that no list name
   );
   assert.throws(() => select(files, { names: ["fault"], suite: "test" }), /one of tidy, faults/);
   assert.throws(() => select(files, { names: ["faults"], suite: "test" }), /use make test-all/);
+});
+
+Deno.test("the gate runs a live file of every subject", () => {
+  const subjectsOf = (paths: readonly string[]) => new Set(paths.map((path) => path.split("/")[2]));
+  const live = listFiles(root).filter((path) => /^tests\/live\/.*_test\.ts$/.test(path));
+  assert.deepEqual(subjectsOf(integration), subjectsOf(live));
+});
+
+Deno.test("the longest jobs start first", () => {
+  const files = listFiles(root).filter((path) => path.endsWith("_test.ts"));
+  const seconds = select(files, { names: [], suite: "test-all" }).map(({ cost }) => cost.seconds);
+  assert.deepEqual(seconds, seconds.toSorted((left, right) => right - left));
 });

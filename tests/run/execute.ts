@@ -5,13 +5,17 @@ import { keptLogsVariable } from "../../lab/kept_logs.ts";
 import { portsVariable } from "../../lab/sandbox.ts";
 import { thorough } from "../live/support/thorough.ts";
 import { readResult, type Result } from "./result.ts";
-import { heavy, type Job, rootless } from "./suite.ts";
+import { heavy, type Job, type Part, rootless } from "./suite.ts";
+import { processesOf, sampleOf, type Usage, UsageMeter } from "./usage.ts";
 
 const root = new URL("../../", import.meta.url).pathname;
 /** A hung test must not hang the machine that runs it. */
 const jobMinutesMax = 30;
 /** Room for the data directories of all lanes. */
 const memoryBytesMin = 8 * 2 ** 30;
+const sampleMs = 2000;
+/** Parts without servers or timeouts. They yield the CPU to the clusters beside them. */
+const lowPriority: readonly Part[] = ["tidy", "simulation", "pure"];
 
 const userNamespace = [
   ...["unshare", "--map-root-user", "--net", "--mount", "sh", "-c"],
@@ -34,7 +38,7 @@ export interface Lane {
 }
 
 /** The output is written to `logPath` as it comes. */
-export async function execute(job: Job, logPath: string, lane: Lane): Promise<Result> {
+export async function execute(job: Job, logPath: string, lane: Lane): Promise<Result & Usage> {
   const { ports, stop, coverage } = lane;
   const temporary = Deno.makeTempDirSync({ prefix: "xt-" });
   // As /tmp: some tests change their user.
@@ -47,6 +51,8 @@ export async function execute(job: Job, logPath: string, lane: Lane): Promise<Re
   const timeout = AbortSignal.timeout(jobMinutesMax * 60_000);
   const mounted = wantsMemory(job) &&
     await succeeds(["mount", "-n", "-t", "tmpfs", "xenon", temporary]);
+  const meter = new UsageMeter();
+  const sampling = setInterval(() => meter.add(sampleOf(temporary)), sampleMs);
   try {
     Deno.writeTextFileSync(junitPath, "");
     const { success } = await new Deno.Command("sh", {
@@ -73,8 +79,10 @@ export async function execute(job: Job, logPath: string, lane: Lane): Promise<Re
     const result = readResult(output, Deno.readTextFileSync(junitPath), success);
     // The report names the file that registered a test, which may be a helper.
     const own = job.paths.length === 1 ? { file: job.paths.join() } : {};
-    return { ...result, skips: result.skips.map((skip) => ({ ...skip, ...own })) };
+    const skips = result.skips.map((skip) => ({ ...skip, ...own }));
+    return { ...result, ...meter.usage, skips };
   } finally {
+    clearInterval(sampling);
     killProcessesOf(temporary);
     if (mounted) await succeeds(["umount", "-n", "--lazy", temporary]);
     await succeeds(["rm", "-rf", "--one-file-system", temporary, junitPath]);
@@ -91,6 +99,7 @@ async function commandOf(job: Job, temporary: string, flags: readonly string[]):
   const asUser = Deno.uid() !== 0 && rootless.includes(name) &&
     await succeeds([...userNamespace, "true"]);
   return [
+    ...lowPriority.includes(part) ? ["nice"] : [],
     ...asUser ? userNamespace : [],
     ...asUser && wantsMemory(job) ? inMemory : [],
     ...[Deno.execPath(), "test", "--quiet", "--no-prompt", ...flags],
@@ -128,15 +137,13 @@ function wantsMemory({ name }: Job): boolean {
   return !heavy.includes(name) && Deno.systemMemoryInfo().available >= memoryBytesMin;
 }
 
-/** Servers and agents are detached and outlive a test that was stopped. They inherited its TMPDIR. */
+/** Servers and agents are detached and outlive a test that was stopped. */
 function killProcessesOf(temporary: string): void {
-  for (const { name } of Deno.readDirSync("/proc")) {
-    if (!/^\d+$/.test(name)) continue;
+  for (const pid of processesOf(temporary)) {
     try {
-      const environment = Deno.readTextFileSync(`/proc/${name}/environ`).split("\0");
-      if (environment.includes(`TMPDIR=${temporary}`)) Deno.kill(Number(name), "SIGKILL");
+      Deno.kill(pid, "SIGKILL");
     } catch {
-      // It has ended, or belongs to another user.
+      // It has ended.
     }
   }
 }

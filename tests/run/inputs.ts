@@ -14,7 +14,9 @@ export function inputsOf(
   files: readonly string[],
   read: (path: string) => string,
 ): readonly string[] {
-  if (!/^tests\/(live|sim)\//.test(job.name)) return files;
+  // The recorded costs only order the jobs.
+  const sources = files.filter((path) => path !== "tests/run/costs.json");
+  if (!/^tests\/(live|sim)\//.test(job.name)) return sources;
   const used = new Set(job.paths);
   const pages = new Set<string>();
   for (const path of used) {
@@ -25,7 +27,7 @@ export function inputsOf(
       if (/^(tests|bench)\//.test(target) && files.includes(target)) used.add(target);
     }
   }
-  return files.filter((path) => {
+  return sources.filter((path) => {
     if (path.endsWith(".md")) return job.part === "packages" || pages.has(basename(path));
     return !separate.test(path) || used.has(path);
   });

@@ -13,10 +13,8 @@ const texts: Record<string, string> = {
   "tests/tidy_test.ts": "",
 };
 const files = Object.keys(texts);
-const jobs = select(files.filter((path) => path.endsWith("_test.ts")), {
-  names: [],
-  suite: "test-all",
-});
+const jobs = ["tests/tidy_test.ts", "tests/live/a/manual_test.ts", "tests/live/a/plain_test.ts"]
+  .flatMap((path) => select([], { names: [path], suite: "test-all" }));
 
 Deno.test("a live test depends on no other test, and only on the pages that it reads", () => {
   assert.deepEqual(jobs.map((job) => inputsOf(job, files, (path) => texts[path]!)), [

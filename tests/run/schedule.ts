@@ -1,18 +1,12 @@
 /**
- * Decides which jobs run together. Even an idle cluster uses CPU, so more servers at once make a run
- * slower, and their load causes real failovers.
+ * Decides which jobs run together, from their recorded costs. A lane is a core, and takes one job with
+ * a cluster: a cluster's load comes in bursts, and an overload causes real failovers. Jobs without
+ * one fill the CPU time that the clusters leave.
  */
-import type { Job } from "./suite.ts";
+import type { Cost } from "./costs.ts";
 
-/** Two lanes take two clusters of three and a small job, or one of three and one of five. */
-const serversPerLane = 4;
-const small = /^tests\/live\/mysql\//;
-const large = /^tests\/live\/.*(sites|_standby|_five|package_)/;
-
-/** The typical number of servers. A job without any keeps a core busy, as a cluster of three does. */
-function serversOf({ name }: Job): number {
-  return small.test(name) ? 2 : large.test(name) ? 5 : 3;
-}
+/** Two lanes take six agents beside three, but not five beside five. */
+const agentsPerLane = 4.5;
 
 /** The most jobs that run at once. */
 export function slotCount(lanes: number): number {
@@ -20,18 +14,18 @@ export function slotCount(lanes: number): number {
 }
 
 /** Starts the first jobs that fit. Jobs that run together have different slots, counted from 0. */
-export async function schedule(
+export async function schedule<Job extends { readonly cost: Cost }>(
   jobs: readonly Job[],
   lanes: number,
   run: (job: Job, slot: number) => Promise<void>,
 ): Promise<void> {
-  const waiting = new Set(jobs);
+  // The clusters determine the length of a run, so each free slot is offered to them first.
+  const waiting = new Set([...jobs.filter(({ cost }) => hasCluster(cost)), ...jobs]);
   const running = new Map<Job, Promise<void>>();
   const slots = Array.from({ length: slotCount(lanes) }, (_, slot) => slot);
   while (waiting.size + running.size > 0) {
     for (const job of waiting) {
-      const servers = [job, ...running.keys()].reduce((sum, job) => sum + serversOf(job), 0);
-      if (running.size > 0 && servers > lanes * serversPerLane) continue;
+      if (!fits(job.cost, [...running.keys()].map(({ cost }) => cost), lanes)) continue;
       const slot = slots.shift();
       if (slot === undefined) break;
       waiting.delete(job);
@@ -43,4 +37,26 @@ export async function schedule(
     }
     await Promise.race(running.values());
   }
+}
+
+function fits(cost: Cost, running: readonly Cost[], lanes: number): boolean {
+  const all = [cost, ...running];
+  if (!hasCluster(cost)) return sum(all.map(coresOf)) <= lanes;
+  const clusters = all.filter(hasCluster);
+  if (clusters.length === 1) return true;
+  const agents = sum(clusters.map(({ agents }) => agents));
+  return clusters.length <= lanes && agents <= lanes * agentsPerLane;
+}
+
+function hasCluster({ agents }: Cost): boolean {
+  return agents > 1;
+}
+
+/** At most one, so that every lane can always take a job. */
+function coresOf({ cpuSeconds, seconds }: Cost): number {
+  return Math.min(1, cpuSeconds / Math.max(1, seconds));
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
 }

@@ -1,7 +1,7 @@
 /** Which suite and part each test file belongs to, and the order in which the files start. */
 import { isPure } from "../tidy_lists.ts";
+import { type Cost, costOf } from "./costs.ts";
 
-/** In starting order: the long parts first, so that none of them runs alone at the end. */
 export const parts = [
   "tidy",
   "faults",
@@ -26,47 +26,42 @@ export const essential: readonly string[] = ["failover/lifecycle"].map(
   livePath,
 );
 
-/** The files of `make test-integration`, longest first. */
+/** The files of `make test-integration`. Each directory of tests/live/ has at least one. */
 export const integration: readonly string[] = [
-  "failover/proof",
-  "rebuild/rebuild",
-  "mysql/settings",
-  "backup/backup",
-  "monitoring/dashboard",
-  "recovery/recovery",
-  "security/security",
-  "clients/haproxy",
   "adoption/adoption",
-  "install/upgrade",
-  "install/ordinary",
-  "rejoin/rewind",
-  "failover/failover",
-  "install/series",
   "adoption/release",
-  "rejoin/errant_adopted",
-  "commands/operations",
-  "membership/witness",
+  "backup/backup",
   "clients/address",
-  "mysql/database",
-  "install/single_file",
-  "commands/completion",
   "clients/dns_recipe",
-  "monitoring/alert_rules",
+  "clients/haproxy",
+  "commands/completion",
+  "commands/operations",
   "commands/stacks",
-  "security/agent_locked_out",
-  "support/safety",
-  "mysql/variables",
+  "failover/failover",
+  "failover/proof",
+  "install/ordinary",
+  "install/series",
+  "install/single_file",
+  "install/upgrade",
+  "membership/witness",
+  "monitoring/alert_rules",
+  "monitoring/dashboard",
+  "mysql/database",
   "mysql/session_settings",
+  "mysql/settings",
+  "mysql/variables",
+  "objects/kinds",
+  "rebuild/rebuild",
+  "recovery/recovery",
+  "rejoin/errant_adopted",
+  "rejoin/rewind",
+  "remedies/doctor",
+  "replication/holds",
+  "security/agent_locked_out",
+  "security/security",
+  "sites/standby",
+  "support/safety",
 ].map(livePath);
-
-/** The longest jobs start first, so that none of them runs alone at the end. */
-const startOrder = [
-  "tests/static_test.ts",
-  ...essential,
-  "unit-tests",
-  "tests/sim/sim_test.ts",
-  ...integration,
-];
 
 /** It tests the simulator itself, and takes minutes. */
 const injectedBugs = "tests/sim/injected_test.ts";
@@ -105,6 +100,7 @@ export interface Job {
   readonly name: string;
   readonly part: Part;
   readonly paths: readonly string[];
+  readonly cost: Cost;
 }
 
 export function partOf(path: string): Part {
@@ -122,7 +118,10 @@ export function suiteOf(path: string): Suite {
   return path.startsWith("tests/live/") || path === injectedBugs ? "test-all" : "test";
 }
 
-/** The jobs for `names`, which are parts or paths; no name means all parts. A named file always runs. */
+/**
+ * The jobs for `names`, which are parts or paths; no name means all parts. A named file always runs.
+ * The longest come first, so that none of them runs alone at the end.
+ */
 export function select(
   files: readonly string[],
   { names, suite }: { readonly names: readonly string[]; readonly suite: Suite },
@@ -140,16 +139,9 @@ export function select(
   if (chosen.length + named.length === 0) {
     throw new RangeError(`make ${suite} has no tests in ${names.join(", ")}: use make test-all`);
   }
-  const jobs = parts.flatMap((part) => {
-    const groups = Map.groupBy(chosen.filter((path) => partOf(path) === part), jobNameOf);
-    return [...groups].map(([name, paths]) => ({ name, part, paths }));
-  });
-  if (suite !== "test-all") {
-    const rank = ({ name }: Job) =>
-      startOrder.includes(name) ? startOrder.indexOf(name) : startOrder.length;
-    jobs.sort((left, right) => rank(left) - rank(right));
-  }
-  return [...jobs, ...new Set(named).values().map(jobOf)];
+  const groups = [...Map.groupBy(chosen, jobNameOf)].map(([name, paths]) => jobOf(name, paths));
+  const jobs = [...groups, ...new Set(named).values().map((path) => jobOf(path, [path]))];
+  return jobs.sort((left, right) => right.cost.seconds - left.cost.seconds);
 }
 
 /** One machine's share of the jobs. `shard` is "NUMBER/COUNT". */
@@ -166,8 +158,8 @@ function jobNameOf(path: string): string {
   return part === "pure" ? "unit-pure" : path;
 }
 
-function jobOf(path: string): Job {
-  return { name: path, part: partOf(path), paths: [path] };
+function jobOf(name: string, paths: readonly string[]): Job {
+  return { name, part: partOf(paths[0]!), paths, cost: costOf(name) };
 }
 
 function livePath(name: string): string {

@@ -1,5 +1,6 @@
 /** The last lines of a run: times, skips, retries, failures and the totals. */
 import { whyOnlyInAll } from "../live/support/thorough.ts";
+import type { Cost } from "./costs.ts";
 import type { Result, Skip } from "./result.ts";
 import type { Suite } from "./suite.ts";
 
@@ -10,9 +11,8 @@ const longerSuites: Readonly<Record<Suite, readonly string[]>> = {
 };
 
 /** The result of a job, as it is stored for a resumed run. */
-export interface Report extends Result {
+export interface Report extends Result, Cost {
   readonly name: string;
-  readonly seconds: number;
   readonly logPath: string;
   /** The set-up timeout of the first attempt; null without a second attempt. */
   readonly retried: string | null;
@@ -41,8 +41,9 @@ export function summarize(run: Run): { readonly text: string; readonly success: 
   const passed = reports.reduce((sum, report) => sum + report.passed, 0);
   const failed = reports.reduce((sum, report) => sum + report.failed, refused);
   const retried = reports.filter((report) => report.retried !== null);
+  const longestFirst = reports.toSorted((left, right) => right.seconds - left.seconds);
   const sections = [
-    ["Times:", ...reports.toSorted((left, right) => right.seconds - left.seconds).map(timeLine)],
+    [" Elapsed     CPU", ...longestFirst.map(timeLine)],
     skipLines(skips.filter((skip) => !isUnexpected(skip))),
     skipLines(unexpected),
     retried.map(({ name, retried }) => `RETRIED once: ${name}\n  ${retried}`),
@@ -58,8 +59,9 @@ export function summarize(run: Run): { readonly text: string; readonly success: 
   return { text: text.join("\n\n"), success: failed === 0 && passed > 0 };
 }
 
-function timeLine({ name, seconds, resumed }: Report): string {
-  return `${String(seconds).padStart(6)} s  ${name}${resumed ? " (from an earlier run)" : ""}`;
+function timeLine({ name, seconds, cpuSeconds, resumed }: Report): string {
+  const times = [seconds, cpuSeconds].map((value) => `${value} s`.padStart(8)).join("");
+  return `${times}  ${name}${resumed ? " (from an earlier run)" : ""}`;
 }
 
 function skipLines(skips: readonly Skip[]): readonly string[] {
