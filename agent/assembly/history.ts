@@ -104,13 +104,13 @@ function openWebhooks(
 
 async function findOutage({ peers, self }: AgentContext): Promise<Outage | null> {
   const gathered = await gatherCluster(createCluster(peers, self), roundDeadlineMs);
-  const [{ view, nodes }, cause] = [gathered, assessCluster(gathered)];
+  const { view, nodes } = gathered;
+  const cause = assessCluster(gathered);
   const isDown = ["leader_missing", "leader_opening", "majority_silent"].includes(cause.name);
   if (!isDown || !view?.cluster || !view.members.includes(self)) return null;
+  const reachable = statusesOf(nodes).length;
   // The rest of the verdict may quote a MySQL error.
-  const message = `${
-    statusesOf(nodes).length
-  }/${nodes.length} members are reachable: see xenon why`;
+  const message = `${reachable}/${nodes.length} members are reachable: see xenon why`;
   return {
     cluster: view.cluster,
     cause: { ...cause, message },

@@ -82,7 +82,8 @@ export function readConfigText(typed: string, keepsHooks = false): DetailedResul
   const document = parseToml(text);
   if ("problem" in document) return { kind: "wrong", problems: [document.problem] };
   const places = findPlaces(text);
-  const [problems, warnings]: [ConfigMessage[], ConfigMessage[]] = [[], []];
+  const problems: ConfigMessage[] = [];
+  const warnings: ConfigMessage[] = [];
   const report = (list: ConfigMessage[], key: string, message: string) => {
     const place = places.get(key) ?? places.get(displayName(key)) ??
       places.get(key.split(".")[0] ?? "") ?? { line: 0, column: 0 };
@@ -91,7 +92,8 @@ export function readConfigText(typed: string, keepsHooks = false): DetailedResul
   const values = new Map<string, Value | null>(
     settings.map((setting) => [setting.path, setting.fallback]),
   );
-  const [given, converted] = [new Set<string>(), new Set<string>()];
+  const given = new Set<string>();
+  const converted = new Set<string>();
   const take = (section: string, name: string, written: unknown) => {
     const path = `${section}.${name}`;
     const setting = findSetting(path);

@@ -134,12 +134,14 @@ function* texts({ values, given }: RuleInput): Findings {
 
 function* logins({ config, values, given }: RuleInput): Findings {
   for (const section of ["mysql", "replication"] as const) {
-    const [inline, file] = [`${section}.passwd`, `${section}.passwd-file`];
+    const inline = `${section}.passwd`;
+    const file = `${section}.passwd-file`;
     if (values.get(inline) !== "" && given.has(file)) {
       yield problem(inline, [file], "Given twice: keep passwd-file and remove passwd");
     }
     const { mode, caFile } = config[section].transport;
-    const [key, ca] = [`${section}.ssl-mode`, `${section}.ssl-ca`];
+    const key = `${section}.ssl-mode`;
+    const ca = `${section}.ssl-ca`;
     const verifies = mode === "VERIFY_CA" || mode === "VERIFY_IDENTITY";
     // Without a CA file, MySQL would accept any certificate.
     if (verifies && caFile === null) yield problem(key, [ca], `${mode} needs a CA file: set ${ca}`);

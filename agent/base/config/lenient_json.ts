@@ -68,7 +68,8 @@ function spaces(token: string): string {
 
 /** V8 gives no position for an unexpected token, so this finds the longest valid prefix. */
 function offsetOfMistake(text: string): number {
-  let [good, bad] = [0, text.length + 1];
+  let good = 0;
+  let bad = text.length + 1;
   while (bad - good > 1) {
     const middle = Math.floor((good + bad) / 2);
     if (beginsJson(text.slice(0, middle))) good = middle;

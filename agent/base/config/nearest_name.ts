@@ -6,7 +6,10 @@ export function nearestName(word: string, known: readonly string[]): string | nu
   let bestDistance = Math.max(2, Math.ceil(word.length / 4)) + 1;
   for (const name of known) {
     const distance = distanceOf(normalized(word), normalized(name));
-    if (distance < bestDistance) [best, bestDistance] = [name, distance];
+    if (distance < bestDistance) {
+      best = name;
+      bestDistance = distance;
+    }
   }
   return best;
 }

@@ -31,8 +31,10 @@ const announcePattern = new RegExp(asRoot + String.raw`(?:arping|ndsend)\s`);
 
 /** Null if the hooks do not move one address. */
 export function findVip(start: string, stop: string): FoundVip | null {
-  const [starts, stops] = [partsOf(start), partsOf(stop)];
-  const [first, last] = [movesOf(starts), movesOf(stops)];
+  const starts = partsOf(start);
+  const stops = partsOf(stop);
+  const first = movesOf(starts);
+  const last = movesOf(stops);
   const move = first[0] ?? last[0];
   if (move === undefined) return null;
   const all = [...first, ...last];

@@ -12,6 +12,7 @@ export function hmacSha256(key: string, text: string): string {
 
 /** Compares in constant time. An empty signature matches nothing. */
 export function sameSignature(left: string, right: string): boolean {
-  const [a, b] = [Buffer.from(left), Buffer.from(right)];
+  const a = Buffer.from(left);
+  const b = Buffer.from(right);
   return a.length > 0 && a.length === b.length && timingSafeEqual(a, b);
 }

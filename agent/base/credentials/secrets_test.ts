@@ -136,7 +136,8 @@ async function withFile(
 
 Deno.test("the password is reloaded after its file is written, and an invalid file is ignored", async () => {
   const directory = Deno.makeTempDirSync({ prefix: "xenon-password-" });
-  const [config, file] = [`${directory}/xenon.toml`, `${directory}/mysql.passwd`];
+  const config = `${directory}/xenon.toml`;
+  const file = `${directory}/mysql.passwd`;
   const lines: string[] = [];
   try {
     Deno.writeTextFileSync(config, `[mysql]\npasswd-file = "${file}"\n`);

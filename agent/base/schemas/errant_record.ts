@@ -157,7 +157,8 @@ function replaced(known: Known, { serverUuid: uuid, executed, purged }: Seen): K
 export function vanished(known: Known, gone: string): Known {
   const { errant, errantRecord: record } = known;
   const changed = minus(intersection(gone, plus(record.data, record.unreadable)), record.cleared);
-  const [accepted, removed] = [minus(record.accepted, gone), plus(record.removed, changed)];
+  const accepted = minus(record.accepted, gone);
+  const removed = plus(record.removed, changed);
   return pruned({ errant: minus(errant, gone), errantRecord: { ...record, accepted, removed } });
 }
 

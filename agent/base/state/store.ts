@@ -132,13 +132,20 @@ export class StateWriteError extends Error {}
 
 /** Reads and writes the state file of one node. */
 export class Store {
-  private merging: Promise<void> | null = null;
+  readonly #files: Files;
+  readonly #path: string;
+  #stored: Stored;
+  #merging: Promise<void> | null = null;
 
   private constructor(
-    private readonly files: Files,
-    private readonly path: string,
-    private stored: Stored,
-  ) {}
+    files: Files,
+    path: string,
+    stored: Stored,
+  ) {
+    this.#files = files;
+    this.#path = path;
+    this.#stored = stored;
+  }
 
   /** Opens the file, or creates it for a new node with `member` as its identity. */
   static async open(
@@ -152,7 +159,7 @@ export class Store {
         const stored = { durable: freshDurable(begin.member), memory: freshMemory };
         const store = new Store(files, path, stored);
         // Write it at once, so that the node keeps its identity across a restart.
-        await store.write();
+        await store.#write();
         return store;
       }
       case "intact": {
@@ -167,42 +174,42 @@ export class Store {
   }
 
   get current(): Stored {
-    return this.stored;
+    return this.#stored;
   }
 
   /** Resolves when the state is on disk. */
   async saveDurable(durable: Durable): Promise<void> {
-    this.stored = { ...this.stored, durable };
-    await this.write();
+    this.#stored = { ...this.#stored, durable };
+    await this.#write();
   }
 
   /** Like `saveDurable`, but calls during a slow write share the next one instead of queuing. */
   saveMerged(durable: Durable): Promise<void> {
-    this.stored = { ...this.stored, durable };
-    return this.merging ??= this.writeUntilCurrent();
+    this.#stored = { ...this.#stored, durable };
+    return this.#merging ??= this.#writeUntilCurrent();
   }
 
   /** Updates the given fields. Resolves when they are on disk. */
   async remember(change: Partial<NodeMemory>): Promise<void> {
-    this.stored = { ...this.stored, memory: { ...this.stored.memory, ...change } };
-    await this.write();
+    this.#stored = { ...this.#stored, memory: { ...this.#stored.memory, ...change } };
+    await this.#write();
   }
 
-  private async writeUntilCurrent(): Promise<void> {
+  async #writeUntilCurrent(): Promise<void> {
     try {
-      for (let written = null; written !== this.stored;) {
-        written = this.stored;
-        await this.write();
+      for (let written = null; written !== this.#stored;) {
+        written = this.#stored;
+        await this.#write();
       }
     } finally {
-      this.merging = null;
+      this.#merging = null;
     }
   }
 
-  private async write(): Promise<void> {
-    const { durable, memory } = this.stored;
+  async #write(): Promise<void> {
+    const { durable, memory } = this.#stored;
     const payload = { durable: encodeDurable(durable), memory } as unknown as Json;
-    await this.files.writeDurably("saveState", this.path, encodeState(payload)).catch((cause) => {
+    await this.#files.writeDurably("saveState", this.#path, encodeState(payload)).catch((cause) => {
       throw new StateWriteError(messageOf(cause), { cause });
     });
   }

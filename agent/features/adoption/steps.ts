@@ -48,16 +48,19 @@ const pollMs = 5;
 
 /** Runs one step at a time. */
 export class AdoptionSteps {
-  private readonly queued = serialQueue();
-  private steppedAt = -Infinity;
-  private restoring = false;
+  readonly #options: StepsOptions;
+  readonly #queued = serialQueue();
+  #steppedAt = -Infinity;
+  #restoring = false;
 
-  constructor(private readonly options: StepsOptions) {}
+  constructor(options: StepsOptions) {
+    this.#options = options;
+  }
 
   methods(): RpcMethods {
     return serve({
       "adoption.step": (step) => {
-        return this.options.administration.namingLocks(this.enqueue(step)).catch((error) => {
+        return this.#options.administration.namingLocks(this.#enqueue(step)).catch((error) => {
           if (step.step !== "replica" || !isTimeout(error)) {
             throw new RpcError("refused", messageOf(error));
           }
@@ -72,27 +75,27 @@ export class AdoptionSteps {
 
   /** Called after each poll of the server: undoes what an abandoned adoption left. */
   observe(): void {
-    const { clock, store, log } = this.options;
+    const { clock, store, log } = this.#options;
     const { durable, memory: { adoption } } = store.current;
-    if (adoption === null || this.restoring) return;
+    if (adoption === null || this.#restoring) return;
     const finished = isManaged(durable);
     const abandoned = (adoption.semiSync !== null || adoption.restarting) &&
-      clock.now() - this.steppedAt >= abandonedMs;
+      clock.now() - this.#steppedAt >= abandonedMs;
     if (!finished && !abandoned) return;
-    this.restoring = true;
-    (finished ? store.remember({ adoption: null }) : this.enqueue({ step: "restore" }))
+    this.#restoring = true;
+    (finished ? store.remember({ adoption: null }) : this.#enqueue({ step: "restore" }))
       .catch((error) => log.write("error", `Cannot end the adoption: ${messageOf(error)}`, {}))
-      .finally(() => this.restoring = false);
+      .finally(() => this.#restoring = false);
   }
 
-  private enqueue(step: AdoptionStep): Promise<Returned<"adoption.step">> {
-    const touch = () => this.steppedAt = this.options.clock.now();
+  #enqueue(step: AdoptionStep): Promise<Returned<"adoption.step">> {
+    const touch = () => this.#steppedAt = this.#options.clock.now();
     touch();
-    return this.queued(() => this.run(step).finally(touch));
+    return this.#queued(() => this.#run(step).finally(touch));
   }
 
-  private async run(step: AdoptionStep): Promise<Returned<"adoption.step">> {
-    const { adopting, store, protocol } = this.options;
+  async #run(step: AdoptionStep): Promise<Returned<"adoption.step">> {
+    const { adopting, store, protocol } = this.#options;
     if (step.step === "tables") return { tables: await adopting.replica.countTables() };
     if (protocol.witness) return {};
     if (isManaged(store.current.durable)) {
@@ -100,27 +103,27 @@ export class AdoptionSteps {
       if (step.step === "fence" || step.step === "errant" || step.step === "restore") return {};
       throw new Error("it has joined a cluster meanwhile");
     }
-    const answer = await this.change(step);
+    const answer = await this.#change(step);
     // The protocol decides by the last poll.
-    if (step.step !== "lead") await this.poll();
+    if (step.step !== "lead") await this.#poll();
     return answer ?? {};
   }
 
-  private async change(
+  async #change(
     step: Exclude<AdoptionStep, { step: "tables" }>,
   ): Promise<Returned<"adoption.step"> | void> {
-    const { adopting: { primary } } = this.options;
+    const { adopting: { primary } } = this.#options;
     switch (step.step) {
       case "primary": {
-        const semiSync = this.journal.semiSync ?? semiSyncSettingsOf(await this.poll());
-        await this.write({ semiSync });
-        await this.options.store.remember({ errant: "" });
+        const semiSync = this.#journal.semiSync ?? semiSyncSettingsOf(await this.#poll());
+        await this.#write({ semiSync });
+        await this.#options.store.remember({ errant: "" });
         return await primary.prepare(step.k, step.servers.map((id) => ({ id, since: 0 })));
       }
       case "replica":
-        return await this.attach(step);
+        return await this.#attach(step);
       case "errant": {
-        const { store } = this.options;
+        const { store } = this.#options;
         const errant = gtidPositions.union(
           position(store.current.memory.errant),
           position(step.gtids),
@@ -130,21 +133,21 @@ export class AdoptionSteps {
       case "mark":
         return await primary.mark(step.k, { cluster: step.cluster, term: ADOPTED_TERM });
       case "lead":
-        return await this.lead(step);
+        return await this.#lead(step);
       case "restore":
-        return await this.restore();
+        return await this.#restore();
       case "fence":
-        return await this.fence();
+        return await this.#fence();
     }
   }
 
-  private async attach(
+  async #attach(
     step: AdoptionStep & { step: "replica" },
   ): Promise<Returned<"adoption.step">> {
     const { source, acknowledge, keepStopped = false } = step;
-    const { adopting: { replica }, protocol, store } = this.options;
+    const { adopting: { replica }, protocol, store } = this.#options;
     await replica.setReadOnly();
-    const { replication } = await this.poll();
+    const { replication } = await this.#poll();
     if (keepStopped) {
       await store.remember({ threads: withStoppedHeld(store.current.memory.threads) });
     }
@@ -154,39 +157,39 @@ export class AdoptionSteps {
           "its applier has an UNTIL condition: let it finish, or start it without one",
         );
       }
-      const unverified = this.journal.unverified || replication === null;
-      await this.write({ restarting: true, unverified });
+      const unverified = this.#journal.unverified || replication === null;
+      await this.#write({ restarting: true, unverified });
       await replica.attach({ source, acknowledge, replica: { id: protocol.id, since: 0 } });
-      await this.write({ restarting: false });
+      await this.#write({ restarting: false });
     }
-    return { unverified: this.journal.unverified };
+    return { unverified: this.#journal.unverified };
   }
 
-  private async lead({ k, cluster }: AdoptionStep & { step: "lead" }): Promise<void> {
-    const { adopting, deliverLocally, protocol: { id }, store } = this.options;
+  async #lead({ k, cluster }: AdoptionStep & { step: "lead" }): Promise<void> {
+    const { adopting, deliverLocally, protocol: { id }, store } = this.#options;
     await adopting.primary.protect(k);
-    await this.poll();
+    await this.#poll();
     const message = { kind: "bootstrapStart", cluster, first: id } as const;
     const { member } = store.current.durable;
     const answer = await deliverLocally({ cluster: null, from: id, member, to: id, message });
     if (answer.kind === "verdict" && answer.refused !== null) throw new Error(answer.refused);
     // Before the command reports success: a primary must not start writable after a failover.
-    await this.options.database.prepare(true);
+    await this.#options.database.prepare(true);
   }
 
-  private async restore(): Promise<void> {
-    const { adopting: { primary, replica }, log } = this.options;
-    const { semiSync, restarting } = this.journal;
+  async #restore(): Promise<void> {
+    const { adopting: { primary, replica }, log } = this.#options;
+    const { semiSync, restarting } = this.#journal;
     if (semiSync === null && !restarting) return;
     if (semiSync !== null) await primary.restore(semiSync);
     if (restarting) await replica.startThreads();
-    await this.write({ semiSync: null, restarting: false });
+    await this.#write({ semiSync: null, restarting: false });
     const what = restarting ? "started replication again" : "restored the semi-sync settings";
     log.write("warning", `The adoption did not finish: ${what}`, {});
   }
 
-  private async fence(): Promise<void> {
-    const { database, vip, store } = this.options;
+  async #fence(): Promise<void> {
+    const { database, vip, store } = this.#options;
     const fenced = await database.fence(fenceMs);
     if (fenced.kind !== "closed") throw new Error(`cannot make it read-only: ${fenced.reason}`);
     if (isManaged(store.current.durable)) return;
@@ -195,8 +198,8 @@ export class AdoptionSteps {
   }
 
   /** Facts that were read after this call began. */
-  private async poll(): Promise<ServerFacts> {
-    const { watch, clock } = this.options;
+  async #poll(): Promise<ServerFacts> {
+    const { watch, clock } = this.#options;
     const begunAt = clock.now();
     watch.changed();
     watch.pollNow();
@@ -206,12 +209,12 @@ export class AdoptionSteps {
     return facts;
   }
 
-  private get journal(): AdoptionJournal {
-    return this.options.store.current.memory.adoption ?? emptyJournal;
+  get #journal(): AdoptionJournal {
+    return this.#options.store.current.memory.adoption ?? emptyJournal;
   }
 
-  private write(change: Partial<AdoptionJournal>): Promise<void> {
-    return this.options.store.remember({ adoption: { ...this.journal, ...change } });
+  #write(change: Partial<AdoptionJournal>): Promise<void> {
+    return this.#options.store.remember({ adoption: { ...this.#journal, ...change } });
   }
 }
 

@@ -48,54 +48,57 @@ const deadlineMs = 1_000;
 const repeatMs = 750;
 
 export class Feed implements Disposable {
-  private readonly listeners = new Set<(snapshot: Snapshot) => void>();
-  private polling: Polling | null = null;
-  private cached: { readonly snapshot: Promise<Snapshot>; untilMs: number } | null = null;
+  readonly #options: FeedOptions;
+  readonly #listeners = new Set<(snapshot: Snapshot) => void>();
+  #polling: Polling | null = null;
+  #cached: { readonly snapshot: Promise<Snapshot>; untilMs: number } | null = null;
 
-  constructor(private readonly options: FeedOptions) {}
+  constructor(options: FeedOptions) {
+    this.#options = options;
+  }
 
   /** Concurrent callers share one round of calls, and its result is reused briefly. */
   current(): Promise<Snapshot> {
-    const { clock } = this.options;
-    if (this.cached !== null && clock.now() < this.cached.untilMs) return this.cached.snapshot;
+    const { clock } = this.#options;
+    if (this.#cached !== null && clock.now() < this.#cached.untilMs) return this.#cached.snapshot;
     const cached = {
       untilMs: Infinity,
-      snapshot: this.gather().finally(() => cached.untilMs = clock.now() + pollMs),
+      snapshot: this.#gather().finally(() => cached.untilMs = clock.now() + pollMs),
     };
-    this.cached = cached;
+    this.#cached = cached;
     return cached.snapshot;
   }
 
   /** Makes the effect of a change visible to the next request. */
   invalidate(): void {
-    this.cached = null;
+    this.#cached = null;
   }
 
   /** Returns the function that ends the subscription. */
   subscribe(listener: (snapshot: Snapshot) => void): () => void {
-    this.listeners.add(listener);
-    this.polling ??= new Polling(this.options, (snapshot) => {
-      for (const subscriber of this.listeners) subscriber(snapshot);
+    this.#listeners.add(listener);
+    this.#polling ??= new Polling(this.#options, (snapshot) => {
+      for (const subscriber of this.#listeners) subscriber(snapshot);
     });
-    if (this.polling.last !== null) listener(this.polling.last);
+    if (this.#polling.last !== null) listener(this.#polling.last);
     return () => {
-      this.listeners.delete(listener);
-      if (this.listeners.size === 0) this[Symbol.dispose]();
+      this.#listeners.delete(listener);
+      if (this.#listeners.size === 0) this[Symbol.dispose]();
     };
   }
 
   [Symbol.dispose](): void {
-    this.polling?.stop();
-    this.polling = null;
+    this.#polling?.stop();
+    this.#polling = null;
   }
 
-  private async gather(): Promise<Snapshot> {
-    const { cluster } = this.options;
+  async #gather(): Promise<Snapshot> {
+    const { cluster } = this.#options;
     const gathered = await gatherCluster(cluster, deadlineMs);
     const members = await Promise.all(
-      gathered.nodes.map((answer) => readMember(this.options, answer)),
+      gathered.nodes.map((answer) => readMember(this.#options, answer)),
     );
-    const document = documentOf(this.options, gathered, members);
+    const document = documentOf(this.#options, gathered, members);
     return { gathered, document, text: JSON.stringify(document) };
   }
 }

@@ -203,7 +203,8 @@ async function compareGtids(
   if (id === primary) return { executed, retrieved, missing: "", extra: "" };
   const status = primary === null ? null : await statusOrNull(cluster, primary, deadlineMs);
   if (status?.mysql.state !== "ALIVE") return { executed, retrieved, missing: null, extra: null };
-  const [own, theirs] = [parse(executed), parse(status.mysql.executed)];
+  const own = parse(executed);
+  const theirs = parse(status.mysql.executed);
   // The two sets are from different polls, so a replica can seem ahead by what it has just retrieved.
   const replicated = subtract(parse(retrieved), parse(errant));
   const extra = formatLine(subtract(subtract(own, theirs), replicated));

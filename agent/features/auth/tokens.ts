@@ -91,7 +91,10 @@ export class Tokens implements Disposable {
           `${file.path} is damaged; the tokens are fetched from the other members`,
           {},
         );
-      } else [tokens.#stored, tokens.#written] = [stored, encodeTokens(stored)];
+      } else {
+        tokens.#stored = stored;
+        tokens.#written = encodeTokens(stored);
+      }
     } catch (error) {
       tokens.#unusable = `Access tokens are disabled on ${options.self}: ${messageOf(error)}`;
       log.write("error", tokens.#unusable, {});

@@ -31,60 +31,66 @@ const polledMs = 100;
 const firstRetryMs = 5_000;
 
 export class BinaryLogCheck {
-  private suspected: string | undefined;
-  private deleted: DeletedLogs | null = null;
-  private index = { key: "", path: "" };
+  readonly #options: BinaryLogCheckOptions;
+  #suspected: string | undefined;
+  #deleted: DeletedLogs | null = null;
+  #index = { key: "", path: "" };
   /** Each failed switchover may have delayed writes, so the intervals double. */
-  private retry = { at: 0, attempts: 0 };
+  #retry = { at: 0, attempts: 0 };
 
-  constructor(private readonly options: BinaryLogCheckOptions) {}
+  constructor(options: BinaryLogCheckOptions) {
+    this.#options = options;
+  }
 
   async run(): Promise<number | void> {
-    const { administration, facts, state, reportFindings } = this.options;
-    const report = () => reportFindings("binary logs", () => this.findings());
+    const { administration, facts, state, reportFindings } = this.#options;
+    const report = () => reportFindings("binary logs", () => this.#findings());
     if (facts() === null) return report();
     const applies = facts()?.logBin && isManaged(state().durable);
-    let deleted = applies ? await administration.deletedLogs((path) => this.realIndex(path)) : null;
-    const confirmed = deleted?.path === this.suspected;
-    this.suspected = deleted?.path;
+    let deleted = applies
+      ? await administration.deletedLogs((path) => this.#realIndex(path))
+      : null;
+    const confirmed = deleted?.path === this.#suspected;
+    this.#suspected = deleted?.path;
     if (deleted !== null && !confirmed) return confirmMs;
     if (deleted?.kind === "current") {
       // Without that file, only a rebuild repairs the server.
       const kept = await administration.keepLogNumber(deleted.path).then(() => true, () => false);
       if (!kept) deleted = { ...deleted, kind: "index" };
     }
-    this.deleted = deleted;
+    this.#deleted = deleted;
     report();
-    if (deleted === null) this.retry = { at: 0, attempts: 0 };
+    if (deleted === null) this.#retry = { at: 0, attempts: 0 };
     if (deleted === null || deleted.kind === "older") return;
     // The history takes the cause of the switchover from the next poll.
     if (state().server.healthWarning === null) return polledMs;
-    await this.switchOver();
+    await this.#switchOver();
   }
 
-  private findings(): readonly Finding[] {
-    const { role, server } = this.options.state();
-    if (this.suspected !== undefined && (server.health === "dead" || isStarting(server))) {
+  #findings(): readonly Finding[] {
+    const { role, server } = this.#options.state();
+    if (this.#suspected !== undefined && (server.health === "dead" || isStarting(server))) {
       const command = "xenon mysql rebuildme --force";
       const fix = `if MySQL does not start, run "${command}"`;
       const message = "binary logs of this server were deleted";
       return [{ name: "binlog_missing", message, fix, command }];
     }
-    return this.deleted ? [findingOf(this.deleted, role === "leader")] : [];
+    return this.#deleted ? [findingOf(this.#deleted, role === "leader")] : [];
   }
 
-  private async realIndex(reported: string): Promise<string> {
-    const { mysqlServer, state } = this.options;
+  async #realIndex(reported: string): Promise<string> {
+    const { mysqlServer, state } = this.#options;
     const key = JSON.stringify([state().server.incarnation, reported]);
-    if (key !== this.index.key) {
-      this.index = { key, path: await mysqlServer.binaryLogIndex(reported) };
+    if (key !== this.#index.key) {
+      this.#index = { key, path: await mysqlServer.binaryLogIndex(reported) };
     }
-    return this.index.path;
+    return this.#index.path;
   }
 
-  private async switchOver(): Promise<void> {
-    const { protocol, clock, log, peers } = this.options;
-    const [state, { at, attempts }] = [this.options.state(), this.retry];
+  async #switchOver(): Promise<void> {
+    const { protocol, clock, log, peers } = this.#options;
+    const state = this.#options.state();
+    const { at, attempts } = this.#retry;
     if (state.role !== "leader" || state.paused || clock.now() < at) return;
     const able = successorsOf(protocol, state, clock.now())
       .filter(({ id, refused }) => refused === null && !state.replies[id]?.healthWarning);
@@ -93,7 +99,7 @@ export class BinaryLogCheck {
     log.write("warning", `Switching over to ${target}, because the binary log was deleted`, {});
     const failure = await askToLead(peers, target, 3 * protocol.transferMs);
     if (failure !== null) log.write("warning", `The switchover failed: ${failure}`, {});
-    this.retry = { at: clock.now() + firstRetryMs * 2 ** attempts, attempts: attempts + 1 };
+    this.#retry = { at: clock.now() + firstRetryMs * 2 ** attempts, attempts: attempts + 1 };
   }
 }
 

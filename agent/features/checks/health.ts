@@ -46,26 +46,29 @@ const readOnlyPending: Finding = {
 };
 
 export class Health {
-  private replication = new ReplicationChecks();
-  private readonly durations = new Durations<"installing" | "lacking">();
-  private diskAt = -Infinity;
-  private readonly bySource = new Map<string, () => readonly Finding[]>();
+  readonly #options: HealthOptions;
+  #replication = new ReplicationChecks();
+  readonly #durations = new Durations<"installing" | "lacking">();
+  #diskAt = -Infinity;
+  readonly #bySource = new Map<string, () => readonly Finding[]>();
   /** When each message was last true, oldest first. */
-  private readonly logged = new Map<string, number>();
+  readonly #logged = new Map<string, number>();
 
-  constructor(private readonly options: HealthOptions) {}
+  constructor(options: HealthOptions) {
+    this.#options = options;
+  }
 
   /** Each message includes its fix. MySQL's own error replaces a comparison with the same result. */
   get warnings(): readonly Finding[] {
-    const own = new Set(this.bySource.get("server")?.().map(({ name }) => name));
-    return [...this.bySource].flatMap(([source, findings]) =>
+    const own = new Set(this.#bySource.get("server")?.().map(({ name }) => name));
+    return [...this.#bySource].flatMap(([source, findings]) =>
       findings().filter(({ name }) => source !== "members" || !own.has(name))
     );
   }
 
   /** The name that heartbeat replies carry. Those on which the leader acts come first. */
   get heartbeatWarning(): string | null {
-    const now = this.options.clock.now();
+    const now = this.#options.clock.now();
     const { warnings } = this;
     const counted = warnings.filter(({ countsAt = 0 }) => now >= countsAt);
     const first =
@@ -78,37 +81,38 @@ export class Health {
   /** Evaluates one poll of MySQL. Null means that it did not respond, which is reported elsewhere. */
   evaluate(facts: ServerFacts | null): void {
     if (facts === null) {
-      this.replication = new ReplicationChecks();
+      this.#replication = new ReplicationChecks();
       this.found("data", []);
       return this.found("server", []);
     }
-    const { protocol, clock } = this.options;
-    const [state, now] = [this.options.state(), clock.now()];
+    const { protocol, clock } = this.#options;
+    const state = this.#options.state();
+    const now = clock.now();
     const replicates = state.role === "follower" && state.leader !== null &&
       state.following !== null && !isHeld(facts);
     // The agent installs the plugins when the server first needs them.
     const lacksPlugin = !facts.semiSyncSource.installed || !facts.semiSyncReplica.installed;
     const data = [...checkData(protocol, state, facts.purged)];
-    const since = this.durations.update([
+    const since = this.#durations.update([
       ...lacksPlugin && state.following?.acknowledge ? ["installing" as const] : [],
       ...data.length > 0 ? ["lacking" as const] : [],
     ], now);
     this.found("server", [
-      ...this.replication.threads(facts, now, replicates ? leaderOf(protocol, state) : null),
+      ...this.#replication.threads(facts, now, replicates ? leaderOf(protocol, state) : null),
       ...checkServer(withoutClosedLog(facts, state), now - since("installing") > installMs),
       ...isLeading(state) && now - state.since > cleanupMs ? checkForeignChannel(facts) : [],
-      ...this.replication.history(facts, now),
+      ...this.#replication.history(facts, now),
       ...facts.readOnlyPending ? [readOnlyPending] : [],
     ]);
     const recent = state.role === "leader" && now - since("lacking") < inTransitMs;
     this.found("data", recent ? [] : data);
-    if (now - this.diskAt >= diskEveryMs) void this.checkDisk(now);
+    if (now - this.#diskAt >= diskEveryMs) void this.#checkDisk(now);
   }
 
-  private async checkDisk(now: number): Promise<void> {
-    this.diskAt = now;
+  async #checkDisk(now: number): Promise<void> {
+    this.#diskAt = now;
     // A disk that fails shows in MySQL's own responses.
-    const full = await this.options.server.scarceDataDirectory().catch(() => null);
+    const full = await this.#options.server.scarceDataDirectory().catch(() => null);
     this.found("disk", full === null ? [] : [{ name: "disk_nearly_full", ...diskFull(full) }]);
   }
 
@@ -117,17 +121,17 @@ export class Health {
     const warnings = () =>
       (typeof findings === "function" ? findings() : findings)
         .map((finding) => ({ ...finding, message: describe(finding), fix: null }));
-    this.bySource.set(source, warnings);
-    const { clock, log } = this.options;
+    this.#bySource.set(source, warnings);
+    const { clock, log } = this.#options;
     for (const { name, message, countsAt } of warnings()) {
-      const last = this.logged.get(message) ?? -Infinity;
-      this.logged.delete(message);
-      this.logged.set(message, clock.now());
+      const last = this.#logged.get(message) ?? -Infinity;
+      this.#logged.delete(message);
+      this.#logged.set(message, clock.now());
       if (clock.now() - last < relogMs) continue;
       const prefix = countsAt === Infinity ? "Health warning" : "The next failover is at risk";
       log.write("warning", `${prefix}: ${message}`, { trouble: name });
-      const [oldest = ""] = this.logged.keys();
-      if (this.logged.size > loggedMax) this.logged.delete(oldest);
+      const [oldest = ""] = this.#logged.keys();
+      if (this.#logged.size > loggedMax) this.#logged.delete(oldest);
     }
   }
 }

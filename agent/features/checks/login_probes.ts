@@ -66,7 +66,8 @@ export class LoginProbes {
 
   #targets(): readonly LoginTarget[] {
     const { protocol: { id }, state, facts } = this.#options;
-    const [own, { membership }] = [facts(), state().durable];
+    const own = facts();
+    const { membership } = state().durable;
     if (own === null || membership === null) return [];
     // The account of a former member is locked.
     if (memberOf(membership, id) === undefined) return [{ kind: "agent", id }];

@@ -34,17 +34,20 @@ const replicaReadersMs = 15_000;
  * unmanaged replicas read this server's binary log.
  */
 export class MemberProbes {
-  private readonly conflicts = new Durations<string>();
-  private readonly acknowledgers = new Durations<number>();
+  readonly #options: MemberProbesOptions;
+  readonly #conflicts = new Durations<string>();
+  readonly #acknowledgers = new Durations<number>();
   /** Consecutive runs in which this server lacked transactions that the primary has purged. */
-  private lacking = 0;
-  private readonly readers = new ReaderTracker();
-  private readersAt = -Infinity;
+  #lacking = 0;
+  readonly #readers = new ReaderTracker();
+  #readersAt = -Infinity;
 
-  constructor(private readonly options: MemberProbesOptions) {}
+  constructor(options: MemberProbesOptions) {
+    this.#options = options;
+  }
 
   async run(found: (findings: readonly Finding[]) => void): Promise<void> {
-    const { protocol, clock, peers, state, nodeInfo, administration } = this.options;
+    const { protocol, clock, peers, state, nodeInfo, administration } = this.#options;
     const { membership } = state().durable;
     if (membership === null || memberOf(membership, protocol.id) === undefined) return found([]);
     const request = { self: protocol.id, nodeInfo, peers, deadlineMs: 2_000 };
@@ -60,21 +63,23 @@ export class MemberProbes {
     const sessions = waitsForAcks ? await administration.acknowledgers().catch(() => []) : [];
     const statuses = await Promise.all(others.map(({ id }) => statusOrNull(peers, id, 2_000)));
     const responded = statuses.filter((status) => status !== null);
-    this.options.onStatuses?.(responded);
-    const [self, primary, at] = [nodeInfo(), leaderOf(protocol, state()), clock.now()];
+    this.#options.onStatuses?.(responded);
+    const self = nodeInfo();
+    const primary = leaderOf(protocol, state());
+    const at = clock.now();
     found([
-      ...ownConflicts(self, others, { durations: this.conflicts, at }),
+      ...ownConflicts(self, others, { durations: this.#conflicts, at }),
       ...checkReachable(protocol.id, responded),
       ...checkUpgrade(self, others, primary),
-      ...this.checkPurged(self, others.find(({ id }) => id === primary)),
-      ...checkAcknowledgers(sessions, uuids, { durations: this.acknowledgers, at }),
+      ...this.#checkPurged(self, others.find(({ id }) => id === primary)),
+      ...checkAcknowledgers(sessions, uuids, { durations: this.#acknowledgers, at }),
     ]);
-    await this.trackReaders(uuids);
-    await this.rememberNames(membership.members, others);
+    await this.#trackReaders(uuids);
+    await this.#rememberNames(membership.members, others);
   }
 
-  private async rememberNames(members: readonly { id: string }[], nodes: readonly NodeInfo[]) {
-    const { store } = this.options;
+  async #rememberNames(members: readonly { id: string }[], nodes: readonly NodeInfo[]) {
+    const { store } = this.#options;
     const { hostNames: before = {} } = store.current.memory;
     const hostNames = Object.fromEntries(members.flatMap(({ id }) => {
       const name = nodes.find((node) => node.id === id)?.config?.hostName ?? before[id];
@@ -84,28 +89,28 @@ export class MemberProbes {
   }
 
   /** Waits for a second run, because transactions that were just purged may be in transit. */
-  private checkPurged(self: NodeInfo, primary: NodeInfo | undefined): readonly Finding[] {
-    const { protocol, state } = this.options;
+  #checkPurged(self: NodeInfo, primary: NodeInfo | undefined): readonly Finding[] {
+    const { protocol, state } = this.#options;
     const { errant, health } = state().server;
     const missing = primary === undefined || self.server === null || errant || health !== "alive"
       ? EMPTY_POSITION
       : protocol.positions.subtract(position(primary.purged), position(self.held));
-    this.lacking = missing === EMPTY_POSITION ? 0 : this.lacking + 1;
-    return primary && this.lacking >= 2 ? [purgedOnPrimary("this node", missing, primary.id)] : [];
+    this.#lacking = missing === EMPTY_POSITION ? 0 : this.#lacking + 1;
+    return primary && this.#lacking >= 2 ? [purgedOnPrimary("this node", missing, primary.id)] : [];
   }
 
-  private async trackReaders(members: readonly (string | null)[]): Promise<void> {
-    const { protocol, clock, state, administration, store } = this.options;
+  async #trackReaders(members: readonly (string | null)[]): Promise<void> {
+    const { protocol, clock, state, administration, store } = this.#options;
     const at = clock.now();
-    const recent = state().role !== "leader" && at - this.readersAt < replicaReadersMs;
+    const recent = state().role !== "leader" && at - this.#readersAt < replicaReadersMs;
     if (protocol.witness || recent) return;
     // While the server is down the list stays as it is, for a rewind.
     const sessions = await administration.readers().catch(() => null);
     if (sessions === null) return;
-    this.readersAt = at;
+    this.#readersAt = at;
     const { readers: before = [], standbys = [] } = store.current.memory;
     const managed = [...members, ...standbys.flatMap(({ serverUuid }) => serverUuid ?? [])];
-    const readers = this.readers.next(before, sessions, { members: managed, at });
+    const readers = this.#readers.next(before, sessions, { members: managed, at });
     if (JSON.stringify(readers) !== JSON.stringify(before)) await store.remember({ readers });
   }
 }

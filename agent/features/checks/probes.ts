@@ -39,13 +39,15 @@ export class HealthProbes {
       options;
     const add = (intervalMs: number, run: PeriodicOptions["run"], spreadMs = seed % firstMs) =>
       this.#tasks.push([new Periodic({ clock, run, intervalMs }), firstMs + spreadMs]);
-    const [logins, members] = [new LoginProbes(options), new MemberProbes(options)];
+    const logins = new LoginProbes(options);
+    const members = new MemberProbes(options);
     add(5_000, () => members.run((findings) => reportFindings("members", findings)));
     if (!protocol.witness) {
       add(20_000, () => logins.run((findings) => reportFindings("logins", findings)));
       add(expiryProbeMs, () => probePasswordExpiry(options));
     }
-    const [locks, binaryLogs] = [new LockCheck(), new BinaryLogCheck(options)];
+    const locks = new LockCheck();
+    const binaryLogs = new BinaryLogCheck(options);
     add(2_500, async () => {
       const { incarnation } = state().server;
       const of = isLeading(state()) ? "primary" : "applier";

@@ -45,7 +45,8 @@ import { readPidFile } from "../../../mysql/server/server_process.ts";
 const programMs = 5_000;
 const reachMs = 2_000;
 /** Timeouts for a scan of all tables. A remote call must return within 30 s. */
-export const [localScanMs, remoteScanMs] = [60_000, 5_000];
+export const localScanMs = 60_000;
+export const remoteScanMs = 5_000;
 
 /** Reads the facts in parallel, because some reads are slow. */
 export async function readHostFacts(config: Config, scanMs = localScanMs): Promise<HostFacts> {
@@ -115,7 +116,8 @@ export function promotionCheck(config: Config): () => Promise<readonly Finding[]
 
 async function checkPromotion(config: Config): Promise<readonly Finding[]> {
   if (!mayLead(config)) return [];
-  const [{ vip }, commands] = [config, await checkConfigured(config)];
+  const { vip } = config;
+  const commands = await checkConfigured(config);
   if (vip === null) return commands;
   // A program that was only slow is not missing.
   const addressPrograms = (await missingHelpers(vip, run))

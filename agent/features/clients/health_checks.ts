@@ -31,12 +31,15 @@ const replicasMs = 1_000;
 const replicasAgeMsMax = 15_000;
 
 export class HealthChecks {
-  private waiting = 0;
-  private status: { readonly at: number; readonly value: NodeStatus } | null = null;
-  private replicas = { at: -Infinity, statuses: [] as readonly NodeStatus[] };
-  private askedAt = -Infinity;
+  readonly #options: HealthCheckOptions;
+  #waiting = 0;
+  #status: { readonly at: number; readonly value: NodeStatus } | null = null;
+  #replicas = { at: -Infinity, statuses: [] as readonly NodeStatus[] };
+  #askedAt = -Infinity;
 
-  constructor(private readonly options: HealthCheckOptions) {}
+  constructor(options: HealthCheckOptions) {
+    this.#options = options;
+  }
 
   serves({ pathname, search }: URL): boolean {
     return ["/reader", "/drained"].includes(pathname) ||
@@ -44,26 +47,26 @@ export class HealthChecks {
   }
 
   async serve(request: CheckRequest): Promise<HttpReply> {
-    const reason = await this.whyNot(request);
+    const reason = await this.#whyNot(request);
     return reason === null
       ? jsonReply(200, { ok: true })
       : jsonReply(503, { ok: false, because: reason });
   }
 
-  private whyNot(request: CheckRequest): Promise<string | null> | string | null {
+  #whyNot(request: CheckRequest): Promise<string | null> | string | null {
     const { url } = request;
-    if (url.pathname === "/primary") return this.primary(request);
+    if (url.pathname === "/primary") return this.#primary(request);
     if (url.pathname === "/drained") {
-      return this.options.traffic.phase === "readOnly"
+      return this.#options.traffic.phase === "readOnly"
         ? null
         : "no switchover has drained this node";
     }
     const lagMax = secondsOf(url, "max-lag") ?? Infinity;
-    const isPrimary = this.options.node.isWritable() || this.ownStatus().readOnlyPrimary === true;
+    const isPrimary = this.#options.node.isWritable() || this.#ownStatus().readOnlyPrimary === true;
     if (url.pathname === "/replica" || !isPrimary) {
-      return whyNoReplica(this.ownStatus(), lagMax);
+      return whyNoReplica(this.#ownStatus(), lagMax);
     }
-    const replica = this.replicaStatuses().find((status) => whyNoReplica(status, lagMax) === null);
+    const replica = this.#replicaStatuses().find((status) => whyNoReplica(status, lagMax) === null);
     return replica === undefined ? null : `this node is the primary, and ${replica.id} takes reads`;
   }
 
@@ -71,8 +74,8 @@ export class HealthChecks {
    * With `http-check send-state`, HAProxy reports the state that it assumes. While that is right, the
    * reply is held back, so that HAProxy learns of a change at once rather than at its next check.
    */
-  private async primary({ url, headers, remote }: CheckRequest): Promise<string | null> {
-    const { node, traffic } = this.options;
+  async #primary({ url, headers, remote }: CheckRequest): Promise<string | null> {
+    const { node, traffic } = this.#options;
     const drains = url.searchParams.has("drain");
     const whyNot = () =>
       whyNoPrimary(node) ??
@@ -82,52 +85,52 @@ export class HealthChecks {
     const [, assumed] = /^(UP|DOWN);/.exec(headers.get("x-haproxy-server-state") ?? "") ?? [];
     if (drains && whyNot() === null) traffic.recordAnswer(remote, true);
     if (assumed !== undefined && waitMs > 0) {
-      await this.until(() => (whyNot() === null) !== (assumed === "UP"), waitMs);
+      await this.#until(() => (whyNot() === null) !== (assumed === "UP"), waitMs);
     }
     const reason = whyNot();
     if (drains) traffic.recordAnswer(remote, reason === null);
     return reason;
   }
 
-  private async until(changed: () => boolean, limitMs: number): Promise<void> {
-    if (changed() || this.waiting >= waitingMax) return;
-    const { traffic, clock } = this.options;
+  async #until(changed: () => boolean, limitMs: number): Promise<void> {
+    if (changed() || this.#waiting >= waitingMax) return;
+    const { traffic, clock } = this.#options;
     const { promise, resolve } = Promise.withResolvers<void>();
     const unlisten = traffic.listen(() => changed() && resolve());
     const cancel = clock.after(limitMs, resolve);
-    this.waiting++;
+    this.#waiting++;
     await promise;
-    this.waiting--;
+    this.#waiting--;
     unlisten();
     cancel();
   }
 
-  private ownStatus(): NodeStatus {
-    const { node, clock } = this.options;
-    if (this.status === null || clock.now() - this.status.at >= statusMs) {
-      this.status = { at: clock.now(), value: node.status() };
+  #ownStatus(): NodeStatus {
+    const { node, clock } = this.#options;
+    if (this.#status === null || clock.now() - this.#status.at >= statusMs) {
+      this.#status = { at: clock.now(), value: node.status() };
     }
-    return this.status.value;
+    return this.#status.value;
   }
 
   /** Empty until the first replies arrive: the primary then takes reads, which is always correct. */
-  private replicaStatuses(): readonly NodeStatus[] {
-    const now = this.options.clock.now();
-    if (now - this.askedAt >= replicasMs) {
-      this.askedAt = now;
-      void this.askReplicas();
+  #replicaStatuses(): readonly NodeStatus[] {
+    const now = this.#options.clock.now();
+    if (now - this.#askedAt >= replicasMs) {
+      this.#askedAt = now;
+      void this.#askReplicas();
     }
-    return now - this.replicas.at < replicasAgeMsMax ? this.replicas.statuses : [];
+    return now - this.#replicas.at < replicasAgeMsMax ? this.#replicas.statuses : [];
   }
 
-  private async askReplicas(): Promise<void> {
-    const { peers, clock } = this.options;
-    const { id, members } = this.ownStatus();
+  async #askReplicas(): Promise<void> {
+    const { peers, clock } = this.#options;
+    const { id, members } = this.#ownStatus();
     const others = members.filter((member) => member !== id);
     const statuses = await Promise.all(
       others.map((other) => statusOrNull(peers, other, replicasMs)),
     );
-    this.replicas = { at: clock.now(), statuses: statuses.filter((status) => status !== null) };
+    this.#replicas = { at: clock.now(), statuses: statuses.filter((status) => status !== null) };
   }
 }
 

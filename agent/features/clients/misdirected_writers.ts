@@ -10,7 +10,8 @@ import type { Database, Log } from "../../base/ports.ts";
 const watchMs = 300_000;
 const everyMs = 1_000;
 /** With many sessions a check is slow. If it finds nothing, a multiple of its duration passes. */
-const [pauseFactor, everyMsMax] = [50, 15_000];
+const pauseFactor = 50;
+const everyMsMax = 15_000;
 const reportEveryMs = 60_000;
 
 export interface MisdirectedWriterOptions {
@@ -22,42 +23,45 @@ export interface MisdirectedWriterOptions {
 }
 
 export class MisdirectedWriters {
-  private until = -Infinity;
-  private nextAt = -Infinity;
-  private reportedAt = -Infinity;
+  readonly #options: MisdirectedWriterOptions;
+  #until = -Infinity;
+  #nextAt = -Infinity;
+  #reportedAt = -Infinity;
 
-  constructor(private readonly options: MisdirectedWriterOptions) {}
+  constructor(options: MisdirectedWriterOptions) {
+    this.#options = options;
+  }
 
   wasPrimary(): void {
-    this.until = this.options.clock.now() + watchMs;
+    this.#until = this.#options.clock.now() + watchMs;
   }
 
   /** Call this after each poll of a read-only server. Never rejects. */
   async observe(): Promise<void> {
-    const { clock, database, managed } = this.options;
-    if (!managed() || clock.now() >= this.until || clock.now() < this.nextAt) return;
-    this.nextAt = Infinity;
+    const { clock, database, managed } = this.#options;
+    if (!managed() || clock.now() >= this.#until || clock.now() < this.#nextAt) return;
+    this.#nextAt = Infinity;
     const begunAt = clock.now();
     let factor = 0;
     try {
       const [first, ...others] = await database.closeRejectedWriters();
       if (first === undefined) return void (factor = pauseFactor);
-      this.report(
+      this.#report(
         `Closed ${plural(others.length + 1, "session")} that tried to write on this former ` +
           `primary, such as ${first.user}@${first.host}: check how that client finds the primary`,
       );
     } catch (error) {
-      this.report(`Cannot look for writers on this former primary: ${messageOf(error)}`);
+      this.#report(`Cannot look for writers on this former primary: ${messageOf(error)}`);
     } finally {
       const pauseMs = Math.min(everyMsMax, factor * (clock.now() - begunAt));
-      this.nextAt = clock.now() + Math.max(everyMs, pauseMs);
+      this.#nextAt = clock.now() + Math.max(everyMs, pauseMs);
     }
   }
 
-  private report(message: string): void {
-    const { clock, log } = this.options;
-    if (clock.now() - this.reportedAt < reportEveryMs) return;
-    this.reportedAt = clock.now();
+  #report(message: string): void {
+    const { clock, log } = this.#options;
+    if (clock.now() - this.#reportedAt < reportEveryMs) return;
+    this.#reportedAt = clock.now();
     log.write("warning", message, {});
   }
 }

@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { MisdirectedWriters } from "./misdirected_writers.ts";
 
 Deno.test("no session is closed once the agent no longer manages the server", async () => {
-  let [now, managed, checks] = [0, true, 0];
+  let now = 0;
+  let managed = true;
+  let checks = 0;
   const writers = new MisdirectedWriters({
     clock: { now: () => now },
     database: { closeRejectedWriters: () => (checks++, Promise.resolve([])) },
@@ -12,7 +14,8 @@ Deno.test("no session is closed once the agent no longer manages the server", as
   writers.wasPrimary();
   await writers.observe();
   assert.equal(checks, 1);
-  [now, managed] = [10_000, false];
+  now = 10_000;
+  managed = false;
   await writers.observe();
   assert.equal(checks, 1);
 });

@@ -19,7 +19,8 @@ function setUp() {
 
 Deno.test("a link works once, in time, and only on the agent that made it", async () => {
   const { state, sessions, other } = setUp();
-  const [first, second] = [await sessions.createLink(admin), await sessions.createLink(admin)];
+  const first = await sessions.createLink(admin);
+  const second = await sessions.createLink(admin);
   assert.equal(other.redeem(first), null);
   assert.deepEqual(sessions.redeem(first)?.grant, admin);
   assert.equal(sessions.redeem(first), null);
@@ -29,7 +30,8 @@ Deno.test("a link works once, in time, and only on the agent that made it", asyn
 
 Deno.test("many links of one user displace only that user's oldest", async () => {
   const { sessions } = setUp();
-  const [kept, oldest] = [await sessions.createLink(admin), await sessions.createLink(alice)];
+  const kept = await sessions.createLink(admin);
+  const oldest = await sessions.createLink(alice);
   for (let count = 0; count < 100; count++) await sessions.createLink(alice);
   assert.equal(sessions.redeem(oldest), null);
   assert.notEqual(sessions.redeem(kept), null);

@@ -30,7 +30,8 @@ const waitMs = 2_000;
 
 /** The first GTIDs of a set, as many as are committed at a time. */
 export function batchOf(gtids: string): string {
-  let [batch, room] = [emptySet, batchMax];
+  let batch = emptySet;
+  let room = batchMax;
   for (const [source, intervals] of parse(gtids).sources) {
     for (const { first, last } of intervals) {
       if (room === 0n) return formatLine(batch);
@@ -43,20 +44,23 @@ export function batchOf(gtids: string): string {
 }
 
 export class ErrantCalls {
+  readonly #options: ErrantCallsOptions;
   /** Two sessions must not wait for the same GTID. */
-  private readonly oneCommit = serialQueue();
-  private checksum: { readonly id: string; readonly result: Promise<Checksum> } | null = null;
+  readonly #oneCommit = serialQueue();
+  #checksum: { readonly id: string; readonly result: Promise<Checksum> } | null = null;
 
-  constructor(private readonly options: ErrantCallsOptions) {}
+  constructor(options: ErrantCallsOptions) {
+    this.#options = options;
+  }
 
   methods(): RpcMethods {
-    const server = () => this.options.administration.errant;
+    const server = () => this.#options.administration.errant;
     return serve({
-      "errant.report": (params) => refusing(() => this.report(params)),
-      "errant.commit": (params) => refusing(() => this.oneCommit(() => this.commit(params))),
-      "errant.clear": (params) => refusing(() => this.clear(params)),
+      "errant.report": (params) => refusing(() => this.#report(params)),
+      "errant.commit": (params) => refusing(() => this.#oneCommit(() => this.#commit(params))),
+      "errant.clear": (params) => refusing(() => this.#clear(params)),
       "errant.tables": ({ names, all }) => refusing(() => server().checksums.tables(names, all)),
-      "errant.checksum": (params) => refusing(() => this.checksumOf(params)),
+      "errant.checksum": (params) => refusing(() => this.#checksumOf(params)),
       "errant.unlock": () => {
         server().checksums.unlock();
         return {};
@@ -64,8 +68,8 @@ export class ErrantCalls {
     });
   }
 
-  private async report({ gtids }: Params<"errant.report">): Promise<wire.Report> {
-    const { tracker, refresh, administration } = this.options;
+  async #report({ gtids }: Params<"errant.report">): Promise<wire.Report> {
+    const { tracker, refresh, administration } = this.#options;
     if (gtids === undefined) {
       await refresh();
       return reportOf(tracker.known);
@@ -75,9 +79,9 @@ export class ErrantCalls {
     return reportOf(record.classified({ errant: gtids, errantRecord: record.emptyRecord }, found));
   }
 
-  private async commit({ gtids, node, automatic }: Params<"errant.commit">) {
-    const { administration: { errant: server }, config, tracker, log } = this.options;
-    const { term, cluster } = this.leadership();
+  async #commit({ gtids, node, automatic }: Params<"errant.commit">) {
+    const { administration: { errant: server }, config, tracker, log } = this.#options;
+    const { term, cluster } = this.#leadership();
     let has = await server.gtids();
     const wanted = automatic && !config.raft.reconcileErrant ? "" : gtids;
     const batch = batchOf(record.minus(wanted, has.executed, has.owned));
@@ -98,12 +102,12 @@ export class ErrantCalls {
       has = await server.gtids();
     }
     // A fence releases commits that no replica acknowledged, and those must not count.
-    if (this.leadership().term !== term) throw new Error("the primary changed meanwhile");
+    if (this.#leadership().term !== term) throw new Error("the primary changed meanwhile");
     return has;
   }
 
-  private leadership(): { readonly term: number; readonly cluster: string } {
-    const state = this.options.state();
+  #leadership(): { readonly term: number; readonly cluster: string } {
+    const state = this.#options.state();
     const { term, membership } = state.durable;
     if (state.role !== "leader" || !hasMarker(state) || state.transfer !== null || !membership) {
       throw new Error("this node is not the primary, or a switchover is under way");
@@ -111,8 +115,8 @@ export class ErrantCalls {
     return { term, cluster: membership.cluster };
   }
 
-  private async clear({ gtids, forced }: Params<"errant.clear">): Promise<wire.Report> {
-    const { tracker, log } = this.options;
+  async #clear({ gtids, forced }: Params<"errant.clear">): Promise<wire.Report> {
+    const { tracker, log } = this.#options;
     await tracker.change((known) => record.cleared(known, gtids));
     const message = forced
       ? `An operator accepted this server's data without verification, after ${gtids}`
@@ -121,14 +125,14 @@ export class ErrantCalls {
     return reportOf(tracker.known);
   }
 
-  private async checksumOf(
+  async #checksumOf(
     { id, ...request }: Params<"errant.checksum">,
   ): Promise<Checksum | null> {
-    const { administration, clock } = this.options;
-    if (this.checksum?.id !== id) {
-      this.checksum = { id, result: administration.errant.checksums.checksum(request) };
+    const { administration, clock } = this.#options;
+    if (this.#checksum?.id !== id) {
+      this.#checksum = { id, result: administration.errant.checksums.checksum(request) };
     }
-    const { result } = this.checksum;
+    const { result } = this.#checksum;
     return await Promise.race([result, atMost(waitMs, clock, result).then(() => null)]);
   }
 }

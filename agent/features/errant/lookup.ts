@@ -36,7 +36,8 @@ export async function lookUp(
     return { gtid, kind, at: times[index] ?? null, tables: [...tables], statement };
   });
   const harmless = formatLine(sets.harmless);
-  const [memory, data] = [formatLine(sets.memory), formatLine(sets.data)];
+  const memory = formatLine(sets.memory);
+  const data = formatLine(sets.data);
   const unreadable = minus(gtids, harmless, memory, data);
   if (unreadable !== "") {
     const statement = `(${refusal ?? "not in the binary log any more"})`;

@@ -31,30 +31,33 @@ const retryMs = 60_000;
 const failuresMax = 3;
 
 export class ApplierSizing {
-  private attempts = { run: "", done: false, failures: 0, nextAt: -Infinity };
-  private lastExecuted: string | null = null;
+  readonly #options: ApplierSizingOptions;
+  #attempts = { run: "", done: false, failures: 0, nextAt: -Infinity };
+  #lastExecuted: string | null = null;
 
-  constructor(private readonly options: ApplierSizingOptions) {}
+  constructor(options: ApplierSizingOptions) {
+    this.#options = options;
+  }
 
   /** Called after a poll of a member. Returns true if the facts are outdated. Never rejects. */
   async observe(facts: ServerFacts): Promise<boolean> {
-    const { clock, log, store, config } = this.options;
+    const { clock, log, store, config } = this.#options;
     const run = runOf(facts);
-    if (this.attempts.run !== run) {
+    if (this.#attempts.run !== run) {
       const done = config.mysql.applierWorkers === 0 || store.current.memory.applier?.run === run;
-      this.attempts = { run, done, failures: 0, nextAt: -Infinity };
+      this.#attempts = { run, done, failures: 0, nextAt: -Infinity };
     }
-    const attempts = this.attempts;
+    const attempts = this.#attempts;
     if (attempts.done || clock.now() < attempts.nextAt) return false;
-    const advanced = (this.lastExecuted ?? facts.executed) !== facts.executed;
-    this.lastExecuted = facts.executed;
+    const advanced = (this.#lastExecuted ?? facts.executed) !== facts.executed;
+    this.#lastExecuted = facts.executed;
     // Stopping an applier waits for its current transaction, and a vote would wait behind that.
     const stuck = facts.replication?.applier === "running" && !advanced &&
       !isEmpty(unapplied(facts));
-    if (stuck || !this.isSafeNow(facts)) return false;
+    if (stuck || !this.#isSafeNow(facts)) return false;
     attempts.nextAt = clock.now() + retryMs;
     try {
-      return await this.resize(facts);
+      return await this.#resize(facts);
     } catch (error) {
       attempts.done = ++attempts.failures >= failuresMax;
       log.write("warning", `Cannot size the replication applier: ${messageOf(error)}`, {});
@@ -64,23 +67,23 @@ export class ApplierSizing {
 
   /** Restores the values that the agent found, unless an operator has changed them since. */
   async restore(facts: ServerFacts): Promise<void> {
-    const { store, administration, readSettings } = this.options;
+    const { store, administration, readSettings } = this.#options;
     const { applier } = store.current.memory;
     if (applier?.run !== runOf(facts)) return;
     const settings = await readSettings(facts.version);
     await administration.changeReplication((now) => restoreApplier(now, settings, applier.changes));
   }
 
-  private async resize(facts: ServerFacts): Promise<boolean> {
-    const { administration, readSettings, store, log, config } = this.options;
-    const attempts = this.attempts;
+  async #resize(facts: ServerFacts): Promise<boolean> {
+    const { administration, readSettings, store, log, config } = this.#options;
+    const attempts = this.#attempts;
     const settings = await readSettings(facts.version);
     const changes = applierChanges(facts.version, settings, config.mysql.applierWorkers);
     attempts.done = changes.length === 0;
     if (attempts.done || settings.hasTemporaryTables) return false;
     let planned = false;
     await administration.changeReplication((now) => {
-      planned = runOf(now) === attempts.run && this.isSafeNow(now);
+      planned = runOf(now) === attempts.run && this.#isSafeNow(now);
       return planned ? resizeApplier(now, changes) : [];
     });
     attempts.nextAt = -Infinity;
@@ -93,9 +96,9 @@ export class ApplierSizing {
   }
 
   /** A running applier is restarted only while a writable primary is replicated normally. */
-  private isSafeNow(facts: ServerFacts): boolean {
-    const state = this.options.state();
-    if (this.options.busy() || state.durable.membership === null || !mayResize(facts)) {
+  #isSafeNow(facts: ServerFacts): boolean {
+    const state = this.#options.state();
+    if (this.#options.busy() || state.durable.membership === null || !mayResize(facts)) {
       return false;
     }
     if (facts.replication?.applier !== "running") return true;

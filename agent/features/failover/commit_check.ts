@@ -13,7 +13,8 @@ import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import type { Context } from "../context.ts";
 
 /** The reconciler restores changed settings in far less time and fewer polls. */
-const [correctionMs, correctionPolls] = [1_000, 4];
+const correctionMs = 1_000;
+const correctionPolls = 4;
 /** A series of polls ends after this long without another commit. So does the node's ineligibility. */
 const seriesGapMs = 30_000;
 
@@ -79,18 +80,21 @@ export type CommitCheckOptions = Pick<
 >;
 
 export class CommitCheck {
-  private memory = noCommits;
+  readonly #options: CommitCheckOptions;
+  #memory = noCommits;
   /** The term and the wait count to which the memory applies. */
-  private scope = "";
+  #scope = "";
 
-  constructor(private readonly options: CommitCheckOptions) {}
+  constructor(options: CommitCheckOptions) {
+    this.#options = options;
+  }
 
   /** Called with every poll. Null means that MySQL did not respond. */
   check(facts: ServerFacts | null): Pick<ServerView, "unacknowledged"> {
-    const { clock, reportFindings } = this.options;
-    this.memory = this.next(facts);
-    const { set } = this.memory;
-    const continues = continuesUnacknowledged(this.memory, clock.now());
+    const { clock, reportFindings } = this.#options;
+    this.#memory = this.#next(facts);
+    const { set } = this.#memory;
+    const continues = continuesUnacknowledged(this.#memory, clock.now());
     const message = `${truncate(set, 120)} completed without acknowledgements, and may exist ` +
       "only on this server";
     const fix = "let the replicas catch up before it is stopped or rebuilt";
@@ -99,17 +103,17 @@ export class CommitCheck {
     return found.length > 0 || continues ? { unacknowledged: { set, continues } } : {};
   }
 
-  private next(facts: ServerFacts | null): CommitMemory {
-    const { clock, protocol, store } = this.options;
-    const state = this.options.state();
+  #next(facts: ServerFacts | null): CommitMemory {
+    const { clock, protocol, store } = this.#options;
+    const state = this.#options.state();
     const { membership, lastLeader } = state.durable;
     const k = membership === null ? 0 : quorum(membership).k;
     const applies = k > 0 && store.current.memory.semiSyncCheck && lastLeader?.id === protocol.id;
     if (!applies) return noCommits;
     // After a fence, the result stands until the node follows another leader or is elected again.
     const scope = `${lastLeader.term} ${k}`;
-    const memory = scope === this.scope ? this.memory : noCommits;
-    this.scope = scope;
+    const memory = scope === this.#scope ? this.#memory : noCommits;
+    this.#scope = scope;
     if (facts === null || !isLeading(state) || state.transfer?.stage === "demoting") {
       return { ...memory, polls: [] };
     }

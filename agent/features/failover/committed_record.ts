@@ -15,23 +15,26 @@ export interface CommittedRecordOptions {
 
 /** Writes outside the Raft loop, so that a slow disk does not delay heartbeats. */
 export class CommittedRecord {
-  private nextAt = -Infinity;
-  private failed = false;
+  readonly #options: CommittedRecordOptions;
+  #nextAt = -Infinity;
+  #failed = false;
 
-  constructor(private readonly options: CommittedRecordOptions) {}
+  constructor(options: CommittedRecordOptions) {
+    this.#options = options;
+  }
 
   /** Called at every poll; writes only if the set has changed. */
   keep(committed: Position | undefined): void {
-    const { clock, store, log } = this.options;
-    if (committed === undefined || clock.now() < this.nextAt) return;
-    if (committed === store.current.durable.committed && !this.failed) return;
-    this.nextAt = Infinity;
+    const { clock, store, log } = this.#options;
+    if (committed === undefined || clock.now() < this.#nextAt) return;
+    if (committed === store.current.durable.committed && !this.#failed) return;
+    this.#nextAt = Infinity;
     store.saveDurable({ ...store.current.durable, committed }).then(() => {
-      this.failed = false;
+      this.#failed = false;
     }, (error) => {
       const message = `Cannot record the committed GTID set: ${messageOf(error)}`;
-      if (!this.failed) log.write("error", message, {});
-      this.failed = true;
-    }).finally(() => this.nextAt = clock.now() + writeEveryMs);
+      if (!this.#failed) log.write("error", message, {});
+      this.#failed = true;
+    }).finally(() => this.#nextAt = clock.now() + writeEveryMs);
   }
 }

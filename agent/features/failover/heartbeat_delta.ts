@@ -59,7 +59,8 @@ export function offer(envelope: unknown, { digest }: Baseline): unknown {
 export function abbreviate(envelope: unknown, baseline: Baseline): unknown {
   const abbreviated = mapSets(envelope, (text) => {
     if (typeof text !== "string" || text.length < charactersMin) return text;
-    const [set, base] = [text as Position, baseline.set];
+    const set = text as Position;
+    const base = baseline.set;
     const plus = subtract(set, base);
     const minus = contains(set, base) ? "" : subtract(base, set);
     return plus.length + minus.length < text.length ? { plus, minus } : text;

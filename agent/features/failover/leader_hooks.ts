@@ -33,30 +33,33 @@ export interface LeaderHooksOptions {
  * leadership. A slow stop for an old leadership always ends before the start for a new one.
  */
 export class LeaderHooks {
-  private readonly enqueue = serialQueue();
+  readonly #options: LeaderHooksOptions;
+  readonly #enqueue = serialQueue();
   /** Number of the current leadership. Number 0 makes the stop command run at agent startup too. */
-  private leadership = 0;
+  #leadership = 0;
   /** The leadership whose stop command is running or has succeeded. */
-  private stopped = -1;
+  #stopped = -1;
 
-  constructor(private readonly options: LeaderHooksOptions) {}
+  constructor(options: LeaderHooksOptions) {
+    this.#options = options;
+  }
 
   /** Begins a leadership, whose end will run the stop command. */
   begin(): void {
-    this.leadership++;
+    this.#leadership++;
   }
 
   /** Queues the start command. Rejects at once if the leadership ends. */
   async start(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    const { hooks, environment } = this.options;
+    const { hooks, environment } = this.#options;
     const over = Promise.withResolvers<never>();
     const giveUp = () => over.reject(signal.reason);
     signal.addEventListener("abort", giveUp, { once: true });
     try {
       await Promise.race([
         over.promise,
-        this.enqueue(async () => {
+        this.#enqueue(async () => {
           signal.throwIfAborted();
           await hooks.leaderStart(environment("leader"), { signal });
         }),
@@ -68,7 +71,7 @@ export class LeaderHooks {
 
   /** For a primary that was not promoted: runs a start command that adds an address which is missing. */
   addMissingAddress(signal: AbortSignal): void {
-    const { hooks, log } = this.options;
+    const { hooks, log } = this.#options;
     if (hooks.lacksAddress?.() !== true) return;
     this.start(signal).catch((error) => {
       if (!signal.aborted) log.write("error", messageOf(error), {});
@@ -79,14 +82,14 @@ export class LeaderHooks {
    * Runs the stop command without delaying the fence. After a failure, the next call runs it again.
    */
   stop(): void {
-    const { hooks, log, environment } = this.options;
-    if (this.stopped === this.leadership) return;
-    const leadership = this.leadership;
-    this.stopped = leadership;
+    const { hooks, log, environment } = this.#options;
+    if (this.#stopped === this.#leadership) return;
+    const leadership = this.#leadership;
+    this.#stopped = leadership;
     // Capture the environment now, because a later leadership has another term.
     const facts = environment("follower");
-    this.enqueue(() => hooks.leaderStop(facts)).catch((error) => {
-      if (this.stopped === leadership) this.stopped = leadership - 1;
+    this.#enqueue(() => hooks.leaderStop(facts)).catch((error) => {
+      if (this.#stopped === leadership) this.#stopped = leadership - 1;
       log.write("warning", `The leader-stop-command failed: ${messageOf(error)}`, {});
     });
   }

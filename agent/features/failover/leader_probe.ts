@@ -15,59 +15,62 @@ export type LeaderProbeOptions = Pick<Context, "config" | "post" | "clock" | "pe
 
 /** Active from the first heartbeat until `stop`. */
 export class LeaderProbe {
-  private cancel: () => void = () => {};
-  private probing = false;
-  private stopped = false;
+  readonly #options: LeaderProbeOptions;
+  #cancel: () => void = () => {};
+  #probing = false;
+  #stopped = false;
 
-  constructor(private readonly options: LeaderProbeOptions) {}
+  constructor(options: LeaderProbeOptions) {
+    this.#options = options;
+  }
 
   /** A heartbeat arrived: sleep until the next one is overdue. */
   heard(): void {
-    if (this.probing) return;
-    this.cancel();
-    this.wait();
+    if (this.#probing) return;
+    this.#cancel();
+    this.#wait();
   }
 
   stop(): void {
-    this.stopped = true;
-    this.cancel();
+    this.#stopped = true;
+    this.#cancel();
   }
 
-  private wait(): void {
+  #wait(): void {
     // Without a leader, sleep until `heard` is called.
-    if (this.stopped || this.leader() === null) return;
-    const waitMs = Math.max(probeEveryMs, this.untilOverdueMs());
-    this.cancel = this.options.clock.after(waitMs, () => {
-      this.probing = true;
-      this.probe().finally(() => {
-        this.probing = false;
-        this.wait();
+    if (this.#stopped || this.#leader() === null) return;
+    const waitMs = Math.max(probeEveryMs, this.#untilOverdueMs());
+    this.#cancel = this.#options.clock.after(waitMs, () => {
+      this.#probing = true;
+      this.#probe().finally(() => {
+        this.#probing = false;
+        this.#wait();
       });
     });
   }
 
   /** Time until the next heartbeat is overdue. */
-  private untilOverdueMs(): number {
-    const { clock, config, state } = this.options;
+  #untilOverdueMs(): number {
+    const { clock, config, state } = this.#options;
     const { leaderHeardAt } = state();
     return leaderHeardAt === null ? 0 : leaderHeardAt + 1.5 * config.raft.heartbeatMs - clock.now();
   }
 
-  private leader(): NodeId | null {
-    const state = this.options.state();
+  #leader(): NodeId | null {
+    const state = this.#options.state();
     return state.role === "follower" ? state.leader?.id ?? null : null;
   }
 
-  private async probe(): Promise<void> {
-    const { clock, peers, post } = this.options;
-    const id = this.leader();
-    if (id === null || this.untilOverdueMs() > 0) return;
+  async #probe(): Promise<void> {
+    const { clock, peers, post } = this.#options;
+    const id = this.#leader();
+    if (id === null || this.#untilOverdueMs() > 0) return;
     const answer = await callPeer(peers, id, {
       method: "node.ping",
       params: {},
       deadlineMs: probeMs,
     });
-    if ("failed" in answer && answer.failed.kind === "refused" && !this.stopped) {
+    if ("failed" in answer && answer.failed.kind === "refused" && !this.#stopped) {
       post({ kind: "peerGone", at: clock.now(), peer: id });
     }
   }

@@ -22,72 +22,75 @@ const transient = new Set(["refused", "timeout", "busy"]);
 type UnreadableAnswer = { readonly kind: "answer"; readonly message: string };
 
 export class RaftSender {
-  private readonly unanswered = new Map<NodeId, number>();
+  readonly #options: RaftSenderOptions;
+  readonly #unanswered = new Map<NodeId, number>();
   /** The failure that was last logged for each peer and kind of message. */
-  private readonly reported = new Map<string, string>();
-  private readonly baselines = new BaselineCache();
+  readonly #reported = new Map<string, string>();
+  readonly #baselines = new BaselineCache();
   /** The digest of the baseline that each follower has confirmed. */
-  private readonly confirmed = new Map<NodeId, unknown>();
+  readonly #confirmed = new Map<NodeId, unknown>();
 
-  constructor(private readonly options: RaftSenderOptions) {}
+  constructor(options: RaftSenderOptions) {
+    this.#options = options;
+  }
 
   async send(to: NodeId, message: Message): Promise<void> {
-    const { post, clock } = this.options;
+    const { post, clock } = this.#options;
     const isHeartbeat = message.kind === "heartbeat";
-    const unanswered = this.unanswered.get(to) ?? 0;
+    const unanswered = this.#unanswered.get(to) ?? 0;
     if (isHeartbeat && unanswered >= heartbeatsMax) return;
-    if (isHeartbeat) this.unanswered.set(to, unanswered + 1);
-    const answer = await this.exchange(to, message);
-    if (isHeartbeat) this.unanswered.set(to, (this.unanswered.get(to) ?? 1) - 1);
+    if (isHeartbeat) this.#unanswered.set(to, unanswered + 1);
+    const answer = await this.#exchange(to, message);
+    if (isHeartbeat) this.#unanswered.set(to, (this.#unanswered.get(to) ?? 1) - 1);
     if ("failed" in answer) {
       if (answer.failed.kind === "refused") post({ kind: "peerGone", at: clock.now(), peer: to });
-      if (!isExpected(answer.failed)) this.report(to, message, answer.failed);
+      if (!isExpected(answer.failed)) this.#report(to, message, answer.failed);
       return;
     }
     const decoded = decodeEnvelope(answer.ok);
     if (decoded.kind === "refused") {
-      return this.report(to, message, { kind: "answer", message: decoded.reason });
+      return this.#report(to, message, { kind: "answer", message: decoded.reason });
     }
-    this.reported.delete(`${to} ${message.kind}`);
+    this.#reported.delete(`${to} ${message.kind}`);
     post({ kind: "received", at: clock.now(), envelope: decoded.envelope, request: null });
   }
 
-  private async exchange(to: NodeId, message: Message): Promise<CallResult> {
-    const { peers, protocol, store } = this.options;
+  async #exchange(to: NodeId, message: Message): Promise<CallResult> {
+    const { peers, protocol, store } = this.#options;
     const { membership, member } = store.current.durable;
     const cluster = membership?.cluster ?? null;
     const envelope = encodeEnvelope({ cluster, from: protocol.id, member, to, message });
     const call = (params: unknown) =>
-      peers.call(to, { method: "raft.message", params }, { deadlineMs: this.timeoutMs(message) });
+      peers.call(to, { method: "raft.message", params }, { deadlineMs: this.#timeoutMs(message) });
     const baseline = message.kind === "heartbeat"
-      ? this.baselines.use(message.base.position)
+      ? this.#baselines.use(message.base.position)
       : null;
     if (baseline === null) return await call(envelope);
-    let answer = this.confirmed.get(to) === baseline.digest
+    let answer = this.#confirmed.get(to) === baseline.digest
       ? await call(abbreviate(envelope, baseline))
       : null;
     // A follower that has restarted no longer has the baseline.
     if (answer === null || ("failed" in answer && isError(answer.failed, "invalidParams"))) {
-      this.confirmed.delete(to);
+      this.#confirmed.delete(to);
       answer = await call(offer(envelope, baseline));
     }
     if ("failed" in answer) return answer;
-    this.confirmed.set(to, digestIn(answer.ok));
+    this.#confirmed.set(to, digestIn(answer.ok));
     return { ok: expand(answer.ok, baseline) };
   }
 
   /** Logs each kind of failure once, until the same kind of message gets through again. */
-  private report(to: NodeId, { kind }: Message, failure: CallFailure | UnreadableAnswer): void {
+  #report(to: NodeId, { kind }: Message, failure: CallFailure | UnreadableAnswer): void {
     const key = `${to} ${kind}`;
     const failed = "name" in failure ? `${failure.kind} ${String(failure.name)}` : failure.kind;
-    if (this.reported.get(key) === failed) return;
-    if (this.reported.size >= reportedMax) this.reported.clear();
-    this.reported.set(key, failed);
-    this.options.log.write("warning", `Cannot send "${kind}" to ${to}: ${failure.message}`, {});
+    if (this.#reported.get(key) === failed) return;
+    if (this.#reported.size >= reportedMax) this.#reported.clear();
+    this.#reported.set(key, failed);
+    this.#options.log.write("warning", `Cannot send "${kind}" to ${to}: ${failure.message}`, {});
   }
 
-  private timeoutMs(message: Message): Millis {
-    const { protocol } = this.options;
+  #timeoutMs(message: Message): Millis {
+    const { protocol } = this.#options;
     if (message.kind === "heartbeat" || message.kind === "preVote") return protocol.requestMs;
     // A refusal can follow the drain, so this waits as long as the operator's request does.
     return message.kind === "takeover" ? 2 * protocol.transferMs : protocol.electionMs;

@@ -126,7 +126,8 @@ export class Reconciler {
     const { following = null } = this.#options.interpreter;
     if (this.#source.isGone(state, following, facts)) return await this.#stopReceiver(facts);
     if (state.role !== "follower") return null;
-    const [run, missing] = [runOf(view), this.#libraryMissing];
+    const run = runOf(view);
+    const missing = this.#libraryMissing;
     if (missing?.run === run && this.#options.clock.now() - missing.at < reinstallMs) {
       return this.#lastBlocker;
     }

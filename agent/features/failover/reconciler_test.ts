@@ -191,7 +191,8 @@ Deno.test("a voter does not reconnect to an unreachable primary while its term i
 Deno.test("a plugin without its library is installed every 30 s, and after a restart", async () => {
   const clock = new FakeClock();
   const cause = new DatabaseError("", { kind: "sql", code: "ER_CANT_OPEN_LIBRARY", errno: 1126 });
-  const [attempts, lines]: [number[], string[]] = [[], []];
+  const attempts: number[] = [];
+  const lines: string[] = [];
   const startedAt = clock.now();
   const reconciler = new Reconciler({
     clock,

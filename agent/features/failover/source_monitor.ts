@@ -37,42 +37,45 @@ interface Silence {
 
 /** Probes the source only while no heartbeats arrive. */
 export class SourceMonitor {
-  private silence: Silence | null = null;
+  readonly #options: SourceMonitorOptions;
+  #silence: Silence | null = null;
 
-  constructor(private readonly options: SourceMonitorOptions) {}
+  constructor(options: SourceMonitorOptions) {
+    this.#options = options;
+  }
 
   /**
    * True while both the leader's agent and the source are unreachable. Call it at every poll.
    * `following` is the interpreter's source, which trails the state while the state file is written.
    */
   isGone(state: State, following: Following | null, { replication }: ServerFacts): boolean {
-    const { protocol, clock } = this.options;
+    const { protocol, clock } = this.#options;
     const { leaderHeardAt: heardAt } = state;
     const sinceHeartbeatMs = clock.now() - (heardAt ?? -Infinity);
     // During a pause no vote is expected, and the primary may accept writes without its agent.
     const watched = replication !== null && state.durable.membership !== null && !state.paused;
     if (!watched || sinceHeartbeatMs < Math.max(sinceHeartbeatMsMin, 1.5 * protocol.heartbeatMs)) {
-      this.silence = null;
+      this.#silence = null;
       return false;
     }
-    if (this.silence?.heardAt !== heardAt) {
-      this.silence = { heardAt, failed: 0, answered: 0, probeAt: -Infinity };
+    if (this.#silence?.heardAt !== heardAt) {
+      this.#silence = { heardAt, failed: 0, answered: 0, probeAt: -Infinity };
     }
-    const silence = this.silence;
+    const silence = this.#silence;
     const source = { host: replication.sourceHost, port: replication.sourcePort };
     // After a vote the receiver is pointed at a candidate, to which these probes do not apply.
     const { host, port } = following?.source ?? source;
     if (host !== source.host || port !== source.port) {
-      this.silence = null;
+      this.#silence = null;
       return false;
     }
     const wanted = replication.receiver !== "stopped" || following !== null;
-    if (wanted && clock.now() >= silence.probeAt) void this.probe(silence, source);
+    if (wanted && clock.now() >= silence.probeAt) void this.#probe(silence, source);
     return wanted && silence.failed >= failuresNeeded;
   }
 
-  private async probe(silence: Silence, source: Parameters<TakesConnections>[0]): Promise<void> {
-    const { clock, log, takesConnections } = this.options;
+  async #probe(silence: Silence, source: Parameters<TakesConnections>[0]): Promise<void> {
+    const { clock, log, takesConnections } = this.#options;
     silence.probeAt = Infinity;
     do {
       if (await takesConnections(source, probeMs)) {
@@ -82,7 +85,7 @@ export class SourceMonitor {
       }
     } while (++silence.failed < failuresNeeded);
     silence.probeAt = clock.now();
-    if (silence.failed > failuresNeeded || silence !== this.silence) return;
+    if (silence.failed > failuresNeeded || silence !== this.#silence) return;
     log.write(
       "info",
       "The primary is unreachable: stopping the receiver until a primary is available",

@@ -30,80 +30,83 @@ const lowerEveryMs = 1_000;
 const logEveryMs = 600_000;
 
 export class Throttle {
+  readonly #options: ThrottleOptions;
   /** The index in `throttleSteps` that the budget requires. */
-  private step = 0;
-  private raisedAt = -Infinity;
+  #step = 0;
+  #raisedAt = -Infinity;
   /** Since when the backlog has been small enough for a lower step. */
-  private calmSince = -Infinity;
-  private forSwitchover = false;
-  private loggedAt = -Infinity;
+  #calmSince = -Infinity;
+  #forSwitchover = false;
+  #loggedAt = -Infinity;
 
-  constructor(private readonly options: ThrottleOptions) {}
+  constructor(options: ThrottleOptions) {
+    this.#options = options;
+  }
 
   /** Called after a poll. Returns null if the server already has the right delay. */
   adjust(facts: ServerFacts): Promise<void> | null {
-    const state = this.options.state();
-    this.updateStep(state);
+    const state = this.#options.state();
+    this.#updateStep(state);
     // It stays on until the switchover ends, or the backlog would return.
     const switchover = state.role === "leader" && state.transfer !== null &&
-      (this.forSwitchover || isSuccessorBehind(state));
-    const micros = switchover ? throttleMicros : throttleSteps[this.step] ?? 0;
+      (this.#forSwitchover || isSuccessorBehind(state));
+    const micros = switchover ? throttleMicros : throttleSteps[this.#step] ?? 0;
     const current = facts.commitDelayMicros;
-    if (isOperatorDelay(current) || current === micros && switchover === this.forSwitchover) {
+    if (isOperatorDelay(current) || current === micros && switchover === this.#forSwitchover) {
       return null;
     }
-    return this.set(micros, { facts, switchover });
+    return this.#set(micros, { facts, switchover });
   }
 
   /** The note for the status message, or null. */
   note(facts: ServerFacts | null): string | null {
-    if (this.step === 0 || facts === null || facts.commitDelayMicros === 0) return null;
-    const budget = `the downtime budget of ${this.options.config.raft.downtimeBudgetMs} ms`;
+    if (this.#step === 0 || facts === null || facts.commitDelayMicros === 0) return null;
+    const budget = `the downtime budget of ${this.#options.config.raft.downtimeBudgetMs} ms`;
     return isOperatorDelay(facts.commitDelayMicros)
       ? `${budget} cannot be enforced: set binlog_group_commit_sync_delay to 0`
       : `commits are delayed by ${(facts.commitDelayMicros / 1_000).toFixed(1)} ms for ${budget}`;
   }
 
   /** Aims at half of the allowed catch-up time, because the feedback is late. */
-  private updateStep(state: State): void {
-    const { clock, config } = this.options;
+  #updateStep(state: State): void {
+    const { clock, config } = this.#options;
     const budgetMs = config.raft.downtimeBudgetMs;
     const now = clock.now();
     const applies = budgetMs > 0 && isLeading(state) && !state.paused;
-    const backlog = applies ? this.options.backlog() : null;
+    const backlog = applies ? this.#options.backlog() : null;
     if (backlog === null) {
-      this.step = 0;
+      this.#step = 0;
       return;
     }
     // Fewer commits would not shorten one large transaction.
     const share = backlog.left <= inTransitMax ? 0 : backlog.ms / (budgetMs - openingMs);
-    if (share > 0.25) this.calmSince = now;
-    if (share > 0.5 && now - this.raisedAt >= raiseEveryMs) {
-      this.step = Math.min(this.step + (share > 1 ? 2 : 1), throttleSteps.length - 1);
-      this.raisedAt = now;
-    } else if (this.step > 0 && now - this.calmSince >= lowerEveryMs) {
-      this.step--;
-      this.calmSince = now;
+    if (share > 0.25) this.#calmSince = now;
+    if (share > 0.5 && now - this.#raisedAt >= raiseEveryMs) {
+      this.#step = Math.min(this.#step + (share > 1 ? 2 : 1), throttleSteps.length - 1);
+      this.#raisedAt = now;
+    } else if (this.#step > 0 && now - this.#calmSince >= lowerEveryMs) {
+      this.#step--;
+      this.#calmSince = now;
     }
   }
 
-  private async set(
+  async #set(
     micros: number,
     { facts, switchover }: { readonly facts: ServerFacts; readonly switchover: boolean },
   ): Promise<void> {
-    const { database, log, clock, config } = this.options;
+    const { database, log, clock, config } = this.#options;
     const budgetMs = config.raft.downtimeBudgetMs;
     await database.throttleCommits(micros, facts);
-    const wasForSwitchover = this.forSwitchover;
-    this.forSwitchover = switchover;
+    const wasForSwitchover = this.#forSwitchover;
+    this.#forSwitchover = switchover;
     const info = (message: string) => log.write("info", message, {});
     if (switchover) {
       info("Throttling commits for the switchover so that the successor can catch up");
     } else if (micros === 0) {
-      const byBudget = !wasForSwitchover && budgetMs > 0 && isLeading(this.options.state());
+      const byBudget = !wasForSwitchover && budgetMs > 0 && isLeading(this.#options.state());
       if (!byBudget) info("Commits are no longer throttled");
-    } else if (clock.now() - this.loggedAt >= logEveryMs) {
-      this.loggedAt = clock.now();
+    } else if (clock.now() - this.#loggedAt >= logEveryMs) {
+      this.#loggedAt = clock.now();
       info(`Throttling commits while replicas lag, for the downtime budget of ${budgetMs} ms`);
     }
   }

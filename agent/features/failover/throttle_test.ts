@@ -84,7 +84,9 @@ Deno.test("the delay for the budget is bounded, and ends after the backlog", asy
 
 Deno.test("the budget holds for writers that are twice as fast as the applier", async () => {
   const primary = Object.assign(new Primary(), { budgetMs: 600 });
-  const [writers, commitMs, appliedPerMs] = [8, 8, 0.5];
+  const writers = 8;
+  const commitMs = 8;
+  const appliedPerMs = 0.5;
   // The leader learns of a backlog two polls late.
   const backlogs = [0, 0];
   for (let poll = 0; poll < 300; poll++) {

@@ -20,66 +20,69 @@ export interface DisturbanceRecorderOptions {
 }
 
 export class DisturbanceRecorder {
+  readonly #options: DisturbanceRecorderOptions;
   /** The latest time in this term at which each condition was known to be normal. */
-  private readonly normalAt = new Map<DisturbanceKind, Millis>();
-  private term = 0;
-  private calledAt = -Infinity;
-  private restartRecorded = false;
+  readonly #normalAt = new Map<DisturbanceKind, Millis>();
+  #term = 0;
+  #calledAt = -Infinity;
+  #restartRecorded = false;
 
-  constructor(private readonly options: DisturbanceRecorderOptions) {}
+  constructor(options: DisturbanceRecorderOptions) {
+    this.#options = options;
+  }
 
   /** Called after every Raft event. */
   changed(state: State, at: Millis): void {
-    const { protocol, uptimeMs } = this.options;
-    if (state.durable.term !== this.term) this.normalAt.clear();
-    this.term = state.durable.term;
-    const wasSuspended = at - this.calledAt > this.thresholdMs;
-    this.calledAt = at;
+    const { protocol, uptimeMs } = this.#options;
+    if (state.durable.term !== this.#term) this.#normalAt.clear();
+    this.#term = state.durable.term;
+    const wasSuspended = at - this.#calledAt > this.#thresholdMs;
+    this.#calledAt = at;
     if (state.role === "follower" && state.leader?.writable && state.leaderHeardAt !== null) {
       // A voter still knows the leader of the previous term.
-      if (state.leader.term === this.term) this.normal("heartbeats", state.leaderHeardAt);
+      if (state.leader.term === this.#term) this.#normal("heartbeats", state.leaderHeardAt);
     }
     if (!isLeading(state)) return;
     const confirmedAt = leaseEnd(protocol, state) - protocol.leaseMs;
-    if (Number.isFinite(confirmedAt)) this.normal("quorum", confirmedAt);
-    else this.normalAt.delete("quorum");
-    if (state.resumed && confirmedAt > -Infinity && !this.restartRecorded) {
-      this.restartRecorded = true;
-      this.record("agent_restart", uptimeMs());
+    if (Number.isFinite(confirmedAt)) this.#normal("quorum", confirmedAt);
+    else this.#normalAt.delete("quorum");
+    if (state.resumed && confirmedAt > -Infinity && !this.#restartRecorded) {
+      this.#restartRecorded = true;
+      this.#record("agent_restart", uptimeMs());
     }
     // No poll counts while the agent is suspended or is changing the server.
-    if (wasSuspended || state.transfer || state.change || !this.normalAt.has("mysql")) {
-      this.normalAt.set("mysql", at);
+    if (wasSuspended || state.transfer || state.change || !this.#normalAt.has("mysql")) {
+      this.#normalAt.set("mysql", at);
     }
     const { logEndAt: polledAt, health } = state.server;
-    this.normal("mysql", polledAt);
-    const waitedSince = this.normalAt.get("acknowledgements");
-    if (health === "blocked") this.normalAt.set("acknowledgements", waitedSince ?? at - blockedMs);
+    this.#normal("mysql", polledAt);
+    const waitedSince = this.#normalAt.get("acknowledgements");
+    if (health === "blocked") this.#normalAt.set("acknowledgements", waitedSince ?? at - blockedMs);
     else if (health === "alive" && waitedSince !== undefined) {
-      this.normalAt.delete("acknowledgements");
-      this.record("acknowledgements", at - waitedSince);
+      this.#normalAt.delete("acknowledgements");
+      this.#record("acknowledgements", at - waitedSince);
     }
-    const downSince = this.normalAt.get("virtual_ip");
-    if (state.server.reachable === false) this.normalAt.set("virtual_ip", downSince ?? at);
+    const downSince = this.#normalAt.get("virtual_ip");
+    if (state.server.reachable === false) this.#normalAt.set("virtual_ip", downSince ?? at);
     else if (downSince !== undefined) {
-      this.normal("virtual_ip", at);
-      this.normalAt.delete("virtual_ip");
+      this.#normal("virtual_ip", at);
+      this.#normalAt.delete("virtual_ip");
     }
   }
 
   /** More than one heartbeat must be missing. */
-  private get thresholdMs(): Millis {
-    return Math.max(reportedMsMin, 2.5 * this.options.protocol.heartbeatMs);
+  get #thresholdMs(): Millis {
+    return Math.max(reportedMsMin, 2.5 * this.#options.protocol.heartbeatMs);
   }
 
-  private normal(kind: DisturbanceKind, at: Millis): void {
-    const before = this.normalAt.get(kind) ?? at;
-    this.normalAt.set(kind, Math.max(before, at));
-    if (at - before > this.thresholdMs) this.record(kind, at - before);
+  #normal(kind: DisturbanceKind, at: Millis): void {
+    const before = this.#normalAt.get(kind) ?? at;
+    this.#normalAt.set(kind, Math.max(before, at));
+    if (at - before > this.#thresholdMs) this.#record(kind, at - before);
   }
 
-  private record(kind: DisturbanceKind, ms: Millis): void {
-    const { protocol, date, record } = this.options;
-    record({ at: date(), node: protocol.id, term: this.term, kind, durationMs: Math.round(ms) });
+  #record(kind: DisturbanceKind, ms: Millis): void {
+    const { protocol, date, record } = this.#options;
+    record({ at: date(), node: protocol.id, term: this.#term, kind, durationMs: Math.round(ms) });
   }
 }

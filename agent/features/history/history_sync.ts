@@ -27,43 +27,46 @@ export interface HistorySyncOptions {
 
 /** Idle until the first writable leader is known. */
 export class HistorySync {
-  private membership: Membership | null = null;
-  private lastChange = "";
-  private rounds = 0;
-  private cancel = () => {};
-  private stopped = false;
+  readonly #options: HistorySyncOptions;
+  #membership: Membership | null = null;
+  #lastChange = "";
+  #rounds = 0;
+  #cancel = () => {};
+  #stopped = false;
 
-  constructor(private readonly options: HistorySyncOptions) {}
+  constructor(options: HistorySyncOptions) {
+    this.#options = options;
+  }
 
   /** Called after every Raft event. */
   changed(state: State): void {
-    this.membership = state.durable.membership;
-    const leader = writableLeader(state, this.options.self);
-    const change = `${leader} ${this.membership?.access?.version}`;
-    if (leader === null || change === this.lastChange) return;
-    this.lastChange = change;
-    this.rounds = 0;
-    this.next();
+    this.#membership = state.durable.membership;
+    const leader = writableLeader(state, this.#options.self);
+    const change = `${leader} ${this.#membership?.access?.version}`;
+    if (leader === null || change === this.#lastChange) return;
+    this.#lastChange = change;
+    this.#rounds = 0;
+    this.#next();
   }
 
   stop(): void {
-    this.stopped = true;
-    this.cancel();
+    this.#stopped = true;
+    this.#cancel();
   }
 
-  private next(): void {
-    if (this.stopped) return;
-    this.cancel();
-    this.cancel = this.options.clock.after(afterChangeMs[this.rounds] ?? laterMs, () => {
-      this.rounds++;
-      void this.ask().then(() => this.next());
+  #next(): void {
+    if (this.#stopped) return;
+    this.#cancel();
+    this.#cancel = this.#options.clock.after(afterChangeMs[this.#rounds] ?? laterMs, () => {
+      this.#rounds++;
+      void this.#ask().then(() => this.#next());
     });
   }
 
   /** Ignores members that are unreachable or too old to have a history. */
-  private async ask(): Promise<void> {
-    const { peers, add, addEvents, self } = this.options;
-    const others = this.membership?.members.filter(({ id }) => id !== self) ?? [];
+  async #ask(): Promise<void> {
+    const { peers, add, addEvents, self } = this.#options;
+    const others = this.#membership?.members.filter(({ id }) => id !== self) ?? [];
 
     const call = { method: "node.history", params: {}, deadlineMs: answerMs } as const;
     await Promise.all(others.map(async ({ id }) => {

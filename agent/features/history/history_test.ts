@@ -158,7 +158,8 @@ Deno.test("write downtime lasts until the successor of an interim leader is writ
 Deno.test("another member's events are stored once, in order of time", async () => {
   const { open, texts } = disk(null);
   const event = (node: string, at: string) => ({ at, node, kind: "read_only", message: "cutover" });
-  const [own, other] = [event("a", "2026-08-02T00:00:00Z"), event("b", "2026-08-01T00:00:00Z")];
+  const own = event("a", "2026-08-02T00:00:00Z");
+  const other = event("b", "2026-08-01T00:00:00Z");
   const history = await open();
   history.addEvents([own]);
   history.addEvents([other, { ...own }]);

@@ -309,73 +309,78 @@ function campaignCause(former: State, state: Candidate): CampaignCause {
 // of a virtual IP lose it when its lease ends or its link fails, even if others still commit.
 
 class LastService {
+  readonly #protocol: Config;
+  readonly #vipLeaseMs: number;
   /** Since when clients have not reached this node as the primary. */
   unreachableSince: Millis | null = null;
   /** The last term with a completed promotion. */
-  private term: number | null = null;
+  #term: number | null = null;
   /** The poll before the one that showed the last new transaction. */
-  private committedAt = -Infinity;
+  #committedAt = -Infinity;
   /** When the primary last responded without a sign of waiting commits. */
-  private idleAt = -Infinity;
+  #idleAt = -Infinity;
   /** When the virtual IP expires unless the primary's agent renews it. */
-  private vipEndsAt = Infinity;
-  private vipRenewedAt = -Infinity;
+  #vipEndsAt = Infinity;
+  #vipRenewedAt = -Infinity;
 
   /** Without a virtual IP, its lease is infinite. */
-  constructor(private readonly protocol: Config, private readonly vipLeaseMs: number = Infinity) {}
+  constructor(protocol: Config, vipLeaseMs: number = Infinity) {
+    this.#protocol = protocol;
+    this.#vipLeaseMs = vipLeaseMs;
+  }
 
   /** Null if this process has not known a primary. */
   get at(): Millis | null {
     const servedAt = Math.min(
-      Math.max(this.committedAt, this.idleAt),
-      this.vipEndsAt,
+      Math.max(this.#committedAt, this.#idleAt),
+      this.#vipEndsAt,
       this.unreachableSince ?? Infinity,
     );
-    return this.term === null ? null : servedAt;
+    return this.#term === null ? null : servedAt;
   }
 
   changed(former: State, state: State, at: Millis): void {
     let term = state.durable.term;
-    if (isLeading(state)) this.onPrimary(former, state, at);
+    if (isLeading(state)) this.#onPrimary(former, state, at);
     else if (state.role === "follower" && state.leader?.writable) {
       term = state.leader.term;
-      this.onReplica(state);
+      this.#onReplica(state);
     } else return;
-    const isNew = term !== this.term;
-    if (isNew) this.committedAt = at;
+    const isNew = term !== this.#term;
+    if (isNew) this.#committedAt = at;
     const unreachable = isLeading(state) && state.server.reachable === false;
     if (isNew || !unreachable) this.unreachableSince = null;
     if (unreachable) this.unreachableSince ??= at;
-    const renewedAt = isNew || this.vipLeaseMs === Infinity ? at : this.renewedAt(state, at);
+    const renewedAt = isNew || this.#vipLeaseMs === Infinity ? at : this.#renewedAt(state, at);
     // After a pause, a renewal shortens the lifetime.
-    if (isNew || renewedAt > this.vipRenewedAt) {
-      this.vipRenewedAt = renewedAt;
-      this.vipEndsAt = renewedAt + addressLifeMs(this.vipLeaseMs, state.paused);
+    if (isNew || renewedAt > this.#vipRenewedAt) {
+      this.#vipRenewedAt = renewedAt;
+      this.#vipEndsAt = renewedAt + addressLifeMs(this.#vipLeaseMs, state.paused);
     }
-    this.term = term;
+    this.#term = term;
     if (state.server.position === former.server.position) return;
-    this.committedAt = Math.max(this.committedAt, former.server.logEndAt);
+    this.#committedAt = Math.max(this.#committedAt, former.server.logEndAt);
   }
 
   /** The agent renews the address with each heartbeat that a quorum confirms. */
-  private renewedAt(state: State, at: Millis): Millis {
+  #renewedAt(state: State, at: Millis): Millis {
     if (state.role !== "leader") return state.leaderHeardAt ?? -Infinity;
-    const { leaseMs } = this.protocol;
-    return confirmedAt({ endAt: leaseEnd(this.protocol, state), leaseMs }, at);
+    const { leaseMs } = this.#protocol;
+    return confirmedAt({ endAt: leaseEnd(this.#protocol, state), leaseMs }, at);
   }
 
-  private onPrimary(former: State, state: Leader, at: Millis): void {
+  #onPrimary(former: State, state: Leader, at: Millis): void {
     const { health, logEnd, logEndAt } = state.server;
     // Commits have waited that long before the server counts as blocked.
-    if (health === "blocked" && former.server.health === "alive") this.idleAt -= blockedMs;
+    if (health === "blocked" && former.server.health === "alive") this.#idleAt -= blockedMs;
     // A stalled binary log has no readable end.
-    if (health === "alive" && logEnd !== null && at < leaseEnd(this.protocol, state)) {
-      this.idleAt = logEndAt;
+    if (health === "alive" && logEnd !== null && at < leaseEnd(this.#protocol, state)) {
+      this.#idleAt = logEndAt;
     }
   }
 
-  private onReplica({ leader, leaderHeardAt, server }: Follower): void {
+  #onReplica({ leader, leaderHeardAt, server }: Follower): void {
     if (leaderHeardAt === null || !leader?.logEnd || !server.caughtUp) return;
-    this.idleAt = leaderHeardAt - LOG_END_MS;
+    this.#idleAt = leaderHeardAt - LOG_END_MS;
   }
 }

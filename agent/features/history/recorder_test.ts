@@ -164,7 +164,8 @@ Deno.test("an outage over several terms is reported once, and in full", () => {
     recorder.changed(state("leader", term, { stage: "promoting", votes }), at + 10);
   }
   recorder.changed(state("leader", 6, { stage: "leading" }), 46_000);
-  const [changes, whole] = [changesOf(parts(), "c"), { ms: 36_000, atMost: false }];
+  const changes = changesOf(parts(), "c");
+  const whole = { ms: 36_000, atMost: false };
   assert.deepEqual(changes.map(({ downtime }) => downtime), [null, whole]);
   assert.deepEqual(lastChange(changes)?.downtime, whole);
 });
@@ -197,7 +198,8 @@ Deno.test("downtime begins when the virtual IP expires, although other clients s
     const leader = { term: 4, writable: true };
     // The primary's agent dies at -5 s.
     for (let at = -8_000; at < 4_000; at += 200) {
-      const [leaderHeardAt, server] = [Math.min(at, -5_000), polled(at, Infinity)];
+      const leaderHeardAt = Math.min(at, -5_000);
+      const server = polled(at, Infinity);
       const paused = at < pausedUntil;
       recorder.changed(state("follower", 4, { leader, leaderHeardAt, server, paused }), at);
     }

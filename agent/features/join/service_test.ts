@@ -47,7 +47,8 @@ async function openIssuer(tls = true) {
   Deno.writeTextFileSync(`${directory}/ca.pem`, own.ca);
   Deno.writeTextFileSync(`${directory}/ca.key`, own.authority.key);
   const state = { now: 0, presented: own, replies: "", audited: [] as (string | null)[] };
-  const [mysqlPassword, replicationPassword] = [new Secret(""), new Secret("of the replicas")];
+  const mysqlPassword = new Secret("");
+  const replicationPassword = new Secret("of the replicas");
   const passwords = {
     admin: new PasswordRing([""]),
     replication: new PasswordRing(["of the replicas"]),
@@ -133,7 +134,8 @@ Deno.test("one of several hosts redeems a token, and only it can repeat that aft
 
 Deno.test("wrong, expired and revoked tokens are refused and audited", async () => {
   await using issuer = await openIssuer();
-  const [withdrawn, replaced] = [await issuer.invite("127.0.0.3:8801"), await issuer.invite()];
+  const withdrawn = await issuer.invite("127.0.0.3:8801");
+  const replaced = await issuer.invite();
   const token = await issuer.invite();
   const refused = async (used: typeof token, reason: RegExp) => {
     await assert.rejects(redeemToken(used, newPrivateKey()), reason);

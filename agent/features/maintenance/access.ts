@@ -22,12 +22,16 @@ export interface ClusterAccessOptions
 const retryMs = 50;
 
 export class ClusterAccess {
-  constructor(private readonly options: ClusterAccessOptions) {}
+  readonly #options: ClusterAccessOptions;
+
+  constructor(options: ClusterAccessOptions) {
+    this.#options = options;
+  }
 
   methods(): RpcMethods {
     return serve({
       "cluster.setAccess": ({ force = false, ...params }) => {
-        const current = this.options.state().durable.membership?.access;
+        const current = this.#options.state().durable.membership?.access;
         const refusal = params.readOnly ? null : readWriteRefusal(current, { force });
         if (refusal === "standby") {
           throw new RpcError("refused", 'This cluster is a standby: use "xenon cluster promote"');
@@ -55,7 +59,7 @@ export class ClusterAccess {
     expected?: string,
     until = Infinity,
   ): Promise<Result<"cluster.setAccess">> {
-    const { clock, protocol, exchanges, state, query, recordEvent } = this.options;
+    const { clock, protocol, exchanges, state, query, recordEvent } = this.#options;
     const wasReadOnly = isReadOnly(state().durable);
     let refused: string | null = null;
     await pollUntil(clock, { everyMs: retryMs, limitMs: protocol.transferMs }, async () => {

@@ -65,7 +65,8 @@ async function hold(options: HoldOptions, { forMs, reason }: Params<"mysql.hold"
 async function release(options: HoldOptions, request: Params<"mysql.release">) {
   const { store, log } = options;
   const facts = await replicaFacts(options);
-  const [held, delayed] = [describeHolds(facts) !== null, describeDelay(facts)];
+  const held = describeHolds(facts) !== null;
+  const delayed = describeDelay(facts);
   const clears = request.clearDelay && delayed !== null;
   const stays = delayed === null || clears
     ? []

@@ -29,30 +29,33 @@ const lateMsMax = 60_000;
 const switchoverMs = 25_000;
 
 export class SwitchoverScheduler {
-  private cancel = () => {};
-  private warmed: { readonly order: ScheduledSwitchover; readonly id: string } | null = null;
+  readonly #options: SwitchoverSchedulerOptions;
+  #cancel = () => {};
+  #warmed: { readonly order: ScheduledSwitchover; readonly id: string } | null = null;
 
-  constructor(private readonly options: SwitchoverSchedulerOptions) {}
+  constructor(options: SwitchoverSchedulerOptions) {
+    this.#options = options;
+  }
 
   methods(): RpcMethods {
     return serve({
-      "raft.orderSwitchover": (params) => this.order(params),
+      "raft.orderSwitchover": (params) => this.#order(params),
       "raft.cancelSwitchover": async () => ({
-        cancelled: shownOrder(await this.forget("an operator cancelled it")),
+        cancelled: shownOrder(await this.#forget("an operator cancelled it")),
       }),
     });
   }
 
   start(): void {
-    this.schedule();
+    this.#schedule();
   }
 
   stop(): void {
-    this.cancel();
+    this.#cancel();
   }
 
-  private async order({ at, to, warm }: Params<"raft.orderSwitchover">) {
-    const { protocol, clock, date, state, store, log } = this.options;
+  async #order({ at, to, warm }: Params<"raft.orderSwitchover">) {
+    const { protocol, clock, date, state, store, log } = this.#options;
     const now = state();
     if (now.role !== "leader") throw new RpcError("refused", "this node is not the leader");
     const leftMs = at - date();
@@ -72,12 +75,12 @@ export class SwitchoverScheduler {
     const order = { at, to, term: now.durable.term, refused: null, ...warm === false && { warm } };
     await store.remember({ switchover: order });
     log.write("info", `An operator scheduled a switchover: ${describeSchedule(order)}`, {});
-    this.schedule();
+    this.#schedule();
     return { date: date(), order: shownOrder(order) };
   }
 
-  private async forget(reason: string): Promise<ScheduledSwitchover | null> {
-    const { store, log } = this.options;
+  async #forget(reason: string): Promise<ScheduledSwitchover | null> {
+    const { store, log } = this.#options;
     const { switchover } = store.current.memory;
     if (switchover === null) return null;
     await store.remember({ switchover: null });
@@ -90,32 +93,32 @@ export class SwitchoverScheduler {
   }
 
   /** Sets the timer, if a switchover is scheduled. */
-  private schedule(): void {
-    this.cancel();
-    const { clock, date, store, log } = this.options;
+  #schedule(): void {
+    this.#cancel();
+    const { clock, date, store, log } = this.#options;
     const { switchover: order } = store.current.memory;
     if (order === null) return;
     const leftMs = order.at - date();
     const waitMs = leftMs > 0 ? leftMs + 1 : order.refused === null ? checkMsMin : checkMsMax;
-    this.cancel = clock.after(Math.min(checkMsMax, waitMs), () => {
-      this.check(order).catch((error) => {
+    this.#cancel = clock.after(Math.min(checkMsMax, waitMs), () => {
+      this.#check(order).catch((error) => {
         log.write("error", `Cannot run the scheduled switchover: ${String(error)}`, {});
-      }).finally(() => this.schedule());
+      }).finally(() => this.#schedule());
     });
   }
 
-  private async check(order: ScheduledSwitchover): Promise<void> {
-    const { date, state, store, log } = this.options;
+  async #check(order: ScheduledSwitchover): Promise<void> {
+    const { date, state, store, log } = this.#options;
     const now = state();
     const ledBy = now.role === "follower" ? now.leader?.id : undefined;
     if (ledBy !== undefined || (now.role === "leader" && now.durable.term !== order.term)) {
-      await this.forget("the leader has changed since it was scheduled");
+      await this.#forget("the leader has changed since it was scheduled");
       return;
     }
     if (now.role !== "leader" || order.refused !== null) return;
-    if (date() < order.at) return this.warm(order);
+    if (date() < order.at) return this.#warm(order);
     const late = date() - order.at > lateMsMax;
-    const refused = late ? "the agent was not running at that time" : await this.switchOver(order);
+    const refused = late ? "the agent was not running at that time" : await this.#switchOver(order);
     // The switchover was cancelled or rescheduled meanwhile.
     if (store.current.memory.switchover !== order) return;
     if (refused === null) return await store.remember({ switchover: null });
@@ -124,20 +127,20 @@ export class SwitchoverScheduler {
   }
 
   /** Warms the target ahead of the scheduled time, which it does not delay. */
-  private warm(order: ScheduledSwitchover): void {
-    const { config, protocol, clock, date, state, peers } = this.options;
+  #warm(order: ScheduledSwitchover): void {
+    const { config, protocol, clock, date, state, peers } = this.#options;
     const now = state();
     if (now.role !== "leader" || order.warm === false) return;
     const call = { params: {}, deadlineMs: checkMsMax };
-    if (this.warmed?.order === order) {
+    if (this.#warmed?.order === order) {
       // The target continues only while it is asked.
-      return void callPeer(peers, this.warmed.id, { ...call, method: "warm.progress" });
+      return void callPeer(peers, this.#warmed.id, { ...call, method: "warm.progress" });
     }
     if (order.at - date() > config.mysql.warmTimeoutMs + checkMsMax) return;
     const id = order.to ??
       successorsOf(protocol, now, clock.now()).find((successor) => !successor.refused)?.id;
     if (id === undefined) return;
-    this.warmed = { order, id };
+    this.#warmed = { order, id };
     void callPeer(peers, id, { ...call, method: "warm.start" });
   }
 
@@ -145,16 +148,16 @@ export class SwitchoverScheduler {
    * Like `cluster switchover`: checks the successors, then asks one to take over. Returns the
    * reason for a failure.
    */
-  private async switchOver(order: ScheduledSwitchover): Promise<string | null> {
+  async #switchOver(order: ScheduledSwitchover): Promise<string | null> {
     const { to } = order;
-    const { protocol, clock, state, peers, log } = this.options;
+    const { protocol, clock, state, peers, log } = this.#options;
     const now = state();
     if (now.role !== "leader") return "this node was no longer the leader";
     const all = successorsOf(protocol, now, clock.now()).filter(({ id }) =>
       to === null || id === to
     );
     const eligible = all.filter(({ refused }) => refused === null);
-    const warmed = this.warmed?.order === order ? this.warmed.id : null;
+    const warmed = this.#warmed?.order === order ? this.#warmed.id : null;
     const successor = eligible.find(({ id }) => id === warmed) ?? eligible[0];
     if (successor === undefined) {
       const reasons = all.flatMap(({ refused }) =>

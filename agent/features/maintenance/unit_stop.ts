@@ -17,12 +17,15 @@ export interface UnitStopOptions extends Pick<Context, "log" | "store"> {
 const checkEveryMs = 250;
 
 export class UnitStop {
-  private cancel = () => {};
+  readonly #options: UnitStopOptions;
+  #cancel = () => {};
 
-  constructor(private readonly options: UnitStopOptions) {}
+  constructor(options: UnitStopOptions) {
+    this.#options = options;
+  }
 
   async record({ incarnation }: ServerProcess): Promise<void> {
-    const { server, store } = this.options;
+    const { server, store } = this.#options;
     const unitStopByPackage = await server.isPackageUpgrading?.() ?? false;
     await store.remember({ stopped: true, unitStop: incarnation, unitStopByPackage });
     this.start();
@@ -30,15 +33,15 @@ export class UnitStop {
 
   /** Polls only while a stop is recorded. */
   start(): void {
-    const { clock, store, server, watch, log } = this.options;
-    this.cancel();
+    const { clock, store, server, watch, log } = this.#options;
+    this.#cancel();
     const { unitStop = null, unitStopByPackage = false } = store.current.memory;
     if (unitStop === null) return;
     const restarted = (watch.identity?.incarnation ?? unitStop) !== unitStop;
     const rebooted = !unitStop.startsWith(server.bootId?.() ?? "");
     const exitedForUpgrade = unitStopByPackage && watch.identity === null;
     if (!restarted && !rebooted && !exitedForUpgrade) {
-      this.cancel = clock.after(checkEveryMs, () => this.start());
+      this.#cancel = clock.after(checkEveryMs, () => this.start());
       return;
     }
     store.remember({ stopped: false, unitStop: null }).catch((error) => {
@@ -47,6 +50,6 @@ export class UnitStop {
   }
 
   stop(): void {
-    this.cancel();
+    this.#cancel();
   }
 }

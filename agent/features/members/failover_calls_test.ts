@@ -20,7 +20,11 @@ import type { Database } from "../../base/ports.ts";
 import { FailoverCalls } from "./failover_calls.ts";
 import { failoverInventorySchema } from "../../base/schemas/cluster.ts";
 
-const [a, b, c, d, e] = ["a:1", "b:1", "c:1", "d:1", "e:1"] as const;
+const a = "a:1";
+const b = "b:1";
+const c = "c:1";
+const d = "d:1";
+const e = "e:1";
 const cluster = "cccccccc-cccc-cccc-cccc-cccccccccccc";
 const origin = "11111111-1111-1111-1111-111111111111";
 const membership = {

@@ -85,7 +85,9 @@ Deno.test("a witness can join two servers, or together with the second, but not 
     );
     return formed.kind === "refused" ? formed.reason.join() : formed.kind;
   };
-  const [a, b, w] = [introduction("a:1"), introduction("b:1"), witness("w:1")];
+  const a = introduction("a:1");
+  const b = introduction("b:1");
+  const w = witness("w:1");
   assert.equal(await joins([a, b], w), "join");
   assert.equal(await joins([a], b, w), "join");
   assert.equal(await joins([a, b, w], witness("x:1")), "join");

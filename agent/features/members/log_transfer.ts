@@ -45,20 +45,23 @@ const deadlineMs = 30_000;
 const method = "logs.read";
 
 export class LogTransfer {
-  private readonly searches = new Map<string, Promise<Extract>>();
+  readonly #options: TransferOptions;
+  readonly #searches = new Map<string, Promise<Extract>>();
 
-  constructor(private readonly options: TransferOptions) {}
+  constructor(options: TransferOptions) {
+    this.#options = options;
+  }
 
   methods(): RpcMethods {
     return serve({
-      "logs.find": (params) => refusing(() => this.serveFind(params)),
-      "logs.read": (params) => refusing(() => this.serveRead(params)),
+      "logs.find": (params) => refusing(() => this.#serveFind(params)),
+      "logs.read": (params) => refusing(() => this.#serveRead(params)),
     });
   }
 
   /** Has `node` search its logs for everything beyond `have`. `check` throws to end the wait. */
   async find(node: string, have: string, check: () => void): Promise<Found> {
-    const { peers, newUuid } = this.options;
+    const { peers, newUuid } = this.#options;
     const params = { transfer: newUuid(), have };
     for (;; check()) {
       const found = await callOrThrow(peers, node, { method: "logs.find", params, deadlineMs });
@@ -67,7 +70,7 @@ export class LogTransfer {
   }
 
   async download({ node, transfer, bytes }: Found, path: string, check: () => void): Promise<void> {
-    const { peers, secrets: { otherRpcSecrets = [] } } = this.options;
+    const { peers, secrets: { otherRpcSecrets = [] } } = this.#options;
     // Applying them writes as much again to the binary log.
     if (await freeBytes(dirname(path)) < 2 * bytes) {
       throw new Error(`${dirname(path)} has no space for ${2 * bytes} bytes`);
@@ -76,7 +79,7 @@ export class LogTransfer {
     for (let offset = 0; offset < bytes; check()) {
       const params = { transfer, offset };
       const { sealed } = await callOrThrow(peers, node, { method, params, deadlineMs });
-      const text = [this.secret, ...otherRpcSecrets].values()
+      const text = [this.#secret, ...otherRpcSecrets].values()
         .map((secret) => unseal(sealed, { secret, method })).find((opened) => opened !== null);
       if (!text) throw new Error("rpc.secret-file differs");
       const chunk = Uint8Array.fromBase64(text);
@@ -85,12 +88,12 @@ export class LogTransfer {
     }
   }
 
-  private async serveFind({ transfer, have }: Params<"logs.find">): Promise<Result<"logs.find">> {
-    const search = this.searches.get(transfer) ?? this.search(have);
-    this.searches.set(transfer, search);
-    const [oldest = ""] = this.searches.keys();
-    if (this.searches.size > searchesMax) this.searches.delete(oldest);
-    await atMost(replyMs, this.options.clock, search);
+  async #serveFind({ transfer, have }: Params<"logs.find">): Promise<Result<"logs.find">> {
+    const search = this.#searches.get(transfer) ?? this.#search(have);
+    this.#searches.set(transfer, search);
+    const [oldest = ""] = this.#searches.keys();
+    if (this.#searches.size > searchesMax) this.#searches.delete(oldest);
+    await atMost(replyMs, this.#options.clock, search);
     const extract = await Promise.race([search, null]);
     return extract && {
       position: formatLine(extract.logged),
@@ -101,8 +104,8 @@ export class LogTransfer {
   }
 
   /** Errant transactions never leave this server. */
-  private async search(have: string): Promise<Extract> {
-    const { mysqlServer, location, state, store, jobs } = this.options;
+  async #search(have: string): Promise<Extract> {
+    const { mysqlServer, location, state, store, jobs } = this.#options;
     const { controlReason } = jobs();
     if (controlReason !== null) throw new Error(controlReason);
     const { binaryLog, relayLog } = (await rewindFiles(mysqlServer, location)).directories;
@@ -116,24 +119,24 @@ export class LogTransfer {
     const skipped = union(parse(have), errant);
     const all = await extractMissing(bases, skipped);
     // The binary log of a server that filters or skips changes lacks them under the same GTIDs.
-    const skips = this.options.node()?.status().suspect;
+    const skips = this.#options.node()?.status().suspect;
     const extract = skips
       ? await extractMissing(bases.filter((base) => base !== binary), skipped)
       : all;
     return { ...extract, logged: subtract(all.logged, subtract(errant, parse(have))) };
   }
 
-  private async serveRead({ transfer, offset }: Params<"logs.read">): Promise<Result<"logs.read">> {
-    const extract = await this.searches.get(transfer);
+  async #serveRead({ transfer, offset }: Params<"logs.read">): Promise<Result<"logs.read">> {
+    const extract = await this.#searches.get(transfer);
     if (extract === undefined) throw new Error("the transfer has expired");
     const bytes = await readExtract(extract, offset, chunkBytes);
     const nonce = crypto.getRandomValues(new Uint8Array(SEAL_NONCE_BYTES));
-    return { sealed: seal(bytes.toBase64(), { secret: this.secret, method }, nonce) };
+    return { sealed: seal(bytes.toBase64(), { secret: this.#secret, method }, nonce) };
   }
 
   /** Only a cluster on one host has no cluster secret. */
-  private get secret() {
-    const { rpcSecret, replicationPassword } = this.options.secrets;
+  get #secret() {
+    const { rpcSecret, replicationPassword } = this.#options.secrets;
     return rpcSecret ?? replicationPassword;
   }
 }

@@ -31,7 +31,11 @@ export const loginProbeMs = 8_000;
 const dismissAfterMs = 30_000;
 
 export class PreflightCalls {
-  constructor(private readonly options: PreflightCallsOptions) {}
+  readonly #options: PreflightCallsOptions;
+
+  constructor(options: PreflightCallsOptions) {
+    this.#options = options;
+  }
 
   methods(): RpcMethods {
     return serve({
@@ -43,7 +47,7 @@ export class PreflightCalls {
 
   /** Provides an account until `dismiss`, or for 30 seconds. */
   async admit({ existing }: { readonly existing: boolean }): Promise<Admission> {
-    const { temporaryAccounts, source: { host, port }, member, clock } = this.options;
+    const { temporaryAccounts, source: { host, port }, member, clock } = this.#options;
     if (temporaryAccounts === null) return { host, port, user: null, listenAddress: null };
     const user = await temporaryAccounts.create({ member: member(), existing });
     // The timer starts first, so that the account is dropped even if the next query is slow.
@@ -53,30 +57,30 @@ export class PreflightCalls {
   }
 
   async dismiss(user: string): Promise<void> {
-    await this.options.temporaryAccounts?.drop(user);
+    await this.#options.temporaryAccounts?.drop(user);
   }
 
   /** Probes all nodes in parallel. */
   async visit(
     nodes: readonly LoginProbeTarget[],
   ): Promise<{ readonly sights: readonly Probe[] }> {
-    const others = nodes.filter(({ id }) => id !== this.options.self);
+    const others = nodes.filter(({ id }) => id !== this.#options.self);
     const sights = await Promise.all(others.map(async (node): Promise<Probe> => {
-      const [agent, mysql] = await Promise.all([this.call(node.id), this.login(node)]);
-      return { from: this.options.self, to: node.id, agent, mysql };
+      const [agent, mysql] = await Promise.all([this.#call(node.id), this.#login(node)]);
+      return { from: this.#options.self, to: node.id, agent, mysql };
     }));
     return { sights };
   }
 
   /** Any response, even an error, shows that the agent is reachable. */
-  private async call(id: string): Promise<string | null> {
+  async #call(id: string): Promise<string | null> {
     const call = { method: "node.ping", params: {}, deadlineMs: loginProbeMs } as const;
-    const answer = await callPeer(this.options.peers, id, call);
+    const answer = await callPeer(this.#options.peers, id, call);
     return "ok" in answer || answer.failed.kind === "rpc" ? null : answer.failed.message;
   }
 
-  private async login({ host, port, user }: LoginProbeTarget): Promise<LoginProbeResult | null> {
-    const { temporaryAccounts } = this.options;
+  async #login({ host, port, user }: LoginProbeTarget): Promise<LoginProbeResult | null> {
+    const { temporaryAccounts } = this.#options;
     return temporaryAccounts === null || user === null
       ? null
       : await temporaryAccounts.probeLogin({ host, port, user }, loginProbeMs);

@@ -10,7 +10,9 @@ import { planStart, type StartOptions } from "./start_plan.ts";
 import { topologyOf } from "../../shared/cluster/topology.ts";
 import type { NodeReplication } from "../../base/schemas/replication.ts";
 
-const [one, two, three] = [uuidOf(1), uuidOf(2), uuidOf(3)];
+const one = uuidOf(1);
+const two = uuidOf(2);
+const three = uuidOf(3);
 const history = `${two}:1-9`;
 const primary = node(2, { gtidExecuted: history });
 const empty = (number: number) => node(number, { hasData: false });

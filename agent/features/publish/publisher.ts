@@ -48,17 +48,20 @@ interface Series {
 }
 
 export class Publisher {
-  private series: Series | null = null;
-  private failuresTotal = 0;
+  readonly #options: PublisherOptions;
+  #series: Series | null = null;
+  #failuresTotal = 0;
 
-  constructor(private readonly options: PublisherOptions) {}
+  constructor(options: PublisherOptions) {
+    this.#options = options;
+  }
 
   /** Null unless this node is publishing its address. */
   get status(): PublishStatus | null {
-    if (this.series === null) return null;
-    const { term, error, tookMs } = this.series;
+    if (this.#series === null) return null;
+    const { term, error, tookMs } = this.#series;
     const state = error !== null ? "failing" : tookMs === null ? "pending" : "published";
-    return { state, term, error, tookMs, failures: this.failuresTotal };
+    return { state, term, error, tookMs, failures: this.#failuresTotal };
   }
 
   /** The note for the status message. A failure is a health warning instead. */
@@ -72,28 +75,28 @@ export class Publisher {
    * serve as the timer.
    */
   update(): void {
-    const { clock, config, mandate } = this.options;
+    const { clock, config, mandate } = this.#options;
     const { command } = config.publish;
     const current = command === null ? null : mandate();
-    if (this.series?.term !== current?.term || this.series?.command !== command) this.stop();
+    if (this.#series?.term !== current?.term || this.#series?.command !== command) this.stop();
     if (current === null || command === null) return;
     const now = clock.now();
-    const series = this.series ??= newSeries(current.term, command, now);
+    const series = this.#series ??= newSeries(current.term, command, now);
     if (!series.running && now >= series.nextAt && now < current.leaseEndsAt) {
-      void this.attempt(series);
+      void this.#attempt(series);
     }
   }
 
   /** Kills a running command. */
   stop(): void {
-    if (this.series === null) return;
-    this.series.ended.abort();
-    this.series = null;
-    this.options.reportFindings("publish", []);
+    if (this.#series === null) return;
+    this.#series.ended.abort();
+    this.#series = null;
+    this.#options.reportFindings("publish", []);
   }
 
-  private async attempt(series: Series): Promise<void> {
-    const { clock, config, mandate, environment, run } = this.options;
+  async #attempt(series: Series): Promise<void> {
+    const { clock, config, mandate, environment, run } = this.#options;
     const { term, command, ended: { signal } } = series;
     const leaseLeftMs = () => {
       const current = mandate();
@@ -111,12 +114,12 @@ export class Publisher {
       .catch(messageOf);
     series.running = false;
     if (signal.aborted) return;
-    if (error === null) this.succeeded(series);
-    else this.failed(series, error);
+    if (error === null) this.#succeeded(series);
+    else this.#failed(series, error);
   }
 
-  private succeeded(series: Series): void {
-    const { clock, log, config, reportFindings } = this.options;
+  #succeeded(series: Series): void {
+    const { clock, log, config, reportFindings } = this.#options;
     if (series.tookMs === null || series.error !== null) {
       log.write("info", "Published the address of the primary", { term: series.term });
     }
@@ -129,11 +132,11 @@ export class Publisher {
     reportFindings("publish", []);
   }
 
-  private failed(series: Series, error: string): void {
-    const { clock, reportFindings } = this.options;
+  #failed(series: Series, error: string): void {
+    const { clock, reportFindings } = this.#options;
     series.nextAt = clock.now() + Math.min(retryMsMin * 2 ** series.failures++, retryMsMax);
     series.error = error;
-    this.failuresTotal++;
+    this.#failuresTotal++;
     reportFindings("publish", [{
       name: "publish_failed",
       message: `clients may not find this primary, because publish.command failed: ${error}`,

@@ -343,7 +343,9 @@ function hasLeader(state: State): boolean {
 
 // Warns that binary logs will fill their disk.
 
-const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
+const minuteMs = 60_000;
+const hourMs = 3_600_000;
+const dayMs = 86_400_000;
 const common = { name: "binlog_space", countsAt: Infinity } as const;
 
 function keptForMember(id: string | null, leftMs: number): readonly Finding[] {

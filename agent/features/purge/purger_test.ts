@@ -269,7 +269,8 @@ Deno.test("files stay for a standby, unless it is gone or the disk is short of s
 });
 
 Deno.test("an absent member is given up only when the disk is about to fill", async () => {
-  const [world, gigabyte] = [new World(), 2 ** 30];
+  const world = new World();
+  const gigabyte = 2 ** 30;
   const withFree = (free: number) => {
     world.disk = { freeBytes: free * gigabyte, totalBytes: 1_000 * gigabyte };
     return twoRounds(world).then((names) => names.join(""));
@@ -341,7 +342,8 @@ Deno.test("a file that a member may need goes only if it is absent, the disk is 
 
 /** Writes a file of 64 MB every 15 s to a disk of 3 GB. Returns the warnings until it is full. */
 async function fillQuickly(world: World): Promise<string> {
-  const [bytes, totalBytes] = [2 ** 26, 3 * 2 ** 30];
+  const bytes = 2 ** 26;
+  const totalBytes = 3 * 2 ** 30;
   const warnings = new Set<string>();
   world.files = [];
   world.rounds.start();

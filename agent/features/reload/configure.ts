@@ -104,7 +104,8 @@ async function place([key, content]: [string, string], { values }: DetailedConfi
   const stays = configured !== "" && (isKey || isPassword(key)) && !isShared(configured);
   const target = stays ? configured : resolve(dirname(path), name);
   const present = await unlessMissing(Deno.readTextFile(target));
-  const [exists, differs] = [present !== null, present?.trimEnd() !== content.trimEnd()];
+  const exists = present !== null;
+  const differs = present?.trimEnd() !== content.trimEnd();
   if (exists && differs && isKey && target === configured) {
     throw new Error(
       `${target} holds another key, which existing backups may need: run the command on that host`,

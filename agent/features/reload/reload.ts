@@ -126,7 +126,8 @@ export class Reload {
   #newSecrets({ written: { config: written }, loaded }: ValidConfig): readonly SettingChange[] {
     const { config, secrets } = this.#parts;
     const changed = (section: "mysql" | "replication") => {
-      const [before, after] = [config[section].password, written[section].password];
+      const before = config[section].password;
+      const after = written[section].password;
       const same = before.kind === "file" && after.kind === "file" && before.path === after.path;
       const name = section === "mysql" ? "admin" : section;
       return same && loaded.passwords[name].all[0] !== secrets.passwords[name].all[0];

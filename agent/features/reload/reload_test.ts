@@ -99,7 +99,8 @@ const debug = { key: "log.level", value: "debug", write: true };
 Deno.test("writing a setting keeps the file's mode and links, and a dry run writes nothing", async () => {
   const directory = Deno.makeTempDirSync({ prefix: "xenon-set-" });
   try {
-    const [path, link] = [`${directory}/real.toml`, `${directory}/xenon.toml`];
+    const path = `${directory}/real.toml`;
+    const link = `${directory}/xenon.toml`;
     Deno.writeTextFileSync(path, '\ufeff[log] # ours\r\nlevel = "INFO"\r\n');
     Deno.chmodSync(path, 0o640);
     Deno.symlinkSync(path, link);

@@ -273,7 +273,8 @@ class ClusterRestart {
         throw new Error(answer.failed.message);
       }
       const { job, lines } = answer.ok;
-      [from, answeredAt] = [answer.ok.from + lines.length, clock.now()];
+      from = answer.ok.from + lines.length;
+      answeredAt = clock.now();
       for (const line of job.state === "running" ? lines : lines.slice(0, -1)) report(line);
       if (job.state === "done") return job.message;
       if (job.state !== "running") throw new Error(job.message);
@@ -284,7 +285,8 @@ class ClusterRestart {
   async #retry<T extends object>(attempt: (gathered: Gathered) => Promise<T | Delay>): Promise<T> {
     const { cluster, clock } = this.#options;
     const { signal, report } = this.#task;
-    let [healthyAt, reportedAt] = [clock.now(), clock.now()];
+    let healthyAt = clock.now();
+    let reportedAt = clock.now();
     for (;; await waitUnless(signal, clock, pollMs)) {
       const gathered = await gatherCluster(cluster, restartCallMs);
       const result = gathered.view === null ? fault("no agent responds") : await attempt(gathered);

@@ -33,13 +33,13 @@ class Agents {
     if (method === "raft.tryToLeader" && this.switchoversToRefuse-- > 0) {
       return Promise.resolve(errorResult("refused", "a statement is running"));
     }
-    return Promise.resolve(
-      change === "unreachable"
-        ? { failed: { kind: "refused", message: "connection refused" } }
-        : change === "older" && method === "restart.inspect"
-        ? errorResult("methodNotFound", method)
-        : { ok: this.#answer(id, method, change === "older" ? {} : change) },
-    );
+    if (change === "unreachable") {
+      return Promise.resolve({ failed: { kind: "refused", message: "connection refused" } });
+    }
+    if (change === "older" && method === "restart.inspect") {
+      return Promise.resolve(errorResult("methodNotFound", method));
+    }
+    return Promise.resolve({ ok: this.#answer(id, method, change === "older" ? {} : change) });
   }
 
   #answer(id: string, method: string, change: Partial<NodeStatus> = {}): unknown {
@@ -126,7 +126,8 @@ Deno.test("lag, an uncertain voter and a backup delay the next member without a 
     const agents = new Agents();
     agents.afterFirstRestart = () => change ? agents.changes[a] = change : agents.busy = "backup";
     assert.deepEqual([await agents.run(), agents.events], ["running", [a]]);
-    [agents.changes[a], agents.busy] = [{}, null];
+    agents.changes[a] = {};
+    agents.busy = null;
     assert.match(await agents.wait(), /^Restarted 3 servers/);
   }
 });

@@ -39,7 +39,8 @@ export function changedOptions(started: OptionHashes, written: ServerOptions): r
 
 /** True if the server has the written value, for example after SET GLOBAL. */
 export function isInEffect(name: string, written: ServerOptions, globals: Globals): boolean {
-  const [value, running] = [written.get(name), globals.get(variableOf(name))];
+  const value = written.get(name);
+  const running = globals.get(variableOf(name));
   if (value === undefined || running === undefined) return false;
   const [, digits, unit = ""] = /^(\d+(?:\.\d+)?)([KMGT])?$/i.exec(value ?? "") ?? [];
   const factor = 1024 ** ["", "K", "M", "G", "T"].indexOf(unit.toUpperCase());

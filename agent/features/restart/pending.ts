@@ -38,34 +38,37 @@ type StartRecord = v.InferOutput<typeof startSchema>;
 const tickMs = 10;
 
 export class PendingRestart {
-  private start: StartRecord | null = null;
-  private written: { readonly fingerprint: string; readonly files: ReadFiles } | null = null;
-  private found = { incarnation: "", causes: [] as readonly Cause[] };
-  private readonly queued = serialQueue();
+  readonly #context: AgentContext;
+  #start: StartRecord | null = null;
+  #written: { readonly fingerprint: string; readonly files: ReadFiles } | null = null;
+  #found = { incarnation: "", causes: [] as readonly Cause[] };
+  readonly #queued = serialQueue();
 
-  constructor(private readonly context: AgentContext) {}
+  constructor(context: AgentContext) {
+    this.#context = context;
+  }
 
   /** The result of the last check, if that was of the running process. */
   get causes(): readonly Cause[] {
-    const { incarnation, causes } = this.found;
-    return this.context.node()?.serverProcess?.incarnation === incarnation ? causes : [];
+    const { incarnation, causes } = this.#found;
+    return this.#context.node()?.serverProcess?.incarnation === incarnation ? causes : [];
   }
 
   async refresh(): Promise<readonly Cause[]> {
-    await this.queued(() => this.check());
+    await this.#queued(() => this.#check());
     return this.causes;
   }
 
-  private async check(): Promise<void> {
-    const { node, location } = this.context;
+  async #check(): Promise<void> {
+    const { node, location } = this.#context;
     const process = node()?.serverProcess;
     const series = /^\d+\.\d+/.exec(node()?.status().mysql.version ?? "")?.[0];
     if (!process || series === undefined) return;
-    const written = await this.readFiles(process, series);
+    const written = await this.#readFiles(process, series);
     const { incarnation } = process;
-    if (this.start?.incarnation !== incarnation) this.start = await this.load(process, written);
+    if (this.#start?.incarnation !== incarnation) this.#start = await this.#load(process, written);
     const causes: Cause[] = [];
-    const set = Object.entries(this.context.store.current.memory.variables ?? {})
+    const set = Object.entries(this.#context.store.current.memory.variables ?? {})
       .filter(([, record]) => record.incarnation === incarnation || record.unusable);
     // Without performance_schema, the running value of a variable that was reset is unknown.
     const isUnknowable = node()?.facts?.performanceSchema === false;
@@ -74,35 +77,35 @@ export class PendingRestart {
     }
     // Without SET PERSIST, "cluster set" writes an option file.
     const own = set.flatMap(([name]) => optionLines(name)).map(({ name }) => name);
-    const changed = changedOptions(this.start.options, written.options)
+    const changed = changedOptions(this.#start.options, written.options)
       .filter((option) => !own.includes(option.replaceAll("-", "_")));
     if (changed.length > 0) {
-      const globals = await readGlobals(this.context);
-      const { inferred } = this.start;
+      const globals = await readGlobals(this.#context);
+      const { inferred } = this.#start;
       const isSettled = (name: string) =>
         isInEffect(name, written.options, globals) ||
         inferred && isUnknown(name, written.options, globals);
       if (!changed.every(isSettled)) causes.push("options");
     }
     const running = await Deno.readLink(`/proc/${process.pid}/exe`).catch(() => "");
-    const replaced = this.start.executable !== await fingerprintOf([location.mysqld]);
+    const replaced = this.#start.executable !== await fingerprintOf([location.mysqld]);
     if (replaced || running.endsWith(" (deleted)")) causes.push("binary");
-    this.found = { incarnation, causes };
+    this.#found = { incarnation, causes };
   }
 
   /** Reads them only after a change, because the reads block the agent while a disk is stalled. */
-  private async readFiles({ pid, incarnation }: ServerProcess, series: string): Promise<ReadFiles> {
-    const fingerprint = `${incarnation} ${await fingerprintOf(pathsOf(this.written?.files))}`;
-    if (this.written?.fingerprint !== fingerprint) {
+  async #readFiles({ pid, incarnation }: ServerProcess, series: string): Promise<ReadFiles> {
+    const fingerprint = `${incarnation} ${await fingerprintOf(pathsOf(this.#written?.files))}`;
+    if (this.#written?.fingerprint !== fingerprint) {
       const args = serverArguments(argumentsOf(pid)) ?? [];
-      this.written = { fingerprint, files: readWritten(args, series) };
+      this.#written = { fingerprint, files: readWritten(args, series) };
     }
-    return this.written.files;
+    return this.#written.files;
   }
 
   /** The stored record of this process, or else a new one. */
-  private async load(process: ServerProcess, written: ReadFiles): Promise<StartRecord> {
-    const { files, config, location, date } = this.context;
+  async #load(process: ServerProcess, written: ReadFiles): Promise<StartRecord> {
+    const { files, config, location, date } = this.#context;
     const { incarnation, startTime } = process;
     const path = `${config.raft.stateDirectory}/server-start.json`;
     const stored = parseJson(await files.read("readServerStart", path) ?? "");
@@ -113,7 +116,7 @@ export class PendingRestart {
       Number(file?.ctime) > startedAt
     );
     const options = edited
-      ? inferStartOptions(written.options, await readGlobals(this.context))
+      ? inferStartOptions(written.options, await readGlobals(this.#context))
       : written.options;
     const executable = await fingerprintOf([location.mysqld]);
     const record = { incarnation, options: hashOptions(options), inferred: edited, executable };

@@ -6,7 +6,8 @@ import { restartIfUnusable, type ServerRestartOptions } from "./server_restart.t
 import { encodeKeys } from "../../base/schemas/released_keys.ts";
 
 Deno.test("an automatic restart ends even if the server still refuses logins", async () => {
-  const [clock, [self = ""]] = [new FakeClock(), guideNodes];
+  const clock = new FakeClock();
+  const [self = ""] = guideNodes;
   const gaveUp: boolean[] = [];
   const start = async (givesUp = () => false) => {
     gaveUp.push(givesUp());

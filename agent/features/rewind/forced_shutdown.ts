@@ -125,7 +125,8 @@ async function wholeRun(path: string): Promise<string> {
 /** The newest rotated file, such as "error.log.1", "error.log.1.gz" or "error.log-20261223". */
 async function rotated(path: string): Promise<string | null> {
   const cut = path.lastIndexOf("/");
-  const [directory, name] = [path.slice(0, cut), path.slice(cut + 1)];
+  const directory = path.slice(0, cut);
+  const name = path.slice(cut + 1);
   let newest = { path: "", at: -Infinity };
   for (const entry of Deno.readDirSync(directory === "" ? "/" : directory)) {
     if (!/^[.-]\d/.test(entry.name.slice(name.length)) || !entry.name.startsWith(name)) continue;

@@ -85,7 +85,8 @@ Deno.test("a rewind removes no directory but the empty one of a new schema", asy
     const left = () =>
       [...Deno.readDirSync(server.data)].flatMap(({ name, isDirectory }) => isDirectory ? name : [])
         .join();
-    const [before, cut] = [left(), cutTail(server.options, `${uuid}:1`)];
+    const before = left();
+    const cut = cutTail(server.options, `${uuid}:1`);
     await (typeof expected === "string" ? cut : assert.rejects(cut, expected));
     assert.deepEqual(
       [left(), await gtidsIn(server.options)],
@@ -155,7 +156,8 @@ Deno.test("a log of several read buffers is scanned and saved completely", async
 
 Deno.test("laterStart() accepts only a temporary tablespace that is no newer than the binary log", async () => {
   using server = new StoppedServer(fakeBinaryLog({ transactions }));
-  const [log, tablespace] = [`${server.data}/binlog.000003`, `${server.data}/ibtmp1`];
+  const log = `${server.data}/binlog.000003`;
+  const tablespace = `${server.data}/ibtmp1`;
   Deno.writeTextFileSync(tablespace, "");
   Deno.writeTextFileSync(log, "");
   assert.equal(await laterStart(log, tablespace), null);

@@ -112,7 +112,8 @@ export class AppliedVariables {
     const due: Due[] = [];
     for (const name of names) {
       await this.#noteRestart(name, server);
-      const [value = null, record] = [variables[name], this.#records[name]];
+      const value = variables[name] ?? null;
+      const record = this.#records[name];
       const failure = this.#failures.get(name);
       const waits = failure?.value === value && (failure.retry === null ||
         failure.retry.incarnation === server.incarnation &&
@@ -227,7 +228,8 @@ export class AppliedVariables {
     if (this.#untried().length > 0 && this.#context.node()?.facts === null) {
       await this.#logins.probe();
     } else this.#logins.forget();
-    const [reason, untried] = [this.whyUnusable(), this.#untried()];
+    const reason = this.whyUnusable();
+    const untried = this.#untried();
     if (reason === null) return null;
     for (const [name, record] of untried) {
       if (!record.unusable) await this.#record(name, { ...record, unusable: true });
@@ -274,7 +276,8 @@ export class AppliedVariables {
   async #change({ server, session, trial, undo }: Batch, due: Due): Promise<string | null> {
     const { name, value } = due;
     const variable = new ServerVariable(this.#context, session, name);
-    const [record, now] = [this.#records[name], await variable.read()];
+    const record = this.#records[name];
+    const now = await variable.read();
     // A rebuild keeps the stored values, including manual ones. An emptied host does not.
     if (record && !due.isNew && now.stored !== null) {
       await this.#record(name, { ...record, serverUuid: server.serverUuid });

@@ -28,35 +28,38 @@ export interface VariablesContext extends AgentContext {
 
 /** Calls of `write`, `refresh` and `synchronize` must not overlap. */
 export class ClusterVariables {
-  private server: Pick<MemberVariables, "running" | "problems" | "undone"> = {
+  readonly #context: VariablesContext;
+  #server: Pick<MemberVariables, "running" | "problems" | "undone"> = {
     running: null,
     problems: {},
   };
 
-  constructor(private readonly context: VariablesContext) {}
-
-  get current(): MemberVariables {
-    const { config, appliedVariables: { wanted: variables, pending } } = this.context;
-    const [number, cluster] = config.mysql.variablesRevision.split("@");
-    // A host that comes from another cluster must not pass that cluster's list on.
-    const revision = cluster === this.cluster ? Number(number) : 0;
-    return { variables, revision, pending, hasTrial: true, ...this.server };
+  constructor(context: VariablesContext) {
+    this.#context = context;
   }
 
-  private get cluster(): string | null {
-    return this.context.store.current.durable.membership?.cluster ?? null;
+  get current(): MemberVariables {
+    const { config, appliedVariables: { wanted: variables, pending } } = this.#context;
+    const [number, cluster] = config.mysql.variablesRevision.split("@");
+    // A host that comes from another cluster must not pass that cluster's list on.
+    const revision = cluster === this.#cluster ? Number(number) : 0;
+    return { variables, revision, pending, hasTrial: true, ...this.#server };
+  }
+
+  get #cluster(): string | null {
+    return this.#context.store.current.durable.membership?.cluster ?? null;
   }
 
   async check({ variables }: Params<"variables.check">): Promise<void> {
     const { current } = this;
-    await this.store({ ...current, variables: { ...current.variables, ...variables } }, false);
+    await this.#store({ ...current, variables: { ...current.variables, ...variables } }, false);
     if (current.running === null) return;
-    await ServerSession.use(this.context.config, async (session) => {
+    await ServerSession.use(this.#context.config, async (session) => {
       for (const [name, value] of Object.entries(variables)) {
-        await new ServerVariable(this.context, session, name).check(value);
+        await new ServerVariable(this.#context, session, name).check(value);
       }
       // The replica that tries the value has fewer sessions.
-      const { role, members } = nodeOf(this.context).status();
+      const { role, members } = nodeOf(this.#context).status();
       const { max_connections: limit } = variables;
       if (limit === undefined || role !== "LEADER" || members.length === 1) return;
       const { connected } = connectionsOf((await session.query(connectionsQuery))[0] ?? {});
@@ -72,13 +75,13 @@ export class ClusterVariables {
       throw new Error("another command has changed the variables");
     }
     if (list.trial) {
-      const server = this.availableServer();
+      const server = this.#availableServer();
       if (server === null) throw new Error("MySQL is not available");
-      await this.context.appliedVariables.try(server, list);
+      await this.#context.appliedVariables.try(server, list);
     }
-    await this.store(list, true);
+    await this.#store(list, true);
     const result = await this.refresh(list.trial ? [] : list.named);
-    this.report(variableFindings(result));
+    this.#report(variableFindings(result));
     return result;
   }
 
@@ -87,8 +90,8 @@ export class ClusterVariables {
     named: readonly string[] = [],
     reported: readonly string[] = [],
   ): Promise<MemberVariables> {
-    const { config, store, administration, appliedVariables } = this.context;
-    const server = this.availableServer();
+    const { config, store, administration, appliedVariables } = this.#context;
+    const server = this.#availableServer();
     if (server !== null) {
       await appliedVariables.apply(server, named);
       const { variables, leaderSysvars, followerSysvars } = config.mysql;
@@ -103,7 +106,7 @@ export class ClusterVariables {
       const globals = await administration.globals(
         names.filter((name) => !byRole.includes(name) && isShared(name)),
       );
-      this.server = {
+      this.#server = {
         running: {
           ...Object.fromEntries(globals),
           ...globals.get("time_zone") === "SYSTEM" &&
@@ -112,22 +115,22 @@ export class ClusterVariables {
         problems: appliedVariables.problems(globals),
         undone: appliedVariables.undone,
       };
-    } else this.server = { running: null, problems: {} };
+    } else this.#server = { running: null, problems: {} };
     return this.current;
   }
 
-  private availableServer() {
-    const node = nodeOf(this.context);
+  #availableServer() {
+    const node = nodeOf(this.#context);
     const { mysql: { state, serverUuid }, members, role } = node.status();
     const incarnation = node.serverProcess?.incarnation;
-    const isMember = this.cluster && members.includes(this.context.self) && role !== "LEARNER";
-    const isUsable = state === "ALIVE" && this.context.appliedVariables.whyUnusable() === null;
+    const isMember = this.#cluster && members.includes(this.#context.self) && role !== "LEARNER";
+    const isUsable = state === "ALIVE" && this.#context.appliedVariables.whyUnusable() === null;
     return isMember && isUsable && incarnation ? { serverUuid, incarnation } : null;
   }
 
   async readOthers(): Promise<ReadonlyMap<string, MemberVariables>> {
-    const { peers, self } = this.context;
-    const { members } = nodeOf(this.context).status();
+    const { peers, self } = this.#context;
+    const { members } = nodeOf(this.#context).status();
     const ids = members.includes(self) ? members.filter((id) => id !== self) : [];
     const answers = await callEach(peers, ids, {
       method: "variables.read",
@@ -141,29 +144,29 @@ export class ClusterVariables {
     const findings: Finding[] = [];
     const [newest] = [...others.values()].sort((one, other) => other.revision - one.revision);
     if (newest && newest.revision > this.current.revision) {
-      await this.store(newest, true).catch((error) => {
+      await this.#store(newest, true).catch((error) => {
         const message = `cannot store the cluster's variables: ${messageOf(error)}`;
         findings.push({ name: "variable_not_set", message });
       });
     }
-    const unusable = this.context.appliedVariables.whyUnusable();
+    const unusable = this.#context.appliedVariables.whyUnusable();
     // A server that refuses logins has its own reason in the status, and cannot be restarted so.
-    if (unusable !== null && nodeOf(this.context).facts !== null) {
+    if (unusable !== null && nodeOf(this.#context).facts !== null) {
       const command = "xenon cluster restart --pending";
       const fix = `run "${command}", which returns it to the previous values`;
       findings.push({ name: "variable_not_set", message: unusable, command, fix });
     }
-    const { id, leader, voters } = nodeOf(this.context).status();
+    const { id, leader, voters } = nodeOf(this.#context).status();
     const primary = voters.includes(id) ? others.get(leader) : undefined;
-    this.report([...findings, ...variableFindings(await this.refresh(), primary)]);
+    this.#report([...findings, ...variableFindings(await this.refresh(), primary)]);
   }
 
-  private report(findings: readonly Finding[]): void {
+  #report(findings: readonly Finding[]): void {
     const warnings = findings.slice(0, 20).map((finding) => ({ ...finding, countsAt: Infinity }));
-    nodeOf(this.context).reportFindings("variables", warnings);
+    nodeOf(this.#context).reportFindings("variables", warnings);
   }
 
-  private async store(
+  async #store(
     { variables, revision }: Pick<MemberVariables, "variables" | "revision">,
     write: boolean,
   ) {
@@ -171,9 +174,9 @@ export class ClusterVariables {
     if (refusal !== undefined) throw new Error(refusal);
     const settings = {
       "mysql.variables": formatVariables(variables).join(";"),
-      "mysql.variables-revision": `${revision}@${this.cluster}`,
+      "mysql.variables-revision": `${revision}@${this.#cluster}`,
     };
-    await this.context.configure({ settings, files: {}, write });
+    await this.#context.configure({ settings, files: {}, write });
   }
 }
 
@@ -201,7 +204,8 @@ export function variableFindings(own: MemberVariables, primary?: MemberVariables
       ...remedy(name, value),
     }));
   const different = [...resultVariables, "system_time_zone"].flatMap((name): Finding[] => {
-    const [here, there] = [own.running?.[name], primary.running?.[name]];
+    const here = own.running?.[name];
+    const there = primary.running?.[name];
     if (here === undefined || there === undefined || here === there || name in own.variables) {
       return [];
     }

@@ -62,7 +62,8 @@ export class PasswordRotation {
 
   async #check(request: Request): Promise<Answer> {
     const { config, secrets } = this.#context;
-    const [{ all }, key] = [this.#ring(request), keyOf(request)];
+    const { all } = this.#ring(request);
+    const key = keyOf(request);
     // Without it, other keys are derived from the replication password.
     if (secrets.rpcSecret === null) throw new Error("this node has no rpc.secret-file");
     if (all.length >= passwordsMax) {
@@ -114,7 +115,8 @@ export class PasswordRotation {
 
   /** Existing backups contain the account with its present password. */
   async #keepPrevious(request: Request): Promise<void> {
-    const [key, { all }] = [keyOf(request), this.#ring(request)];
+    const key = keyOf(request);
+    const { all } = this.#ring(request);
     const files = { [key]: formatPasswords(all) };
     const { paths } = await this.#configure({ settings: {}, files, write: false });
     const path = `${paths[key]}.previous`;

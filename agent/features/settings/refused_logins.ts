@@ -6,8 +6,9 @@ import { ServerSession } from "../server/server_changes.ts";
 const refusedMsMin = 10_000;
 
 export class RefusedLogins {
+  readonly #context: AgentContext;
   /** An unbroken series of refusals by one process. */
-  private series: {
+  #series: {
     readonly incarnation: string | undefined;
     readonly firstAt: number;
     readonly lastAt: number;
@@ -15,31 +16,33 @@ export class RefusedLogins {
     readonly isDenied: boolean;
   } | null = null;
 
-  constructor(private readonly context: AgentContext) {}
+  constructor(context: AgentContext) {
+    this.#context = context;
+  }
 
-  private get incarnation(): string | undefined {
-    return this.context.node()?.serverProcess?.incarnation;
+  get #incarnation(): string | undefined {
+    return this.#context.node()?.serverProcess?.incarnation;
   }
 
   /** Null unless the running server has refused every probe for some seconds. */
   get refusal(): string | null {
-    const series = this.series;
-    if (series === null || series.incarnation !== this.incarnation) return null;
+    const series = this.#series;
+    if (series === null || series.incarnation !== this.#incarnation) return null;
     return series.lastAt - series.firstAt < refusedMsMin ? null : `logins fail: ${series.detail}`;
   }
 
   /** Uses its own login, because the agent's may repeat the refusal of an earlier process. */
   async probe(): Promise<void> {
     // Further attempts with a wrong password could lock the account.
-    if (this.refusal !== null && this.series?.isDenied) return;
-    const { config, clock } = this.context;
-    const incarnation = this.incarnation;
+    if (this.refusal !== null && this.#series?.isDenied) return;
+    const { config, clock } = this.#context;
+    const incarnation = this.#incarnation;
     const error = await ServerSession.use(config, (session) => session.read())
       .then(() => null, databaseCauseOf);
     if (error === null || !["denied", "lost", "sql"].includes(error.kind)) return this.forget();
     const lastAt = clock.now();
-    const { firstAt = lastAt } = this.series?.incarnation === incarnation && this.series || {};
-    this.series = {
+    const { firstAt = lastAt } = this.#series?.incarnation === incarnation && this.#series || {};
+    this.#series = {
       incarnation,
       firstAt,
       lastAt,
@@ -49,6 +52,6 @@ export class RefusedLogins {
   }
 
   forget(): void {
-    this.series = null;
+    this.#series = null;
   }
 }

@@ -47,7 +47,8 @@ import { filterProblems } from "./source_writers.ts";
  * The checkpoints once the primary has the data, by a copy or without one. Before, it is null or that
  * of the rebuild.
  */
-const [copied, kept] = ["copied", "kept"];
+const copied = "copied";
+const kept = "kept";
 const reason = "cluster follow is copying the data";
 const ownMax = 200;
 const pollMs = 250;
@@ -136,7 +137,8 @@ export class FollowJob {
 
   /** Throws all problems at once. */
   async #check(report: (line: string) => void) {
-    const [context, request] = [this.#context, this.#request];
+    const context = this.#context;
+    const request = this.#request;
     const { cluster, members: ids, record } = primaryState(context);
     if (request.erase && (record?.replacedBy ?? record?.upstream?.cluster)) {
       throw new Error(
@@ -195,7 +197,8 @@ export class FollowJob {
     members: readonly NodeStatus[],
     { purged }: ServerSummary,
   ): readonly string[] {
-    const [{ self }, { erase }] = [this.#context, this.#request];
+    const { self } = this.#context;
+    const { erase } = this.#request;
     const stale = members.filter(({ id, role, mysql }) =>
       id !== self && role !== "WITNESS" && (clones || lacks(mysql, purged))
     );

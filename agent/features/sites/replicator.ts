@@ -115,7 +115,8 @@ export class Replicator implements Disposable {
   }
 
   get source(): Endpoint | null {
-    const [tracker, [address = ""]] = [this.#tracker, this.#options.upstream.addresses];
+    const tracker = this.#tracker;
+    const [address = ""] = this.#options.upstream.addresses;
     return tracker === null ? parseEndpoint(address) : tracker.primary?.source ?? null;
   }
 
@@ -164,7 +165,8 @@ export class Replicator implements Disposable {
 
   /** A retry of the applier begins with the failed transaction, so it skips nothing. */
   #mayApply(facts: ServerFacts, drains: boolean): boolean {
-    const [{ upstream: channel }, now] = [facts, this.#options.clock.now()];
+    const { upstream: channel } = facts;
+    const now = this.#options.clock.now();
     const failed = channel !== undefined && applierHasFailed(channel);
     if (drains) {
       const attempts = failed && applierMayResume(channel) ? drainAttempts : 1;
@@ -200,7 +202,8 @@ export class Replicator implements Disposable {
 
   /** Call it after each round. MySQL reports no lag for an applier that has reached its limit. */
   lagSeconds({ executed, upstream: channel }: ServerFacts): number | null {
-    const [{ date, clock }, tracker] = [this.#options, this.#tracker];
+    const { date, clock } = this.#options;
+    const tracker = this.#tracker;
     if (tracker !== null && (tracker.primary === null || tracker.error !== null)) return null;
     const known = tracker?.primary?.committed ?? plus(this.#logged.set, channel?.received ?? "");
     const unapplied = Number(count(parse(minus(known, executed))));
@@ -293,7 +296,8 @@ export class Replicator implements Disposable {
    */
   async #check({ host, port }: Endpoint, facts: ServerFacts, members: readonly string[]) {
     const { upstream: { user, transport }, credentials, peers, protocol, clock } = this.#options;
-    const [login, at] = [{ host, port, user, password: credentials().password }, clock.now()];
+    const login = { host, port, user, password: credentials().password };
+    const at = clock.now();
     const connect = () => Connection.connect({ ...login, transport, connectMs: loginMs });
     await using connection = await connect();
     const history = await readHistory((sql) => connection.query(sql, { deadlineMs: loginMs }));
@@ -357,13 +361,15 @@ export class Replicator implements Disposable {
     history: History,
     connect: () => Promise<Connection>,
   ): Promise<string | null> {
-    const [{ clock }, { origin, logged, uptimeMs }] = [this.#options, history];
+    const { clock } = this.#options;
+    const { origin, logged, uptimeMs } = history;
     const { receiver = "stopped" } = facts.upstream ?? {};
     const { at = -Infinity, executed = facts.executed } = this.#checked ?? {};
     const restarted = uptimeMs < clock.now() - at + uptimeErrorMs;
     const reconnects = receiver === "stopped" && this.#tracker === null && !this.#checked?.stopped;
     // A receiver that reconnected by itself has since received transactions of the new history.
-    const [before, startedAt] = [this.#sourceRun, clock.now() - uptimeMs];
+    const before = this.#sourceRun;
+    const startedAt = clock.now() - uptimeMs;
     if (before && Math.abs(before.startedAt - startedAt) > uptimeErrorMs) {
       this.#uncompared ??= before.sent;
     }
@@ -390,7 +396,8 @@ export class Replicator implements Disposable {
   /** A plain server may lack what it once replicated, or wrote under an earlier UUID. */
   #behind({ executed }: ServerFacts, { logged }: History): string | null {
     if (this.#tracker !== null || this.#options.upstream.own === undefined) return null;
-    const [own, known] = [ownOrigins(this.#options), parse(logged).sources];
+    const own = ownOrigins(this.#options);
+    const known = parse(logged).sources;
     const lacking = [...parse(minus(executed, logged)).sources]
       .filter(([source]) => known.has(source) && !isOfOrigins(source, own));
     if (lacking.length === 0) return null;

@@ -61,7 +61,8 @@ export function seedOptions(
     ...base,
     async check(copy, control) {
       const cluster = context.store.current.durable.membership?.cluster ?? "";
-      const [executed, seeds] = [parse(await host.executed()), purposeUuid(cluster)];
+      const executed = parse(await host.executed());
+      const seeds = purposeUuid(cluster);
       const gtids = plus(
         formatLine(ofSource(executed, cluster)),
         `${seeds}:1-${lastOf(executed, seeds) + 1n}`,
@@ -129,7 +130,8 @@ async function asCluster(
   { address, query }: Pick<SourceServer, "address" | "query">,
 ): Promise<ClusterState> {
   const [row = {}] = await query("SELECT @@version AS version, @@GLOBAL.gtid_executed AS executed");
-  const [version, executed] = [text(row, "version"), text(row, "executed")];
+  const version = text(row, "version");
+  const executed = text(row, "executed");
   const healthy = {
     role: "LEADER",
     alive: true,

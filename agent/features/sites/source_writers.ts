@@ -47,7 +47,8 @@ export async function readWriters(
   const queue: Writer[] = [{ address: source, uuid: "", relation: "", remedy: "" }];
   for (const { address, uuid, relation, remedy } of queue) {
     if (visited.has(uuid || address)) continue;
-    const [name, query] = [address + relation, queryOf(address)];
+    const name = address + relation;
+    const query = queryOf(address);
     try {
       if (visited.add(uuid || address).size > own.length + serversMax) {
         throw new Error("there are too many servers");

@@ -235,14 +235,16 @@ class ApplyRate {
 
   /** How long it takes to receive `left` transactions. */
   receivingMs(left: number): Millis {
-    const [first, last] = [this.#samples[0], this.#samples.at(-1)];
+    const first = this.#samples[0];
+    const last = this.#samples.at(-1);
     if (first === undefined || last === undefined) return 0;
     return timeFor(left, { done: last.position - first.position, ms: last.at - first.at });
   }
 
   /** How long it takes to apply the backlog. Only periods with a backlog show the apply rate. */
   applyingMs(): Millis {
-    let [done, ms] = [0, 0];
+    let done = 0;
+    let ms = 0;
     for (const [index, next] of this.#samples.entries()) {
       const before = this.#samples[index - 1];
       if (before === undefined || before.position === before.applied) continue;

@@ -30,7 +30,9 @@ export class ReplicaLag {
     at: Millis,
   ): void {
     if (view.origin !== this.#origin) {
-      [this.#origin, this.#pending, this.#appliedUpTo] = [view.origin, [], -Infinity];
+      this.#origin = view.origin;
+      this.#pending = [];
+      this.#appliedUpTo = -Infinity;
     }
     const position = Number(count(parse(view.position)));
     // A deleted relay log is received again.

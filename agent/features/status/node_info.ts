@@ -34,7 +34,7 @@ export function localNodeInfo(
 ): NodeInfo {
   const { membership, member, bootstrap: pending } = durable;
   const all = membership?.members ?? [];
-  const unseen = `its ${serverStateMessage(view)}`;
+
   return {
     id: config.id,
     member,
@@ -47,7 +47,7 @@ export function localNodeInfo(
     witness: config.witness,
     held: facts === null ? "" : positionFromFacts(facts, errant),
     purged: facts?.purged ?? "",
-    problems: config.witness ? [] : facts === null ? [unseen] : whyIneligible(facts, "manage"),
+    problems: config.witness ? [] : serverProblems(facts, view),
     needRestart: facts === null || facts.readOnly ? [] : needRestart(facts),
     priority: config.priority,
     adoptedPrimary: membership?.adoptedPrimary,
@@ -55,6 +55,10 @@ export function localNodeInfo(
     config: fingerprint,
     ...(facts === null ? {} : { server: serverFingerprint(facts) }),
   };
+}
+
+function serverProblems(facts: ServerFacts | null, view: ServerView): readonly string[] {
+  return facts === null ? [`its ${serverStateMessage(view)}`] : whyIneligible(facts, "manage");
 }
 
 function isUnseen({ ineligible }: ServerView): boolean {

@@ -55,9 +55,8 @@ export function looseSemiSync(state: State, facts: ServerFacts | null): string |
   const { k } = quorum(membership);
   const { enabled, status, waitForCount } = facts.semiSyncSource;
   if (k === 0 || (enabled && status && waitForCount >= k)) return null;
-  return `WRITES ARE NOT SAFE: semi-sync is ${
-    enabled ? `waiting for ${waitForCount}` : "OFF"
-  } and ` +
+  const actual = enabled ? `waiting for ${waitForCount}` : "OFF";
+  return `WRITES ARE NOT SAFE: semi-sync is ${actual} and ` +
     `must wait for ${k}; repair it with "xenon raft enablechecksemisync"`;
 }
 
@@ -66,7 +65,8 @@ function heldNotes(state: State, facts: ServerFacts | null): readonly string[] {
   if (facts === null || state.role !== "follower") return [];
   // A former member cannot be released.
   if (["left_out", "member_removed", "no_member"].includes(state.why?.name ?? "")) return [];
-  const [delay, holds] = [describeDelay(facts), describeHolds(facts)];
+  const delay = describeDelay(facts);
+  const holds = describeHolds(facts);
   const notes = [delay, holds].filter((note) => note !== null);
   if (notes.length === 0 || state.durable.membership === null) return notes;
   if (state.leader !== null) {

@@ -27,11 +27,8 @@ export class Samples {
     // A rewind or a reset of the binary log makes the set smaller.
     const measurable = alive && last !== null && at > last.at && total >= last.total;
     const upstreamLag = upstream?.channel ? upstream.channel.lagSeconds : 0;
-    const lag = role === "LEADER"
-      ? upstreamLag
-      : secondsBehind === ""
-      ? null
-      : Number(secondsBehind);
+    const replicaLag = secondsBehind === "" ? null : Number(secondsBehind);
+    const lag = role === "LEADER" ? upstreamLag : replicaLag;
     this.#samples = [...this.#samples.slice(1 - samplesMax), {
       at,
       lagSeconds: alive ? lag : null,

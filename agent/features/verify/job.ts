@@ -126,7 +126,8 @@ export class VerifyJob {
       if (own !== undefined && "ok" in own && own.ok.role === "INVALID") {
         throw new Error('This node has diverged: run "xenon cluster verify" when it has rejoined');
       }
-      const [primary, late] = [primaryOf(gathered), clock.now() >= endsAt];
+      const primary = primaryOf(gathered);
+      const late = clock.now() >= endsAt;
       if (primary === null && late) throw new Error('The cluster has no primary: run "xenon why"');
       if (primary === null) continue;
       this.#term = primary.term;

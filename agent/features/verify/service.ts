@@ -53,7 +53,8 @@ export function openVerification(
 function startSchedule({ config, clock, date, log, node }: AgentContext, jobs: () => Jobs) {
   let handledUntil = date();
   const run = async () => {
-    const [{ schedule: cron, timeZone }, now] = [config.verify, date()];
+    const { schedule: cron, timeZone } = config.verify;
+    const now = date();
     const due = node()?.isPrimary() && dueRun({ cron, timeZone }, handledUntil, now) !== null;
     const running = due ? jobs().current?.kind : undefined;
     if (running !== undefined && running !== "verify") return;

@@ -178,46 +178,53 @@ interface UncheckedRedoOptions extends Pick<Context, "date" | "log" | "query" | 
 const everyMs = 5_000;
 
 class UncheckedRedo {
+  readonly #options: UncheckedRedoOptions;
   /** The log sequence number after the correction. A restarted agent takes a later one. */
-  private end: number | null = null;
-  private askedAt = -Infinity;
+  #end: number | null = null;
+  #askedAt = -Infinity;
 
-  constructor(private readonly options: UncheckedRedoOptions) {}
+  constructor(options: UncheckedRedoOptions) {
+    this.#options = options;
+  }
 
   async observe({ variables, startedAt = 0, serverUuid }: ServerFacts): Promise<void> {
-    const { store, date, suspect } = this.options;
+    const { store, date, suspect } = this.#options;
     const { uncheckedRedo = null } = store.current.memory;
     const isOff = variables.innodb_log_checksums === "0";
-    if (isOff || uncheckedRedo !== startedAt) [this.end, this.askedAt] = [null, -Infinity];
+    if (isOff || uncheckedRedo !== startedAt) {
+      this.#end = null;
+      this.#askedAt = -Infinity;
+    }
     if (uncheckedRedo !== null && uncheckedRedo !== startedAt) {
       await Promise.all([suspect(serverUuid), store.remember({ uncheckedRedo: null })]);
     } else if (isOff) {
       if (uncheckedRedo === null) await store.remember({ uncheckedRedo: startedAt });
-    } else if (uncheckedRedo !== null && Math.abs(date() - this.askedAt) >= everyMs) {
-      this.askedAt = date();
-      await this.awaitCheckpoint();
+    } else if (uncheckedRedo !== null && Math.abs(date() - this.#askedAt) >= everyMs) {
+      this.#askedAt = date();
+      await this.#awaitCheckpoint();
     }
   }
 
-  private async awaitCheckpoint(): Promise<void> {
-    const { store, log, query } = this.options;
-    const askedAt = this.askedAt;
+  async #awaitCheckpoint(): Promise<void> {
+    const { store, log, query } = this.#options;
+    const askedAt = this.#askedAt;
     const [row = {}] = await query("SHOW ENGINE INNODB STATUS").catch((error) => {
       log.write("warning", `Cannot read InnoDB's checkpoint: ${messageOf(error)}`, {});
       return [];
     });
     const number = (label: string) =>
       Number(new RegExp(`^${label} +(\\d+)`, "m").exec(text(row, "Status", ""))?.[1] ?? NaN);
-    const [now, checkpoint] = [number("Log sequence number"), number("Last checkpoint at")];
-    if (askedAt !== this.askedAt || Number.isNaN(now)) return;
-    if (this.end === null) {
+    const now = number("Log sequence number");
+    const checkpoint = number("Last checkpoint at");
+    if (askedAt !== this.#askedAt || Number.isNaN(now)) return;
+    if (this.#end === null) {
       const message = "A crash before InnoDB's next checkpoint can lose changes on this server, " +
         "because innodb_log_checksums was OFF; innodb_max_dirty_pages_pct = 0 hastens it";
       log.write("warning", message, {});
     }
-    this.end ??= now;
+    this.#end ??= now;
     // Before 8.0 the checkpoint of an idle server stays one record behind.
-    if (!(checkpoint >= this.end - 9)) return;
+    if (!(checkpoint >= this.#end - 9)) return;
     await store.remember({ uncheckedRedo: null });
     log.write("info", "Crash recovery no longer needs redo log blocks without checksums", {});
   }

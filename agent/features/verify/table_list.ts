@@ -14,20 +14,26 @@ type Lister = { readonly server: Pick<ComparedServer, "tables"> };
 export class BadSelection extends Error {}
 
 export class TableList {
+  readonly #servers: readonly Lister[];
+  readonly #selection: readonly string[];
+
   /** Each entry of `selection` is `SCHEMA` or `SCHEMA.TABLE`. None selects all tables. */
   constructor(
-    private readonly servers: readonly Lister[],
-    private readonly selection: readonly string[],
-  ) {}
+    servers: readonly Lister[],
+    selection: readonly string[],
+  ) {
+    this.#servers = servers;
+    this.#selection = selection;
+  }
 
   async *after(start: TableName | null): AsyncGenerator<ListedTable> {
     let after = start;
     do {
-      const pages = await Promise.all(this.servers.map(({ server }) => server.tables({ after })));
+      const pages = await Promise.all(this.#servers.map(({ server }) => server.tables({ after })));
       const distinct = new Map(pages.flat().map((table) => [quoteTable(table), table]));
       const page = [...distinct.values()].sort(compareNames).slice(0, tablesPerPage);
       yield* page.filter((table) =>
-        this.selection.length === 0 || this.entriesOf(table).length > 0
+        this.#selection.length === 0 || this.#entriesOf(table).length > 0
       );
       after = page[tablesPerPage - 1] ?? null;
     } while (after !== null);
@@ -43,10 +49,11 @@ export class TableList {
 
   /** The size of all tables, and of those after `finished`. Throws if an entry selects nothing. */
   async measure(finished: TableName | null) {
-    const [all, left] = [{ tables: 0, bytes: 0 }, { tables: 0, bytes: 0 }];
-    const unused = new Set(this.selection);
+    const all = { tables: 0, bytes: 0 };
+    const left = { tables: 0, bytes: 0 };
+    const unused = new Set(this.#selection);
     for await (const table of this.after(null)) {
-      for (const entry of this.entriesOf(table)) unused.delete(entry);
+      for (const entry of this.#entriesOf(table)) unused.delete(entry);
       for (
         const size of finished === null || compareNames(table, finished) > 0 ? [all, left] : [all]
       ) {
@@ -61,7 +68,7 @@ export class TableList {
     );
   }
 
-  private entriesOf(table: TableName): readonly string[] {
-    return this.selection.filter((entry) => entry === table.schema || entry === tableLabel(table));
+  #entriesOf(table: TableName): readonly string[] {
+    return this.#selection.filter((entry) => entry === table.schema || entry === tableLabel(table));
   }
 }

@@ -122,7 +122,8 @@ Deno.test("an nft without dynamic sets still rejects and holds connections", asy
     clock,
     log: { write: (_, message) => assert.fail(message) },
     runCommand: async (command, options) => {
-      const [result, script] = [await kernel.run(command, options), String(options.stdin)];
+      const result = await kernel.run(command, options);
+      const script = String(options.stdin);
       if (script.includes("dynamic")) return { ...result, ended: { how: "exit", code: 1 } };
       loaded.push(/== syn (\w+)/.exec(script)?.[1] ?? "");
       return result;

@@ -168,7 +168,8 @@ export class ClientTracker implements Disposable {
   }
 
   #share(connections: ClientConnection[]): void {
-    const [text, at] = [connections.join(), this.#options.clock.now()];
+    const text = connections.join();
+    const at = this.#options.clock.now();
     this.#listLength = connections.length;
     this.#listAt = at + msPerConnection * connections.length;
     if (text === this.#shared.text && at - this.#shared.at < reshareMs) return;

@@ -13,8 +13,13 @@
 import type { ClientConnection } from "../../base/schemas/node.ts";
 import { Buffer } from "node:buffer";
 
-const [AF_INET, AF_INET6, IPPROTO_TCP, IPPROTO_RAW] = [2, 10, 6, 255];
-const [SOCK_RAW, SOCK_NONBLOCK, SOCK_CLOEXEC] = [3, 0o4000, 0o2000000];
+const AF_INET = 2;
+const AF_INET6 = 10;
+const IPPROTO_TCP = 6;
+const IPPROTO_RAW = 255;
+const SOCK_RAW = 3;
+const SOCK_NONBLOCK = 0o4000;
+const SOCK_CLOEXEC = 0o2000000;
 const flagsFor = { established: 0x12, connecting: 0x10 } as const;
 const hopLimit = 64;
 const tcpHeaderBytes = 20;

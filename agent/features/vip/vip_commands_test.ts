@@ -75,7 +75,8 @@ Deno.test("the neighbor entry is deleted before a probe and read afterwards", ()
 });
 
 Deno.test("a probe counts only if it got a reply or listened to the end", () => {
-  const [arping, ndisc6] = [probeCommand(four), probeCommand(six)];
+  const arping = probeCommand(four);
+  const ndisc6 = probeCommand(six);
   const free = { kind: "free" };
   const noReply = "Sent 1 probes (1 broadcast(s))\nReceived 0 response(s)\n";
   assert.deepEqual(readProbe(arping, { code: 0, output: noReply }), free);

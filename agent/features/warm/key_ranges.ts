@@ -20,7 +20,8 @@ const searchFactor = 4;
 export async function readRanges(files: DataFiles, table: PageList, from: string) {
   const reply: KeyRanges = { ranges: [], pages: [], next: null };
   if (table[0] === undefined) return reply;
-  const [path, space] = [table[0].path, spaceOf(table[0].key)];
+  const path = table[0].path;
+  const space = spaceOf(table[0].key);
   const listed = new Map(table.map(({ key, bits }) => [key, bits]));
   const count = table.reduce((sum, { bits }) => sum + countPages(bits), 0);
   const size = await files.pageCount(path);

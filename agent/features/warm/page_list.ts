@@ -34,7 +34,8 @@ export async function buildList(
   const list = [];
   let position = 0;
   for (const [key, bits] of segments) {
-    const [path, count] = [paths.get(spaceOf(key))!, countPages(bits)];
+    const path = paths.get(spaceOf(key))!;
+    const count = countPages(bits);
     const numbers = position < count ? pagesOf(key, bits) : [];
     const samples = [];
     for (; position < count; position += Math.ceil(total / sampleCount)) {

@@ -70,7 +70,8 @@ export class ReplicaWarming {
 
   async startIfDue(): Promise<void> {
     const { clock, config, node, peers, query } = this.#context;
-    const [scope, intervalMs] = [this.#scope(), config.mysql.warmIntervalMs];
+    const scope = this.#scope();
+    const intervalMs = config.mysql.warmIntervalMs;
     const before = this.#reads?.scope === scope ? this.#reads : null;
     if (intervalMs === 0 || scope === "" || before && clock.now() - before.at < intervalMs) return;
     const status = node()?.status();
@@ -113,7 +114,8 @@ export class ReplicaWarming {
   #start(mode: Mode, limitMs: number, ageMsMax: number): void {
     const { clock, log } = this.#context;
     this.abort("a switchover began");
-    const [abort, measurement] = [new AbortController(), this.measurement()];
+    const abort = new AbortController();
+    const measurement = this.measurement();
     const progress: Progress = { running: true, measurement, loadedBytes: 0, reason: null };
     const cancel = clock.after(limitMs, () => {
       const cause = progress.reason === null ? "" : ` while ${progress.reason}`;

@@ -26,7 +26,8 @@ export interface Round extends Pick<Context, "clock" | "date"> {
 }
 
 /** The shares of missing pages at which loading starts and ends. */
-const [startShare, endShare] = [0.1, 0.02];
+const startShare = 0.1;
+const endShare = 0.02;
 /** A batch is not interrupted, and a DROP TABLE waits for it. */
 const batchPagesMax = 2_048;
 const retryMs = 250;
@@ -82,7 +83,8 @@ async function measure(
 ) {
   const cached = await pool.dump();
   const missing: PageSet = new Map();
-  let [count, yieldedAt] = [0, clock.now()];
+  let count = 0;
+  let yieldedAt = clock.now();
   for (const [key, bits] of wanted) {
     const rest = withoutPages(bits, cached.get(key));
     const pages = countPages(rest);
@@ -126,7 +128,8 @@ async function load(round: Round, pages: PageSet): Promise<void> {
 async function waitForServer(round: Round, isLagging = round.isLagging) {
   const { pool, progress, clock } = round;
   for (const startedAt = clock.now();; await waitUnless(pool.signal, clock, retryMs)) {
-    const [status, lags] = [await pool.status(), isLagging()];
+    const status = await pool.status();
+    const lags = isLagging();
     pool.signal.throwIfAborted();
     const busy = status.busy ? "MySQL is running another dump or load" : null;
     progress.reason = lags ? "replication lags" : busy;

@@ -134,7 +134,8 @@ Deno.test("rows whose parent pages are not on disk yet do not count as cached", 
 });
 
 Deno.test("loading pauses while replication lags", async () => {
-  const [pool, clock] = [new Pool(2, []), new FakeClock()];
+  const pool = new Pool(2, []);
+  const clock = new FakeClock();
   const isLagging = () => pool.cached.length > 0 && clock.now() < 9_000;
   const done = warm(pool, { clock, isLagging });
   while (clock.now() < 8_000) await clock.advance(250);
@@ -145,7 +146,8 @@ Deno.test("loading pauses while replication lags", async () => {
 
 Deno.test("a background round ends if lag lasts, or if clients begin to read", async () => {
   for (const lags of [true, false]) {
-    const [pool, clock] = [new Pool(2, []), new FakeClock()];
+    const pool = new Pool(2, []);
+    const clock = new FakeClock();
     const round = warm(pool, { clock, mode: "background", isLagging: () => lags });
     const ended = assert.rejects(round, lags ? /replication lags/ : /serves reads/);
     for (; clock.now() < 30_000; pool.rowsSelected += 100) await clock.advance(250);

@@ -12,7 +12,8 @@ const intervalMs = 1_000;
 export function openWarming(context: AgentContext, resources: AsyncDisposableStack) {
   const { clock, log } = context;
   const pool = new LocalPool(context);
-  const [lists, replica] = [new PrimaryLists(context, pool), new ReplicaWarming(context, pool)];
+  const lists = new PrimaryLists(context, pool);
+  const replica = new ReplicaWarming(context, pool);
   resources.defer(() => {
     replica.abort("the agent is stopping");
     return pool.stop();

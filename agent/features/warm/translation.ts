@@ -60,7 +60,8 @@ const poolShare = 0.9;
 /** A file with fewer samples is judged by those of all files. */
 const samplesMin = 4;
 /** Below these shares of matching samples, keys are used too, and page numbers are not used. */
-const [keysShare, numbersShare] = [0.95, 0.3];
+const keysShare = 0.95;
+const numbersShare = 0.3;
 /** If this share of a file is listed, all of it is loaded rather than searched. */
 const wholeFile = 0.75;
 /** Limits the reads on the primary. The tables with the most listed pages come first. */
@@ -76,7 +77,8 @@ export async function translateList(pool: BufferPool, primary: PrimaryList): Pro
     requests: 0,
     sparePages: Math.max(0, Math.floor(poolShare * (dataPages + freePages)) - all.listed),
   };
-  let [matched, wrong] = [0, 0];
+  let matched = 0;
+  let wrong = 0;
   for (const table of tables.sort((a, b) => b.listed - a.listed)) {
     const share = table.samples < samplesMin
       ? all.matches / (all.samples || 1)
@@ -124,7 +126,8 @@ async function compareSamples(pool: BufferPool, segments: AsyncIterable<Segment>
   const tables = new Map<string, Table>();
   const all = { listed: 0, samples: 0, matches: 0 };
   for await (const { name, firstPage, samples, bits: encoded } of segments) {
-    const [file, bits] = [local.get(name), Uint8Array.fromBase64(encoded)];
+    const file = local.get(name);
+    const bits = Uint8Array.fromBase64(encoded);
     all.listed += countPages(bits);
     if (file === undefined) continue;
     const table: Table = tables.get(name) ?? {

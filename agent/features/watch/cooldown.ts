@@ -31,10 +31,9 @@ export function cooldownOf(
   if (last === undefined || before === undefined || last - before >= forMs) return null;
   const leftMs = last + forMs - date;
   if (leftMs <= 0) return null;
+  const patience = formatDuration(pollTimeoutMsMax);
   const message = `cooldown for another ${formatDuration(leftMs)} after two failovers ` +
-    `caused by a slow MySQL: the primary may be unresponsive for ${
-      formatDuration(pollTimeoutMsMax)
-    } ` +
+    `caused by a slow MySQL: the primary may be unresponsive for ${patience} ` +
     '("xenon cluster resume" ends the cooldown)';
   const until = new Date(last + forMs).toISOString();
   return { leftMs, until, patienceMs: pollTimeoutMsMax, message };

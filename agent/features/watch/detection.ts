@@ -100,7 +100,8 @@ export function newDetection(at: number): Detection {
 }
 
 export function detect(state: Detection, seen: Observation, now: Moment): Detection {
-  const [{ stalls }, { at }] = [state, now];
+  const { stalls } = state;
+  const { at } = now;
   switch (seen.kind) {
     case "begin":
       return { ...state, polledAt: at, stalls: restarted(stalls, at) };
@@ -151,7 +152,8 @@ export function hasStarted({ run }: Detection, { isRecorded }: Moment): boolean 
 function awake(state: Detection, at: number): Detection {
   const next = { ...state, awakeAt: at };
   if (at - state.awakeAt <= suspendedMs || state.wasSuspended) return next;
-  const [generation, stalls] = [state.generation + 1, restarted(state.stalls, at)];
+  const generation = state.generation + 1;
+  const stalls = restarted(state.stalls, at);
   return { ...next, wasSuspended: true, stoppedSince: null, generation, stalls };
 }
 
@@ -206,7 +208,8 @@ function refused(state: Detection, now: Moment): Detection {
 
 function failed(state: Detection, poll: FailedPoll, now: Moment): Detection {
   const [stalls, stall] = afterFailure(state.stalls, poll, now);
-  const [unresponsiveMs, timeoutMs] = [now.at - stalls.silence.since, timeoutOf(stalls, now)];
+  const unresponsiveMs = now.at - stalls.silence.since;
+  const timeoutMs = timeoutOf(stalls, now);
   const isOverdue = unresponsiveMs >= timeoutMs && state.stoppedSince === null;
   const frozen = isOverdue ? stall === "frozen" : state.frozen;
   const next = withOverload({ ...state, stalls, frozen }, now);

@@ -22,20 +22,23 @@ export type ExitsOptions = Pick<
 >;
 
 export class Exits {
-  private exits: readonly Exit[] = [];
-  private checked: Incarnation | null = null;
+  readonly #options: ExitsOptions;
+  #exits: readonly Exit[] = [];
+  #checked: Incarnation | null = null;
 
-  constructor(private readonly options: ExitsOptions) {}
+  constructor(options: ExitsOptions) {
+    this.#options = options;
+  }
 
   /** `answered` is false for a process that ended during its start. */
   async record(answered: boolean): Promise<void> {
-    const { clock, server, state, store } = this.options;
+    const { clock, server, state, store } = this.#options;
     const { role } = state();
     // A fence may kill a former primary.
     const expected = role === "leader" || role === "fencing" || store.current.memory.stopped;
     const { clean = false, reason = null } = await server.readExit?.() ?? {};
     if (reason === null && (clean || expected || !answered)) return;
-    this.exits = [...this.exits, { at: clock.now(), reason }];
+    this.#exits = [...this.#exits, { at: clock.now(), reason }];
   }
 
   /**
@@ -43,21 +46,21 @@ export class Exits {
    * process is checked once, when `running` is no longer that process. `startedAt` is in Unix seconds.
    */
   async closedBinlog(running: Incarnation | null, startedAt: number): Promise<boolean> {
-    const { server, state } = this.options;
+    const { server, state } = this.#options;
     const { incarnation } = state().durable;
-    if (sameRun(incarnation, running) || sameRun(incarnation, this.checked)) return false;
-    this.checked = incarnation;
+    if (sameRun(incarnation, running) || sameRun(incarnation, this.#checked)) return false;
+    this.#checked = incarnation;
     return await server.closedBinlogSince?.(1_000 * startedAt) ?? false;
   }
 
   /** A rebuild resets the count. */
   findings(): readonly Finding[] {
-    const { clock, jobs } = this.options;
-    this.exits = this.exits.filter(({ at, reason }) =>
+    const { clock, jobs } = this.#options;
+    this.#exits = this.#exits.filter(({ at, reason }) =>
       jobs().controlReason === null &&
       clock.now() - at < 60_000 * (reason === null ? killMinutes : crashMinutes)
     );
-    return exitFindings(this.exits);
+    return exitFindings(this.#exits);
   }
 }
 
@@ -65,7 +68,8 @@ export class Exits {
 function exitFindings(exits: readonly Exit[]): readonly Finding[] {
   const reasons = exits.flatMap(({ reason }) => reason ?? []);
   if (reasons.length < crashesMin && exits.length < exitsMin) return [];
-  const [name, reason] = ["server_crashing", reasons.at(-1)] as const;
+  const name = "server_crashing";
+  const reason = reasons.at(-1);
   const exited = `mysqld has exited ${exits.length} times in`;
   return reason === undefined
     ? [{

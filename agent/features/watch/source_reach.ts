@@ -32,31 +32,34 @@ const heardAgoMsMax = 1_000;
 
 /** Probes only while the receiver is running, behind, and making no progress. */
 export class SourceReach {
-  private stall: Stall | null = null;
+  readonly #options: SourceReachOptions;
+  #stall: Stall | null = null;
 
-  constructor(private readonly options: SourceReachOptions) {}
+  constructor(options: SourceReachOptions) {
+    this.#options = options;
+  }
 
   /** True if the running receiver's source is unreachable. Call it at every poll. */
   lost(facts: ServerFacts, end: LeaderEnd | null): boolean {
-    const now = this.options.clock.now();
-    const stall = stallOf(this.stall, facts, { end, now });
-    this.stall = stall;
+    const now = this.#options.clock.now();
+    const stall = stallOf(this.#stall, facts, { end, now });
+    this.#stall = stall;
     if (stall === null) return false;
-    if (now - stall.since >= stalledMs && now >= stall.probeAt) this.probe(stall);
+    if (now - stall.since >= stalledMs && now >= stall.probeAt) this.#probe(stall);
     return stall.failed >= failuresNeeded;
   }
 
-  private probe(stall: Stall): void {
-    const { clock, takesConnections } = this.options;
+  #probe(stall: Stall): void {
+    const { clock, takesConnections } = this.#options;
     const probing = { ...stall, probeAt: Infinity };
-    this.stall = probing;
+    this.#stall = probing;
     void takesConnections(stall.source, probeMs).then((answered) => {
       // Ignore the result if the stall has ended meanwhile.
-      if (this.stall?.position !== probing.position || this.stall.since !== probing.since) return;
+      if (this.#stall?.position !== probing.position || this.#stall.since !== probing.since) return;
       const failed = answered ? 0 : probing.failed + 1;
       const next = { ...probing, failed, probeAt: clock.now() + (answered ? answeredPauseMs : 0) };
-      this.stall = next;
-      if (failed > 0 && failed < failuresNeeded) this.probe(next);
+      this.#stall = next;
+      if (failed > 0 && failed < failuresNeeded) this.#probe(next);
     });
   }
 }

@@ -103,7 +103,8 @@ export function needsSample({ silence }: Stalls, { reason }: FailedPoll, at: num
 }
 
 export function afterSample(stalls: Stalls, use: ProcessUse, now: Timing): Stalls {
-  const [{ silence }, { at }] = [stalls, now];
+  const { silence } = stalls;
+  const { at } = now;
   const baseline = silence.baseline ?? { at, use };
   const ms = at - baseline.at;
   const worked = hasWorked(baseline.use, use, Math.max(workingCpuMsMin, workingCpuShare * ms));
@@ -132,15 +133,18 @@ export function afterFailure(
   { reason, pooled }: FailedPoll,
   now: Timing,
 ): readonly [Stalls, Stall | null] {
-  const [{ silence }, { at }, timeoutMs] = [stalls, now, timeoutOf(stalls, now)];
+  const { silence } = stalls;
+  const { at } = now;
+  const timeoutMs = timeoutOf(stalls, now);
   if (reason !== "timeout") return [withSilence(stalls, { explainedAt: at }), null];
   const isSlow = at - silence.since >= slowPollMs && isWorking(stalls);
   const next = isSlow ? { ...stalls, slowAt: at } : stalls;
   const msSince = (time: number) => at - Math.max(time, silence.explainedAt);
   // A thread pool whose threads all wait for row locks shows no activity either.
   const frozen = !pooled && silence.measured && msSince(silence.workedAt) >= timeoutMs;
+  if (frozen) return [next, "frozen"];
   const busy = msSince(silence.committedAt) >= Math.max(timeoutMs, now.busyMs);
-  return [next, frozen ? "frozen" : busy ? "busy" : null];
+  return [next, busy ? "busy" : null];
 }
 
 /** Judges the binary log of a server that responded. */
@@ -149,21 +153,30 @@ export function afterResponse(
   { poll, begun }: { readonly poll: SuccessfulPoll; readonly begun: number },
   now: Timing,
 ): readonly [Stalls, Stall | null] {
-  const [{ disk }, { at }, timeoutMs] = [stalls, now, timeoutOf(stalls, now)];
+  const { disk } = stalls;
+  const { at } = now;
+  const timeoutMs = timeoutOf(stalls, now);
   // Only a poll starts a probe, so with slow polls a working disk may have no recent success.
   const diskWorks = at - disk.workedAt < timeoutMs || at - disk.testedSince < timeoutMs / 2;
   // During a pause no node would take over, and a restarted server would wait for the same disk.
   const stallMs = now.paused ? Infinity : Math.max(now.diskTimeoutMs, diskWorks ? now.busyMs : 0);
   const binlog = progressAfter(stalls.binlog, poll, { begun, at, timeoutMs, stallMs });
-  const probed = !binlog.stuck && binlog.stalledMs <= 0
-    ? { ...disk, testedSince: Infinity }
-    : at - disk.workedAt < timeoutMs / 4
-    ? disk
-    : { ...disk, probing: true, testedSince: Math.min(disk.testedSince, at) };
-  const next = { ...stalls, binlog, disk: probed };
+  const next = { ...stalls, binlog, disk: planDiskProbe(disk, binlog, at, timeoutMs) };
   if (binlog.stuck) return [next, diskWorks ? "busy" : "frozen"];
   const latencyMs = poll.stalled || binlog.waitedMs > timeoutMs ? 0 : binlog.waitedMs;
   return [{ ...next, slowestPollMs: Math.max(latencyMs, stalls.slowestPollMs * 0.98) }, null];
+}
+
+/** The disk is probed while the binary log is stalled, unless a probe has just succeeded. */
+function planDiskProbe(
+  disk: Stalls["disk"],
+  binlog: BinlogProgress,
+  at: number,
+  timeoutMs: number,
+): Stalls["disk"] {
+  if (!binlog.stuck && binlog.stalledMs <= 0) return { ...disk, testedSince: Infinity };
+  if (at - disk.workedAt < timeoutMs / 4) return disk;
+  return { ...disk, probing: true, testedSince: Math.min(disk.testedSince, at) };
 }
 
 function withSilence(stalls: Stalls, change: Partial<Silence>): Stalls {

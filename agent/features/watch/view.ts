@@ -298,7 +298,8 @@ export function watchCatchUp(
 /** Whether a binary log position is at or after `end`. */
 export function reaches(read: LogPosition, end: string): boolean {
   const colon = end.lastIndexOf(":");
-  const [file, offset] = [end.slice(0, colon), Number(end.slice(colon + 1))];
+  const file = end.slice(0, colon);
+  const offset = Number(end.slice(colon + 1));
   if (read.file === file) return read.position >= offset;
   return isLaterLog(read.file, file);
 }

@@ -71,6 +71,8 @@ export class Watch {
   readonly starter: Starter;
   readonly #options: WatchOptions;
   #detection: Detection;
+  /** The verdict on the last exit, if its cause is unknown. */
+  #unexplainedExit: Detection["verdict"] | null = null;
   #identity: ServerProcess | null = null;
   /** Describes a foreign server found in place of this one. It is not polled. */
   #foreignServer: string | null = null;
@@ -93,7 +95,10 @@ export class Watch {
     this.exits = new Exits(options);
     this.#reach = new SourceReach(options);
     this.#detection = newDetection(options.clock.now());
-    this.starter = new Starter(options, (reason) => this.#reportDown(reason));
+    this.starter = new Starter(options, {
+      down: (reason) => this.#reportDown(reason),
+      backoff: () => this.#reportBackoff(),
+    });
     const onError = (error: unknown) =>
       options.log.write("error", `Cannot monitor the server: ${messageOf(error)}`, {});
     const task = (run: PeriodicOptions["run"], intervalMs: PeriodicOptions["intervalMs"]) =>
@@ -237,7 +242,7 @@ export class Watch {
   }
 
   #viewOf(facts: ServerFacts, at: number): ServerView {
-    const { errant, following, leaderEnd, store } = this.#options;
+    const { errant, following, leaderEnd } = this.#options;
     const timing = { at: this.factsAt, end: leaderEnd() };
     const { memory, caughtUp } = watchCatchUp(this.#catchUp, facts, timing);
     this.#catchUp = memory;
@@ -249,10 +254,13 @@ export class Watch {
       sourceLost: this.#reach.lost(facts, leaderEnd()),
       blocked: this.#detection.verdict.health === "blocked",
       before: this.#view,
-      ineligible: store.current.memory.stopped
-        ? { name: "server_stopped" }
-        : (this.factsAt < this.#ineligible.until ? this.#ineligible.reason : null),
+      ineligible: this.#ineligibleReason(),
     });
+  }
+
+  #ineligibleReason(): Reason | null {
+    if (this.#options.store.current.memory.stopped) return { name: "server_stopped" };
+    return this.factsAt < this.#ineligible.until ? this.#ineligible.reason : null;
   }
 
   #checkProcess(): void {
@@ -275,7 +283,9 @@ export class Watch {
       if (due) this.#options.report(this.#view, null);
     });
     this.starter.postpone();
-    this.#see({ kind: "exited", reason: this.starter.failure() ?? gone });
+    const failure = this.starter.failure();
+    this.#see({ kind: "exited", reason: failure ?? gone });
+    this.#unexplainedExit = failure === null ? this.#detection.verdict : null;
   }
 
   /**
@@ -354,17 +364,21 @@ export class Watch {
     this.#see({ kind: "down", reason: full ?? { name: "server_starting" } });
   }
 
-  /** Reports each reason once. The restart backoff does not replace a more specific one. */
+  /** Reports each reason once. */
   #reportDown(reason: string | Reason): void {
-    const shown = this.#view.ineligible;
-    if (reason === shown || reason === restartDelayed && shown !== gone) return;
-    this.#see({ kind: "down", reason });
+    if (reason !== this.#view.ineligible) this.#see({ kind: "down", reason });
+  }
+
+  /** The restart backoff does not replace a more specific reason. */
+  #reportBackoff(): void {
+    if (this.#detection.verdict === this.#unexplainedExit) this.#reportDown(restartDelayed);
   }
 
   async #poll(): Promise<void> {
     const { clock, database, jobs } = this.#options;
     if (this.#leftToJob(jobs().controlReason ?? this.#foreignServer)) return;
-    const [{ generation }, begun] = [this.#detection, clock.now()];
+    const { generation } = this.#detection;
+    const begun = clock.now();
     const watching = () => {
       this.#see({ kind: "awake" });
       return !this.#stopped && !this.#leftToJob(jobs().controlReason);
@@ -395,7 +409,8 @@ export class Watch {
   /** Also called repeatedly while a poll is late. */
   #pollFailed(poll: FailedPoll): void {
     const { server, clock } = this.#options;
-    const [identity, detection] = [this.#identity, this.#detection];
+    const identity = this.#identity;
+    const detection = this.#detection;
     if (identity === null) return;
     // A killed process may close its sockets before the next process check.
     if (server.checkProcess(identity) === "dead") return this.#died();

@@ -59,7 +59,8 @@ export function watchHealth(
   const differsSince: HealthMemory["differsSince"] = {};
   for (const condition of ["tolerance", "backup"] as const) {
     const { types, cause, text } = conditions[condition];
-    const [name, wasOpen] = [cause(status), record.open.includes(condition)];
+    const name = cause(status);
+    const wasOpen = record.open.includes(condition);
     if (wasOpen === (name !== undefined)) continue;
     const since = memory.differsSince[condition] ?? at;
     if (at - since < (wasOpen ? endedMs : lastsMs)) {

@@ -26,7 +26,8 @@ function server(number: number, change: Partial<ServerFingerprint> = {}): Server
   };
 }
 
-const [first, second] = [node(1), node(2)];
+const first = node(1);
+const second = node(2);
 
 Deno.test("compatible nodes, witnesses, idle nodes and old agents have no conflicts", () => {
   const witness = node(4, { witness: true, config: { ...config, vip: "" } });

@@ -97,10 +97,8 @@ function findingOf({ target: { kind, id }, login, since }: Outcome, user: string
     const message = `MySQL on ${id} disconnects replicas because init_connect fails (${error})`;
     return { name: "init_connect_unsafe", message, fix: remedies.initConnect(id), source: id };
   }
-  const [name, fix] = [
-    "replica_login_failed",
-    fixOfError(id, login) ?? remedies.network(id),
-  ] as const;
+  const name = "replica_login_failed";
+  const fix = fixOfError(id, login) ?? remedies.network(id);
   if (wrongPassword.has(errorNumber)) {
     const message = `MySQL on ${id} refuses replication.passwd of this node (${error})`;
     return { name, message, fix, countsAt: since + rollingChangeMs };

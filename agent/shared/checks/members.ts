@@ -42,7 +42,8 @@ function* compareConfigs(one: Fingerprint, other: Fingerprint): Iterable<Found> 
   // Loopback addresses work only if all nodes are on one host.
   if (isLocal(one) !== isLocal(other)) {
     const [local, remote] = isLocal(one) ? [one, other] : [other, one];
-    const [host, address] = [hostOf(local), local.config?.listensLocally];
+    const host = hostOf(local);
+    const address = local.config?.listensLocally;
     const resolved = address ? ` (${host} resolves to ${address} there)` : "";
     const fix = address
       ? `map ${host} to its network address in /etc/hosts there, then restart its agent`
@@ -52,7 +53,8 @@ function* compareConfigs(one: Fingerprint, other: Fingerprint): Iterable<Found> 
   }
   if (one.config === undefined || other.config === undefined) return;
   for (const [key, field] of Object.entries(timingKeys)) {
-    const [first, second] = [one.config[field], other.config[field]];
+    const first = one.config[field];
+    const second = other.config[field];
     if (first === second || first === undefined || second === undefined) continue;
     const message = `${key} is ${first} ms on ${one.id} and ${second} ms on ${other.id}`;
     yield differs(key, message, "set the same value on every node, and restart its agent");
@@ -66,7 +68,8 @@ function* compareConfigs(one: Fingerprint, other: Fingerprint): Iterable<Found> 
 }
 
 function* compareServers(one: Fingerprint, other: Fingerprint): Iterable<Found> {
-  const [first, second] = [one.server, other.server];
+  const first = one.server;
+  const second = other.server;
   if (first === undefined || second === undefined) return;
   const both = `${one.id} and ${other.id} both have`;
   if (first.uuid === second.uuid) {
@@ -76,7 +79,8 @@ function* compareServers(one: Fingerprint, other: Fingerprint): Iterable<Found> 
     yield { name: "server_uuid_twice", about: "server_uuid", message, fix };
   }
   if (first.serverId === second.serverId) {
-    const [message, fix] = [`${both} server_id ${first.serverId}`, remedies.serverId(other.id)];
+    const message = `${both} server_id ${first.serverId}`;
+    const fix = remedies.serverId(other.id);
     yield { name: "server_id_twice", about: "server_id", message, fix };
   }
   if (first.lowerCaseTableNames !== second.lowerCaseTableNames) {
@@ -87,7 +91,8 @@ function* compareServers(one: Fingerprint, other: Fingerprint): Iterable<Found> 
   }
   // Either may become the primary. A source may differ by one series, but 5.7 cannot replicate from a newer one.
   const series = [seriesOf(first.version), seriesOf(second.version)];
-  const [older, newer] = [Math.min(...series), Math.max(...series)];
+  const older = Math.min(...series);
+  const newer = Math.max(...series);
   if (newer - older > 1 || older === 0 && newer > 0) {
     const message = `${one.id} runs MySQL ${first.version} and ${other.id} ${second.version}, ` +
       "which cannot replicate from each other";

@@ -91,7 +91,8 @@ Deno.test("releases of one series replicate in both directions", () => {
 });
 
 Deno.test("the finding names the older servers, and needs a primary", () => {
-  const [self, old] = [withRelease("1", "8.4.7"), withRelease("2", "8.0.40")];
+  const self = withRelease("1", "8.4.7");
+  const old = withRelease("2", "8.0.40");
   const [warning] = checkUpgrade(self, [old, withRelease("3", "8.0.40")], "3");
   assert.match(
     describe(warning!),

@@ -42,7 +42,9 @@ export class ReplicationChecks {
     const duplicate = ["server_id_twice", "server_uuid_twice"].includes(this.#error?.name ?? "");
     const running = !this.#keepsFailing(facts, at) && replication?.receiver === "running";
     if (primary === null || running && !(duplicate && at - this.#stoppedAt < flappingMs)) {
-      [this.#since, this.#error, this.#stoppedAt] = [null, null, -Infinity];
+      this.#since = null;
+      this.#error = null;
+      this.#stoppedAt = -Infinity;
     } else if (!running) {
       this.#since ??= at;
       if (duplicate && replication !== null) this.#stoppedAt = at;

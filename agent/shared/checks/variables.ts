@@ -196,7 +196,7 @@ function remedyForMemory(
   mysql: Config["mysql"],
 ) {
   if (name !== "performance_schema" || persisted.has(name)) return null;
-  const [option = "ON"] = [written.get("performance-schema")];
+  const option = written.get("performance-schema") ?? "ON";
   const isSkipped = written.has("skip-performance-schema") ||
     written.has("disable-performance-schema");
   if (isSkipped || !isSameValue(option, "ON")) return null;

@@ -140,7 +140,8 @@ Deno.test("no rebuild is advised that blocks writes, and one that does is to be 
 });
 
 Deno.test("no command is offered that would be refused, and the status names its condition", () => {
-  const [{ mysql, backup }, [, other = ""]] = [statusOf(replica), guideNodes];
+  const { mysql, backup } = statusOf(replica);
+  const [, other = ""] = guideNodes;
   const down = { mysql: { ...mysql, state: "DEAD", receiverRunning: false } } as const;
   const failed = { mysql: { ...mysql, applierRunning: false } };
   const copying = { backup: { ...backup, state: "BACKUPING" } } as const;
@@ -165,7 +166,8 @@ Deno.test("no command is offered that would be refused, and the status names its
     const warnings = [{ name: "data_suspect", message: "", fix }];
     const all = { ...changes, [replica]: { ...changes[replica], warnings } };
     const nodes = guideNodes.map((id) => ({ id, ok: statusOf(id, all[id]) }));
-    const [node, view] = [nodes[0]!, statusOf(primary, all[primary])];
+    const node = nodes[0]!;
+    const view = statusOf(primary, all[primary]);
     const [advice] = assessMember({ nodes, view }, node).advice;
     assert.equal(advice?.fix, condition === null ? fix : undefined, `${fix} ${condition}`);
     for (const text of [advice?.message, statusWithConditions(node, { nodes, view })]) {

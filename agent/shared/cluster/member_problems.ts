@@ -108,7 +108,8 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
 /** Empty for a healthy member. */
 export function problemsOf(node: StatusResult, cluster: ClusterView): readonly Problem[] {
   if ("failed" in node) {
-    const [how, state] = [failureName(node.failed), ["bad", "Agent unreachable"] as const];
+    const how = failureName(node.failed);
+    const state = ["bad", "Agent unreachable"] as const;
     if (how === "refused") {
       return [{ name: "agent_refuses", message: oneLine(node.failed.message), state }];
     }
@@ -121,7 +122,8 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
   if (isStoppedByJob(status)) {
     return [view.leader === "" && view.voters.includes(status.id) ? awaitVote : waitForJob];
   }
-  const [warnings, reasons] = [warningsOf(status, view), reasonsOf(status, { ...cluster, view })];
+  const warnings = warningsOf(status, view);
+  const reasons = reasonsOf(status, { ...cluster, view });
   const symptom = serverProblem(status) ?? roleProblem(status, view);
   // A cause has the better remedy, but a health warning may be unrelated.
   const cause = reasons[0] ??
@@ -139,7 +141,8 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
 function warningsOf({ warnings, role, mysql }: NodeStatus, view: NodeStatus): readonly Problem[] {
   const sourceFails = hasWarning(view, "binlog_missing");
   return warnings.filter(({ note }) => !note).map((warning) => {
-    const [{ name }, message] = [warning, oneLine(warning.message)];
+    const { name } = warning;
+    const message = oneLine(warning.message);
     // Clients get errors before the server stalls enough for a failover.
     if (name === "disk_nearly_full" && role === "LEADER" && mysql.state === "ALIVE") {
       const what = `${message}; until then, move the primary`;
@@ -152,7 +155,8 @@ function warningsOf({ warnings, role, mysql }: NodeStatus, view: NodeStatus): re
 }
 
 function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
-  const [{ id, ineligible, reasons, cluster }, { view }] = [status, gathered];
+  const { id, ineligible, reasons, cluster } = status;
+  const { view } = gathered;
   const names = new Set([...ineligible?.reasons ?? [], ...reasons].map(({ name }) => name));
   if (cluster === null && view.members.includes(id) && view.id !== id) names.add("state_file_new");
   // The health warning of such an interim leader has the remedy, which is unrelated to priorities.

@@ -34,7 +34,9 @@ async function warned(
   return { message: (await told).at(-1) ?? "", asked: asked.join("") };
 }
 
-const [healthy, reconnecting, silent] = ["yes", "restarting", "no"] as const;
+const healthy = "yes";
+const reconnecting = "restarting";
+const silent = "no";
 const waits =
   "Writes are blocked: commits need 1 acknowledgement, and 0 other replicas can acknowledge now";
 const three = "The cluster still has 3 voters: an election needs 2 of the others";

@@ -36,7 +36,8 @@ function isTarget({ role, ineligible }: NodeStatus): boolean {
 }
 
 function beforeRebuild(fix: string, status: NodeStatus, cluster: Gathered): string | null {
-  const [{ id: self, role, mysql }, { nodes, view }] = [status, cluster];
+  const { id: self, role, mysql } = status;
+  const { nodes, view } = cluster;
   if (hasWarning(status, "unlogged_writes")) {
     return "once the rows that only this server has are copied to the primary, and then with --force";
   }

@@ -3,7 +3,9 @@ import { freshDurable, type NodeId } from "../../../raft/types.ts";
 import { freshMemory, type Stored } from "../../base/state/store.ts";
 import { applyAddresses, whyNotReaddressed } from "./readdress.ts";
 
-const [a, b, z] = ["a:1", "b:1", "z:1"] as [NodeId, NodeId, NodeId];
+const a = "a:1" as NodeId;
+const b = "b:1" as NodeId;
+const z = "z:1" as NodeId;
 
 Deno.test("applyAddresses() renames a member everywhere, keeps the vote, and can be repeated", () => {
   const members = [a, b].map((id) => ({ id, member: `of ${id}`, kind: "voter" as const }));

@@ -7,7 +7,9 @@ import {
 import { collectTopology, topologyOf } from "./topology.ts";
 import { topologyLines } from "./topology_text.ts";
 
-const [one, two, three] = [uuidOf(1), uuidOf(2), uuidOf(3)];
+const one = uuidOf(1);
+const two = uuidOf(2);
+const three = uuidOf(3);
 
 Deno.test("the primary is the writable source, also beside a writable replica and an empty server", () => {
   const topology = topologyOf([

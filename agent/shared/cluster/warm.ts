@@ -66,7 +66,8 @@ async function ask(
 /** Null if nothing was needed. */
 export function describeWarming(id: string, progress: Progress): string | null {
   const { measurement, loadedBytes, reason } = progress;
-  const [pool, loaded] = [`buffer pool of ${id}`, megabytes(loadedBytes)];
+  const pool = `buffer pool of ${id}`;
+  const loaded = megabytes(loadedBytes);
   if (reason !== null) return `Stopped warming the ${pool} after ${loaded}: ${oneLine(reason)}`;
   const cold = measurement &&
     describeCold(measurement, loadedBytes > 0 ? incompleteShare : coldShare);

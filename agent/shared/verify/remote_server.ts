@@ -14,7 +14,8 @@ export function remoteServer(
   id: string,
   { session, signal }: { readonly session: string; readonly signal?: AbortSignal },
 ): Replica & AsyncDisposable {
-  let [calls, closed] = [0, false];
+  let calls = 0;
+  let closed = false;
   const operation = <Name extends Operation>(name: Name) => async (request: RequestOf<Name>) => {
     const method: `verify.${Operation}` = `verify.${name}`;
     const params = { ...request, session, call: ++calls } as Input<typeof method>;

@@ -77,7 +77,8 @@ export function withChunk(checkpoint: Checkpoint, table: TableName, chunk: Table
 function mergeRanges(group: readonly Found[], limit: number): readonly Found[] {
   const merged: Found[] = [];
   for (const found of group) {
-    const [last, next] = [merged.at(-1)?.range, found.range];
+    const last = merged.at(-1)?.range;
+    const next = found.range;
     const adjacent = last?.through?.join() === next?.after?.join();
     if (last === undefined || next === undefined || (!adjacent && merged.length < limit)) {
       merged.push(found);

@@ -12,7 +12,9 @@ function reportOf(...changes: readonly Partial<Member>[]): VerifyReport {
   return { savedAt: 0, selection: [], primary: "a", members, tables: 0, rows: 0, differences: [] };
 }
 
-const [suspect, differs, away] = [{ suspectSince: 1 }, { differingTables: 1 }, { skipped: "down" }];
+const suspect = { suspectSince: 1 };
+const differs = { differingTables: 1 };
+const away = { skipped: "down" };
 
 Deno.test("a member is cleared or blamed only against a primary that can be trusted", () => {
   const verdicts = (report: VerifyReport, finished = true) =>

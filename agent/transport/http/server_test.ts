@@ -60,7 +60,9 @@ Deno.test("pipelined requests run one at a time, and another connection gets its
 Deno.test("eviction closes the least recently used connections of the busiest address", () => {
   const table = new AnonymousConnections();
   const open = (remote: string, openedAt: number) => ({ remote, openedAt });
-  const [balancer, active, idle] = [open("b", 0), open("a", 0), open("a", 0)];
+  const balancer = open("b", 0);
+  const active = open("a", 0);
+  const idle = open("a", 0);
   for (const one of [balancer, active, idle]) table.add(one);
   for (let n = 2; n < ANONYMOUS_CONNECTIONS_PER_ADDRESS_MAX; n++) table.add(open("a", 0));
   table.markUsed(active);

@@ -210,7 +210,8 @@ function attempt(pool: Pool, url: URL, init: TransportInit): Promise<http.Incomi
     headers: { ...headers, "content-length": body.length },
   });
   return new Promise((resolve, reject) => {
-    let [shakingHands, reused] = [false, false];
+    let shakingHands = false;
+    let reused = false;
     const abort = () => {
       reject(signal.reason);
       request.destroy();

@@ -81,7 +81,9 @@ Deno.test("the longest prefix wins, and required TLS protects routes but not hea
 });
 
 Deno.test("status is served from a snapshot until it ages or the role changes", async () => {
-  let [now, renders, primary] = [0, 0, 200];
+  let now = 0;
+  let renders = 0;
+  let primary = 200;
   const status = () => {
     now += 10;
     return { ...page(200)(), text: String(++renders) };

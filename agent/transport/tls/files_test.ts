@@ -4,7 +4,8 @@ import { checkTls } from "./files.ts";
 import { X509Certificate } from "node:crypto";
 
 const config = { mode: "require", caFile: "/ca", certFile: "/cert", keyFile: "/key" } as const;
-const [ca, other] = [await createAuthority(100), await createAuthority(100)];
+const ca = await createAuthority(100);
+const other = await createAuthority(100);
 const names = ["10.0.0.1", "db1.example", "fd00::1"];
 const node = await issueCertificate(ca, { names, days: 10 });
 
