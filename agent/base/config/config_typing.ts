@@ -84,7 +84,9 @@ export function unitHint(key: KeySpec, written: unknown): string {
 function unquoted(value: unknown): unknown {
   if (typeof value !== "string") return value;
   if (/^\d{1,15}$/.test(value)) return Number(value);
-  return value === "true" ? true : value === "false" ? false : value;
+  if (value === "true") return true;
+  if (value === "false") return false;
+  return value;
 }
 
 /**

@@ -25,7 +25,8 @@ export function effectiveSettings(
     const written = values.get(path) ?? null;
     const inUse = (derived ? fields[section]?.[field] as Value | undefined : null) ?? written;
     const value = secret && inUse !== "" ? "(hidden)" : inUse;
-    const origin: Origin = inUse !== written ? "derived" : given.has(path) ? "file" : "default";
+    const writtenOrigin = given.has(path) ? "file" : "default";
+    const origin: Origin = inUse === written ? writtenOrigin : "derived";
     return { section, key: alias ?? name, value, origin };
   });
 }

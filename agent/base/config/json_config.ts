@@ -134,11 +134,7 @@ function convertVip({ settings, notes }: Work, keepsHooks: boolean): void {
   const stopKey = "raft.leader-stop-command";
   const textOf = (key: string) => String(settings.get(key) ?? "nop");
   const vip = findVip(textOf(startKey), textOf(stopKey));
-  const obstacle = keepsHooks
-    ? "root or CAP_NET_ADMIN and CAP_NET_RAW, which this user lacks"
-    : Number(settings.get("raft.election-timeout")) < vipElectionMsMin
-    ? `an election-timeout of at least ${vipElectionMsMin}`
-    : null;
+  const obstacle = missingForVip(Number(settings.get("raft.election-timeout")), keepsHooks);
   if (vip === null || obstacle !== null) {
     const why = vip === null ? "" : `, because [vip] needs ${obstacle}`;
     if (textOf(startKey) !== "nop" || textOf(stopKey) !== "nop") {
@@ -162,6 +158,13 @@ function convertVip({ settings, notes }: Work, keepsHooks: boolean): void {
     `vip: the agent manages ${vip.address}, so its ip commands were removed${swapped}; it needs ` +
       "root or CAP_NET_ADMIN and CAP_NET_RAW",
   );
+}
+
+/** The requirement of a [vip] section that is not met, or null. */
+function missingForVip(electionMs: number, keepsHooks: boolean): string | null {
+  if (keepsHooks) return "root or CAP_NET_ADMIN and CAP_NET_RAW, which this user lacks";
+  if (electionMs < vipElectionMsMin) return `an election-timeout of at least ${vipElectionMsMin}`;
+  return null;
 }
 
 function convertServer({ settings, notes }: Work): void {

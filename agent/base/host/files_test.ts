@@ -88,10 +88,9 @@ Deno.test("lockStateDirectory() keeps a second agent out and names the first", a
 
 Deno.test("lockStateDirectory() is free again after its holder was killed", async () => {
   await withDirectory(async (directory) => {
+    const lockModule = JSON.stringify(import.meta.resolve("../state/lock.ts"));
     const source = `
-      const { lockStateDirectory } = await import(${
-      JSON.stringify(import.meta.resolve("../state/lock.ts"))
-    });
+      const { lockStateDirectory } = await import(${lockModule});
       const lock = await lockStateDirectory(${JSON.stringify(directory)});
       console.log("locked", lock.path);
       await new Promise(() => setInterval(() => {}, 1000));

@@ -11,7 +11,6 @@ export function featureRefusal(
 ): string | null {
   const old = statuses.filter((status) => !status.features?.includes(feature)).map(({ id }) => id);
   if (old.length === 0) return null;
-  return `the xenon version on ${
-    old.join(", ")
-  } does not support "${feature}": upgrade all agents first`;
+  const nodes = old.join(", ");
+  return `the xenon version on ${nodes} does not support "${feature}": upgrade all agents first`;
 }

@@ -158,10 +158,7 @@ export function mergeRecords(
     const known = parts.get(keyOf(part));
     if (known === undefined || part.revision > known.revision) parts.set(keyOf(part), part);
   }
-  // Sort by time, because the terms of this node's earlier clusters are not comparable.
-  const newest = [...parts.values()].sort((left, right) =>
-    left.at < right.at ? 1 : left.at > right.at ? -1 : right.term - left.term
-  );
+  const newest = [...parts.values()].sort(newestFirst);
   let left = charactersMax;
   return newest.slice(0, partsMax).filter((part) => {
     const { length } = JSON.stringify(encodeLeadershipRecord(part));
@@ -169,6 +166,12 @@ export function mergeRecords(
     left -= length;
     return true;
   });
+}
+
+/** Sorts by time, because the terms of this node's earlier clusters are not comparable. */
+function newestFirst(left: LeadershipRecord, right: LeadershipRecord): number {
+  if (left.at === right.at) return right.term - left.term;
+  return left.at < right.at ? 1 : -1;
 }
 
 function keyOf({ cluster, term, node, kind }: LeadershipRecord): string {

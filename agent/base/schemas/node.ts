@@ -5,9 +5,8 @@ import { grantSchema } from "./join.ts";
 import { type DeepReadonly, parseJson } from "../../../lib/json.ts";
 
 export function readersWarning(readers: readonly string[]): string {
-  return `these readers outside the cluster may hold the rewound transactions: ${
-    readers.join(", ")
-  }`;
+  const names = readers.join(", ");
+  return `these readers outside the cluster may hold the rewound transactions: ${names}`;
 }
 
 export const rewindSchema = v.object({

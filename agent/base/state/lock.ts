@@ -17,10 +17,9 @@ export async function lockStateDirectory(directory: string): Promise<DirectoryLo
   if (!await file.tryLock(true)) {
     file.close();
     const holder = (await Deno.readTextFile(path)).trim() || "unknown";
+    const quoted = JSON.stringify(directory);
     throw new Error(
-      `An agent is already running here (pid ${holder}), with its state in ${
-        JSON.stringify(directory)
-      }: ` +
+      `An agent is already running here (pid ${holder}), with its state in ${quoted}: ` +
         "stop it and wait until it has exited",
     );
   }

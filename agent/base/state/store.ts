@@ -137,11 +137,7 @@ export class Store {
   #stored: Stored;
   #merging: Promise<void> | null = null;
 
-  private constructor(
-    files: Files,
-    path: string,
-    stored: Stored,
-  ) {
+  private constructor(files: Files, path: string, stored: Stored) {
     this.#files = files;
     this.#path = path;
     this.#stored = stored;

@@ -80,7 +80,6 @@ function describeIssue(
   if (issue.type !== "strict_object") return `Parameter ${key}: ${issue.message.slice(0, 200)}`;
   if (issue.expected !== "never") return `Parameter ${key} is required`;
   const known = Object.keys(entries);
-  return `Unknown parameter ${key}; this route takes ${
-    known.length === 0 ? "none" : known.join(", ")
-  }`;
+  const accepted = known.length === 0 ? "none" : known.join(", ");
+  return `Unknown parameter ${key}; this route takes ${accepted}`;
 }

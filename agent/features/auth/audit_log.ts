@@ -169,9 +169,8 @@ function newestEntries(text: string, limit: number): readonly AuditEntry[] {
 
 function describeEntry({ caller, remote, action, details, result, error }: AuditEntry): string {
   const what = details === "" ? action : `${action} ${details}`;
-  return `Audit: ${caller} from ${remote}: ${what}: ${result}${
-    error === null ? "" : ` (${error})`
-  }`;
+  const cause = error === null ? "" : ` (${error})`;
+  return `Audit: ${caller} from ${remote}: ${what}: ${result}${cause}`;
 }
 
 function shorten(text: string): string {

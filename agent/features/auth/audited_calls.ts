@@ -61,7 +61,6 @@ export function auditHooks(
 function callerOf({ call: { from, user }, peerName }: FinishedCall, signed: boolean): string {
   if (from !== null) return `agent ${from}`;
   const known = [user ?? [], peerName === null ? [] : `certificate ${peerName}`].flat();
-  return `${signed ? "cluster secret" : "local command"}${
-    known.length === 0 ? "" : ` (${known.join(", ")})`
-  }`;
+  const identity = known.length === 0 ? "" : ` (${known.join(", ")})`;
+  return `${signed ? "cluster secret" : "local command"}${identity}`;
 }

@@ -289,16 +289,15 @@ export class Tokens implements Disposable {
     await this.#merge(membership.cluster, named().map((record) => ({ ...record, ...end })));
     const written = await this.#exchange(membership, { push: true });
     if (written.quorum) return this.#describe(named(), written.missing);
+    const cause = withoutQuorum(written);
     throw new Error(
-      `${
-        withoutQuorum(written)
-      }. The reachable members have stored the change; repeat the command when a quorum is back`,
+      `${cause}. The reachable members have stored the change; repeat the command when a quorum is back`,
     );
   }
 }
 
 function withoutQuorum({ missing }: Exchange): string {
-  return `no quorum, because ${missing.join(", ")} cannot be reached or ${
-    missing.length === 1 ? "runs" : "run"
-  } a version without tokens`;
+  const members = missing.join(", ");
+  const run = missing.length === 1 ? "runs" : "run";
+  return `no quorum, because ${members} cannot be reached or ${run} a version without tokens`;
 }

@@ -218,7 +218,8 @@ async function checkPort({ rpc, server }: Config): Promise<HostFacts["port"]> {
     }
   }
   const found = await agentAt({ host: rpc.bindHost, port });
-  return found === server.id ? null : found === "silent" ? found : "taken";
+  if (found === server.id) return null;
+  return found === "silent" ? found : "taken";
 }
 
 /** The id of the agent that listens at the endpoint; "silent" after a timeout, and null for any other program. */

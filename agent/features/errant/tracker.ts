@@ -56,7 +56,8 @@ export class ErrantTracker {
     const before = this.known;
     const { role, durable } = state();
     const leads = role === "leader" || memberOf(durable.membership, protocol.id) === undefined;
-    const duty = leads ? "primary" : following && facts.superReadOnly ? "replica" : "between";
+    const followerDuty = following && facts.superReadOnly ? "replica" : "between";
+    const duty = leads ? "primary" : followerDuty;
     const known = this.#withoutVanished(record.polled(before, facts, duty), facts);
     const found = known.errant === before.errant ? "" : record.minus(known.errant, before.errant);
     if (found !== "") this.hint ??= this.#earlierEnd;

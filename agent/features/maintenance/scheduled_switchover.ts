@@ -99,7 +99,8 @@ export class SwitchoverScheduler {
     const { switchover: order } = store.current.memory;
     if (order === null) return;
     const leftMs = order.at - date();
-    const waitMs = leftMs > 0 ? leftMs + 1 : order.refused === null ? checkMsMin : checkMsMax;
+    const recheckMs = order.refused === null ? checkMsMin : checkMsMax;
+    const waitMs = leftMs > 0 ? leftMs + 1 : recheckMs;
     this.#cancel = clock.after(Math.min(checkMsMax, waitMs), () => {
       this.#check(order).catch((error) => {
         log.write("error", `Cannot run the scheduled switchover: ${String(error)}`, {});

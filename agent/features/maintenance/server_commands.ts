@@ -316,11 +316,10 @@ export class ServerCommands {
         "it is blocked on I/O, so check its disk";
       throw new RpcError("refused", reason);
     }
-    const next = store.current.memory.stopped
-      ? staysDown
-      : this.#options.monitored()
+    const restart = this.#options.monitored()
       ? "the monitor will restart it"
       : 'the monitor is OFF: start it with "xenon mysql start"';
+    const next = store.current.memory.stopped ? staysDown : restart;
     return { messages: [`mysqld ${identity.pid} was killed; ${next}`] };
   }
 

@@ -82,9 +82,8 @@ export function descendsFrom(
 function byName({ servers, primaries }: Topology, named: string): TopologyServer | string {
   const chosen = servers.find(({ id }) => id === named);
   if (chosen === undefined) {
-    return `--primary ${named} is not one of the servers: ${
-      servers.map(({ id }) => id).join(", ")
-    }`;
+    const ids = servers.map(({ id }) => id).join(", ");
+    return `--primary ${named} is not one of the servers: ${ids}`;
   }
   if (primaries.length === 0 || primaries.includes(named)) return chosen;
   return `${primaries.join(" and ")} is writable, and ${named} is not: add the nodes without ` +

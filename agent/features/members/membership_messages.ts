@@ -17,11 +17,8 @@ export function describeChangeImpact(
   change: KnownChange,
 ): readonly string[] {
   if (membership === null) return [];
-  return change.kind === "remove"
-    ? removalImpact(membership, change)
-    : change.witness === true
-    ? witnessImpact(membership)
-    : [];
+  if (change.kind === "remove") return removalImpact(membership, change);
+  return change.witness === true ? witnessImpact(membership) : [];
 }
 
 /** Warns if the witness replaces another one, or adds no failure tolerance. */

@@ -32,25 +32,26 @@ export function changeLines(plan: StartPlan): readonly string[] {
   ];
 }
 
-function primaryBefore({ primary: { server, sources }, k }: StartPlan): readonly string[] {
-  const { semiSyncSource } = server;
-  const semiSync = k === 0
-    ? semiSyncSource?.enabled ? ["turn semi-sync off: fewer than three nodes do not use it"] : []
-    : [
-      `${
-        semiSyncSource === null ? "load the semi-sync source plugin and " : ""
-      }set the semi-sync ` +
-      `timeout to ${adoptionTimeoutMs} ms during the adoption`,
-    ];
+function primaryBefore(plan: StartPlan): readonly string[] {
+  const sources = plan.primary.sources.map(({ channel }) =>
+    formatAddress(channel.sourceHost, channel.sourcePort)
+  );
   return [
-    ...semiSync,
+    ...semiSyncBefore(plan),
     "create one replication account for each node",
-    ...sources.map(({ channel }) =>
-      `stop and remove its own channel from ${
-        formatAddress(channel.sourceHost, channel.sourcePort)
-      }`
-    ),
+    ...sources.map((source) => `stop and remove its own channel from ${source}`),
   ];
+}
+
+function semiSyncBefore({ primary, k }: StartPlan): readonly string[] {
+  const { semiSyncSource } = primary.server;
+  if (k === 0) {
+    return semiSyncSource?.enabled
+      ? ["turn semi-sync off: fewer than three nodes do not use it"]
+      : [];
+  }
+  const load = semiSyncSource === null ? "load the semi-sync source plugin and " : "";
+  return [`${load}set the semi-sync timeout to ${adoptionTimeoutMs} ms during the adoption`];
 }
 
 function replicaChange({ node, stopped }: PlannedReplica, { primary, k }: StartPlan): string {

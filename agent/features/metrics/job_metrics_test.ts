@@ -25,14 +25,13 @@ Deno.test("the metrics use the latest job and the latest success of each kind", 
     job("rebuild", "failed", "2026-07-31 03:00:00"),
     job("backup", "done", "2026-07-31 02:00:00"),
   ]));
+  const succeededAt = new Date(2026, 6, 31, 2).getTime() / 1_000;
   assert.deepEqual(text.split("\n").filter((line) => line !== "" && !line.startsWith("#")), [
     'xenon_job_running{kind="backup"} 1',
     'xenon_job_running{kind="rebuild"} 0',
     'xenon_job_failed{kind="backup"} 1',
     'xenon_job_failed{kind="rebuild"} 0',
-    `xenon_job_success_timestamp_seconds{kind="backup"} ${
-      new Date(2026, 6, 31, 2).getTime() / 1_000
-    }`,
+    `xenon_job_success_timestamp_seconds{kind="backup"} ${succeededAt}`,
   ]);
   assert.equal(expose(jobMetrics([])), "");
 });

@@ -60,8 +60,7 @@ export class Publisher {
   get status(): PublishStatus | null {
     if (this.#series === null) return null;
     const { term, error, tookMs } = this.#series;
-    const state = error !== null ? "failing" : tookMs === null ? "pending" : "published";
-    return { state, term, error, tookMs, failures: this.#failuresTotal };
+    return { state: stateOf(this.#series), term, error, tookMs, failures: this.#failuresTotal };
   }
 
   /** The note for the status message. A failure is a health warning instead. */
@@ -145,6 +144,11 @@ export class Publisher {
       countsAt: Infinity,
     }]);
   }
+}
+
+function stateOf({ error, tookMs }: Series): PublishStatus["state"] {
+  if (error !== null) return "failing";
+  return tookMs === null ? "pending" : "published";
 }
 
 function newSeries(term: number, command: string, now: number): Series {

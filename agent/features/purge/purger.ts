@@ -214,10 +214,9 @@ export class BinlogPurger {
     const to = order[due] ?? "";
     await administration.purge(to);
     const bytes = logs.slice(0, due).reduce((sum, file) => sum + file.bytes, 0);
+    const affected = absent.join(", ") || "a recent copy";
     const reason = givesUp
-      ? `the disk is about to fill, and ${
-        absent.join(", ") || "a recent copy"
-      } may now need a rebuild`
+      ? `the disk is about to fill, and ${affected} may now need a rebuild`
       : "no member needs them";
     log.write(givesUp ? "warning" : "info", `Removed ${due} binary logs before ${to}: ${reason}`, {
       bytes,

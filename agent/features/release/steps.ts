@@ -42,11 +42,15 @@ export function probeServer(
     const facts = await session.read();
     const isPrimary = primary === config.server.id;
     const exists = accountRows(await session.query(accountsQuery([user]))).length > 0;
-    const usable = exists && (isPrimary || await canReplicate(parts, { source, user }));
+    let account: Probe["account"] = "absent";
+    if (exists) {
+      const usable = isPrimary || await canReplicate(parts, { source, user });
+      account = usable ? "usable" : "other";
+    }
     return {
       blocker: isPrimary ? null : replicaBlocker(facts.state, source),
       user,
-      account: usable ? "usable" : exists ? "other" : "absent",
+      account,
       semiSync: ownSemiSync(facts),
     };
   });

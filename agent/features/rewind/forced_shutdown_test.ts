@@ -163,9 +163,8 @@ Deno.test("a rotated log of 200 MB is searched within a heap of 48 MB", () =>
     for (const part of [gzipSync(`${ready}\n`), ...Array(200).fill(megabyte), gzipSync(forced)]) {
       Deno.writeFileSync(path, part, { append: true });
     }
-    const script = `import { checkForcedShutdown } from "${
-      import.meta.resolve("./forced_shutdown.ts")
-    }";
+    const moduleUrl = import.meta.resolve("./forced_shutdown.ts");
+    const script = `import { checkForcedShutdown } from "${moduleUrl}";
       console.log(await checkForcedShutdown({ errorLog: "${directory}/error.log", options: new Map() }));`;
     const command = [Deno.execPath(), "eval", "--v8-flags=--max-old-space-size=48", script];
     const { stdoutTail, stderrTail } = await runProgram(command, { deadlineMs: 120_000 });

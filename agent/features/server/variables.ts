@@ -19,9 +19,8 @@ const names = [
 ];
 
 export async function readComparedVariables(config: Config): Promise<Record<string, string>> {
-  const sql = `SHOW GLOBAL VARIABLES WHERE Variable_name IN (${
-    names.map((name) => `'${name}'`).join(", ")
-  })`;
+  const quoted = names.map((name) => `'${name}'`).join(", ");
+  const sql = `SHOW GLOBAL VARIABLES WHERE Variable_name IN (${quoted})`;
   const rows = await ServerSession.use(config, ({ query }) => query(sql));
   return Object.fromEntries(rows.map((row) => [text(row, "Variable_name"), text(row, "Value")]));
 }

@@ -190,10 +190,9 @@ export class AppliedVariables {
       const running = lastingValue(temporaryVariables, name, globals.get(name) ?? "");
       if (value === null || state === "pending" || globals.size === 0) continue;
       if (isSameValue(running, after.running) || isSameValue(running, value)) continue;
+      const failed = unusable ? "was unusable" : "did not start";
       problems[name] = state === "withdrawn"
-        ? `MySQL ${
-          unusable ? "was unusable" : "did not start"
-        } with ${name}=${value}, so it still has ${running}`
+        ? `MySQL ${failed} with ${name}=${value}, so it still has ${running}`
         : `${name} is "${running}" instead of the cluster's "${value}"`;
     }
     for (const [name, { reason }] of this.#failures) {

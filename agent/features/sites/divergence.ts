@@ -27,9 +27,8 @@ export function reseed(
 }
 
 export function describeDivergence(diverged: string, upstream: Upstream): string {
-  return `${diverged}. This cluster ${onlyCopy}: export those that you need, then ${
-    reseed(upstream)
-  }`;
+  const fix = reseed(upstream);
+  return `${diverged}. This cluster ${onlyCopy}: export those that you need, then ${fix}`;
 }
 
 /** Each may cost both servers the reading of one binary log file. */

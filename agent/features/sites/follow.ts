@@ -50,6 +50,11 @@ import { filterProblems } from "./source_writers.ts";
 const copied = "copied";
 const kept = "kept";
 const reason = "cluster follow is copying the data";
+/**
+ * Identifies the pause of this job, also after a restart or an upgrade of the agent. It is stored as
+ * the pause's reason, the only field for it that every release keeps, so it must not change.
+ */
+const pauseMarker = "cluster follow is copying the data";
 const ownMax = 200;
 const pollMs = 250;
 const retryMs = 5_000;
@@ -91,11 +96,10 @@ export class FollowJob {
       for (const problem of filters) task.report(`warning: ${problem}`);
     }
     const { diverged } = this.#context.store.current.durable.membership?.access ?? {};
+    const job = this.#request.dryRun ? "N" : task.number;
     const warning = diverged || this.#reused
       ? `warning: this cluster's old data ${onlyCopy}. The saved transactions omit those with reused GTIDs; ` +
-        `they stay only in .xenon-old-${
-          this.#request.dryRun ? "N" : task.number
-        } in the data directory of ${this.#context.self}`
+        `they stay only in .xenon-old-${job} in the data directory of ${this.#context.self}`
       : null;
     if (warning !== null) task.report(warning);
     if (this.#request.dryRun) return "Dry run: nothing was changed";
@@ -161,11 +165,8 @@ export class FollowJob {
     if (unsupported !== null) throw new Error(`Cannot follow the source: ${unsupported}`);
     const local = await readSummary(context.query);
     const source = await readSummary(sourceServer(mysql, request).query);
-    report(
-      `Source: MySQL ${source.version.text} at ${mysql}${
-        leader ? `, the primary of cluster ${leader.cluster}` : ""
-      }`,
-    );
+    const role = leader ? `, the primary of cluster ${leader.cluster}` : "";
+    report(`Source: MySQL ${source.version.text} at ${mysql}${role}`);
     const { extra, accounts } = await findExtra(context, local, {
       ...source,
       cluster: leader?.cluster ?? undefined,
@@ -202,15 +203,10 @@ export class FollowJob {
     const stale = members.filter(({ id, role, mysql }) =>
       id !== self && role !== "WITNESS" && (clones || lacks(mysql, purged))
     );
+    const replacement = erase ? "an empty data directory" : "a clone";
     return [
       "make this cluster read-only",
-      ...clones
-        ? [
-          `replace the data and accounts of ${self} with ${
-            erase ? "an empty data directory" : "a clone"
-          }`,
-        ]
-        : [],
+      ...clones ? [`replace the data and accounts of ${self} with ${replacement}`] : [],
       ...stale.map(({ id }) => `rebuild ${id}`),
       erase ? "accept writes" : "replicate from the source",
     ];
@@ -310,9 +306,9 @@ export class FollowJob {
   async #setPaused(paused: boolean): Promise<void> {
     const { peers, self, date, node } = this.#context;
     const { paused: isPaused, durable } = node()?.state ?? {};
-    if (!paused && !(isPaused && durable?.pause?.reason === reason)) return;
+    if (!paused && !(isPaused && durable?.pause?.reason === pauseMarker)) return;
     const cluster = createCluster(peers, self);
-    const pause = { forMs: pauseMsMax, reason, date: date(), deadlineMs: readMs };
+    const pause = { forMs: pauseMsMax, reason: pauseMarker, date: date(), deadlineMs: readMs };
     await (paused ? startPause : endPause)(cluster, await gatherCluster(cluster, readMs), pause);
   }
 

@@ -109,10 +109,9 @@ export function planFollow(facts: FollowFacts): FollowPlan {
   ];
   if (clones) problems.push(...unclonable);
   else if (mismatch !== null) {
+    const alternative = facts.sourceMembers ? "" : ", or --erase before a new dump";
     problems.push(
-      `${mismatch}: use --replace to replace this cluster's data with a clone of the source${
-        facts.sourceMembers ? "" : ", or --erase before a new dump"
-      }`,
+      `${mismatch}: use --replace to replace this cluster's data with a clone of the source${alternative}`,
     );
   }
   return { clones, problems, warnings: [...warningsOf(facts)] };
@@ -127,9 +126,8 @@ function dataMismatch({ local, source, extra, differs }: FollowFacts): string | 
     return "This cluster has data, but no GTID of the source (a dump needs --set-gtid-purged=ON)";
   }
   if (!isEmpty(extra)) {
-    return `This cluster has ${
-      describe(extra)
-    } that the source lacks (a lagging replica must catch up first)`;
+    const transactions = describe(extra);
+    return `This cluster has ${transactions} that the source lacks (a lagging replica must catch up first)`;
   }
   const missing = subtract(source.purged, local.executed);
   return isEmpty(missing)
@@ -177,9 +175,8 @@ function* privilegeProblems({ grants }: ServerSummary, clones: boolean): Generat
   ]
     .filter((name) => !granted.has(name) && !granted.has("ALL PRIVILEGES"));
   if (missing.length === 0) return;
-  yield `The account lacks privileges: on the source, run GRANT ${
-    missing.join(", ")
-  } ON *.* TO ${account}`;
+  const privileges = missing.join(", ");
+  yield `The account lacks privileges: on the source, run GRANT ${privileges} ON *.* TO ${account}`;
 }
 
 function* cloneProblems({ local, source, sourceMembers }: FollowFacts): Generator<string> {

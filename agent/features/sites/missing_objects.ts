@@ -4,10 +4,11 @@ import { type Query, text } from "../../../mysql/sql/rows.ts";
 import { systemSchemasSql } from "../../../mysql/facts/tables.ts";
 
 const inUserSchema = (column: string) => `${column} NOT IN (${systemSchemasSql})`;
-const objects = (table: string, prefix: string) =>
-  `SELECT CONCAT(${prefix}_SCHEMA, '.', ${prefix}_NAME) AS name FROM information_schema.${table} WHERE ${
-    inUserSchema(`${prefix}_SCHEMA`)
-  }`;
+const objects = (table: string, prefix: string) => {
+  const schema = `${prefix}_SCHEMA`;
+  return `SELECT CONCAT(${schema}, '.', ${prefix}_NAME) AS name FROM information_schema.${table} ` +
+    `WHERE ${inUserSchema(schema)}`;
+};
 const grants = (table: string, on: string) =>
   `SELECT CONCAT(REPLACE(GRANTEE, '''', ''), ' on ', ${on}) AS name, PRIVILEGE_TYPE AS detail FROM information_schema.${table} ` +
   "WHERE PRIVILEGE_TYPE IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE', 'EXECUTE', 'TRIGGER', 'EVENT')";
@@ -51,16 +52,13 @@ export async function missingObjects(
   const check = async (kind: string, find: () => Promise<readonly string[]>) => {
     try {
       const names = [...new Set(await find())];
+      const shown = names.slice(0, shownMax).join(", ");
       const more = names.length > shownMax ? ` and ${names.length - shownMax} more` : "";
       const advice = kind in otherKinds
         ? ""
         : ": on the source, repeat CREATE USER IF NOT EXISTS and GRANT while this cluster follows";
       if (names.length > 0) {
-        warnings.push(
-          `warning: this cluster lacks the ${kind} ${
-            names.slice(0, shownMax).join(", ")
-          }${more}${advice}`,
-        );
+        warnings.push(`warning: this cluster lacks the ${kind} ${shown}${more}${advice}`);
       }
     } catch (error) {
       warnings.push(`warning: the comparison with the source is incomplete: ${messageOf(error)}`);

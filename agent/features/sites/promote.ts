@@ -83,10 +83,9 @@ export async function promoteSite(
   }
   const verification = describeVerification(state.record);
   if (state.record?.verified?.result === "different" && !force) {
+    const fix = reseed(upstream);
     throw new Error(
-      `${verification}. Repair the rows and run "xenon cluster verify --upstream" again, or ${
-        reseed(upstream)
-      }`,
+      `${verification}. Repair the rows and run "xenon cluster verify --upstream" again, or ${fix}`,
     );
   }
   const lossless = upstream.cluster === null ? promoteFromServer : switchSites;
@@ -370,7 +369,6 @@ async function promoteByForce(promotion: Promotion): Promise<Promoted> {
     }
     : await standby.detach({ until: null, signal }, version);
   if (!done) return { done, messages: ["Applying the received transactions"] };
-  const age = (time: string) => formatDuration(Math.max(0, context.date() - Date.parse(time)));
   const stops = upstream.cluster === null
     ? "nothing stops its writes"
     : "it accepts writes until this cluster reaches it";
@@ -378,19 +376,27 @@ async function promoteByForce(promotion: Promotion): Promise<Promoted> {
     dryRun
       ? "Would apply what was received, save what cannot be applied, and accept writes"
       : `Promoted by force: ${context.self} is writable`,
-    last === null
-      ? `The time of the upstream's last transaction is unknown; this cluster has ${
-        formatLine(parse(executed))
-      }`
-      : `Last transaction applied from the upstream: ${last.gtid}, committed at ${
-        timeOf(last.committedAt)
-      } (${age(last.committedAt)} ago)`,
+    describeLast(last, executed, context.date()),
     ...[failure ?? record?.diverged ?? []].flat().map((why) => `warning: ${why}`),
     ...await savedRelayLogs(promotion),
     "Transactions that were not received are missing here",
     `Keep all clients away from the old site (${upstream.addresses.join(", ")}): ${stops}`,
   ];
   return { done, messages, last };
+}
+
+function describeLast(
+  last: { readonly gtid: string; readonly committedAt: string } | null,
+  executed: string,
+  date: number,
+): string {
+  if (last === null) {
+    const gtids = formatLine(parse(executed));
+    return `The time of the upstream's last transaction is unknown; this cluster has ${gtids}`;
+  }
+  const age = formatDuration(Math.max(0, date - Date.parse(last.committedAt)));
+  return `Last transaction applied from the upstream: ${last.gtid}, ` +
+    `committed at ${timeOf(last.committedAt)} (${age} ago)`;
 }
 
 /** A former leader has saved what it had not applied, too. */

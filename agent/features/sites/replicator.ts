@@ -331,10 +331,9 @@ export class Replicator implements Disposable {
     if (this.#conflict !== null) throw new Error(this.#conflict);
     // What the primary of a cluster lacks was never committed.
     const resends = this.#tracker !== null || minus(channel?.received ?? "", history.logged) === "";
-    return {
-      address: { ...login, ...new SourceTls(transport).options(login, connection.offersTls) },
-      relayLog: pending ? "onlyCopy" : resends ? "resent" : "saved",
-    } as const;
+    const address = { ...login, ...new SourceTls(transport).options(login, connection.offersTls) };
+    if (pending) return { address, relayLog: "onlyCopy" } as const;
+    return { address, relayLog: resends ? "resent" : "saved" } as const;
   }
 
   /** `facts` were read before `history`, so a healthy source has all that it has sent. */
@@ -402,9 +401,8 @@ export class Replicator implements Disposable {
       .filter(([source]) => known.has(source) && !isOfOrigins(source, own));
     if (lacking.length === 0) return null;
     const gtids = shown(formatLine({ sources: new Map(lacking) }));
-    return `the upstream lacks ${gtids}, which this cluster has applied: unless it catches up, ${
-      reseed(this.#options.upstream)
-    }`;
+    const fix = reseed(this.#options.upstream);
+    return `the upstream lacks ${gtids}, which this cluster has applied: unless it catches up, ${fix}`;
   }
 }
 

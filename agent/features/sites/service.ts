@@ -44,9 +44,9 @@ export function openSites(context: SiteContext, jobs: () => Jobs, resources: Asy
       intervalMs: formerEveryMs,
       run: () => demoteFormer(context).then(() => report([])),
       onError(error) {
-        const message = `the old site may still accept writes, so keep clients away from it: ${
-          messageOf(error)
-        }`;
+        const cause = messageOf(error);
+        const message =
+          `the old site may still accept writes, so keep clients away from it: ${cause}`;
         report([{ name: "old_site_writable", message, countsAt: Infinity }]);
       },
     }),

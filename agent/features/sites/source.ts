@@ -58,13 +58,14 @@ export async function identifyAgent(address: string, access: SiteAccess): Promis
   const create = 'run "xenon token create NAME --role site" on the source cluster';
   const signal = AbortSignal.timeout(readMs);
   const { node, role } = await client.whoami({}, { signal }).catch((error) => {
-    throw new Error(
-      error instanceof ApiError && error.status === 401
-        ? `The token is unknown, expired or revoked: ${create}`
-        : error instanceof ApiError && error.status === 403 && access.ca === null
-        ? `${address} refuses the call: if its agents use TLS, give their CA with --ca-file`
-        : `${messageOf(error)}; give an agent's address, and --ca-file if it uses TLS`,
-    );
+    const status = error instanceof ApiError ? error.status : null;
+    if (status === 401) throw new Error(`The token is unknown, expired or revoked: ${create}`);
+    if (status === 403 && access.ca === null) {
+      throw new Error(
+        `${address} refuses the call: if its agents use TLS, give their CA with --ca-file`,
+      );
+    }
+    throw new Error(`${messageOf(error)}; give an agent's address, and --ca-file if it uses TLS`);
   });
   if (role !== "site") throw new Error(`The token has the ${role} role: ${create}`);
   return node;

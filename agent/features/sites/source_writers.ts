@@ -102,9 +102,8 @@ export async function filterProblems(name: string, query: Query): Promise<readon
         rule !== "" && !(filter.includes("Ignore") && systemRule.test(rule))
       )
     ).map((filter) =>
-      `${name} omits changes with ${filter} = ${
-        text(row, filter)
-      }: seed from a server without filters, or stop the writes and promote with --force`
+      `${name} omits changes with ${filter} = ${text(row, filter)}: ` +
+      "seed from a server without filters, or stop the writes and promote with --force"
     )
   );
 }

@@ -317,13 +317,13 @@ export class Standby {
     const failed = failure !== null &&
       (diverged !== null || failure.at - failure.since >= toleratedMs);
     const error = failed ? failure.message : latest.error;
-    const state = failed ? "failed" : error === null ? "replicating" : "connecting";
+    const activity = error === null ? "replicating" : "connecting";
+    const state = failed ? "failed" : activity;
     this.#channel = { ...latest, source: source && formatEndpoint(source), state, error, last };
-    const advice =
-      '; if its address, password or token has changed, run "xenon cluster follow" again';
-    const message = `replication from the upstream is interrupted: ${error}${
-      diverged === null ? advice : ""
-    }`;
+    const advice = diverged === null
+      ? '; if its address, password or token has changed, run "xenon cluster follow" again'
+      : "";
+    const message = `replication from the upstream is interrupted: ${error}${advice}`;
     reportFindings(
       "standby",
       failed ? [{ name: "upstream_failed", message, countsAt: Infinity }] : [],

@@ -178,10 +178,9 @@ export class VerifyJob {
     const { all, left } = await list.measure(finished);
     // Without a checkpoint, a restarted agent would skip its own server, which it has not polled yet.
     await this.#save();
+    const reference = upstream ? "upstream" : "primary";
     this.#task.report(
-      `Comparing ${left.tables} of ${plural(all.tables, "table")} between the ${
-        upstream ? "upstream" : "primary"
-      } ` +
+      `Comparing ${left.tables} of ${plural(all.tables, "table")} between the ${reference} ` +
         `${primary.id} and ${this.#replicaIds.join(", ")}`,
     );
     const comparison: Comparison = {

@@ -128,10 +128,8 @@ export class SuspicionTracker {
   }
 }
 
-function findingOf(
-  { settings, skipping, differs, donor, damaged, extraRows }: Suspicion,
-  hasOnlyCopy: boolean,
-): Finding {
+function findingOf(suspicion: Suspicion, hasOnlyCopy: boolean): Finding {
+  const { skipping, differs, damaged, extraRows } = suspicion;
   if (damaged !== undefined) {
     const message =
       `this server has a damaged InnoDB page in ${damaged}, and crashes if it reads it`;
@@ -144,16 +142,11 @@ function findingOf(
       countsAt: Infinity,
     };
   }
-  const cause = differs
-    ? "a verification found differing data"
-    : settings.length === 0 && donor !== undefined
-    ? `it was rebuilt from ${donor}, which was suspect`
-    : `it has run with ${settings.join(", ")} and may lack changes`;
   const fix = differs
     ? 'see "xenon cluster verify --last", and save the rows that only this server has; ' +
       "then rebuild it, or repair it and verify again"
     : `${skipping ? "remove the setting, then " : ""}run "xenon cluster verify"`;
-  const message = `this server is suspect and is promoted last, because ${cause}`;
+  const message = `this server is suspect and is promoted last, because ${causeOf(suspicion)}`;
   // `unlogged_writes` has the remedy.
   if (differs && hasOnlyCopy) return { name: "data_suspect", message, countsAt: Infinity };
   if (differs && extraRows) {
@@ -164,6 +157,14 @@ function findingOf(
   }
   const command = differs ? "xenon mysql rebuildme" : "xenon cluster verify";
   return { name: "data_suspect", message, fix, command, countsAt: Infinity };
+}
+
+function causeOf({ differs, settings, donor }: Suspicion): string {
+  if (differs) return "a verification found differing data";
+  if (settings.length === 0 && donor !== undefined) {
+    return `it was rebuilt from ${donor}, which was suspect`;
+  }
+  return `it has run with ${settings.join(", ")} and may lack changes`;
 }
 
 // Redo log blocks that were written with innodb_log_checksums = OFF outlast its correction. Crash

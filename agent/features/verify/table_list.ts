@@ -18,10 +18,7 @@ export class TableList {
   readonly #selection: readonly string[];
 
   /** Each entry of `selection` is `SCHEMA` or `SCHEMA.TABLE`. None selects all tables. */
-  constructor(
-    servers: readonly Lister[],
-    selection: readonly string[],
-  ) {
+  constructor(servers: readonly Lister[], selection: readonly string[]) {
     this.#servers = servers;
     this.#selection = selection;
   }

@@ -204,9 +204,8 @@ export class UnloggedWrites {
 
   async #exceeds(table: TableName, rows: number): Promise<boolean> {
     await using connection = await this.#connect();
-    const sql = `SELECT /*+ MAX_EXECUTION_TIME(1000) */ 1 FROM ${
-      quoteTable(table)
-    } LIMIT ${rows}, 1`;
+    const quoted = quoteTable(table);
+    const sql = `SELECT /*+ MAX_EXECUTION_TIME(1000) */ 1 FROM ${quoted} LIMIT ${rows}, 1`;
     return (await connection.query(sql, { deadlineMs: callMs })).length > 0;
   }
 

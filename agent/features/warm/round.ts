@@ -25,8 +25,9 @@ export interface Round extends Pick<Context, "clock" | "date"> {
   readonly progress: Progress;
 }
 
-/** The shares of missing pages at which loading starts and ends. */
+/** The share of missing pages at which loading starts. */
 const startShare = 0.1;
+/** The share of missing pages at which loading ends. */
 const endShare = 0.02;
 /** A batch is not interrupted, and a DROP TABLE waits for it. */
 const batchPagesMax = 2_048;

@@ -59,8 +59,9 @@ interface Search {
 const poolShare = 0.9;
 /** A file with fewer samples is judged by those of all files. */
 const samplesMin = 4;
-/** Below these shares of matching samples, keys are used too, and page numbers are not used. */
+/** Below this share of matching samples, keys are used too. */
 const keysShare = 0.95;
+/** Below this share of matching samples, page numbers are not used. */
 const numbersShare = 0.3;
 /** If this share of a file is listed, all of it is loaded rather than searched. */
 const wholeFile = 0.75;

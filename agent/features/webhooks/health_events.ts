@@ -32,13 +32,12 @@ const conditions = {
     types: ["tolerance_reduced", "tolerance_restored"],
     cause: ({ tolerance, quorum }: PrimaryStatus) =>
       tolerance.losses < quorum.n - quorum.q ? tolerance.reasons[0]?.name ?? "unknown" : undefined,
-    text: ({ tolerance, quorum }: PrimaryStatus, cause?: string) =>
-      cause === undefined
-        ? "The cluster has its full failure tolerance again"
-        : `The cluster tolerates ${Math.max(0, tolerance.losses)} instead of ${
-          quorum.n - quorum.q
-        } ` +
-          `failures (${cause}): see xenon why`,
+    text: ({ tolerance, quorum }: PrimaryStatus, cause?: string) => {
+      if (cause === undefined) return "The cluster has its full failure tolerance again";
+      const actual = Math.max(0, tolerance.losses);
+      const full = quorum.n - quorum.q;
+      return `The cluster tolerates ${actual} instead of ${full} failures (${cause}): see xenon why`;
+    },
   },
   backup: {
     types: ["backup_failing", "backup_resumed"],

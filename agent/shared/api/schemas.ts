@@ -237,8 +237,8 @@ export function decodeRelayed(body: Body<typeof rpcAnswerSchema>): CallResult {
   if (body.kind === "answered") return { ok: body.result };
   const { because: message } = body;
   if (body.kind === "silent") {
-    const kind = body.gone ? "refused" : body.late ? "timeout" : "unreachable";
-    return { failed: { kind, message } };
+    if (body.gone) return { failed: { kind: "refused", message } };
+    return { failed: { kind: body.late ? "timeout" : "unreachable", message } };
   }
   if (body.denied) return { failed: { kind: "denied", message } };
   return errorResult(body.busy ? "busy" : "refused", message, body.reasons);

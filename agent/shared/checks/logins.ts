@@ -51,10 +51,14 @@ export function record(before: Outcome | undefined, now: Omit<Outcome, "failures
  * Whether a failure needs another probe before it is reported. A new account may not have replicated
  * yet. Without an answer from MySQL, a packet may be lost or the server may be starting.
  */
-export function isUnconfirmed({ target, login, failures }: Outcome): boolean {
+export function isUnconfirmed(outcome: Outcome): boolean {
+  return outcome.failures > 0 && outcome.failures < failuresToConfirm(outcome);
+}
+
+function failuresToConfirm({ target, login }: Outcome): number {
   const rejected = login.kind === "failed" && login.errorNumber !== 0;
-  const needed = rejected && target.kind === "agent" ? 1 : rejected || login.kind === "in" ? 2 : 3;
-  return failures > 0 && failures < needed;
+  if (rejected && target.kind === "agent") return 1;
+  return rejected || login.kind === "in" ? 2 : 3;
 }
 
 /** `primary` is empty if unknown. `initConnect` is the local server's setting, and `user` the agent's. */
@@ -231,7 +235,6 @@ function connectionFix({ id, host, port, listenAddress }: ProbedNode, login: Fai
     (isLoopback(host) ? null : loopbackOnly(listenAddress, id)) ??
     wrongPort(listenAddress, port, id));
   if (cause !== null) return describe(cause);
-  return `${remedies.network(id)} (now ${
-    listenAddress?.bindAddress ?? "unknown"
-  }), for ${host} port ${port}`;
+  const bindAddress = listenAddress?.bindAddress ?? "unknown";
+  return `${remedies.network(id)} (now ${bindAddress}), for ${host} port ${port}`;
 }

@@ -108,7 +108,9 @@ function seriesOf(text: string | undefined): number {
   const read = parseVersion(text ?? "");
   if (!read.ok) return NaN;
   const { major, minor } = read.version;
-  return major < 8 ? 0 : major === 8 ? (minor === 0 ? 1 : 2) : major - 6;
+  if (major < 8) return 0;
+  if (major === 8) return minor === 0 ? 1 : 2;
+  return major - 6;
 }
 
 /** An operator needs a few minutes to change a setting node by node. */

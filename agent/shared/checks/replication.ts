@@ -51,9 +51,8 @@ export class ReplicationChecks {
     }
     if (at - (this.#since ?? at) >= reconnectMs) {
       const message = "the receiver thread is not running, so this replica acknowledges nothing";
-      const fix = `the agent restarts it; if not, check "${
-        dialectOfFacts(facts).showReplicaStatus
-      }"`;
+      const showStatus = dialectOfFacts(facts).showReplicaStatus;
+      const fix = `the agent restarts it; if not, check "${showStatus}"`;
       yield this.#error ?? { name: "receiver_stopped", message, fix };
     }
     if (primary === null || replication === null || !applierHasFailed(replication)) return;

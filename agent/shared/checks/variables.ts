@@ -151,9 +151,8 @@ function* ofOptions({ written }: OptionFiles): Recommendations {
   for (const [name, value] of values) {
     const limited = /^maximum_(.*)/.exec(name)?.[1];
     if (limited === undefined || entryOf(limited).class !== "session") continue;
-    const problem = `${name} is ${value} and limits xenon's sessions too, so ${
-      entryOf(limited).reason
-    }`;
+    const consequence = entryOf(limited).reason;
+    const problem = `${name} is ${value} and limits xenon's sessions too, so ${consequence}`;
     yield { name, value: "", problem, fix: "remove it from my.cnf, and restart MySQL" };
   }
 }
@@ -177,13 +176,12 @@ function* ofNextStart(server: ServerSettingFacts, { written }: OptionFiles): Rec
     if (entry.severity === "note" || server.followerSets.has(name)) continue;
     if (overridesPolicy(server, name, next)) continue;
     const isCorrected = entry.corrected !== undefined && entry.persisted === undefined;
+    const until = isCorrected ? ", until the agent corrects it," : "";
     yield {
       name,
       value: "",
       severity: isCorrected ? "note" : "warning",
-      problem: `after the next start${
-        isCorrected ? ", until the agent corrects it," : ""
-      } ${problem}`,
+      problem: `after the next start${until} ${problem}`,
       fix: "remove it from my.cnf",
     };
   }

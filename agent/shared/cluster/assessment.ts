@@ -3,6 +3,7 @@
  * the dashboard present. A member needs attention exactly if there is advice for it.
  */
 import type { UpstreamStatus } from "../../base/schemas/standby.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Advice, remedy } from "./advice.ts";
 import { isDelayed } from "./conditions.ts";
 import type { ClusterView, StatusResult } from "./gather.ts";
@@ -50,13 +51,18 @@ export function assessMember(
   }));
   const state = problems.find(({ state }) => state)?.state;
   if (state || "failed" in node) return { rating: rating(...state ?? ["bad", ""]), advice };
-  const { role, mysql, cluster, warnings } = node.ok;
-  const access = mysql.option === "READWRITE" ? "Writable" : "Read-only";
-  const votes = role === "LEADER" || role === "FOLLOWER";
-  const label = role === "WITNESS" ? "Running" : votes ? access : `${access}, no vote`;
+  const { cluster, warnings } = node.ok;
+  const label = accessLabel(node.ok);
   if (advice.length === 0) return { rating: rating(cluster ? "ok" : "neutral", label), advice };
   const concern = warnings.length > 0 ? "with a warning" : "not ready for a failover";
   return { rating: rating("warn", `${label}, ${concern}`), advice };
+}
+
+function accessLabel({ role, mysql }: NodeStatus): string {
+  if (role === "WITNESS") return "Running";
+  const access = mysql.option === "READWRITE" ? "Writable" : "Read-only";
+  const votes = role === "LEADER" || role === "FOLLOWER";
+  return votes ? access : `${access}, no vote`;
 }
 
 /** The advice that concerns no single member, apart from an outage. */

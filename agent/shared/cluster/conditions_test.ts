@@ -76,9 +76,8 @@ Deno.test("healthyAndCaughtUp() waits for lag, also for lag that MySQL does not 
   const condition = healthyAndCaughtUp();
   const check = (primary: number, replicas: number, secondsBehind = "0") =>
     condition(gathered(Object.fromEntries(guideNodes.map((id) => {
-      const executed = `3e11fa47-71ca-11e1-9e33-c80aa9429562:1-${
-        id === leader ? primary : replicas
-      }`;
+      const last = id === leader ? primary : replicas;
+      const executed = `3e11fa47-71ca-11e1-9e33-c80aa9429562:1-${last}`;
       return [id, { mysql: { ...statusOf(id).mysql, executed, secondsBehind } }];
     }))));
   assert.equal(check(100, 10, "108"), `${first} is 108 s behind`);

@@ -241,11 +241,10 @@ function lossImpacts({ view }: ClusterView) {
 /** One line for each zone. */
 export function zoneLines(gathered: ClusterView): readonly string[] {
   return zoneLosses(gathered).map(({ zone, then, successor, warning, lossless, ...loss }) => {
+    const takesOver = warning === undefined ? "takes over" : `may take over (${warning})`;
     const writes = {
       ...lossImpacts(gathered),
-      another_leads: `${successor} ${
-        warning === undefined ? "takes over" : `may take over (${warning})`
-      }`,
+      another_leads: `${successor} ${takesOver}`,
     };
     const data = lossless ? "no data is lost" : "ACKNOWLEDGED WRITES MAY BE LOST";
     return `If zone ${zone} is lost: ${writes[then]}${describeDependency(loss)}, and ${data}`;

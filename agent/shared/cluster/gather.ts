@@ -91,5 +91,6 @@ export async function askStatus(
 /** The released name of a failure in the JSON of `xenon why`, where "refused" is an error response. */
 export function failureName(failure: CallFailure): "refused" | "late" | "gone" | "unreachable" {
   if (!isUnreachable(failure)) return "refused";
-  return failure.kind === "timeout" ? "late" : failure.kind === "refused" ? "gone" : "unreachable";
+  if (failure.kind === "timeout") return "late";
+  return failure.kind === "refused" ? "gone" : "unreachable";
 }

@@ -107,10 +107,16 @@ function hasFailedApplier({ ineligible }: NodeStatus): boolean {
 }
 
 /** A server that is down ranks before one that is known to be ineligible, because it may start. */
+function eligibilityRank(status: NodeStatus): number {
+  if (status.mysql.state !== "ALIVE") return 2;
+  if (canStand(status)) return 3;
+  return hasFailedApplier(status) ? 0 : 1;
+}
+
 function bestTarget(statuses: readonly NodeStatus[]): NodeStatus | undefined {
   const ranks = (status: NodeStatus) => [
     Number(!isCrashing(status) && !cannotWriteState(status)),
-    status.mysql.state !== "ALIVE" ? 2 : canStand(status) ? 3 : Number(!hasFailedApplier(status)),
+    eligibilityRank(status),
     gtidPositions.markerTerm(votingPosition(status), status.cluster ?? ""),
     Number(count(parse(hasFailedApplier(status) ? status.mysql.executed : votingPosition(status)))),
     Number(status.voters.includes(status.id)),
@@ -138,14 +144,13 @@ function lastResorts(cluster: Gathered, target: NodeStatus, name: string): reado
   const allReturn = failing.every((node) => "ok" in node && isReturning(node.ok));
   if (allReturn && ahead.length === 0 && !discards) return [];
   const lost = others.filter((node) => "failed" in node).map(({ id }) => id);
+  const membersAhead = listed(ahead, "and");
   const costs = [
     evicted.length > 0 && `evicts ${listed(evicted, "and")}`,
     lost.length > 0 && name !== "servers_gone" &&
     `loses any writes that exist only on ${listed(lost, "or")}`,
     ahead.length > 0 &&
-    `evicts ${
-      listed(ahead, "and")
-    } and loses the last writes, if they cannot be fetched from there`,
+    `evicts ${membersAhead} and loses the last writes, if they cannot be fetched from there`,
     discards && "discards what this node's failed applier has not applied",
     target.voters.filter((id) => !evicted.includes(id)).length < 3 &&
     "leaves replication asynchronous",

@@ -57,10 +57,9 @@ export async function startPause(
   const { forMs, reason, date, dryRun } = pause;
   const stored = await store(cluster, gathered, pause);
   const until = new Date(date + forMs).toISOString();
+  const end = timeOf(until);
   const message =
-    `Failovers ${dryRun ? "would be" : "are"} paused for ${formatDuration(forMs)}, until ${
-      timeOf(until)
-    }: ` +
+    `Failovers ${dryRun ? "would be" : "are"} paused for ${formatDuration(forMs)}, until ${end}: ` +
     `${gathered.view.id} remains the primary, and no replica is promoted automatically`;
   return { paused: true, until, reason, message, ...stored };
 }
@@ -73,13 +72,15 @@ export async function endPause(
 ): Promise<PauseResult> {
   await refuseDuringRelease(cluster, gathered);
   const stored = await store(cluster, gathered, { ...options, forMs: 0, reason: "" });
-  const ends = options.dryRun ? "would end" : "has ended";
-  const message = pauseOf(gathered.nodes) !== null
-    ? `The pause ${ends}: automatic failover is on`
-    : gathered.view?.cooldown
-    ? `The cooldown ${ends}: a slow primary is replaced as usual`
-    : "Failovers were not paused";
+  const message = resumeMessage(gathered, options);
   return { paused: false, until: null, reason: "", message, ...stored };
+}
+
+function resumeMessage({ nodes, view }: ClusterView, { dryRun }: PauseOptions): string {
+  const ends = dryRun ? "would end" : "has ended";
+  if (pauseOf(nodes) !== null) return `The pause ${ends}: automatic failover is on`;
+  if (view?.cooldown) return `The cooldown ${ends}: a slow primary is replaced as usual`;
+  return "Failovers were not paused";
 }
 
 export function pauseLines({ message, unreachable }: PauseResult): readonly string[] {
@@ -135,10 +136,10 @@ async function store(
   const voters = told.filter((id) => view.voters.includes(id)).length;
   if (voters >= view.quorum.q) return { told, unreachable };
   const details = answers.flatMap(({ id, reason }) => reason === null ? [] : `${id}: ${reason}`);
+  const stored = dryRun ? "could store" : "stored";
   throw new Refusal(
-    `${cannot} on the whole cluster: ${voters} of ${view.voters.length} voters ${
-      dryRun ? "could store" : "stored"
-    } it, and the quorum is ${view.quorum.q}`,
+    `${cannot} on the whole cluster: ${voters} of ${view.voters.length} voters ${stored} it, ` +
+      `and the quorum is ${view.quorum.q}`,
     { details, next: repeat },
   );
 }

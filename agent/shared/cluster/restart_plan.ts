@@ -49,9 +49,8 @@ export async function planRestart(
 ): Promise<RestartPlan> {
   const gathered = await gatherCluster(cluster, restartCallMs);
   if (gathered.view === null || primaryServesClients(gathered) !== null) {
-    const message = `Cannot restart the cluster without a primary. ${
-      assessCluster(gathered).message
-    }`;
+    const verdict = assessCluster(gathered).message;
+    const message = `Cannot restart the cluster without a primary. ${verdict}`;
     throw new Refusal(message, { next: "run xenon why, or xenon mysql restart for one server" });
   }
   const { members, witness, id: primary } = gathered.view;

@@ -59,14 +59,14 @@ export function describeChange(change: Change): string {
   const { term, at, leader, cause, opened } = change;
   const what = opened ? "became the primary" : "was elected but did not become writable";
   const downtime = change.downtime === null ? "" : `. Write downtime: ${downtimeOf(change)}`;
-  return `${leader} ${what} in term ${term} at ${timeOf(at)}. Cause: ${
-    oneLine(cause.message)
-  }${downtime}`;
+  const why = oneLine(cause.message);
+  return `${leader} ${what} in term ${term} at ${timeOf(at)}. Cause: ${why}${downtime}`;
 }
 
 /** The state of a server that does not accept connections. */
 export function downOrStarting({ mysqld }: NodeStatus): string {
-  return mysqld.starting ? "starting" : mysqld.inaccessible ? "inaccessible to its agent" : "down";
+  if (mysqld.starting) return "starting";
+  return mysqld.inaccessible ? "inaccessible to its agent" : "down";
 }
 
 export function formatLag(seconds: number | null): string {
@@ -112,11 +112,10 @@ export function repositoryLines(status: NodeStatus | null): readonly string[] {
   const drill = lastDrill === null
     ? "none"
     : `${lastDrill.ok ? "passed" : "FAILED"} ${age(lastDrill.endedAt)}`;
+  const lag = lagSeconds === null ? "unknown" : `${lagSeconds} s`;
   return [
     `Last backup: ${lastBackupAt === null ? "none" : age(lastBackupAt)}; ` +
-    `archive lag: ${
-      lagSeconds === null ? "unknown" : `${lagSeconds} s`
-    }; last restore drill: ${drill}`,
+    `archive lag: ${lag}; last restore drill: ${drill}`,
   ];
 }
 

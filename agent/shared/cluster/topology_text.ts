@@ -26,8 +26,10 @@ export function topologyLines(topology: Topology): readonly string[] {
     const below = [...replicas.flatMap(tree), ...node.unmanaged.map(readerLine)];
     return [...serverLines(node, topology), ...below.map((line) => indent + line)];
   };
-  const rank = ({ id, sources }: TopologyServer) =>
-    primaries.includes(id) ? 0 : sources.every(({ node }) => node === null) ? 1 : 2;
+  const rank = ({ id, sources }: TopologyServer) => {
+    if (primaries.includes(id)) return 0;
+    return sources.every(({ node }) => node === null) ? 1 : 2;
+  };
   return [
     ...servers.toSorted((a, b) => rank(a) - rank(b)).flatMap(tree),
     ...withoutServer.flatMap((node) => [
@@ -54,14 +56,9 @@ export function channelSummary(channel: ChannelState): string {
 
 function serverLines(node: TopologyServer, topology: Topology): readonly string[] {
   const { server } = node;
-  const access = server.superReadOnly
-    ? "super_read_only"
-    : server.readOnly
-    ? "read_only"
-    : "writable";
   const head = [
     roleOf(node, topology),
-    access,
+    accessOf(node),
     `MySQL ${server.version} at ${node.mysql}`,
     `gtid_mode=${server.gtidMode}`,
   ];
@@ -72,6 +69,11 @@ function serverLines(node: TopologyServer, topology: Topology): readonly string[
     ...hostLines(node),
   ];
   return [`${node.id}  ${head.join(", ")}`, ...details.map((line) => `  ${line}`)];
+}
+
+function accessOf({ server }: TopologyServer): string {
+  if (server.superReadOnly) return "super_read_only";
+  return server.readOnly ? "read_only" : "writable";
 }
 
 function roleOf(node: TopologyServer, { primaries, servers }: Topology): string {

@@ -208,14 +208,16 @@ function withoutLeader(gathered: Gathered, nameOf: (id: string) => string): Writ
     const outlook = `${count}; ${expectedElection(gathered, nameOf)}`;
     return { name: "leader_missing", summary: "No primary: writes are down", outlook };
   }
-  const needed = quorum.q - reachable;
-  const which = needed === missing.length
-    ? listed(missing, "and")
-    : needed === 1
-    ? listed(missing, "or")
-    : `${needed} of ${listed(missing, "and")}`;
+  const which = someOf(missing, quorum.q - reachable);
   const summary = `No quorum: ${writesWithoutQuorum(gathered)}`;
   return { name: "majority_silent", summary, outlook: `${count}; bring back ${which}` };
+}
+
+/** Such as "a and b", "a or b" and "2 of a, b and c". */
+function someOf(names: readonly string[], needed: number): string {
+  if (needed === names.length) return listed(names, "and");
+  if (needed === 1) return listed(names, "or");
+  return `${needed} of ${listed(names, "and")}`;
 }
 
 /** The unreachable voters may be running, and have a quorum on the other side of a partition. */
@@ -245,18 +247,16 @@ function expectedElection(gathered: Gathered, nameOf: (id: string) => string): s
     const absent = gathered.nodes.filter((node) =>
       gathered.view.voters.includes(node.id) && ("failed" in node || !electionOf(node.ok).votes)
     ).map(({ id }) => id);
-    return `none of them provably has every acknowledged write, because ${
-      listed(uncertain, "and")
-    } ` +
+    const incomplete = listed(uncertain, "and");
+    return `none of them provably has every acknowledged write, because ${incomplete} ` +
       `may have lost some. The election also needs ${listed(absent.map(nameOf), "and")}`;
   }
   if (votes >= needed && fetching !== undefined) {
     return `${fetching} can be promoted once it has fetched the last writes from another member's logs`;
   }
   if (votes < needed) {
-    return `${
-      votes === 0 ? "none" : `only ${votes}`
-    } of them can vote, because voting needs a running MySQL`;
+    const howMany = votes === 0 ? "none" : `only ${votes}`;
+    return `${howMany} of them can vote, because voting needs a running MySQL`;
   }
   const blocked = chances.find(({ blocker }) => blocker !== null);
   return `none of them can be promoted: ${blocked?.id}: ${blocked?.blocker?.message}`;

@@ -110,7 +110,8 @@ export function verdictOf(
   const trusted = members.every(isEqual) ||
     members.some((peer) => peer.suspectSince === null && (peer.id === primary || isEqual(peer)));
   if (trusted) {
-    return member.differingTables > 0 ? "differs" : isEqual(member) ? "verified" : "unknown";
+    if (member.differingTables > 0) return "differs";
+    return isEqual(member) ? "verified" : "unknown";
   }
   const differs = member.id === primary
     ? members.some((peer) => peer.differingTables > 0 && peer.suspectSince === null)
@@ -129,11 +130,7 @@ export function summarizeReport(
   const uncompared = ids((member) =>
     !finished || member.skipped !== null || member.uncomparedTables > 0
   );
-  const result = differing.length > 0
-    ? "different"
-    : uncompared.length > 0
-    ? "incomplete"
-    : "equal";
+  const result = overallResult(differing, uncompared);
   const partial = selection.length > 0 || selected.length < members.length;
   return {
     result,
@@ -145,6 +142,14 @@ export function summarizeReport(
     uncompared,
     ...upstream && { upstream },
   };
+}
+
+function overallResult(
+  differing: readonly string[],
+  uncompared: readonly string[],
+): VerifySummary["result"] {
+  if (differing.length > 0) return "different";
+  return uncompared.length > 0 ? "incomplete" : "equal";
 }
 
 export function describeSummary(summary: VerifySummary): string {
