@@ -111,10 +111,10 @@ function noAny(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
 }
 
 function noPrivateKeyword(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
-  function check(node: Deno.lint.Node & { readonly accessibility?: string | undefined }): void {
+  function check(node: Deno.lint.Node): void {
     // A constructor has no form with #.
     const isConstructor = node.type === "MethodDefinition" && node.kind === "constructor";
-    if (node.accessibility === "private" && !isConstructor) {
+    if (context.sourceCode.getText(node).startsWith("private ") && !isConstructor) {
       context.report({ node, message: "Keyword private, use a #name" });
     }
   }
