@@ -144,15 +144,14 @@ async function measure(days: number) {
   await Object.assign(repository.store, countingStore(database, counter)).put(markerKey, marker!);
   await primary.addPieces(repository, 1);
   await primary.backUp(repository);
-  const [last, written, read] = [
-    Math.round(days * piecesPerDay),
-    createHash("sha256"),
-    createHash("sha256"),
-  ];
+  const last = Math.round(days * piecesPerDay);
+  const written = createHash("sha256");
+  const read = createHash("sha256");
   await writeOldArchive(repository, last, written);
   const objects = () => database.prepare("SELECT COUNT(*) AS n FROM o").get()?.["n"];
   const costOf = async (work: () => Promise<unknown>) => {
-    const [requests, cpu] = [counter.requests, process.cpuUsage()];
+    const requests = counter.requests;
+    const cpu = process.cpuUsage();
     await work();
     const { user, system } = process.cpuUsage(cpu);
     return {
@@ -160,10 +159,14 @@ async function measure(days: number) {
       cpuSeconds: Math.round((user + system) / 1e5) / 10,
     };
   };
-  const [objectsBefore, rssBefore] = [objects(), Deno.memoryUsage().rss];
+  const objectsBefore = objects();
+  const rssBefore = Deno.memoryUsage().rss;
   const upload = continueLog(repository, { path: `${primary.directory}/current`, last, written });
   const firstUpload = await costOf(upload);
-  let [merging, uploads, slowestUploadMs, addedMegabytes] = [true, 0, 0, 0];
+  let merging = true;
+  let uploads = 0;
+  let slowestUploadMs = 0;
+  let addedMegabytes = 0;
   const merge = costOf(() => mergeAll(repository)).finally(() => merging = false);
   for (; merging; uploads++) {
     const elapsed = stopwatch();

@@ -195,7 +195,9 @@ async function measure(name: string): Promise<void> {
     loads.push(Deno.loadavg()[0]!);
     return processes.reduce((sum, { processorMs }) => sum + processorMs, 0);
   };
-  const [beforeMs, timer, elapsed] = [sample(), setInterval(sample, sampleMs), stopwatch()];
+  const beforeMs = sample();
+  const timer = setInterval(sample, sampleMs);
+  const elapsed = stopwatch();
   const details = await jobs[name]!().catch((error) => {
     Deno.exitCode = 1;
     name += " FAILED";

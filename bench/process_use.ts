@@ -50,7 +50,8 @@ export function residentMbIn(status: string): number {
 
 /** Use between the first and last sample. Threads that live only between two samples are missed. */
 export function useOf(meters: readonly Meter[]): Use {
-  const [first, last] = [meters[0], meters.at(-1)];
+  const first = meters[0];
+  const last = meters.at(-1);
   if (first === undefined || last === undefined || last.at <= first.at) {
     throw new RangeError("At least two samples are required");
   }

@@ -33,7 +33,8 @@ async function main(args: readonly string[]): Promise<void> {
     args: [...args],
     options: { runs: option("5"), transactions: option("10000") },
   });
-  const [runs, transactions] = [Number(values.runs), Number(values.transactions)];
+  const runs = Number(values.runs);
+  const transactions = Number(values.transactions);
   await using sites = await startSites();
   const { east, west } = sites;
   await follow(west, east);

@@ -64,7 +64,8 @@ async function main(args: readonly string[]): Promise<void> {
   await cluster.start();
   const systems = [await xenonSystem(cluster), await groupSystem(group)];
   for (const system of systems) await prepare(system);
-  const [runs, ledger] = [Number(values.runs), new Ledger()];
+  const runs = Number(values.runs);
+  const ledger = new Ledger();
   const rates = await compare(systems, runs, async (system) => {
     const load = [`--threads=${values.threads}`, `--time=${values.seconds}`, "run"];
     return Number(/transactions:.*\(([\d.]+) per sec/.exec(await sysbench(system, load))?.[1]);
@@ -89,7 +90,8 @@ async function groupSystem(group: GroupLab): Promise<System> {
     mysql: `127.0.0.1:${member.port}`,
     root: (ms) => connectAsRoot(member, ms),
   });
-  const [primary, servers] = [serverOf(await group.primary()), group.members.map(serverOf)];
+  const primary = serverOf(await group.primary());
+  const servers = group.members.map(serverOf);
   return { name: "Group Replication", primary, servers, account: group.account };
 }
 

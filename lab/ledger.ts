@@ -81,7 +81,9 @@ export function overlapMs(series: readonly (readonly Run[])[]): number {
   const edges = series.flat().flatMap(({ fromAt, untilAt }) =>
     [{ at: fromAt, change: 1 }, { at: untilAt, change: -1 }] as const
   ).sort((left, right) => left.at - right.at || left.change - right.change);
-  let [open, since, total] = [0, 0, 0];
+  let open = 0;
+  let since = 0;
+  let total = 0;
   for (const { at, change } of edges) {
     if (open >= 2) total += at - since;
     open += change;

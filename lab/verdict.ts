@@ -43,7 +43,8 @@ export async function verifyWrites(
   const primary = await cluster.waitForPrimary();
   const executed = await primary.executed();
   const expected = ledger.acknowledged.map(({ integer }) => integer).filter((one) => one >= first);
-  const [lost, ghosts] = [new Set<number>(), new Set<number>()];
+  const lost = new Set<number>();
+  const ghosts = new Set<number>();
   const servers = { missing: [] as string[], checked: [] as string[], behind: [] as string[] };
   for (const node of nodes ?? [primary, ...await followers(cluster)]) {
     const caughtUp = await node.catchUp(executed);

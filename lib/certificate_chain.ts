@@ -103,7 +103,8 @@ export async function authoritiesOf(
 }
 
 export function validityProblem({ validFrom, validTo }: X509Certificate): string | null {
-  const [from, until] = [Date.parse(validFrom), Date.parse(validTo)];
+  const from = Date.parse(validFrom);
+  const until = Date.parse(validTo);
   if (until < Date.now()) return `it expired at ${new Date(until).toISOString()}`;
   if (from <= Date.now()) return null;
   return `it is not valid before ${new Date(from).toISOString()} (check this host's clock)`;
@@ -219,7 +220,8 @@ function algorithmOf(identifier: BaseBlock | undefined): SignatureAlgorithm {
     const hash = hashes.get(id);
     return { hash: hash === undefined ? `the algorithm ${id}` : hash };
   }
-  const [hash, salt] = [tagged(parameters, tags.pssHash), tagged(parameters, tags.pssSalt)];
+  const hash = tagged(parameters, tags.pssHash);
+  const salt = tagged(parameters, tags.pssSalt);
   // The defaults are those of RFC 4055.
   return {
     hash: hash === undefined ? "sha1" : algorithmOf(hash).hash,

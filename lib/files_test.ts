@@ -17,7 +17,8 @@ Deno.test("new directories can be entered by others despite a strict umask", () 
 
 Deno.test("a write sets or keeps the mode, and leaves no temporary file", async () => {
   const directory = Deno.makeTempDirSync();
-  const [path, link] = [`${directory}/file`, `${directory}/link`];
+  const path = `${directory}/file`;
+  const link = `${directory}/link`;
   const stored = () => [Deno.readTextFileSync(path), (Deno.statSync(path).mode ?? 0) & 0o777];
   try {
     await writeAtomically(path, "a", { replace: false });

@@ -13,55 +13,58 @@ export interface PeriodicOptions {
 
 /** Runs only between `start` and `stop`, and cannot be restarted. */
 export class Periodic implements Disposable {
-  private state: "new" | "waiting" | "running" | "stopped" = "new";
-  private runAgain = false;
-  private cancel = () => {};
+  readonly #options: PeriodicOptions;
+  #state: "new" | "waiting" | "running" | "stopped" = "new";
+  #runAgain = false;
+  #cancel = () => {};
 
-  constructor(private readonly options: PeriodicOptions) {}
+  constructor(options: PeriodicOptions) {
+    this.#options = options;
+  }
 
   /** Schedules the first run, by default after one interval. */
-  start(firstMs: number | null = this.intervalMs()): this {
-    if (this.state === "new") this.schedule(firstMs);
+  start(firstMs: number | null = this.#intervalMs()): this {
+    if (this.#state === "new") this.#schedule(firstMs);
     return this;
   }
 
   /** Runs immediately or, if a run is in progress, once more right after it. */
   runNow(): void {
-    if (this.state === "waiting") void this.run();
-    else if (this.state === "running") this.runAgain = true;
+    if (this.#state === "waiting") void this.#run();
+    else if (this.#state === "running") this.#runAgain = true;
   }
 
   /** A run in progress is neither interrupted nor awaited. */
   stop(): void {
-    this.state = "stopped";
-    this.cancel();
+    this.#state = "stopped";
+    this.#cancel();
   }
 
   [Symbol.dispose](): void {
     this.stop();
   }
 
-  private intervalMs(): number | null {
-    const { intervalMs } = this.options;
+  #intervalMs(): number | null {
+    const { intervalMs } = this.#options;
     return typeof intervalMs === "function" ? intervalMs() : intervalMs;
   }
 
-  private schedule(ms: number | null): void {
-    this.state = "waiting";
-    this.cancel = ms === null ? () => {} : this.options.clock.after(ms, () => void this.run());
+  #schedule(ms: number | null): void {
+    this.#state = "waiting";
+    this.#cancel = ms === null ? () => {} : this.#options.clock.after(ms, () => void this.#run());
   }
 
-  private async run(): Promise<void> {
-    this.cancel();
-    this.state = "running";
-    this.runAgain = false;
+  async #run(): Promise<void> {
+    this.#cancel();
+    this.#state = "running";
+    this.#runAgain = false;
     let nextMs: number | void = undefined;
     try {
-      nextMs = await this.options.run();
+      nextMs = await this.#options.run();
     } catch (error) {
-      this.options.onError?.(error);
+      this.#options.onError?.(error);
     }
-    if (this.state !== "running") return;
-    this.schedule(this.runAgain ? 0 : nextMs ?? this.intervalMs());
+    if (this.#state !== "running") return;
+    this.#schedule(this.#runAgain ? 0 : nextMs ?? this.#intervalMs());
   }
 }

@@ -46,7 +46,8 @@ export function parseQuantity(text: string, unit: Unit): number | null {
   if (unit.kind === "rate" && /[MG]b/.test(text)) return null;
   const parts = [...text.trim().matchAll(/(\d{1,15}(?:\.\d{1,6})?)\s*([a-z/]+)\s*/giy)];
   if (parts.length === 0 || parts.map(([part]) => part).join("") !== text.trim()) return null;
-  let [total, previous] = [0, Infinity];
+  let total = 0;
+  let previous = Infinity;
   for (const [, number, suffix = ""] of parts) {
     const [, size] = suffixes[unit.kind].find(([spellings]) =>
       spellings.toLowerCase().split(" ").includes(suffix.toLowerCase())
@@ -54,7 +55,8 @@ export function parseQuantity(text: string, unit: Unit): number | null {
     if (size === undefined || size >= previous) {
       return null;
     }
-    [total, previous] = [total + Number(number) * size, size];
+    total = total + Number(number) * size;
+    previous = size;
   }
   // Rounding removes the binary error of "1.1s".
   return Number(total.toPrecision(15)) / unit.size;

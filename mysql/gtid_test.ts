@@ -134,7 +134,10 @@ function spelled(set: GtidSet): Set<string> {
 
 Deno.test("union, subtract, intersect, contains, compare and count agree with plain sets", () => {
   fc.assert(fc.property(textOf, textOf, (a, b) => {
-    const [left, right, left0, right0] = [parse(a), parse(b), dumb(a), dumb(b)];
+    const left = parse(a);
+    const right = parse(b);
+    const left0 = dumb(a);
+    const right0 = dumb(b);
     assert.deepEqual(spelled(left), left0);
     assert.deepEqual(spelled(union(left, right)), left0.union(right0));
     assert.deepEqual(spelled(subtract(left, right)), left0.difference(right0));
@@ -147,7 +150,8 @@ Deno.test("union, subtract, intersect, contains, compare and count agree with pl
 
 Deno.test("every result is canonical: printing and reading it again changes nothing", () => {
   fc.assert(fc.property(textOf, textOf, (a, b) => {
-    const [left, right] = [parse(a), parse(b)];
+    const left = parse(a);
+    const right = parse(b);
     for (const set of [union(left, right), subtract(left, right), intersect(left, right)]) {
       assert.deepEqual(parse(format(set)), set);
       assert.deepEqual([...set.sources.keys()], [...set.sources.keys()].sort());
@@ -161,7 +165,8 @@ Deno.test("every result is canonical: printing and reading it again changes noth
 
 Deno.test("compare() agrees with contains() in both directions, and equal sets print equal", () => {
   fc.assert(fc.property(textOf, textOf, (a, b) => {
-    const [left, right] = [parse(a), parse(b)];
+    const left = parse(a);
+    const right = parse(b);
     const order = compare(left, right);
     assert.equal(order === "equal", format(left) === format(right));
     assert.equal(order === "equal" || order === "ahead", contains(left, right));
@@ -185,7 +190,8 @@ Deno.test("fifty sources with a thousand intervals each give exact results", () 
     `00000000-0000-0000-0000-${String(source).padStart(12, "0")}:` +
     Array.from({ length: 1000 }, (_, n) => `${n * 10 + shift + 1}-${n * 10 + shift + 4}`).join(":");
   const text = (shift: number) => Array.from({ length: 50 }, (_, n) => part(n, shift)).join(",");
-  const [a, b] = [parse(text(0)), parse(text(2))];
+  const a = parse(text(0));
+  const b = parse(text(2));
   assert.equal(compare(a, b), "diverged");
   assert.equal(count(subtract(a, b)), 100_000n);
   assert.equal(count(union(a, b)), 300_000n);

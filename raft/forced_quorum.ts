@@ -183,7 +183,8 @@ function isExcluded(
   { id, node }: Readonly<Record<"id" | "node", NodeId>>,
   { membership, replies }: Known,
 ): boolean {
-  const [own, other] = [replies.get(id), replies.get(node)];
+  const own = replies.get(id);
+  const other = replies.get(node);
   if (node === id || own === undefined || other === undefined) return false;
   if (isDown(other) || other.crashing) return true;
   return other.ready && !canLead(other) && own.leader !== id &&

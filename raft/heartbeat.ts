@@ -98,7 +98,8 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
 /** Adopts the term and member list. Returns the same object if nothing changed. */
 function adopt(durable: Durable, heartbeat: Heartbeat): Durable {
   let next = withTerm(durable, heartbeat.term);
-  const [theirs, mine] = [heartbeat.membership, next.membership];
+  const theirs = heartbeat.membership;
+  const mine = next.membership;
   const settled = mine?.unsettled === true && !theirs.unsettled && isSame(theirs, mine);
   const incomplete = mine !== null && lacksAccess(mine, theirs);
   if (isNewer(theirs, mine) || settled || incomplete) next = { ...next, membership: theirs };

@@ -20,7 +20,8 @@ export function unreachable(value: never): never {
 
 /** Throws if the step from `before` to `after` violates a protocol invariant. */
 export function checkState(config: Config, before: State, after: State): void {
-  const [old, now] = [before.durable, after.durable];
+  const old = before.durable;
+  const now = after.durable;
   invariant(now.term >= old.term, `the term must not decrease: ${old.term} to ${now.term}`);
   invariant(
     now.term > old.term || old.votedFor === null || now.votedFor === old.votedFor,

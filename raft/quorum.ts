@@ -121,7 +121,8 @@ export interface ListVersion {
 /** Whether the first list is newer. Any list is newer than none. */
 export function isNewer(theirs: ListVersion, mine: ListVersion | null): boolean {
   if (mine === null) return true;
-  const [theirTerm, myTerm] = [theirs.term ?? 0, mine.term ?? 0];
+  const theirTerm = theirs.term ?? 0;
+  const myTerm = mine.term ?? 0;
   return theirTerm > myTerm || (theirTerm === myTerm && theirs.epoch > mine.epoch);
 }
 

@@ -18,7 +18,8 @@ export function reasonMessage(cause: Cause): string {
 export function formatDuration(ms: Millis): string {
   const minutes = Math.round(ms / 60_000);
   if (ms <= 59_000) return `${Math.ceil(ms / 1000)} s`;
-  const [hours, rest] = [Math.floor(minutes / 60), minutes % 60];
+  const hours = Math.floor(minutes / 60);
+  const rest = minutes % 60;
   return [...hours > 0 ? [`${hours} h`] : [], ...rest > 0 ? [`${rest} min`] : []].join(" ");
 }
 

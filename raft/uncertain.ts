@@ -159,7 +159,8 @@ export function withRelayLog(
  */
 export function persistingPoll(before: Durable, after: Durable): readonly Effect[] {
   if (after === before) return [];
-  const [was, now] = [before.relayLog, after.relayLog];
+  const was = before.relayLog;
+  const now = after.relayLog;
   const rotated = was !== null && now?.name === was.name && now.file > was.file;
   const keys = Object.keys({ ...before, ...after }) as (keyof Durable)[];
   const nothingElse = keys.every((key) => key === "relayLog" || after[key] === before[key]);

@@ -52,7 +52,8 @@ class Nodes {
   }
 
   #tell(from: string, to: string, message: Message): void {
-    const [sender, receiver] = [from as NodeId, to as NodeId];
+    const sender = from as NodeId;
+    const receiver = to as NodeId;
     this.hears(to, { cluster: null, from: sender, member: from, to: receiver, message });
   }
 

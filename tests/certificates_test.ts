@@ -230,7 +230,8 @@ async function receivesData(
   connect: (port: number) => Promise<unknown>,
   beforeTls?: (socket: Socket) => Promise<void>,
 ): Promise<boolean> {
-  let [connected, received] = [false, false];
+  let connected = false;
+  let received = false;
   const secure = tls.createServer({ cert, key }, (socket) => {
     socket.on("error", () => {}).on("data", () => {
       received = true;

@@ -3,7 +3,8 @@ import { DeletedLogFinder, realIndex } from "../mysql/binary_log/files.ts";
 
 Deno.test("only an index that was read before counts as deleted", async () => {
   const directory = await Deno.makeTempDir();
-  const [finder, base] = [new DeletedLogFinder(), `${directory}/log`];
+  const finder = new DeletedLogFinder();
+  const base = `${directory}/log`;
   const find = async () => (await finder.find(`${base}.index`, base))?.kind;
   try {
     assert.equal(await find(), undefined);
@@ -20,7 +21,8 @@ Deno.test("only an index that was read before counts as deleted", async () => {
 
 Deno.test("a leftover file of the reported name is not taken for the index", async () => {
   const directory = await Deno.makeTempDir();
-  const [reported, real] = [`${directory}/log.index`, `${directory}/log.idx`];
+  const reported = `${directory}/log.index`;
+  const real = `${directory}/log.idx`;
   try {
     await Deno.writeTextFile(real, "./log.000002\n");
     assert.equal(await realIndex(reported, real), real);

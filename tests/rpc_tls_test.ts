@@ -17,13 +17,15 @@ import { after } from "../lib/real_clock.ts";
 import { TemporaryDirectory } from "./live/support/lab.ts";
 
 const secret = new Secret("the same on every node");
-const [ca, foreignCa] = [await createAuthority(10), await createAuthority(10)];
+const ca = await createAuthority(10);
+const foreignCa = await createAuthority(10);
 const issue = async (authority: KeyPair, name: string, issuedAt = Date.now()) => ({
   ...await issueCertificate(authority, { names: [name], days: 1, issuedAt }),
   ca: ca.cert,
   required: true,
 });
-const [own, client] = [await issue(ca, "127.0.0.1"), await issue(ca, "admin")];
+const own = await issue(ca, "127.0.0.1");
+const client = await issue(ca, "admin");
 
 Deno.test("only a valid certificate of the CA may call, and health checks need none", async () => {
   await using node = await serve(own);

@@ -48,7 +48,8 @@ export function readWords(line: string): Words {
 export function toEvent(words: Words, state: State): Event {
   const { name, at, given } = words;
   const op = number(words, "op", state.op);
-  const [position, incarnation] = [positionOf(words, "position"), run(words)];
+  const position = positionOf(words, "position");
+  const incarnation = run(words);
   switch (name) {
     case "tick":
       return { kind: "tick", at };

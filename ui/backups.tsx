@@ -49,10 +49,8 @@ function Repository(
   { repository, now }: { readonly repository: RepositoryStatus; readonly now: number },
 ) {
   const { overview, lagSeconds, nextBackupAt, error, lastBackupError, location } = repository;
-  const [last, drill] = [
-    overview?.backups.findLast(({ damaged }) => !damaged),
-    overview?.lastDrill,
-  ];
+  const last = overview?.backups.findLast(({ damaged }) => !damaged);
+  const drill = overview?.lastDrill;
   const ago = (time: number) => `${duration(Math.max(0, now - time))} ago`;
   const none = overview ? "None" : "Unknown";
   const problems = [

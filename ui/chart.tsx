@@ -19,7 +19,8 @@ export function Chart({ title, unit, series }: ChartProps) {
   const points = series.flatMap(({ points }) => points).filter(({ value }) => value !== null);
   if (points.length < 2) return <p class="muted">No samples yet.</p>;
   const times = points.map(({ at }) => at);
-  const [from, to] = [Math.min(...times), Math.max(...times)];
+  const from = Math.min(...times);
+  const to = Math.max(...times);
   const peak = Math.max(...points.map(({ value }) => value ?? 0));
   const top = roundUp(peak);
   const pathOf = ({ points }: Series) =>

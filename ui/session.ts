@@ -27,7 +27,8 @@ export async function logIn(credential: { code: string } | { token: string }): P
 /** The session at page load: from a login link, from another member's tab, or from storage. */
 export async function initialSession(): Promise<string | null> {
   const fragment = new URLSearchParams(location.hash.slice(1));
-  const [code, from] = [fragment.get("login"), fragment.get("from")];
+  const code = fragment.get("login");
+  const from = fragment.get("from");
   if (code === null && from === null) return storedSession();
   history.replaceState(null, "", "#/");
   if (code !== null) return await logIn({ code });

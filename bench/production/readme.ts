@@ -233,7 +233,8 @@ async function throughput(trial: Trial): Promise<readonly number[]> {
   const agents = cluster?.nodes.flatMap(({ agentPid }) => agentPid ?? []) ?? [];
   const pids = [...await Promise.all(all.map(pidOf)), ...agents];
   const processorMs = () => sum(pids.map((pid) => readMeter(pid).processorMs));
-  const [startedAt, usedMs] = [performance.now(), processorMs()];
+  const startedAt = performance.now();
+  const usedMs = processorMs();
   const output = await sysbench(login, ["--threads=16", "--time=20", "run"]);
   await catchUp(primary, all, deadlineMs / 1_000);
   const transactions = Number(/transactions: +(\d+)/.exec(output)?.[1]);

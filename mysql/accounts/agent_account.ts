@@ -22,7 +22,8 @@ const ownRow = "SELECT User AS user, Host AS host, plugin, ssl_type, " +
 export async function copyOwnAccount(query: Query, user: string): Promise<readonly Statement[]> {
   const [row] = await query(ownRow);
   if (row === undefined) throw new Error("The agent's MySQL account no longer exists");
-  const [plugin, hash] = [text(row, "plugin"), text(row, "hash", "")];
+  const plugin = text(row, "plugin");
+  const hash = text(row, "hash", "");
   // auth_socket compares the system user with this string, or else with the account's name.
   const unset = quoteString(plugin === "auth_socket" ? text(row, "user") : "");
   const credentials = { plugin, stored: hash === "" ? unset : hashLiteral(hash) };

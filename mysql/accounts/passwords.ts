@@ -28,7 +28,8 @@ export async function readOwnAccount(query: Query) {
     "SELECT User AS user, Host AS host, plugin, COALESCE(authentication_string, '') <> '' AS is_set " +
       "FROM mysql.user WHERE CONCAT(User, '@', Host) = CURRENT_USER()",
   );
-  const [name, plugin] = [quoteAccount(text(row, "user"), text(row, "host")), text(row, "plugin")];
+  const name = quoteAccount(text(row, "user"), text(row, "host"));
+  const plugin = text(row, "plugin");
   const definition = Object.values((await query(`SHOW CREATE USER ${name}`))[0] ?? {}).join();
   return {
     name,

@@ -154,7 +154,8 @@ export function readPreviousGtids(body: Uint8Array): GtidSet {
     const tag = tagged ? reader.text() : "";
     const intervals = reader.fixed();
     for (let interval = 0n; interval < intervals; interval++) {
-      const [first, end] = [reader.fixed(), reader.fixed()];
+      const first = reader.fixed();
+      const end = reader.fixed();
       parts.push(`${uuid}${tag === "" ? "" : `:${tag}`}:${first}-${end - 1n}`);
     }
   }
@@ -251,7 +252,9 @@ function databases(rest: Uint8Array): number {
 
 function uuidOf(bytes: Uint8Array): string {
   const hex = bytes.toHex();
-  const [a, b, c] = [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16)];
+  const a = hex.slice(0, 8);
+  const b = hex.slice(8, 12);
+  const c = hex.slice(12, 16);
   return `${a}-${b}-${c}-${hex.slice(16, 20)}-${hex.slice(20)}`;
 }
 

@@ -25,7 +25,8 @@ export async function newestLogFile(base: string): Promise<string> {
 /** The paths of a binary log's or relay log's files, oldest first. */
 export async function listLogFiles(base: string): Promise<readonly string[]> {
   const paths: string[] = [];
-  const [directory, stem] = [dirname(base), `${basename(base)}.`];
+  const directory = dirname(base);
+  const stem = `${basename(base)}.`;
   for await (const { name } of Deno.readDir(directory)) {
     const isLog = name.startsWith(stem) && /^\d+$/.test(name.slice(stem.length));
     if (isLog) paths.push(`${directory}/${name}`);

@@ -19,24 +19,29 @@ const queryMs = 300_000;
 
 /** Runs at most one query at a time. */
 export class BinaryLogEnd {
-  private pending: Promise<readonly Row[]> | null = null;
+  readonly #sessions: Pick<Sessions, "get">;
+  readonly #newestFile: (base: string) => Promise<string>;
+  #pending: Promise<readonly Row[]> | null = null;
   /** The last result. Its filter columns do not change while the server runs. */
-  private lastRows: readonly Row[] | null = null;
-  private results = 0;
+  #lastRows: readonly Row[] | null = null;
+  #results = 0;
   /** A query is pending on the server. */
-  private blocked = false;
-  private measuring: Promise<void> | null = null;
+  #blocked = false;
+  #measuring: Promise<void> | null = null;
   /** The newest file and its size at the last measurement; null if the files are inaccessible. */
-  private written: string | null = "";
+  #written: string | null = "";
 
   constructor(
-    private readonly sessions: Pick<Sessions, "get">,
-    private readonly newestFile: (base: string) => Promise<string> = newestLogFile,
-  ) {}
+    sessions: Pick<Sessions, "get">,
+    newestFile: (base: string) => Promise<string> = newestLogFile,
+  ) {
+    this.#sessions = sessions;
+    this.#newestFile = newestFile;
+  }
 
   /** True before the first result, which a poll has to wait for. */
   get awaitsFirstResult(): boolean {
-    return this.lastRows === null;
+    return this.#lastRows === null;
   }
 
   /**
@@ -46,10 +51,10 @@ export class BinaryLogEnd {
    */
   async rows(sql: string, rest: Promise<unknown>): Promise<readonly Row[]> {
     // The absence of a log is not carried over, because a restart opens it again.
-    const known = this.lastRows?.length ? this.lastRows : null;
+    const known = this.#lastRows?.length ? this.#lastRows : null;
     // A pending query's result may predate this poll.
-    if (this.pending !== null && known !== null) return withoutEnd(known);
-    const pending = this.pending ?? this.startQuery(sql);
+    if (this.#pending !== null && known !== null) return withoutEnd(known);
+    const pending = this.#pending ?? this.#startQuery(sql);
     if (known === null) return await pending;
     const answered: { rows?: readonly Row[] } = {};
     // An error leaves the position unknown. The rest of the poll shows whether the server is alive.
@@ -65,36 +70,36 @@ export class BinaryLogEnd {
    * inaccessible.
    */
   async blockedToken(base: string): Promise<string | null> {
-    if (!this.blocked) return null;
+    if (!this.#blocked) return null;
     // A stalled disk can block this too, in which case the log has not grown either.
-    this.measuring ??= this.measure(base).finally(() => this.measuring = null);
-    await endOf(this.measuring, graceMs);
-    return this.blocked && this.written !== null ? `${this.results} ${this.written}` : null;
+    this.#measuring ??= this.#measure(base).finally(() => this.#measuring = null);
+    await endOf(this.#measuring, graceMs);
+    return this.#blocked && this.#written !== null ? `${this.#results} ${this.#written}` : null;
   }
 
-  private async measure(base: string): Promise<void> {
-    this.written = await this.newestFile(base).catch(() => null);
+  async #measure(base: string): Promise<void> {
+    this.#written = await this.#newestFile(base).catch(() => null);
   }
 
-  private startQuery(sql: string): Promise<readonly Row[]> {
-    const pending = this.query(sql).finally(() => this.pending = null);
+  #startQuery(sql: string): Promise<readonly Row[]> {
+    const pending = this.#query(sql).finally(() => this.#pending = null);
     // A late error only closes the connection; the next query reopens it.
     pending.catch(() => {});
-    this.pending = pending;
+    this.#pending = pending;
     return pending;
   }
 
-  private async query(sql: string): Promise<readonly Row[]> {
+  async #query(sql: string): Promise<readonly Row[]> {
     try {
-      const connection = await this.sessions.get("log");
-      this.blocked = true;
-      this.lastRows = await connection.query(sql, { deadlineMs: queryMs }).catch(noRowsWithoutLog);
-      this.results++;
-      this.blocked = false;
-      return this.lastRows;
+      const connection = await this.#sessions.get("log");
+      this.#blocked = true;
+      this.#lastRows = await connection.query(sql, { deadlineMs: queryMs }).catch(noRowsWithoutLog);
+      this.#results++;
+      this.#blocked = false;
+      return this.#lastRows;
     } catch (error) {
       // After a timeout the log still counts as blocked.
-      if (!(error instanceof DatabaseError && error.kind === "timeout")) this.blocked = false;
+      if (!(error instanceof DatabaseError && error.kind === "timeout")) this.#blocked = false;
       throw error;
     }
   }

@@ -17,7 +17,8 @@ const requestSql = {
 const fileName = "xenon_buffer_pool";
 const oldBlocks = "innodb_old_blocks_pct";
 /** Each is one below its maximum, which could not be told from a change by the operator. */
-const [oldBlocksPercent, dumpPercentMax] = [94, 99];
+const oldBlocksPercent = 94;
+const dumpPercentMax = 99;
 /** A change of innodb_old_blocks_pct holds global locks while it moves pages between sublists. */
 const resizeStep = { pages: 100_000, pauseMs: 50 };
 const startPolling = { everyMs: 5, limitMs: 1_000 };

@@ -17,12 +17,15 @@ export function firstPageOf(key: number): number {
   return key % segmentPages * segmentPages;
 }
 
-const [newline, comma, zero] = [10, 44, 48];
+const newline = 10;
+const comma = 44;
+const zero = 48;
 
 /** Reads the `SPACE,PAGE` lines of a buffer pool dump. */
 export async function parseDump(chunks: AsyncIterable<Uint8Array>): Promise<PageSet> {
   const set: PageSet = new Map();
-  let [space, number] = [0, 0];
+  let space = 0;
+  let number = 0;
   for await (const chunk of chunks) {
     chunk.forEach((byte) => {
       const isDigit = byte >= zero && byte < zero + 10;
@@ -96,7 +99,8 @@ export function withoutPages(bits: Uint8Array, other: Uint8Array | undefined): U
 }
 
 export function pagesOf(key: number, bits: Uint8Array): number[] {
-  const [first, pages] = [firstPageOf(key), [] as number[]];
+  const first = firstPageOf(key);
+  const pages = [] as number[];
   for (let at = 0; at < bits.length * 8; at++) {
     if (bits[at >> 3]! >> at % 8 & 1) pages.push(first + at);
   }

@@ -23,23 +23,26 @@ const idleQuery = "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COM
 const limits = { deadlineMs: 5_000 };
 
 export class ConnectionLimit {
+  readonly #warn: (message: string) => void;
   /** The operator's value, and the last value that was set here. */
-  private raised: { readonly from: number; readonly to: number } | null = null;
+  #raised: { readonly from: number; readonly to: number } | null = null;
 
-  constructor(private readonly warn: (message: string) => void) {}
+  constructor(warn: (message: string) => void) {
+    this.#warn = warn;
+  }
 
   /** False if too few connections are free and the limit cannot be raised any further. */
   async makeRoom(connection: Pick<Connection, "query">): Promise<boolean> {
     const [row = {}] = await connection.query(connectionsQuery, limits);
     const { connected, connectionsMax } = connectionsOf(row);
     if (connected + freeMin <= connectionsMax) return true;
-    const from = this.raised?.to === connectionsMax ? this.raised.from : connectionsMax;
+    const from = this.#raised?.to === connectionsMax ? this.#raised.from : connectionsMax;
     const ceiling = from + Math.max(from, smallRaiseMax);
     const to = Math.min(ceiling, connectionsMax + Math.max(step, connectionsMax - from));
     if (to === connectionsMax) return false;
     await connection.query(`SET GLOBAL max_connections = ${to}`, limits);
-    this.raised = { from, to };
-    this.warn(
+    this.#raised = { from, to };
+    this.#warn(
       "Clients left too few connections for the agent and replication: " +
         `max_connections is ${to} instead of ${from} until the next restart; raise it in my.cnf`,
     );
@@ -52,7 +55,7 @@ export class ConnectionLimit {
     if (ids.length === 0) return false;
     // A session may have ended by itself.
     await Promise.allSettled(ids.map((id) => connection.query(`KILL ${id}`, limits)));
-    this.warn(
+    this.#warn(
       `Closed ${plural(ids.length, "idle client session")}, because all connections were in use`,
     );
     return true;

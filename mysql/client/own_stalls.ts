@@ -13,28 +13,31 @@ const longestMs = 3_000;
 
 /** Remembers when such a statement last ran. */
 export class OwnStalls {
-  private running = 0;
-  private expiresAt = -Infinity;
-  private endedAt = -Infinity;
+  readonly #now: () => number;
+  #running = 0;
+  #expiresAt = -Infinity;
+  #endedAt = -Infinity;
 
   /** `now` returns monotonic milliseconds. */
-  constructor(private readonly now: () => number) {}
+  constructor(now: () => number) {
+    this.#now = now;
+  }
 
   /** Runs a statement that may stall the server. */
   async during<T>(run: () => Promise<T>, limitMs = longestMs): Promise<T> {
-    this.running++;
-    this.expiresAt = this.now() + limitMs;
+    this.#running++;
+    this.#expiresAt = this.#now() + limitMs;
     try {
       const result = await run();
-      this.endedAt = this.now();
+      this.#endedAt = this.#now();
       return result;
     } catch (error) {
       // An abandoned statement may keep running on the server.
       const answered = error instanceof DatabaseError && error.kind === "sql";
-      this.endedAt = answered ? this.now() : this.expiresAt;
+      this.#endedAt = answered ? this.#now() : this.#expiresAt;
       throw error;
     } finally {
-      this.running--;
+      this.#running--;
     }
   }
 
@@ -43,7 +46,7 @@ export class OwnStalls {
    * count.
    */
   since(at: number): boolean {
-    if (this.now() > this.expiresAt) return false;
-    return this.running > 0 || this.endedAt >= at;
+    if (this.#now() > this.#expiresAt) return false;
+    return this.#running > 0 || this.#endedAt >= at;
   }
 }

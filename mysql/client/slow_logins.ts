@@ -36,33 +36,38 @@ export interface PendingLogins {
 
 /** Counts the logins in the background, and only while commits wait and none completes. */
 export class PendingLoginCheck {
+  readonly #query: Query;
+  readonly #isMember: (user: string) => boolean;
   /** The counts since commits began to wait at this GTID set. */
-  private stall:
+  #stall:
     | { readonly executed: string; pending: number; locked: number; sending?: boolean }
     | null = null;
-  private reading: Promise<void> | null = null;
+  #reading: Promise<void> | null = null;
 
   constructor(
-    private readonly query: Query,
-    private readonly isMember: (user: string) => boolean,
-  ) {}
+    query: Query,
+    isMember: (user: string) => boolean,
+  ) {
+    this.#query = query;
+    this.#isMember = isMember;
+  }
 
   /** Called for each poll. Returns the last counts that have arrived. */
   next(
     { executed, semiSyncSource }: Pick<ServerFacts, "executed" | "semiSyncSource">,
   ): PendingLogins {
     const { waitSessions, clients, waitForCount } = semiSyncSource;
-    const stall = this.stall;
+    const stall = this.#stall;
     if (waitSessions === 0 || stall?.executed !== executed) {
-      this.stall = waitSessions === 0 ? null : { executed, pending: 0, locked: 0 };
+      this.#stall = waitSessions === 0 ? null : { executed, pending: 0, locked: 0 };
       return { replicasLoggingIn: false, deadlocked: false };
     }
-    this.reading ??= this.query(loginsQuery).then(([row = {}]) => {
+    this.#reading ??= this.#query(loginsQuery).then(([row = {}]) => {
       stall.pending = integer(row, "pending");
       stall.locked = integer(row, "locked");
-      stall.sending = text(row, "readers", "").split(",").some(this.isMember);
+      stall.sending = text(row, "readers", "").split(",").some(this.#isMember);
     }).catch(() => void Object.assign(stall, { pending: 0, locked: 0, sending: false })).finally(
-      () => this.reading = null,
+      () => this.#reading = null,
     );
     return {
       replicasLoggingIn: stall.pending > 0,

@@ -83,7 +83,8 @@ export class ErrantServer {
    */
   async commitEmpty(gtids: GtidSet, stop?: AbortSignal): Promise<void> {
     const { sessions, statementMs, unfenced } = this.#parts;
-    const [transactions, signal] = [emptyTransactions(gtids), unfenced()];
+    const transactions = emptyTransactions(gtids);
+    const signal = unfenced();
     const commit = async () => {
       await using runner = new StatementRunner({
         sessions,

@@ -77,7 +77,8 @@ class Scan {
   }
 
   async #event(file: string, row: Row): Promise<void> {
-    const [type, info] = [text(row, "Event_type"), text(row, "Info", "")];
+    const type = text(row, "Event_type");
+    const info = text(row, "Info", "");
     if (ends.test(type)) return await this.#finish();
     if (type === "Query" && Buffer.byteLength(info) >= infoBytesMax) {
       this.#current?.summary.truncated();

@@ -6,7 +6,8 @@ import { parseSysvars } from "../sql/sysvars.ts";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 
 Deno.test("failed checks back off, and a new term resets the backoff", async () => {
-  let [now, asked] = [0, 0];
+  let now = 0;
+  let asked = 0;
   const sessions = { get: () => Promise.reject(new Error("it is locked")) };
   const keeper = new EventScheduler({
     sessions,

@@ -14,7 +14,8 @@ Deno.test("a rejected statement ends a plan, but super_read_only is turned back 
     return sql === "FAIL" ? Promise.reject(rejection) : Promise.resolve([]);
   };
   const runner = runnerOf(query);
-  const [failing, later] = [statement("FAIL", "fail"), statement("DO 1", "continue")];
+  const failing = statement("FAIL", "fail");
+  const later = statement("DO 1", "continue");
   await assert.rejects(
     runner.run([superReadOnlyOff, failing, later, superReadOnlyOn, later]),
     (error) => databaseCauseOf(error)?.errno === 1126,

@@ -167,7 +167,8 @@ export class UpstreamChannel {
       });
     const [status = {}] = await query(dialectOfFacts(facts).showReplicaStatus);
     if (contains(parse(text(status, "Executed_Gtid_Set")), parse(gtids))) return null;
-    let [file, from] = [text(status, "Relay_Log_File"), integer(status, "Relay_Log_Pos")];
+    let file = text(status, "Relay_Log_File");
+    let from = integer(status, "Relay_Log_Pos");
     for (let skipped = 0;;) {
       const rows = await query(
         `SHOW RELAYLOG EVENTS IN ${quoteString(file)} FROM ${from} LIMIT ${skipped}, ${pageEvents}`,

@@ -183,7 +183,8 @@ const noSuchEvent = 1539;
 function alter(event: EventRow, change: "ENABLE" | "DISABLE"): readonly Statement[] {
   const name = quoteTable(event);
   const at = event.definer.lastIndexOf("@");
-  const [user, host] = [event.definer.slice(0, at), event.definer.slice(at + 1)];
+  const user = event.definer.slice(0, at);
+  const host = event.definer.slice(at + 1);
   const definer = `${user === "" ? "``" : quoteIdentifier(user)}@${quoteIdentifier(host)}`;
   const session = `SET SESSION sql_mode = ${quoteString(event.sqlMode)}, ` +
     `character_set_client = ${quoteString(event.characterSet)}, ` +

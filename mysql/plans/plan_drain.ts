@@ -131,7 +131,8 @@ const sessionColumns = "t.PROCESSLIST_ID AS Id, t.PROCESSLIST_USER AS User, " +
   "t.PROCESSLIST_HOST AS Host, t.PROCESSLIST_COMMAND AS Command";
 
 /** Limits on the characters read: of all statements together, and of each in performance_schema. */
-const [textsMax, prefixMax] = [2 ** 21, 256];
+const textsMax = 2 ** 21;
+const prefixMax = 256;
 
 /** The threads, with the matching rows of another table as `x`. */
 const threadsWith = (select: string, join = "JOIN") =>

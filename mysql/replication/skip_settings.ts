@@ -26,7 +26,8 @@ export function skipSettingsOf(
   channel: Row = {},
 ): readonly SkipSetting[] {
   const found = ends.flatMap((end) => {
-    const [name, value] = [nameOf(version, end), text(settings, end, "")];
+    const name = nameOf(version, end);
+    const value = text(settings, end, "");
     const { value: safeValue = null } = entryOf(name);
     const apply = safeValue === null ? "restart MySQL" : `run SET GLOBAL ${name} = '${safeValue}'`;
     const fix = `remove it from my.cnf and the persisted variables, and ${apply}`;

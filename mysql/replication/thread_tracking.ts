@@ -280,7 +280,8 @@ function requestCounters(state: Tracking, { replication, startedAt }: ServerFact
 
 /** In doubt it was a STOP. */
 function counted(state: Tracking, reading: Reading, counters: Counters | null): Tracking {
-  const [next, { baseline, context }] = [{ ...state, reading: null }, reading];
+  const next = { ...state, reading: null };
+  const { baseline, context } = reading;
   if (counters === null) return next;
   if (baseline === undefined) return { ...next, baseline: { ...counters, context, polls: 0 } };
   const killed = counters.stops === baseline.stops && counters.kills > baseline.kills;

@@ -144,7 +144,9 @@ export class ReplicationThreads {
     { kind }: Observation,
     [before, now]: [ThreadRecord | null, ThreadRecord],
   ) {
-    const [from, to, thread] = [before?.[name], now[name], `the replication ${threadLabels[name]}`];
+    const from = before?.[name];
+    const to = now[name];
+    const thread = `the replication ${threadLabels[name]}`;
     if (from === to) return;
     if (kind === "started") return this.#logStart(name);
     this.#stoppedBy.delete(name);
@@ -192,26 +194,29 @@ function countersOf(rows: readonly Row[]): Counters {
  * interrupted query. Every complete transaction was applied, so these errors are ignored.
  */
 export class KilledAppliers {
-  private state: "none" | "ending" | "ended" = "none";
+  readonly #killed: () => void;
+  #state: "none" | "ending" | "ended" = "none";
 
-  constructor(private readonly killed: () => void = () => {}) {}
+  constructor(killed: () => void = () => {}) {
+    this.#killed = killed;
+  }
 
   /** Records that `count` appliers were killed. */
   note(count: number): void {
     if (count === 0) return;
-    this.state = "ending";
-    this.killed();
+    this.#state = "ending";
+    this.#killed();
   }
 
   /** The facts without that error. Errors count again once the applier has restarted. */
   withoutKillError(facts: ServerFacts): ServerFacts {
     const { replication } = facts;
-    if (this.state === "none" || replication === null) return facts;
+    if (this.#state === "none" || replication === null) return facts;
     if (replication.applier === "running") {
-      if (this.state === "ended") this.state = "none";
+      if (this.#state === "ended") this.#state = "none";
       return facts;
     }
-    this.state = "ended";
+    this.#state = "ended";
     if (!isEmpty(unapplied(facts))) return facts;
     return { ...facts, replication: { ...replication, applierErrorNumber: 0, applierError: "" } };
   }

@@ -52,7 +52,8 @@ Deno.test("threads that a server restart or an error stopped are not held", () =
 
 Deno.test("a START that fails between two polls ends the hold of a receiver", () => {
   const failed = { receiver: "stopped", receiverErrorNumber: 13114 } as const;
-  const [started, restarted] = [running(), running()];
+  const started = running();
+  const restarted = running();
   for (const replica of [started, restarted]) {
     assert.ok(isReceiverHeld(replica.poll({ receiver: "stopped" })));
   }

@@ -30,7 +30,8 @@ async function syncAccessTime(directory: string): Promise<boolean> {
 /** Whether the directory's block device completes any write. See the kernel's block/stat.rst. */
 async function deviceWrites(directory: string): Promise<boolean> {
   const { dev } = await Deno.stat(directory);
-  const [major, minor] = [(dev >>> 8) & 0xfff, (dev & 0xff) | ((dev >>> 12) & 0xfff00)];
+  const major = (dev >>> 8) & 0xfff;
+  const minor = (dev & 0xff) | ((dev >>> 12) & 0xfff00);
   const completed = async () =>
     (await Deno.readTextFile(`/sys/dev/block/${major}:${minor}/stat`)).trim().split(/\s+/)[4];
   const before = await completed();

@@ -14,7 +14,8 @@ for (const [when, wrapperMs] of [["at once", 0], ["after a slow start", 700]] as
 }
 
 Deno.test("argumentsOf() never mixes the arguments from before and after an exec", async () => {
-  const [one, other] = ["a".repeat(200), "b".repeat(200)];
+  const one = "a".repeat(200);
+  const other = "b".repeat(200);
   const script = 'exec sh -c "$0" "$0" "$2" "$1"';
   const args = ["-c", script, script];
   await using child = new Deno.Command("sh", { args: [...args, one, other] }).spawn();
@@ -31,7 +32,8 @@ async function foundAcrossExec(directory: string, wrapperMs: number): Promise<bo
   using time = new FrozenTime();
   const files = { dataDirectory: `${directory}/data`, pidFile: `${directory}/pid` };
   const option = `--datadir=${files.dataDirectory}`;
-  const [wrapper, server] = [`${directory}/mysqld`, `${files.dataDirectory}/mysqld`];
+  const wrapper = `${directory}/mysqld`;
+  const server = `${files.dataDirectory}/mysqld`;
   Deno.mkdirSync(files.dataDirectory, { recursive: true });
   // During exec a process has no arguments. The second shell has none until it reads a command.
   Deno.writeTextFileSync(wrapper, "read -r\nexec -a '' bash\n");

@@ -96,7 +96,8 @@ function fromRange(table: Table, range: KeyRange): string {
 function condition(key: readonly Column[], range: KeyRange, format: typeof literal): string {
   const bound = (values: Key, leading: string, last: string) =>
     key.reduceRight((rest, column, at) => {
-      const [name, value] = [quoteIdentifier(column.name), format(column, values[at] ?? "")];
+      const name = quoteIdentifier(column.name);
+      const value = format(column, values[at] ?? "");
       return rest === ""
         ? `${name} ${last} ${value}`
         : `(${name} ${leading} ${value} OR ${name} = ${value} AND ${rest})`;

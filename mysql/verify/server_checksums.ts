@@ -177,7 +177,9 @@ async function isAt(reader: TableReader, gtids: string): Promise<boolean> {
 
 /** Null if DDL has changed the table. Rolling back to the savepoint releases the metadata lock. */
 async function tableChecksum(reader: TableReader, table: Table, signal: AbortSignal) {
-  let [rows, sum, limit] = [0, 0n, 1_000];
+  let rows = 0;
+  let sum = 0n;
+  let limit = 1_000;
   for (let rest: KeyRange | null = wholeTable; rest !== null;) {
     signal.throwIfAborted();
     const elapsed = stopwatch();

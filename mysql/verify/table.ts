@@ -99,7 +99,8 @@ export function tableLabel({ schema, name }: TableName): string {
 
 /** An order that does not depend on a server's collation. */
 export function compareNames(one: TableName, other: TableName): number {
-  const [left, right] = [`${one.schema}\0${one.name}`, `${other.schema}\0${other.name}`];
+  const left = `${one.schema}\0${one.name}`;
+  const right = `${other.schema}\0${other.name}`;
   return Number(left > right) - Number(left < right);
 }
 

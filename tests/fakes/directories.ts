@@ -43,7 +43,8 @@ export function memoryDirectories(files: Readonly<Record<string, string>>): Memo
     move: (name, from, to) => {
       moves++;
       if (moves === disk.failMove) return Promise.reject(new Error("Cannot move: disk trouble"));
-      const [source, target] = [`${from}/${name}`, `${to}/${name}`];
+      const source = `${from}/${name}`;
+      const target = `${to}/${name}`;
       if (exists(target)) return Promise.reject(new Error(`Cannot move: ${target} exists`));
       if (deviceOf(from) !== deviceOf(to)) return Promise.reject(new Error("Cross-device link"));
       copyEntries(disk, made, { source, target });

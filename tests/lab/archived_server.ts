@@ -76,7 +76,8 @@ export class ArchivedServer implements AsyncDisposable {
   }
 
   async localLog() {
-    const [executed, logs] = [await this.executed(), await this.sql("SHOW BINARY LOGS")];
+    const executed = await this.executed();
+    const logs = await this.sql("SHOW BINARY LOGS");
     const [row] = await this.sql("SELECT @@GLOBAL.gtid_purged AS value");
     const paths = logs.map((log) => `${this.sandbox.dataDirectory}/${log["Log_name"]}`);
     return { paths, executed, purged: String(row?.["value"]), server: await this.#observe() };

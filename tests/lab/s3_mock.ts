@@ -96,7 +96,8 @@ export class S3Mock implements AsyncDisposable {
   }
 
   #list(query: URLSearchParams): Response {
-    const [prefix, after] = [query.get("prefix") ?? "", query.get("continuation-token") ?? ""];
+    const prefix = query.get("prefix") ?? "";
+    const after = query.get("continuation-token") ?? "";
     if (after === "" || prefix !== this.#listing.prefix) {
       const keys = this.objects.keys().filter((key) => key.startsWith(prefix)).toArray().sort();
       this.#listing = { prefix, keys };

@@ -176,7 +176,8 @@ function during(
  * Restarts exited agents once per second, as systemd would. `end` returns the number of restarts.
  */
 function supervise(nodes: readonly NamespaceNode[]): { readonly end: () => Promise<number> } {
-  let [stopped, revived] = [false, 0];
+  let stopped = false;
+  let revived = 0;
   let wake = () => {};
   const loop = async () => {
     while (!stopped) {

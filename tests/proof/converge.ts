@@ -31,7 +31,8 @@ export async function converge(cluster: NamespaceCluster): Promise<Convergence> 
   let endsAt = performance.now() + wholeMs;
   const since = new Map<NamespaceNode, number>();
   const caughtUp = catchingUp(cluster);
-  let [wholeSince, lag] = [Infinity, 0];
+  let wholeSince = Infinity;
+  let lag = 0;
   const whole = await waitFor(
     async () => {
       const now = performance.now();

@@ -50,7 +50,8 @@ export function reportOf(
 
 /** Replaces the table in the document. Throws if the markers are missing. */
 export function insertReport(document: string, report: string): string {
-  const [from, to] = [document.indexOf(begin), document.indexOf(end)];
+  const from = document.indexOf(begin);
+  const to = document.indexOf(end);
   if (from < 0 || to < from) throw new Error("Cannot write the table as its marks are missing");
   return document.slice(0, from) + report + document.slice(to + end.length);
 }

@@ -104,7 +104,8 @@ function derived(value: string, range: Row = {}): readonly (string | number)[] {
   const number = Math.floor(Number(value));
   if (number < 0) return [1_000];
   if (number >= 2 ** 31) return [2 ** 30];
-  const [minimum, maximum] = [Number(range.MIN_VALUE ?? 0), Number(range.MAX_VALUE ?? Infinity)];
+  const minimum = Number(range.MIN_VALUE ?? 0);
+  const maximum = Number(range.MAX_VALUE ?? Infinity);
   // A negative minimum is shown as a large number.
   const fits = (other: number) => other <= maximum && (other >= minimum || minimum > maximum);
   return (number <= 1 ? [number + 1] : [Math.floor(number / 2), 2 * number]).filter(fits);

@@ -28,7 +28,8 @@ const { values: options } = parseArgs({
     "no-reduce": { type: "boolean", default: false },
   },
 });
-const [from, seeds] = [Number(options.from), Number(options.seeds)];
+const from = Number(options.from);
+const seeds = Number(options.seeds);
 if (!Number.isInteger(from) || !Number.isInteger(seeds)) {
   throw new RangeError("--from and --seeds take whole numbers");
 }

@@ -8,7 +8,8 @@ export async function reduce<T>(
   kept: readonly T[] = [],
 ): Promise<readonly T[]> {
   if (lines.length <= 1) return lines;
-  const [first, second] = [lines.slice(0, lines.length >> 1), lines.slice(lines.length >> 1)];
+  const first = lines.slice(0, lines.length >> 1);
+  const second = lines.slice(lines.length >> 1);
   if (await fails([...kept, ...first])) return await reduce(first, fails, kept);
   if (await fails([...kept, ...second])) return await reduce(second, fails, kept);
   // Each half has a part of the cause.

@@ -106,7 +106,8 @@ export async function runScenario(
     (only ?? name) === name && (copies || !copying.includes(name))
   );
   const archives = chosen.some(([name]) => name === "backup" || name === "restore");
-  let [step, found] = ["start", { named: [], changed: [] } as Omit<Outcome, "failure">];
+  let step = "start";
+  let found = { named: [], changed: [] } as Omit<Outcome, "failure">;
   const begin = (name: string) => report(step = name);
   try {
     using repository = new TemporaryDirectory();
@@ -203,7 +204,8 @@ let written = 0;
 
 /** Changes that are logged in many ways, under the defaults that an application's session would have. */
 async function writeRows(primary: ClusterNode): Promise<void> {
-  const [kept, deleted] = [`kept ${++written}`, `deleted ${written}`];
+  const kept = `kept ${++written}`;
+  const deleted = `deleted ${written}`;
   await primary.sql(
     "SET SESSION sql_mode = DEFAULT, time_zone = DEFAULT, div_precision_increment = DEFAULT",
     `INSERT INTO shop.customers (name) VALUES ('${kept}'), ('${deleted}')`,

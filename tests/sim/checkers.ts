@@ -138,7 +138,8 @@ export class Checkers implements Observer {
     const revoted = after.term === before.term && before.votedFor !== null &&
       after.votedFor !== before.votedFor;
     if (revoted) went(`the vote of term ${after.term} changed`);
-    const [list, former] = [after.membership, before.membership];
+    const list = after.membership;
+    const former = before.membership;
     if (former !== null && (list === null || isNewer(former, list))) went("the list became older");
     if (after.resigned < before.resigned) went("a resignation was reverted");
     this.#bootstrappedOnce(after.membership);

@@ -67,7 +67,8 @@ export class Detector {
     const poll = { kind: "failed", reason, message: reason } as const;
     if (needsSample(this.state.stalls, poll, clock.now)) {
       this.see({ kind: "sampled", use: server.use() });
-      const [{ since }, newest] = [this.state.stalls.silence, server.newestBinlog()];
+      const { since } = this.state.stalls.silence;
+      const newest = server.newestBinlog();
       later(2, () => this.see({ kind: "binlogRead", since, newest }));
     }
     this.see({ kind: "failed", poll });

@@ -91,7 +91,8 @@ export function errantFault(
   index: number,
   { agents, servers, clock }: Cluster,
 ): void {
-  const [agent, server] = [agents[index], servers[index]];
+  const agent = agents[index];
+  const server = servers[index];
   if (agent === undefined || server === undefined || agent.isWitness) return;
   if (kind === "forceErrant") return server.errant.force();
   if (kind !== "acceptErrant") {

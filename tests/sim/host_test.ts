@@ -28,7 +28,8 @@ Deno.test("an operator's STOP is never undone, and no other stop is taken for on
   assert.equal(firstViolation(seeds, runReplicaThreads), null);
 });
 
-const [needless, missed] = [/it is called/, /it is not detected/];
+const needless = /it is called/;
+const missed = /it is not detected/;
 
 const detectionBugs: readonly (readonly [string, RegExp, typeof detect])[] = [
   [
@@ -69,7 +70,8 @@ for (const [name, expected, bug] of detectionBugs) {
   });
 }
 
-const [undone, mistaken] = [/undoes an operator's STOP/, /is held, although/];
+const undone = /undoes an operator's STOP/;
+const mistaken = /is held, although/;
 
 const threadBugs: readonly (readonly [string, RegExp, Partial<ThreadRules>])[] = [
   ["a poll that overlaps a statement counts", mistaken, {

@@ -27,7 +27,8 @@ export function outageRun(counts: OutageCounts = { fetched: 0, advised: 0 }): Ru
   return {
     forcesFailover: false,
     extend(run) {
-      [fetchers, random] = [new Fetchers(run.cluster, run.core), run.random];
+      fetchers = new Fetchers(run.cluster, run.core);
+      random = run.random;
       fetchers.start();
     },
     afterRecovery(cluster) {

@@ -34,7 +34,8 @@ function termsLed(seed: number, faults: (random: Random) => readonly Fault[]): n
 Deno.test("stopping, killing and restarting agents during a pause does not change the leader", () => {
   const changed = [];
   for (let seed = 1; seed <= seeds; seed++) {
-    const [calm, restarted] = [termsLed(seed, () => []), termsLed(seed, restarts)];
+    const calm = termsLed(seed, () => []);
+    const restarted = termsLed(seed, restarts);
     if (restarted !== calm) changed.push([seed, calm, restarted]);
   }
   assert.deepEqual(changed, []);

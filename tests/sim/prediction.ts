@@ -175,7 +175,8 @@ function failOver(
   { index, forced }: { readonly index: number; readonly forced: boolean },
 ): void {
   const { hosts, clock, agents, servers } = cluster;
-  const [agent, server] = [agents[index] as SimAgent, servers[index] as FakeServer];
+  const agent = agents[index] as SimAgent;
+  const server = servers[index] as FakeServer;
   hosts.startServers();
   clock.run(clock.now + stepMs);
   fetchers.fetch(agent, true);

@@ -17,7 +17,8 @@ const confirmEveryMs = 50;
 export function drawRebuilds(random: Random, world: FaultWorld): readonly Fault[] {
   if (!random.chance(rebuildPart)) return [];
   return Array.from({ length: 1 + random.below(3) }).flatMap((): Fault[] => {
-    const [at, forMs] = [random.between(2_000, world.untilMs - 3_000), random.between(100, 2_500)];
+    const at = random.between(2_000, world.untilMs - 3_000);
+    const forMs = random.between(100, 2_500);
     const when = { at, on: null, count: 1 };
     const rebuild: Fault = { kind: "rebuild", when, node: random.below(7), other: 0, forMs };
     const failure: Fault = {
@@ -51,7 +52,8 @@ function replace(
   { wanted, copyMs }: { readonly wanted: Position; readonly copyMs: number },
 ): void {
   const { clock, agents, servers, hosts } = world;
-  const [agent, server] = [agents[index] as SimAgent, servers[index] as FakeServer];
+  const agent = agents[index] as SimAgent;
+  const server = servers[index] as FakeServer;
   const { run } = agent;
   const leader = leaderOf(world, index);
   if (leader === undefined || servers.some(({ damage }) => damage !== null)) return;

@@ -86,7 +86,8 @@ class Run {
   }
 
   run(): void {
-    const [clock, random] = [this.#clock, this.#random];
+    const clock = this.#clock;
+    const random = this.#random;
     this.#startAgent();
     clock.run(noticeMs);
     const actions = this.#actions().filter(() => random.chance(0.7));
@@ -120,7 +121,8 @@ class Run {
       () => this.#stop(["receiver"], "error"),
       () => (this.#server.kills++, random.chance(0.5) && this.#stop(["receiver"], "kill")),
       () => {
-        const [goal, forMs] = [this.#goal, random.between(200, 1_000)];
+        const goal = this.#goal;
+        const forMs = random.between(200, 1_000);
         this.#goal = null;
         this.#clock.run(this.#clock.now + forMs);
         this.#goal = goal;
@@ -174,7 +176,9 @@ class Run {
 
   /** A crash, or a shutdown by the agent, in which the threads end before the sessions. */
   #restartServer(): void {
-    const [clock, server, random] = [this.#clock, this.#server, this.#random];
+    const clock = this.#clock;
+    const server = this.#server;
+    const random = this.#random;
     if (!server.up || server.ending) return;
     const isClean = this.#agent.up && !this.#agent.busy && random.chance(0.5);
     this.#note(isClean ? "the agent shuts the server down" : "the server crashes");
@@ -246,10 +250,12 @@ class Run {
 
   /** As mysql/facts/read_facts.ts does. */
   *#poll(): Task<ServerFacts | null> {
-    const [{ mark }, { run }] = [this.#tracking, this.#server];
+    const { mark } = this.#tracking;
+    const { run } = this.#server;
     yield this.#delayMs();
     if (!this.#server.up || this.#server.run !== run) return null;
-    const [threads, facts] = [{ ...this.#threads }, this.#facts()];
+    const threads = { ...this.#threads };
+    const facts = this.#facts();
     yield this.#delayMs();
     const pending = this.#tracking.reading;
     const { reading } = this.#see({ kind: "receiver", facts });
@@ -314,8 +320,11 @@ class Run {
 
   /** As `ReplicationThreads.track` does. False if the statement failed. */
   *#execute({ kind }: Statement, facts: ServerFacts): Task<boolean> {
-    const [clock, random, server] = [this.#clock, this.#random, this.#server];
-    const [threads, isStop] = [starts[kind] ?? stops[kind], kind in stops];
+    const clock = this.#clock;
+    const random = this.#random;
+    const server = this.#server;
+    const threads = starts[kind] ?? stops[kind];
+    const isStop = kind in stops;
     const source = this.#goal ?? server.source;
     this.#agent.statements++;
     if (threads !== undefined) this.#see({ kind: isStop ? "stop" : "start", threads });

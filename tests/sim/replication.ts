@@ -91,7 +91,8 @@ export class Replication {
       if (replica.receiver.running) this.#connectAfter(replica, this.#random.between(0, 600));
       return;
     }
-    const [from, to] = [connection.source.index, replica.index];
+    const from = connection.source.index;
+    const to = replica.index;
     if (!this.#isStalled(from, to) && !this.#network.isCut(to, from)) {
       connection.unresponsiveSince = null;
     } else {
@@ -117,7 +118,8 @@ export class Replication {
     const source = this.#servers[replica.receiver.source ?? -1];
     if (!source || !replica.alive || !replica.receiver.running || replica.upstream) return;
     if (replica.relayLog.lost || !source.canServe(replica)) return;
-    const [from, to] = [source.index, replica.index];
+    const from = source.index;
+    const to = replica.index;
     const cut = this.#network.isCut(from, to) || this.#network.isCut(to, from);
     const { account } = replica.receiver;
     if (!this.#network.firewalls.admits("mysql", { client: to, host: from })) return;

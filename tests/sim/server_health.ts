@@ -43,7 +43,9 @@ const timings: readonly Timeouts[] = [
   { hungMs: 1_000, busyMs: 12_000, diskTimeoutMs: 1_000, stoppedMs: 300 },
   { hungMs: 3_000, busyMs: 12_000, diskTimeoutMs: 5_000, stoppedMs: 3_000 },
 ];
-const [pollEveryMs, tickMs, episodes] = [200, 100, 8];
+const pollEveryMs = 200;
+const tickMs = 100;
+const episodes = 8;
 /** The polls and samples that a verdict needs in addition to its timeout. */
 const slackMs = 1_500;
 
@@ -92,7 +94,8 @@ class Run {
   }
 
   run(): void {
-    const [clock, random] = [this.#clock, this.#random];
+    const clock = this.#clock;
+    const random = this.#random;
     this.#startAgent();
     this.#tick();
     for (let count = 0; count < episodes; count++) {
@@ -112,7 +115,8 @@ class Run {
   }
 
   #startAgent(): void {
-    [this.#poll, this.#answeredAt] = [null, -Infinity];
+    this.#poll = null;
+    this.#answeredAt = -Infinity;
     this.#runsSince = this.#restartedAt = this.#clock.now;
     const detector: Detector = this.#detector = new Detector({
       clock: this.#clock,
@@ -140,7 +144,9 @@ class Run {
   }
 
   #tick(): void {
-    const [{ now }, random, { works, log }] = [this.#clock, this.#random, this.#condition];
+    const { now } = this.#clock;
+    const random = this.#random;
+    const { works, log } = this.#condition;
     this.#clock.after(tickMs, () => this.#tick());
     this.#cpuMs += tickMs * (works ? 0.5 : 0.01);
     if (log === "grows" || log === "lockedAndGrows") this.#written++;
@@ -175,7 +181,9 @@ class Run {
   }
 
   #continuePoll(detector: Detector): void {
-    const [{ now }, poll, condition] = [this.#clock, this.#poll!, this.#condition];
+    const { now } = this.#clock;
+    const poll = this.#poll!;
+    const condition = this.#condition;
     detector.see({ kind: "awake" });
     // After a suspension, the timer for a late poll may fire before the response is read.
     const missesResponse = now - this.#runsSince < tickMs && this.#random.chance(0.5);

@@ -130,12 +130,14 @@ function shortened(
   fault: Fault,
   breaks: (faults: readonly Fault[]) => boolean,
 ): readonly Fault[] {
-  let [best, present] = [faults, fault];
+  let best = faults;
+  let present = fault;
   while (present.forMs / 2 >= shortestMs) {
     const shorter: Fault = { ...present, forMs: Math.round(present.forMs / 2) };
     const tried = best.map((one) => one === present ? shorter : one);
     if (!breaks(tried)) break;
-    [best, present] = [tried, shorter];
+    best = tried;
+    present = shorter;
   }
   return best;
 }

@@ -130,7 +130,8 @@ const inFirstOnly: Operator = (first, second) => first && !second;
 
 function contains(whole: Position, part: Position): boolean {
   if (whole === part || part === "") return true;
-  const [outer, inner] = [parse(whole), parse(part)];
+  const outer = parse(whole);
+  const inner = parse(part);
   for (const [origin, bounds] of inner.ranges) {
     if (combineBounds(bounds, outer.ranges.get(origin) ?? [], inFirstOnly).length > 0) return false;
   }
@@ -138,7 +139,8 @@ function contains(whole: Position, part: Position): boolean {
 }
 
 function combine(left: Position, right: Position, keeps: Operator): Position {
-  const [one, two] = [parse(left), parse(right)];
+  const one = parse(left);
+  const two = parse(right);
   const ranges = new Map(one.ranges);
   for (const [origin, bounds] of two.ranges) {
     ranges.set(origin, combineBounds(one.ranges.get(origin) ?? [], bounds, keeps));

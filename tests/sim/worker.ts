@@ -19,7 +19,9 @@ export interface BatchResult {
 }
 
 export function runBatch({ from, count, profile }: Batch): BatchResult {
-  let [acknowledged, leaders, faults] = [0, 0, 0];
+  let acknowledged = 0;
+  let leaders = 0;
+  let faults = 0;
   for (let seed = from; seed < from + count; seed++) {
     const result = run(seed, profileNamed(profile));
     acknowledged += result.acknowledged;

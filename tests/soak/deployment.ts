@@ -84,7 +84,8 @@ export class Deployment {
 
   /** The spare takes the place of the host that created the cluster and its CA. */
   async replaceFirstHost(): Promise<void> {
-    const [dead, spare] = [this.hosts.host(1), this.hosts.host(4)];
+    const dead = this.hosts.host(1);
+    const spare = this.hosts.host(4);
     await dead.powerOff();
     await this.primary();
     await join(
@@ -104,7 +105,8 @@ export class Deployment {
         Deno.copyFileSync(path, host.systemd.path(path));
       }
     }
-    const [first, others] = [this.hosts.host(1), this.members.slice(1)];
+    const first = this.hosts.host(1);
+    const others = this.members.slice(1);
     const invited = others.map(({ address }) => address).join(",");
     const vip = this.hosts.network.virtual.four;
     const invitation = await first.must(

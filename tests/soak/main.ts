@@ -158,7 +158,8 @@ async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise
   const { deployment, results, failures } = run;
   const before = await deployment.primary();
   const onPrimary = target === before.host;
-  const [startedAt, errorsBefore] = [performance.now(), results.failed.length];
+  const startedAt = performance.now();
+  const errorsBefore = results.failed.length;
   print(
     `${new Date().toISOString()} ${target.name} (${
       onPrimary ? "primary" : "replica"

@@ -58,7 +58,8 @@ export function memoryOverTime(samples: readonly Sample[]): readonly string[] {
 }
 
 function useOf(all: readonly Sample[]): Use {
-  const [first, last] = [all[0], all.at(-1)];
+  const first = all[0];
+  const last = all.at(-1);
   const quarters = [0, 1, 2, 3].map((index) =>
     all.slice(Math.floor(index * all.length / 4), Math.floor((index + 1) * all.length / 4) + 1)
   );
@@ -75,7 +76,8 @@ function useOf(all: readonly Sample[]): Use {
 }
 
 function processorOf(quarter: readonly Sample[]): number {
-  const [first, last] = [quarter[0], quarter.at(-1)];
+  const first = quarter[0];
+  const last = quarter.at(-1);
   if (first === undefined || last === undefined || first === last) return NaN;
   const ms = processorIn(last.statText).ownMs - processorIn(first.statText).ownMs;
   return 100 * ms / (last.at - first.at);

@@ -51,6 +51,7 @@ function textOf(node: Node): string | null {
   if (node.type === "Literal") return typeof node.value === "string" ? node.value : null;
   if (node.type === "TemplateLiteral") return node.quasis.map(({ cooked }) => cooked).join(hole);
   if (node.type !== "BinaryExpression" || node.operator !== "+") return null;
-  const [left, right] = [textOf(node.left), textOf(node.right)];
+  const left = textOf(node.left);
+  const right = textOf(node.right);
   return left === null && right === null ? null : `${left ?? hole}${right ?? hole}`;
 }

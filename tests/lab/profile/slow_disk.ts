@@ -23,7 +23,8 @@ export async function limitReads(sandbox: Sandbox, perSecond: number): Promise<A
     Deno.removeSync(group);
   });
   Deno.writeTextFileSync(`${group}/${file}`, rule);
-  let [limited, stopped] = [0, false];
+  let limited = 0;
+  let stopped = false;
   async function search(): Promise<void> {
     const { pid = limited } = await sandbox.server.identify() ?? {};
     if (pid !== limited) moveTo(group, limited = pid);

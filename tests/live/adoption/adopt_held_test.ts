@@ -9,7 +9,8 @@ import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 Deno.test("an adoption keeps stopped threads and a delay", async () => {
   await using topology = await ExistingTopology.open({ servers: 4 });
   const { cluster, primary } = topology;
-  const [stopped, delayed] = [topology.db(1), topology.db(3)];
+  const stopped = topology.db(1);
+  const delayed = topology.db(3);
   await assertSameData([primary, stopped, delayed]);
   await sql(stopped, "STOP REPLICA");
   await sql(

@@ -16,7 +16,8 @@ async function delay(replica: ClusterNode, seconds: number): Promise<void> {
 Deno.test("a running topology is observed, and adopted without a client error", async (t) => {
   await using topology = await ExistingTopology.open();
   const { primary, nodes } = topology;
-  const [db1, db3] = [topology.db(1), topology.db(3)];
+  const db1 = topology.db(1);
+  const db3 = topology.db(3);
   await using writer = await topology.startWriter();
   const settings = () => Promise.all(nodes.map(settingsOf));
   const before = await settings();
@@ -72,7 +73,9 @@ Deno.test("a running topology is observed, and adopted without a client error", 
 Deno.test("errant rows stay on their replica, and a replica joins under writes", async (t) => {
   await using topology = await ExistingTopology.open({ servers: 4 });
   const { primary } = topology;
-  const [db1, db3, db4] = [topology.db(1), topology.db(3), topology.db(4)];
+  const db1 = topology.db(1);
+  const db3 = topology.db(3);
+  const db4 = topology.db(4);
   const rows = async () =>
     await Promise.all(
       topology.nodes.map(async (node) =>

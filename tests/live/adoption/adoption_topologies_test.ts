@@ -15,7 +15,8 @@ function primaryFirst({ primary, nodes }: ExistingTopology): readonly ClusterNod
 Deno.test("a writable pair with a chained replica by file position needs --primary", async () => {
   await using topology = await ExistingTopology.open();
   const { primary } = topology;
-  const [db1, db3] = [topology.db(1), topology.db(3)];
+  const db1 = topology.db(1);
+  const db3 = topology.db(3);
   await topology.replicate(primary, db1);
   const { binlogEnd } = await replicationOf(db1);
   await db1.sql("SET GLOBAL read_only = OFF");
@@ -49,7 +50,9 @@ Deno.test("one live server is adopted with two empty hosts", async () => {
 Deno.test("empty hosts are rebuilt if the binary logs lack some of the live server's data", async (t) => {
   await using topology = await ExistingTopology.open({ servers: 4, empty: [1, 3, 4] });
   const { primary } = topology;
-  const [db1, db3, db4] = [topology.db(1), topology.db(3), topology.db(4)];
+  const db1 = topology.db(1);
+  const db3 = topology.db(3);
+  const db4 = topology.db(4);
   await primary.sql("SET sql_log_bin = 0", "CREATE TABLE shop.old AS SELECT * FROM shop.items");
   await topology.startAgents();
   await using writer = await topology.startWriter();
@@ -84,7 +87,8 @@ Deno.test("a primary without log_replica_updates and a stopped applier are adopt
   const lines = (number: number) => number === 2 ? ["log_replica_updates=OFF"] : [];
   await using topology = await ExistingTopology.open({ lines });
   const { primary } = topology;
-  const [db1, db3] = [topology.db(1), topology.db(3)];
+  const db1 = topology.db(1);
+  const db3 = topology.db(3);
   await db1.sql("STOP REPLICA SQL_THREAD");
   await topology.startAgents();
   await using writer = await topology.startWriter();
@@ -108,7 +112,8 @@ Deno.test("a primary without log_replica_updates and a stopped applier are adopt
 Deno.test("an adoption that fails leaves the old replication working, and can be repeated", async (t) => {
   await using topology = await ExistingTopology.open({ semiSync: { timeoutMs: 5_000 } });
   const { primary, nodes } = topology;
-  const [db1, db3] = [topology.db(1), topology.db(3)];
+  const db1 = topology.db(1);
+  const db3 = topology.db(3);
   await topology.startAgents();
   await using writer = await topology.startWriter();
   const timeoutMs = async () => (await replicationOf(primary)).semiSyncSource?.timeoutMs;
@@ -150,7 +155,8 @@ Deno.test("an adoption that fails leaves the old replication working, and can be
 Deno.test("without a writable server, the former primary is elected and errant rows do not spread", async () => {
   await using topology = await ExistingTopology.open();
   const { primary, cluster } = topology;
-  const [db1, db3] = [topology.db(1), topology.db(3)];
+  const db1 = topology.db(1);
+  const db3 = topology.db(3);
   await db1.sql("DELETE FROM shop.items WHERE id <= 100");
   await primary.sql("SET GLOBAL read_only = ON");
   await topology.startAgents();

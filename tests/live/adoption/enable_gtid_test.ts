@@ -22,7 +22,8 @@ async function assertObservingOutput(existing: ExistingTopology): Promise<void> 
 async function enableAndAdopt(mysqld?: string): Promise<void> {
   await using existing = await ExistingTopology.open({ gtid: false, ...mysqld && { mysqld } });
   const { primary, nodes, cluster } = existing;
-  const [first, last] = [existing.db(1), existing.db(3)];
+  const first = existing.db(1);
+  const last = existing.db(3);
   const modes = async () =>
     (await Promise.all(nodes.map(replicationOf)))
       .map((one) => `${one.enforceGtidConsistency} ${one.gtidMode}`);

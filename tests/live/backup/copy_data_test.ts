@@ -122,7 +122,8 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
         Deno.statSync(`${data}/${path}`).mode,
       ]);
     const certificate = () => replica.sql("SHOW GLOBAL STATUS LIKE 'Ssl_server_not_before'");
-    const [files, served] = [look(), await certificate()];
+    const files = look();
+    const served = await certificate();
     outputOf(await replica.xenon(rebuild));
     assert.deepEqual([look(), await certificate()], [files, served]);
     assert.ok(!namesIn(data).includes("dropped_schema"));

@@ -107,7 +107,8 @@ Deno.test(
   skippable("a stored backup with a damaged page fails a drill and a restore", missing),
   async () => {
     await using lab = new RecoveryLab(current);
-    const [server, repository] = [await lab.server(), await lab.repository()];
+    const server = await lab.server();
+    const repository = await lab.repository();
     await server.sql(
       ...createTables(),
       "SET GLOBAL innodb_buffer_pool_dump_at_shutdown = OFF",

@@ -366,7 +366,8 @@ async function good(fixture: Fixture): Promise<void> {
 
 /** Asserts that the copy starts and has exactly the rows of its GTID set. */
 async function holds(fixture: Fixture, copy: string, position: string): Promise<void> {
-  const [directory, bin] = [`${fixture.directory.path}/copy`, `${fixture.directory.path}/copy-bin`];
+  const directory = `${fixture.directory.path}/copy`;
+  const bin = `${fixture.directory.path}/copy-bin`;
   const made = await fixture.empty(directory);
   Deno.removeSync(made.dataDirectory, { recursive: true });
   Deno.renameSync(copy, made.dataDirectory);

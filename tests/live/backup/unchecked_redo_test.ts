@@ -21,7 +21,8 @@ Deno.test("a copy whose recovery stops early fails its verification", async () =
   await openForWrites(sandbox);
   const verifyCloneAfter = async (...statements: readonly string[]) => {
     using directory = new TemporaryDirectory();
-    const [workDirectory, dataDirectory] = [directory.path, `${directory.path}/data`];
+    const workDirectory = directory.path;
+    const dataDirectory = `${directory.path}/data`;
     const clone = `CLONE LOCAL DATA DIRECTORY = '${dataDirectory}'`;
     await runStatements(connectAsRoot(sandbox), ...statements, clone);
     const owner = { uid: Deno.uid()!, gid: Deno.gid()! };

@@ -135,7 +135,9 @@ for (const family of ["four", "six"] as const) {
     `an ${version} address moves, and is announced to a neighbour`,
     async () => {
       await using network = await HostNetwork.open(2);
-      const [one, two, address] = [network.host(1), network.host(2), network.virtual[family]];
+      const one = network.host(1);
+      const two = network.host(2);
+      const address = network.virtual[family];
       await using first = new Holder(one, address);
       await using second = new Holder(two, address);
       await first.address.removeAtBoot();
@@ -164,7 +166,8 @@ for (const family of ["four", "six"] as const) {
     `clients of an ${version} address that has left are refused, not left waiting`,
     async () => {
       await using network = await HostNetwork.open(1);
-      const [host, address] = [network.host(1), network.virtual[family]];
+      const host = network.host(1);
+      const address = network.virtual[family];
       await using holder = new Holder(host, address);
       const connect = ["bash", "-c", `exec 3<>/dev/tcp/${address}/3306`];
       await holder.take();
@@ -186,7 +189,8 @@ for (const family of ["four", "six"] as const) {
     `the kernel lists connected and reset ${version} clients`,
     async () => {
       await using network = await HostNetwork.open(1);
-      const [host, address] = [network.host(1), network.virtual[family]];
+      const host = network.host(1);
+      const address = network.virtual[family];
       await using holder = new Holder(host, address);
       await holder.take();
       await waitFor(() => reaches(network.client, address), "the client reaches it");
@@ -205,7 +209,9 @@ for (const family of ["four", "six"] as const) {
 
   await testWithHosts(`an ${version} address that another host keeps is not taken`, async () => {
     await using network = await HostNetwork.open(2);
-    const [one, two, address] = [network.host(1), network.host(2), network.virtual[family]];
+    const one = network.host(1);
+    const two = network.host(2);
+    const address = network.virtual[family];
     const place = [`${address}/${family === "four" ? 24 : 64}`, "dev", hostInterface];
     await must(["ip", "-n", two.namespace, "addr", "add", ...place]);
     await waitFor(() => reaches(one, address), "it is there");
@@ -225,7 +231,8 @@ for (const family of ["four", "six"] as const) {
 
 await testWithHosts("a host keeps its own address when its network is restarted", async () => {
   await using network = await HostNetwork.open(1);
-  const [host, address] = [network.host(1), network.virtual.four];
+  const host = network.host(1);
+  const address = network.virtual.four;
   await using holder = new Holder(host, address);
   for (const promote of [0, 1]) {
     const setting = `net.ipv4.conf.all.promote_secondaries=${promote}`;
@@ -260,7 +267,8 @@ await testWithHosts(
   "an address outside of the host's networks is reached by its route",
   async () => {
     await using network = await HostNetwork.open(2);
-    const [one, two] = [network.host(1), network.host(2)];
+    const one = network.host(1);
+    const two = network.host(2);
     const address = "10.214.0.100";
     await must(["ip", "-n", two.namespace, "addr", "add", "10.214.0.2/24", "dev", hostInterface]);
     await using holder = new Holder(one, address);
@@ -277,7 +285,8 @@ await testWithHosts(
 
 await testWithHosts("an IPv6 address is not the source of the host's own connections", async () => {
   await using network = await HostNetwork.open(1);
-  const [host, address] = [network.host(1), network.virtual.six];
+  const host = network.host(1);
+  const address = network.virtual.six;
   await using holder = new Holder(host, address);
   await holder.take();
   const route = ["ip", "-n", host.namespace, "-6", "route", "get", network.client.address6];
@@ -332,7 +341,8 @@ async function openFirewalledNetwork(): Promise<HostNetwork> {
 for (const [family, version] of [["four", "IPv4"], ["six", "IPv6"]] as const) {
   await testWithHosts(`an ${version} connection survives 10 s without the address`, async () => {
     await using network = await openFirewalledNetwork();
-    const [host, address] = [network.host(1), network.virtual[family]];
+    const host = network.host(1);
+    const address = network.virtual[family];
     using holder = await startHolder(host, address, [`${patienceMs}`]);
     const echo = `const socket = await Deno.listen({ hostname: "::", port: 3306 }).accept();
       await socket.readable.pipeTo(socket.writable)`;
@@ -351,7 +361,8 @@ for (const [family, version] of [["four", "IPv4"], ["six", "IPv6"]] as const) {
 
   await testWithHosts(`the next holder resets the ${version} clients of a dead host`, async () => {
     await using network = await openFirewalledNetwork();
-    const [host, address] = [network.host(1), network.virtual[family]];
+    const host = network.host(1);
+    const address = network.virtual[family];
     using holder = await startHolder(host, address, [`${patienceMs}`]);
     const client = await waitBehind(host, network.client, address);
     const shared = await holder.printed(/^\[\[.*/m);
@@ -363,7 +374,8 @@ for (const [family, version] of [["four", "IPv4"], ["six", "IPv6"]] as const) {
 
   await testWithHosts(`a resumed host resets ${version} clients that no list had`, async () => {
     await using network = await openFirewalledNetwork();
-    const [host, address] = [network.host(1), network.virtual[family]];
+    const host = network.host(1);
+    const address = network.virtual[family];
     using holder = await startHolder(host, address, [`${leaseMs - 500}`]);
     const client = await waitBehind(host, network.client, address);
     await holder.expireBy("SIGSTOP");
@@ -377,7 +389,8 @@ for (const [family, version] of [["four", "IPv4"], ["six", "IPv6"]] as const) {
 
 await testWithHosts("a delayed renewal does not bring the address back", async () => {
   await using network = await HostNetwork.open(1);
-  const [host, address] = [network.host(1), network.virtual.four];
+  const host = network.host(1);
+  const address = network.virtual.four;
   await using holder = new Holder(host, address);
   await holder.take();
   const gate = Promise.withResolvers<void>();
@@ -396,7 +409,8 @@ await testWithHosts("a delayed renewal does not bring the address back", async (
 
 await testWithHosts("an interface can be given by an alternative name", async () => {
   await using network = await HostNetwork.open(1);
-  const [host, address] = [network.host(1), network.virtual.four];
+  const host = network.host(1);
+  const address = network.virtual.four;
   const device = ["dev", hostInterface];
   await must(host.command(["ip", "link", "property", "add", ...device, "altname", "enp0s5"]));
   await using holder = new Holder(host, address, "enp0s5");

@@ -112,7 +112,8 @@ async function pauses(test: Deno.TestContext, cluster: Cluster): Promise<void> {
  */
 async function restartsAll(cluster: Cluster): Promise<void> {
   const leader = await cluster.waitForPrimary();
-  const [before, server] = [await leader.status(), await leader.serverProcess()];
+  const before = await leader.status();
+  const server = await leader.serverProcess();
   const words = ["cluster", "pause", "--for", "10m", "--reason", "new agents"];
   await leader.xenonOk(...words);
   const workload = cluster.startWorkload({ everyMs: 20 });

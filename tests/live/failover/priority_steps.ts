@@ -64,7 +64,8 @@ export async function priorityZero(test: Deno.TestContext, cluster: Cluster): Pr
 
 /** Continuously checks whether clients could write to the node. */
 function watchOpened(node: ClusterNode): { readonly end: () => Promise<boolean> } {
-  let [ended, opened] = [false, false];
+  let ended = false;
+  let opened = false;
   const watching = (async () => {
     await using root = await node.root();
     while (!ended) {

@@ -87,7 +87,8 @@ async function checkLooks(): Promise<void> {
 
 /** A receiver connects despite a short network timeout, and its source sees the pending login. */
 async function checkReceiver(): Promise<void> {
-  const [leader, follower] = [agentOf(source, true), agentOf(replica, true)];
+  const leader = agentOf(source, true);
+  const follower = agentOf(replica, true);
   const promotion = {
     clusterUuid: crypto.randomUUID(),
     term: 1,

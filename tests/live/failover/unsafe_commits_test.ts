@@ -63,7 +63,8 @@ const steps: Steps = {
   },
 
   async "semi-sync is off for every commit"({ cluster, primary, write }) {
-    const [off, on] = [await semiSync(primary, "OFF"), await semiSync(primary, "ON")];
+    const off = await semiSync(primary, "OFF");
+    const on = await semiSync(primary, "ON");
     await using session = await primary.root();
     const query = (sql: string) => session.query(sql, { deadlineMs: 60_000 });
     let acknowledged = 0;

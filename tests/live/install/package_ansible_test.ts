@@ -17,7 +17,9 @@ Deno.test({
   async fn() {
     using directory = new TemporaryDirectory();
     await using hosts = await DebianHosts.open(3);
-    const [db1, db2, db3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
+    const db1 = hosts.host(1);
+    const db2 = hosts.host(2);
+    const db3 = hosts.host(3);
     const play = preparePlay(directory.path);
 
     await assert.rejects(play([db1, db2], "--limit=db2"), /on all of xenon_hosts/);

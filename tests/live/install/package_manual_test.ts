@@ -177,7 +177,8 @@ async function recoverTable({ members }: Site, operator: Operator): Promise<void
 
 /** It must have the cluster's variables, and archive with its key. */
 async function promoteNewHost({ hosts }: Site, operator: Operator): Promise<void> {
-  const [old, added] = [hosts.host(2), hosts.host(4)];
+  const old = hosts.host(2);
+  const added = hosts.host(4);
   await old.must(
     `nft 'add table inet test; add chain inet test input { type filter hook input priority 0; };
     add rule inet test input ip saddr ${added.address} tcp dport 3306 tcp flags syn drop'`,

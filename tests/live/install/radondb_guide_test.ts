@@ -19,9 +19,12 @@ import { testWithSeries } from "../support/series.ts";
 import { whyNotNow } from "../support/thorough.ts";
 
 const executable = Deno.env.get("XENON_PROGRAM") ?? "";
-const [password, port] = ["213456", 5001];
+const password = "213456";
+const port = 5001;
 /** Only /var belongs to one host. */
-const [xenon, server, base] = ["/var/data/xenon", "/var/data/mysql5001", "/var/local/mysql5001"];
+const xenon = "/var/data/xenon";
+const server = "/var/data/mysql5001";
+const base = "/var/local/mysql5001";
 const mysqld = `${base}/bin/mysqld --defaults-file=${server}/conf/my.cnf`;
 const commandMs = 300_000;
 

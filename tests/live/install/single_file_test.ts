@@ -111,7 +111,8 @@ Deno.test("a damaged file refuses to start and leaves nothing behind", async () 
 
 Deno.test("a start removes files that an interrupted start left more than an hour ago", async () => {
   await withDirectory(async (directory) => {
-    const [old, young] = [`${directory}/.new.old`, `${directory}/.new.young`];
+    const old = `${directory}/.new.old`;
+    const young = `${directory}/.new.young`;
     await Deno.writeTextFile(old, "half");
     await Deno.writeTextFile(young, "half");
     const before = new Date(Date.now() - 2 * 3600 * 1000);
@@ -133,7 +134,8 @@ Deno.test("a cache that is incomplete, changed or writable by others is repaired
     const wanted = await version();
     const find = (prefix: string) =>
       `${directory}/${names(directory).find((name) => name.startsWith(prefix))}`;
-    const [runtime, program] = [find("deno-"), find("xenon-")];
+    const runtime = find("deno-");
+    const program = find("xenon-");
     const inodes = () => [runtime, program].map((path) => Deno.statSync(path).ino);
     const before = inodes();
     await version();

@@ -263,7 +263,8 @@ async function install(host: SystemdHost): Promise<void> {
     rm /srv/mysql/data/auto.cnf; cp -a /srv/mysql /srv/db2; cp -a /srv/mysql /srv/db3`);
   const version = await versionOf(await findMysqld());
   for (const { unit, number, id, config } of members) {
-    const [directory, port] = [`/srv/${unit}`, 3305 + number];
+    const directory = `/srv/${unit}`;
+    const port = 3305 + number;
     const files = {
       [`${directory}.cnf`]: sandboxOptionFile({
         version,

@@ -13,7 +13,8 @@ Deno.test({
   async fn() {
     await using plain = await startCluster({ size: 1, bootstrap: false });
     await using site = await startEmptySite({ size: 1 });
-    const [[source], [leader]] = [plain.nodes, site.nodes];
+    const [source] = plain.nodes;
+    const [leader] = site.nodes;
     assert.ok(source && leader);
     await source.sql(
       "SET GLOBAL read_only = OFF",

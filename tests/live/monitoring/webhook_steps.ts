@@ -73,7 +73,8 @@ function assertOnce(events: readonly WebhookEvent[]): void {
 
 export async function losesReplica(cluster: Cluster, { heard }: Receiver): Promise<void> {
   const { primary, replica } = await cluster.roles();
-  const [known, failedAt] = [heard.length, Date.now()];
+  const known = heard.length;
+  const failedAt = Date.now();
   const arrives = (type: string) =>
     cluster.waitFor(() => heard.slice(known).find((event) => event.type === type), type, 180_000);
   await replica.kill();

@@ -210,7 +210,8 @@ async function definitions(pair: Pair): Promise<void> {
     ["DROP TABLE $", ["missing"]],
   ] as const;
   for (const [at, [change, kinds]] of cases.entries()) {
-    const [name, quoted] = [`a\`?.'${at}`, `shop.\`a\`\`?.'${at}\``];
+    const name = `a\`?.'${at}`;
+    const quoted = `shop.\`a\`\`?.'${at}\``;
     await pair.source.sql(`CREATE TABLE ${quoted} (id SERIAL, v CHAR(3))`);
     assert.deepEqual((await compare(pair, name)).kinds, []);
     await pair.replica.sql(change.replace("$", () => quoted));

@@ -62,7 +62,8 @@ Deno.test("xenon and a real server agree on GTID sets", async (test) => {
         const values = [a, a, b, a, b, a, b, a, a, b];
         const [row] = await connection.query(sqlAnswers, { deadlineMs, values });
         assert.ok(row !== undefined);
-        const [left, right] = [parse(a), parse(b)];
+        const left = parse(a);
+        const right = parse(b);
         assert.equal(format(left), row["a"]);
         assert.equal(format(subtract(left, right)), row["rest"]);
         assert.equal(contains(right, left), Number(row["subset"]) === 1);

@@ -40,7 +40,8 @@ async function testSessions(t: Deno.TestContext, mysqld?: string): Promise<void>
   const demote = () => node.database.demote(deadlineMs, scope, drain);
 
   await t.step("a demotion closes reads with long texts, and later the idle sessions", async () => {
-    const [pool, readers] = [await idlePool(), await open(20)];
+    const pool = await idlePool();
+    const readers = await open(20);
     const read = `/* ${"é".repeat(2_000)} */ SELECT SLEEP(600), '${"x".repeat(200_000)}'`;
     const reads = readers.map((one) => assert.rejects(one.query(read, limit), { kind: "lost" }));
     await waitFor(async () => await count("STATE = 'User sleep'") === readers.length);

@@ -327,7 +327,8 @@ Deno.test("a server that is a service is managed by systemctl and killed by its 
   await sandbox.server.shutdown({ termMs: 30_000 });
   const manager = installServiceManager(sandbox);
   const { pidFile, errorLog } = sandbox;
-  const [service, systemctl] = [serviceName, manager.path];
+  const service = serviceName;
+  const systemctl = manager.path;
   const server = new MysqlServer({ kind: "service", service, systemctl, pidFile, errorLog });
 
   await test.step("it is started and found", async () => {

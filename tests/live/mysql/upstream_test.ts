@@ -126,10 +126,8 @@ async function applyUpTo(standby: DatabaseNode, set: string): Promise<void> {
   const committed = position(set);
   await waitFor(async () => {
     const seen = await standby.database.upstream.change((facts) => {
-      const [received, executed] = [
-        position(facts.upstream?.received ?? ""),
-        position(facts.executed),
-      ];
+      const received = position(facts.upstream?.received ?? "");
+      const executed = position(facts.executed);
       const until = applyLimit({ positions: gtidPositions }, { received, executed, committed });
       return maintainUpstream(facts, { mayReceive: true, limited: true, until });
     });

@@ -194,7 +194,9 @@ export function randomTable(random: Random, name: string, parent?: string): Rand
       random,
     ) as Kind,
   }));
-  const [items, later, shown] = [["id INT NOT NULL AUTO_INCREMENT"], ["PRIMARY KEY (id)"], ["id"]];
+  const items = ["id INT NOT NULL AUTO_INCREMENT"];
+  const later = ["PRIMARY KEY (id)"];
+  const shown = ["id"];
   const indexed: RandomTable["indexed"][number][] = [];
   for (const [at, column] of columns.entries()) {
     const { name, type, values, expressions = [], checks = [], paths = [] } = column;
@@ -215,7 +217,8 @@ export function randomTable(random: Random, name: string, parent?: string): Rand
       ),
     );
     for (const [number, [sql, result]] of expressions.entries()) {
-      const [index, use] = [`x${at}_${number}`, random.below(6)];
+      const index = `x${at}_${number}`;
+      const use = random.below(6);
       if (use < 2) items.push(`${index} ${result} AS (${of(sql)}) ${use ? "STORED" : "VIRTUAL"}`);
       if (use > 2 || use === 2 && result.startsWith("VARCHAR")) continue;
       const expression = use < 2 ? index : `(${of(sql)})`;

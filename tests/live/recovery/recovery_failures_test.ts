@@ -320,7 +320,8 @@ async function replayNothing(
 }
 
 async function refuseEarlierLogs(lab: RecoveryLab, repository: Repository): Promise<void> {
-  const [directory, logs] = [lab.restoreDirectory(), `${lab.directory}/mysql-bin`];
+  const directory = lab.restoreDirectory();
+  const logs = `${lab.directory}/mysql-bin`;
   await Deno.writeTextFile(`${logs}.index`, `${logs}.000001\n`);
   const host = await labRestoreHost(lab.mysqld);
   const variables = new Map(host.variables).set("datadir", directory).set("log_bin", logs).set(
@@ -344,11 +345,9 @@ async function resumeReplay(
   );
   await server.archive(repository);
   await write(server, repository, 20);
-  const [directory, abort, lines] = [
-    lab.restoreDirectory(),
-    new AbortController(),
-    [] as string[],
-  ];
+  const directory = lab.restoreDirectory();
+  const abort = new AbortController();
+  const lines = [] as string[];
   const reporter = {
     planned: () => {},
     report: (line: string) => void lines.push(line),

@@ -90,7 +90,8 @@ async function recover(
     "MySQL reads it after --datadir, and the former keys are kept",
     async () => {
       const { directory, dataDirectory, server } = node.sandbox;
-      const [expected, former] = [await tableChecksums(node), keys()];
+      const expected = await tableChecksums(node);
+      const former = keys();
       const restore = ["restore", "--latest", "--buffer-pool", "64", "--datadir"];
       assert.match(
         await node.xenonOk(...restore, `${directory}/other`),

@@ -95,7 +95,8 @@ export function plan(repository: Repository, target: Target) {
 /** Copies everything that `source` has by replication, and then stops replicating. */
 export async function catchUp(replica: ArchivedServer, source: ArchivedServer): Promise<void> {
   const { version } = replica.sandbox;
-  const [dialect, word] = [dialectOf(version), sourceKeyword(version)];
+  const dialect = dialectOf(version);
+  const word = sourceKeyword(version);
   await replica.sql(
     `CHANGE ${word === "SOURCE" ? "REPLICATION SOURCE" : word} TO ${word}_HOST = '127.0.0.1', ` +
       `${word}_PORT = ${source.sandbox.port}, ${word}_USER = 'root', ${word}_AUTO_POSITION = 1`,

@@ -8,7 +8,8 @@ import { createTable, inserts, latest, RecoveryLab, requestFor } from "./recover
 
 Deno.test("a restored data directory uses the host's redo and undo directories", async () => {
   await using lab = new RecoveryLab(await findMysqld());
-  const [repository, source] = [await lab.repository(), await lab.server()];
+  const repository = await lab.repository();
+  const source = await lab.server();
   await source.sql(...createTable);
   await source.archive(repository);
   await source.backUp(repository);

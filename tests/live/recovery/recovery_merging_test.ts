@@ -19,7 +19,8 @@ Deno.test("merging changes no plan and no search result, and needs fewer objects
   await using archive = new SyntheticArchive();
   const { primary, s3 } = archive;
   const repository = await archive.begin(20);
-  const [gtid, at] = [primary.commit("DROP TABLE shop.invoices"), primary.now + 1];
+  const gtid = primary.commit("DROP TABLE shop.invoices");
+  const at = primary.now + 1;
   primary.rotate();
   await primary.addPieces(repository, 44);
   const observe = async () => ({
@@ -136,7 +137,8 @@ Deno.test("an idle cluster is recoverable up to its last report", async () => {
   await using archive = new SyntheticArchive();
   const { primary } = archive;
   const repository = await archive.begin(2);
-  const [committed, at] = [primary.executed, primary.now += 60_000];
+  const committed = primary.executed;
+  const at = primary.now += 60_000;
   await primary.archive(repository, { leaseMs: 0 });
   assert.equal(formatLine((await plan(repository, { kind: "time", at })).gtids), committed);
   primary.now += 1_000;

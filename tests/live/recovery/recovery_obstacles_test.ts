@@ -160,7 +160,8 @@ async function failReplay(cluster: Cluster): Promise<void> {
   const orders = "SELECT * FROM shop.orders";
   assert.deepEqual(await host.sql(orders), await primary.sql(`${orders} WHERE id <> 99`));
   // One more GTID distinguishes the restored data from the original.
-  const [restored, original] = [parse(await host.executed()), parse(await primary.executed())];
+  const restored = parse(await host.executed());
+  const original = parse(await primary.executed());
   assert.deepEqual([count(subtract(restored, original)), count(subtract(original, restored))], [
     1n,
     0n,

@@ -30,7 +30,8 @@ async function claim(repository: Repository, cluster: string): Promise<string | 
 Deno.test("a copy that has run beside the owner archives nothing until it is given the repository", async () => {
   await using archive = new SyntheticArchive();
   const { primary } = archive;
-  const [own, other] = [await archive.begin(2), await archive.open()];
+  const own = await archive.begin(2);
+  const other = await archive.open();
   await assert.rejects(
     primary.archive(other, copy),
     /belongs to the cluster production: archiving starts/,
@@ -48,7 +49,8 @@ Deno.test("a copy that has run beside the owner archives nothing until it is giv
 /** The copy starts while production is stopped, and takes a backup. */
 async function takeOver(archive: SyntheticArchive) {
   const { primary } = archive;
-  const [own, other] = [await archive.begin(2), await archive.open()];
+  const own = await archive.begin(2);
+  const other = await archive.open();
   await primary.archive(own, production);
   await primary.archive(other, copy);
   await primary.backUp(other, 2);
@@ -98,10 +100,8 @@ Deno.test({
     await primary.addPieces(old, 1);
     await archive.assertRestores(await archive.open(`${directory}/a`));
 
-    const [fresh, both] = [
-      await archive.open(`${directory}/key`),
-      await archive.open(`${directory}/both`),
-    ];
+    const fresh = await archive.open(`${directory}/key`);
+    const both = await archive.open(`${directory}/both`);
     const [b, a] = both.recipients;
     const overview = async () =>
       overviewOf(fresh.id, await primary.archive(fresh, production), noDamage);

@@ -94,10 +94,8 @@ class History {
 
   async write(): Promise<void> {
     const [primary] = this.servers;
-    const [checksums, before] = [
-      await tableChecksums(primary.sandbox),
-      parse(await primary.executed()),
-    ];
+    const checksums = await tableChecksums(primary.sandbox);
+    const before = parse(await primary.executed());
     const at = Date.now();
     await primary.sql(
       "USE shop",
@@ -182,7 +180,9 @@ class History {
   }
 
   #statement(): string {
-    const [random, tables, number] = [this.#random, this.#tables, ++this.#counts.transactions];
+    const random = this.#random;
+    const tables = this.#tables;
+    const number = ++this.#counts.transactions;
     if (tables.length < 3) {
       tables.push(`t${number}`);
       return `CREATE TABLE t${number} (id INT PRIMARY KEY, n INT, data LONGBLOB)`;

@@ -38,7 +38,8 @@ await testWithSeries(
     });
     const node = await bootstrapAlone(cluster);
     await writeArchived(node, ...createTable, ...inserts(2));
-    const [time, checksums] = [formatTime(Date.now()), await tableChecksums(node)];
+    const time = formatTime(Date.now());
+    const checksums = await tableChecksums(node);
     await writeArchived(node, ...inserts(2));
     await node.xenonOk("mysql", "shutdown");
     install(node, newer);

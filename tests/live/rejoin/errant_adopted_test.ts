@@ -7,7 +7,9 @@ import { assertSameData } from "../../../lab/safety.ts";
 
 Deno.test("errant transactions from before the adoption", async (test) => {
   await using topology = await ExistingTopology.open();
-  const [diverged, primary, flushed] = [topology.db(1), topology.primary, topology.db(3)];
+  const diverged = topology.db(1);
+  const primary = topology.primary;
+  const flushed = topology.db(3);
   await diverged.sql("DELETE FROM shop.items LIMIT 100", "FLUSH BINARY LOGS");
   const newest = (await diverged.sql("SHOW BINARY LOGS")).at(-1)?.["Log_name"];
   await diverged.sql(`PURGE BINARY LOGS TO '${newest}'`, "FLUSH STATUS", "FLUSH BINARY LOGS");
@@ -43,7 +45,8 @@ Deno.test("errant transactions from before the adoption", async (test) => {
 });
 
 async function observed(topology: ExistingTopology): Promise<void> {
-  const [replica, primary] = [topology.db(1), topology.primary];
+  const replica = topology.db(1);
+  const primary = topology.primary;
   const before = await replicationOf(primary);
   const listed = await xenon(replica, `errant list --with ${primary.id} -o json`);
   const found: Record<string, string>[] = JSON.parse(listed).transactions;

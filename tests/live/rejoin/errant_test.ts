@@ -260,7 +260,8 @@ async function failOver(cluster: Cluster, primary: ClusterNode): Promise<Cluster
 
 /** The agent is suspended meanwhile, or it might kill the session before the write. */
 async function writeUnnoticed(node: ClusterNode, ...statements: readonly string[]): Promise<void> {
-  const [open, close] = ["SET GLOBAL super_read_only = OFF", "SET GLOBAL super_read_only = ON"];
+  const open = "SET GLOBAL super_read_only = OFF";
+  const close = "SET GLOBAL super_read_only = ON";
   await using root = await node.root();
   node.signalAgent("SIGSTOP");
   try {

@@ -130,7 +130,8 @@ async function crashWhileWaiting(sandbox: Sandbox, cases: Named) {
   const options = new Map([["datadir", sandbox.dataDirectory], ["log_bin", "binlog"]]);
   const directories = directoriesOf(options);
   assert.ok(directories);
-  const [keepIn, refusal] = [sandbox.directory, () => Promise.resolve(null)];
+  const keepIn = sandbox.directory;
+  const refusal = () => Promise.resolve(null);
   const log = await openOfflineBinlog({ directories, keepIn, date: String, refusal });
   return { log, end: await log.end(cases.length), waiting };
 }

@@ -36,7 +36,8 @@ await testWithHosts(
   async (test) => {
     await using cluster = await startCluster({ hosts: "namespace", ownDisks: true });
     for (const node of cluster.nodes) await watchSteps(cluster, node);
-    let [step, stands] = [1, ""];
+    let step = 1;
+    let stands = "";
     do {
       for (const [end, interrupt] of Object.entries(ends)) {
         const passed = await test.step(`${end} before step ${step}`, async () => {

@@ -40,7 +40,8 @@ const { mkdir, open, writeTextFile, copyFile, remove } = Deno;
 const stepwise: Partial<typeof Deno> = {
   async mkdir(path, options) {
     if (/\/taken-back/.test(String(path))) {
-      [active, steps] = [true, 0];
+      active = true;
+      steps = 0;
       places.add(parentOf(path));
       step(`make ${path}`);
     }

@@ -44,7 +44,8 @@ async function lockAgentOut(node: NamespaceNode): Promise<void> {
 
 const accessSteps = (cluster: NamespaceCluster): Steps<NamespaceNode> => ({
   async "the primary can neither renew nor remove the virtual IP"({ replica }) {
-    const [program, directory] = [replica.agentProgram, `${cluster.directory}/bin`];
+    const program = replica.agentProgram;
+    const directory = `${cluster.directory}/bin`;
     Deno.mkdirSync(directory);
     await restartAgent(replica, ["env", `PATH=${directory}:${Deno.env.get("PATH")}`, ...program]);
     await cluster.waitHealthy();

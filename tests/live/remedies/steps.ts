@@ -71,7 +71,8 @@ export async function runSteps<Node extends ClusterNode>(
 /** Polling with the command itself would take most of a core. */
 async function adviceOf(cluster: Cluster): Promise<readonly Advice[]> {
   const nodes = await Promise.all(cluster.nodes.map(async (node): Promise<StatusResult> => {
-    const [{ id }, ok] = [node, await node.status()];
+    const { id } = node;
+    const ok = await node.status();
     return ok
       ? { id, ok: decodeKeys(ok) }
       : { id, failed: { kind: node.agentAlive ? "timeout" : "refused", message: "" } };

@@ -55,7 +55,8 @@ export function connectTo(agent: string): Promise<Deno.TcpConn> {
 export async function pipeline(agent: string, requests: readonly string[]): Promise<number> {
   using connection = await connectTo(agent);
   const bytes = encoder.encode(requests.join(""));
-  const [buffer, decoder] = [new Uint8Array(65_536), new TextDecoder()];
+  const buffer = new Uint8Array(65_536);
+  const decoder = new TextDecoder();
   let replies = 0;
   try {
     for (let sent = 0; sent < bytes.length;) sent += await connection.write(bytes.subarray(sent));

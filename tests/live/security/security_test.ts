@@ -166,7 +166,8 @@ async function searchForSecrets(fixture: Fixture): Promise<void> {
   transport.close();
   await xenon(fixture, leader, "audit");
   const line = (path: string, at = 0) => Deno.readTextFileSync(path).split("\n")[at] ?? "";
-  const [old, current] = [line(`${cluster.directory}/secret`), secretOf(leader)];
+  const old = line(`${cluster.directory}/secret`);
+  const current = secretOf(leader);
   const keys = [
     `${cluster.directory}/ca/ca.key`,
     ...cluster.nodes.map((n) => `${tlsDirectory(n)}/node.key`),

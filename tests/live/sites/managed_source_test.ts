@@ -50,7 +50,8 @@ Deno.test("a standby of a managed service", async (test) => {
     ...serviceTables.map((name) => `CREATE TABLE mysql.${name} (id SERIAL)`),
   );
   await insertRows(source, 0);
-  const [leader, follow] = [await waitForLeader(site), await followArguments(site, source.mysql)];
+  const leader = await waitForLeader(site);
+  const follow = await followArguments(site, source.mysql);
   await runSteps(test, { site, leader, source, follow }, {
     "housekeeping tables are ignored, and a partial dump is found": loadPartly,
     "a source that returns from a snapshot ends replication permanently": diverge,

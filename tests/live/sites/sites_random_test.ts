@@ -21,7 +21,9 @@ import { expectCommand, insertRows, shopSql } from "./steps.ts";
 import { pause } from "../../../lib/real_clock.ts";
 
 const setting = (name: string, usual: number) => Number(Deno.env.get(`XENON_${name}`) ?? usual);
-const [seed, steps, size] = [setting("SEED", 1), setting("STEPS", 100), setting("SITE_SIZE", 1)];
+const seed = setting("SEED", 1);
+const steps = setting("STEPS", 100);
+const size = setting("SITE_SIZE", 1);
 const weights = {
   switch: 8,
   follow: 4,
@@ -48,12 +50,19 @@ Deno.test(`${steps} random steps on two sites lose no row silently (seed ${seed}
 });
 
 class Run {
+  #writable: Cluster;
+  #standby: Cluster;
+  #random: Random;
   /** The GTID of each acknowledged row that a forced promotion may give up; null for the others. */
   readonly #rows = new Map<number, GtidSet | null>();
   #givenUp = emptySet;
   #next = 0;
 
-  constructor(private writable: Cluster, private standby: Cluster, private random: Random) {}
+  constructor(writable: Cluster, standby: Cluster, random: Random) {
+    this.#writable = writable;
+    this.#standby = standby;
+    this.#random = random;
+  }
 
   async step(name: keyof typeof weights): Promise<void> {
     // Clients must be kept away from a site that is replaced by force.
@@ -70,23 +79,23 @@ class Run {
       writing.on = false;
       await Promise.all(writers);
     }
-    await this.writable.waitHealthy();
+    await this.#writable.waitHealthy();
     await this.check();
   }
 
   get #nodes() {
-    return [...this.writable.nodes, ...this.standby.nodes];
+    return [...this.#writable.nodes, ...this.#standby.nodes];
   }
 
   async check(): Promise<string> {
     for (const node of this.#nodes) {
       await node.waitForStatus(({ mysql }) => mysql.state === "ALIVE");
     }
-    await (await waitForLeader(this.standby)).waitForStatus(({ upstream }) =>
+    await (await waitForLeader(this.#standby)).waitForStatus(({ upstream }) =>
       upstream?.channel?.state === "replicating"
     );
     await assertSameData(this.#nodes);
-    const rows = await (await this.writable.waitForPrimary()).sql("SELECT id FROM shop.item");
+    const rows = await (await this.#writable.waitForPrimary()).sql("SELECT id FROM shop.item");
     const present = new Set(rows.map(({ id }) => id));
     const missing = [...this.#rows].filter(([id]) => !present.has(id));
     const lost = missing.filter(([, gtid]) => gtid === null || !contains(this.#givenUp, gtid));
@@ -95,33 +104,34 @@ class Run {
   }
 
   async follow(...flags: string[]): Promise<void> {
-    const args = [...await followArguments(this.standby, this.writable), ...flags];
-    const text = await expectCommand(this.standby, args, { output: /read-only standby of/ });
+    const args = [...await followArguments(this.#standby, this.#writable), ...flags];
+    const text = await expectCommand(this.#standby, args, { output: /read-only standby of/ });
     const [, named = ""] = /transactions? that the primary lacks: (\S+)/.exec(text) ?? [];
     this.#givenUp = union(this.#givenUp, parse(named));
   }
 
   async switch(...flags: string[]): Promise<void> {
-    await expectCommand(this.standby, ["cluster", "promote", ...flags], { output: /Promoted/ });
-    [this.writable, this.standby] = [this.standby, this.writable];
+    await expectCommand(this.#standby, ["cluster", "promote", ...flags], { output: /Promoted/ });
+    [this.#writable, this.#standby] = [this.#standby, this.#writable];
   }
 
   async force(...flags: string[]): Promise<void> {
     await this.switch("--force");
-    await (await waitForLeader(this.standby)).waitForStatus(({ readOnly }) => readOnly);
+    await (await waitForLeader(this.#standby)).waitForStatus(({ readOnly }) => readOnly);
     await this.follow(...flags);
   }
 
   /** The standby cannot log in, and so misses the last writes. */
   async forceAndReplace(): Promise<void> {
-    const old = await this.writable.waitForPrimary();
+    const old = await this.#writable.waitForPrimary();
     await old.sql("SET sql_log_bin = 0", "ALTER USER standby ACCOUNT LOCK");
-    await (await waitForLeader(this.standby)).sql(
+    await (await waitForLeader(this.#standby)).sql(
       "STOP REPLICA IO_THREAD FOR CHANNEL 'xenon_upstream'",
     );
     const { mysql: { serverUuid } } = await old.waitForStatus(() => true);
-    for (let left = 1 + this.random.below(5); left > 0; left--) {
-      const [id, before] = [this.#next++, parse(await old.executed())];
+    for (let left = 1 + this.#random.below(5); left > 0; left--) {
+      const id = this.#next++;
+      const before = parse(await old.executed());
       await insertRows(old, id, 1);
       const gtid = ofSource(subtract(parse(await old.executed()), before), serverUuid);
       assert.ok(!isEmpty(gtid));
@@ -131,14 +141,14 @@ class Run {
   }
 
   async crashServer(): Promise<void> {
-    const leader = await waitForLeader(this.random.pick([this.writable, this.standby]));
+    const leader = await waitForLeader(this.#random.pick([this.#writable, this.#standby]));
     const before = await leader.waitForStatus(() => true);
     await leader.signalServer("SIGKILL");
     await leader.waitForStatus(({ term, mysql }) => term > before.term && mysql.state === "ALIVE");
   }
 
   async crashAgent(): Promise<void> {
-    const leader = await waitForLeader(this.random.pick([this.writable, this.standby]));
+    const leader = await waitForLeader(this.#random.pick([this.#writable, this.#standby]));
     await leader.stopAgent("SIGKILL");
     await leader.startAgent();
   }

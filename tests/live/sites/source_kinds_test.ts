@@ -15,16 +15,15 @@ await testWithSeries(
   "a secondary is read-only only if its whole group is",
   { series: ["8.0"] },
   async (_test, [mysqld]) => {
-    const [name, lines] = [crypto.randomUUID(), [
+    const name = crypto.randomUUID();
+    const lines = [
       "plugin_load_add = group_replication.so",
       "report_host = 127.0.0.1",
-    ]];
+    ];
     await using primary = await LabServer.start(1, lines, mysqld);
     await using secondary = await LabServer.start(2, lines, mysqld);
-    const [servers, seeds] = [
-      [primary, secondary],
-      findFreePorts(2).map((port) => `127.0.0.1:${port}`),
-    ];
+    const servers = [primary, secondary];
+    const seeds = findFreePorts(2).map((port) => `127.0.0.1:${port}`);
     for (const [at, server] of servers.entries()) {
       const settings = {
         group_name: name,

@@ -63,7 +63,8 @@ export async function insertRows(node: ClusterNode, first: number, rows = 20): P
 
 /** Takes a snapshot of a server without a running agent. The result restores it, and starts it writable. */
 export async function takeSnapshot(node: ClusterNode): Promise<() => Promise<void>> {
-  const [data, limit] = [node.sandbox.dataDirectory, { deadlineMs: commandMs }];
+  const data = node.sandbox.dataDirectory;
+  const limit = { deadlineMs: commandMs };
   const restart = async (script: string) => {
     await node.kill();
     outputOf(await run(["sh", "-c", script], limit));

@@ -66,7 +66,8 @@ async function demoteLate({ east, follow: args }: Setup): Promise<void> {
 }
 
 async function replaceAfterLoss({ east, west, follow }: Setup): Promise<void> {
-  const [source, leader] = [await waitForLeader(east), await waitForLeader(west)];
+  const source = await waitForLeader(east);
+  const leader = await waitForLeader(west);
   await expectCommand(west, follow, follows);
   const restore = await takeSnapshot(source);
   await insertRows(source, 0);
@@ -95,7 +96,8 @@ async function replaceAfterLoss({ east, west, follow }: Setup): Promise<void> {
 }
 
 async function switchWithPurged({ east, west }: Setup): Promise<void> {
-  const [old, leader] = [await waitForLeader(east), await waitForLeader(west)];
+  const old = await waitForLeader(east);
+  const leader = await waitForLeader(west);
   await leader.sql(`SET GLOBAL gtid_purged = '+${crypto.randomUUID()}:1-${purgedCount}'`);
   await expectCommand(west, promote, { output: /has every transaction[^]*: equal/ });
   await insertRows(leader, 200);

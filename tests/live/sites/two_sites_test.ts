@@ -157,7 +157,8 @@ async function interruptSwitch({ east, west }: Sites): Promise<Cluster> {
 
 /** Makes the call of a promotion of `standby` to the other site, and nothing after it. */
 async function demoteOnly(upstream: Cluster, standby: Cluster): Promise<void> {
-  const [old, next] = [await waitForLeader(upstream), await waitForLeader(standby)];
+  const old = await waitForLeader(upstream);
+  const next = await waitForLeader(standby);
   const accessTo = async (node: ClusterNode) =>
     JSON.stringify({
       token: (await node.xenonOk("token", "create", crypto.randomUUID(), "--role", "site")).trim(),

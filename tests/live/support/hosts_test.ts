@@ -80,7 +80,9 @@ function stateOf(pid: number): string {
 
 await testWithHosts("hosts reach each other unless the switch drops packets", async (test) => {
   await using network = await HostNetwork.open(3);
-  const [one, two, three] = [network.host(1), network.host(2), network.host(3)];
+  const one = network.host(1);
+  const two = network.host(2);
+  const three = network.host(3);
 
   await test.step("all of them reach each other and the client", async () => {
     for (const host of [one, two, three, network.client]) {
@@ -151,7 +153,8 @@ await testWithHosts(
   async () => {
     await using guest = new Guest();
     await using network = await HostNetwork.open(2);
-    const [one, two] = [network.host(1), network.host(2)];
+    const one = network.host(1);
+    const two = network.host(2);
     await network.join();
     const program = "for (const port of [8801, 3306]) Deno.serve({ hostname: '0.0.0.0', port }, " +
       "() => new Response('here'))";
@@ -176,7 +179,8 @@ await testWithHosts(
 await testWithHosts("a host freezes, thaws, and loses its power", async () => {
   await using guest = new Guest();
   await using network = await HostNetwork.open(2);
-  const [one, two] = [network.host(1), network.host(2)];
+  const one = network.host(1);
+  const two = network.host(2);
   const pid = await guest.start(one, ["sleep", "600"]);
   assert.deepEqual(await one.pids(), [pid]);
   await one.signalAll("SIGSTOP");
