@@ -99,7 +99,8 @@ async function compareFindings(setup: Setup): Promise<void> {
 
 /** The tools take turns. Either one fails if it reports a difference. */
 async function compareTimes(setup: Setup, runs: number): Promise<readonly string[]> {
-  const [ours, theirs]: [number[], number[]] = [[], []];
+  const ours: number[] = [];
+  const theirs: number[] = [];
   let peakMb = 0;
   const sample = () => peakMb = Math.max(peakMb, readMeter(setup.primary.agentPid ?? 0).residentMb);
   for (let turn = 0; turn < runs; turn++) {

@@ -97,11 +97,14 @@ async function measureEvent(system: System, event: typeof events[number], warm: 
   for (const server of all) limits.use(await limitReads(server, readsPerSecond));
   const before = await readRate(primary, hotRows);
   const startedAt = performance.now();
-  const acting = event === "crash"
-    ? primary.server.identify().then((process) => Deno.kill(process!.pid, "SIGKILL"))
-    : cluster === null || warm
-    ? system.switchOver()
-    : cluster.nodes[0]!.xenonOk("switchover", "--yes", "--no-warm");
+  const replacePrimary = () => {
+    if (event === "crash") {
+      return primary.server.identify().then((process) => Deno.kill(process!.pid, "SIGKILL"));
+    }
+    if (cluster === null || warm) return system.switchOver();
+    return cluster.nodes[0]!.xenonOk("switchover", "--yes", "--no-warm");
+  };
+  const acting = replacePrimary();
   const next = await writable(all.filter((server) => server !== primary));
   const seconds = (performance.now() - startedAt) / 1_000;
   const after = await readRate(next, hotRows);

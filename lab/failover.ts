@@ -54,10 +54,9 @@ export async function failOver(options: FailoverOptions): Promise<Failover> {
   const outcome = first === null
     ? "No write was acknowledged after the fault"
     : `First write acknowledged ${Math.round(first - faultAt)} ms after the fault`;
+  const downtimeMs = Math.round(gap.ms);
   report(
-    `Failover complete: ${leader.id} is the primary. ${outcome}. Write downtime: ${
-      Math.round(gap.ms)
-    } ms`,
+    `Failover complete: ${leader.id} is the primary. ${outcome}. Write downtime: ${downtimeMs} ms`,
   );
   return { former, leader, outageMs: gap.ms };
 }
@@ -93,11 +92,8 @@ export async function waitForRejoin(
   const found = await nullOnTimeout(waitFor(rejoined, "no rejoin", rejoinMs));
   if (found === null) {
     const status = await former.status();
-    report(
-      `${former.id} has not rejoined after ${rejoinMs / 1000} s: ${
-        status?.sentence ?? "no response"
-      }`,
-    );
+    const state = status?.sentence ?? "no response";
+    report(`${former.id} has not rejoined after ${rejoinMs / 1000} s: ${state}`);
     return "absent";
   }
   report(`${former.id} restarted: ${found.message}`);

@@ -219,9 +219,9 @@ async function initialise(options: InitialiseOptions): Promise<string> {
 }
 
 async function templateName(options: InitialiseOptions): Promise<string> {
-  const text = `${options.mysqld}\n${options.version.text}\n${
-    accountStatements(options.rootPassword)
-  }\n${Deno.uid()}${options.initialOptions?.join() ?? ""}`;
+  const accounts = accountStatements(options.rootPassword);
+  const initial = options.initialOptions?.join() ?? "";
+  const text = `${options.mysqld}\n${options.version.text}\n${accounts}\n${Deno.uid()}${initial}`;
   const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));
   const { major, minor, patch } = options.version;
   return `template-${major}.${minor}.${patch}-${new Uint8Array(digest).toHex().slice(0, 12)}`;
@@ -246,10 +246,9 @@ async function makeTemplate(template: string, options: InitialiseOptions): Promi
   ], { deadlineMs: initialiseMs });
   Deno.removeSync(accounts);
   if (!succeeded(result)) {
+    const failure = describeResult(result);
     throw new Error(
-      `Cannot initialize a data directory: ${
-        describeResult(result)
-      }\n${result.stderrTail.trimEnd()}`,
+      `Cannot initialize a data directory: ${failure}\n${result.stderrTail.trimEnd()}`,
     );
   }
   // Each server then generates its own server_uuid at first start.

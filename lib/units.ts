@@ -55,7 +55,7 @@ export function parseQuantity(text: string, unit: Unit): number | null {
     if (size === undefined || size >= previous) {
       return null;
     }
-    total = total + Number(number) * size;
+    total += Number(number) * size;
     previous = size;
   }
   // Rounding removes the binary error of "1.1s".

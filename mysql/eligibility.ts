@@ -72,13 +72,17 @@ function requiredVariables(facts: ServerFacts): readonly SettingMismatch[] {
       message: safe === undefined && value === "ON"
         ? `${name} is ${polledValues(facts).get(name)} and must be ON`
         : problem ?? "",
-      fix: fix ??
-        `set ${name}=${value} in my.cnf${
-          name === "performance_schema" ? ", or lower its sizes if it lacked memory," : ""
-        } and restart`,
+      fix: fix ?? restartAdvice(name, value),
       // As an option, log_bin takes a file name.
       line: { name, value: name === "log_bin" ? "binlog" : value },
     }));
+}
+
+function restartAdvice(name: string, value: string): string {
+  const alternative = name === "performance_schema"
+    ? ", or lower its sizes if it lacked memory,"
+    : "";
+  return `set ${name}=${value} in my.cnf${alternative} and restart`;
 }
 
 function* otherRequirements(facts: ServerFacts): Iterable<SettingMismatch> {

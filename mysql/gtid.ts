@@ -324,7 +324,7 @@ function sortedSet(found: ReadonlyMap<string, readonly Interval[]>): GtidSet {
 
 /** Sorts intervals and joins those that touch or overlap. */
 function merge(intervals: readonly Interval[]): readonly Interval[] {
-  const sorted = intervals.toSorted((a, b) => a.first < b.first ? -1 : a.first > b.first ? 1 : 0);
+  const sorted = intervals.toSorted(compareStarts);
   const merged: Interval[] = [];
   for (const next of sorted) {
     const before = merged.at(-1);
@@ -336,4 +336,9 @@ function merge(intervals: readonly Interval[]): readonly Interval[] {
     }
   }
   return merged;
+}
+
+function compareStarts(a: Interval, b: Interval): number {
+  if (a.first === b.first) return 0;
+  return a.first < b.first ? -1 : 1;
 }

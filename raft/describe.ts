@@ -88,11 +88,8 @@ function describeLeader(config: Config, state: Leader): string {
   if (membership === null) return `Leading term ${term}`;
   const { n, k } = quorum(membership);
   const closed = state.stage !== "leading" && readOnlyBy(config, state) !== null;
-  const activity = closed
-    ? "Read-only, leading"
-    : state.stage === "leading"
-    ? "Leading"
-    : "Promoting MySQL for";
+  const stage = state.stage === "leading" ? "Leading" : "Promoting MySQL for";
+  const activity = closed ? "Read-only, leading" : stage;
   const reachable = answering(config, state);
   const summary = `${activity} term ${term}, ${reachable.length + 1} of ${n} voters reachable`;
   if (closed || state.server.health !== "blocked") return summary;
@@ -134,12 +131,14 @@ function lastHeartbeatAt(config: Config, state: Leader): Millis {
 /** Formats a state for scenario files. */
 export function describeState(config: Config, state: State): string {
   const { term, votedFor } = state.durable;
-  const where = state.role === "leader"
-    ? ` ${state.stage}`
-    : state.role === "candidate"
-    ? ` ${state.phase}`
-    : "";
-  return `${state.role}${where} term=${term} voted=${votedFor ?? "-"} (${describe(config, state)})`;
+  const role = describeRole(state);
+  return `${role} term=${term} voted=${votedFor ?? "-"} (${describe(config, state)})`;
+}
+
+function describeRole(state: State): string {
+  if (state.role === "leader") return `leader ${state.stage}`;
+  if (state.role === "candidate") return `candidate ${state.phase}`;
+  return state.role;
 }
 
 /** Formats an event as one line. */

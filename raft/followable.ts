@@ -3,7 +3,14 @@
  * Detects a primary from which too few replicas can replicate, while another node could lead.
  */
 import type { Leader } from "./state.ts";
-import { type Config, EMPTY_POSITION, type Millis, type NodeId, type Position } from "./types.ts";
+import {
+  type Config,
+  EMPTY_POSITION,
+  type Membership,
+  type Millis,
+  type NodeId,
+  type Position,
+} from "./types.ts";
 import { couldFinishInstead, mayHaveStalledReplicas } from "./downtime.ts";
 import { connected, hasAnswered, replicates, unreplicableSet } from "./peer_status.ts";
 import { ackers, memberOf, otherVoters, quorum, votesNeeded } from "./quorum.ts";
@@ -79,6 +86,14 @@ export function checkReplicasConnected(config: Config, state: Leader, at: Millis
   if (membership === null || state.server.health !== "blocked") {
     return { ...state, noReplicasSince: null };
   }
+  if (!isReplaceable(config, state, membership, at) && !otherCouldServe(config, state, at)) {
+    return { ...state, noReplicasSince: null };
+  }
+  return { ...state, noReplicasSince: state.noReplicasSince ?? at };
+}
+
+/** Whether a voter could take over from this leader, whose commits are blocked. */
+function isReplaceable(config: Config, state: Leader, membership: Membership, at: Millis): boolean {
   const unconnected = otherVoters(membership, config.id).filter((id) =>
     state.replies[id] !== undefined && !replicates(config, state, id) &&
     hasAnswered(config, state, { id, at })
@@ -87,19 +102,15 @@ export function checkReplicasConnected(config: Config, state: Leader, at: Millis
     state.replies[id]?.ineligible === null && unreplicableSet(config, state, id) === EMPTY_POSITION
   );
   const { q, k } = quorum(membership);
+  if (unconnected.length >= q) return able.length > 0 || couldElect(config, state, unconnected);
+  if (connected(config, state, at).length < k) {
+    return couldFinishInstead(config, state, { ids: able, at });
+  }
   const eligible = otherVoters(membership, config.id).filter((id) =>
     state.replies[id]?.ineligible === null
   );
-  const replaceable = unconnected.length >= q
-    ? able.length > 0 || couldElect(config, state, unconnected)
-    : connected(config, state, at).length < k
-    ? couldFinishInstead(config, state, { ids: able, at })
-    : mayHaveStalledReplicas(config, state, at) &&
-      couldFinishInstead(config, state, { ids: eligible, at });
-  if (!replaceable && !otherCouldServe(config, state, at)) {
-    return { ...state, noReplicasSince: null };
-  }
-  return { ...state, noReplicasSince: state.noReplicasSince ?? at };
+  return mayHaveStalledReplicas(config, state, at) &&
+    couldFinishInstead(config, state, { ids: eligible, at });
 }
 
 /**

@@ -121,13 +121,7 @@ export function onTransferGrant(
   },
 ): Step {
   const { grant, from, request, at } = asked;
-  const { durable } = state;
-  const followed = durable.lastLeader?.id === from && durable.lastLeader.term === grant.term;
-  const reason: Reason | null = durable.term !== grant.term
-    ? { name: "consent_outdated", term: durable.term, consentTerm: grant.term }
-    : followed || isUnrewound(config, state)
-    ? null
-    : { name: "not_following", node: from, term: grant.term };
+  const reason = grantRefusal(config, state, grant, from);
   const replied = request === null
     ? []
     : [{ kind: "reply", request, message: verdict(state, reason) } as const];
@@ -142,6 +136,19 @@ export function onTransferGrant(
     votes: grant.vote === null ? {} : { [from]: grant.vote },
   });
   return [next, [...replied, ...effects]];
+}
+
+function grantRefusal(
+  config: Config,
+  state: Follower,
+  grant: TransferGrant,
+  from: NodeId,
+): Reason | null {
+  const { term, lastLeader } = state.durable;
+  if (term !== grant.term) return { name: "consent_outdated", term, consentTerm: grant.term };
+  const followed = lastLeader?.id === from && lastLeader.term === grant.term;
+  if (followed || isUnrewound(config, state)) return null;
+  return { name: "not_following", node: from, term: grant.term };
 }
 
 // Answers the requests that had to wait until the replication receiver was stopped.

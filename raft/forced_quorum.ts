@@ -42,6 +42,7 @@ export function inventory(config: Config, state: State, at: Millis): InventoryRe
   const blocked = state.server.health === "blocked";
   const server = blocked ? { ...state.server, health: "alive" as const } : state.server;
   const follows = state.role === "follower" && liveLeader(config, state, at) !== null;
+  const followed = follows ? state.leader?.id ?? null : null;
   const alive = config.witness || server.health === "alive";
   const votes = alive && voterRefusal(config, durable) === null;
   const hasVote = memberOf(durable.membership, config.id)?.kind === "voter";
@@ -50,7 +51,7 @@ export function inventory(config: Config, state: State, at: Millis): InventoryRe
     kind: "inventoryReply",
     term: durable.term,
     membership: durable.membership,
-    leader: state.role === "leader" ? config.id : follows ? state.leader?.id ?? null : null,
+    leader: state.role === "leader" ? config.id : followed,
     leaderSilentMs: leaderHeardAt === null ? null : Math.round(at - leaderHeardAt),
     lastLeader: durable.lastLeader,
     checked: durable.checked,
@@ -131,12 +132,13 @@ export function assess(
   const leader = [...replies.values()].map((reply) => reply.leader)
     .find((node) => node !== null && (commits || node !== id)) ?? null;
   const lasting = electableAmong(config, stable).filter((node) => electable.includes(node));
-  const refused: Reason | null = leader !== null
-    ? { name: "cluster_led", node: leader }
-    : commits && lasting.length > 0
-    ? { name: "election_possible", nodes: lasting }
-    : survivorRefusal(config, id, only((_, node) => !excluded.includes(node)));
-  return { membership, unreachable, excluded, electable: waits ? [] : electable, refused };
+  const assessment = { membership, unreachable, excluded, electable: waits ? [] : electable };
+  if (leader !== null) return { ...assessment, refused: { name: "cluster_led", node: leader } };
+  if (commits && lasting.length > 0) {
+    return { ...assessment, refused: { name: "election_possible", nodes: lasting } };
+  }
+  const survivors = only((_, node) => !excluded.includes(node));
+  return { ...assessment, refused: survivorRefusal(config, id, survivors) };
 }
 
 /** With a witness, the survivors may elect a leader that can never get its acknowledgements. */
@@ -344,23 +346,12 @@ export function onForcedQuorum(
     readonly at: Millis;
   },
 ): Step {
-  const { message: { membership, before }, from, request, at } = asked;
+  const { message: { membership }, from, request, at } = asked;
   const { durable, server } = state;
   const answer = (next: State, refused: Reason | null) =>
     request === null ? [] : [{ kind: "reply", request, message: verdict(next, refused) } as const];
-  const mine = durable.membership;
   const term = membership.term ?? 0;
-  // An excluded member stores the list too, so that it votes no more under the old one.
-  const isEvicted = wasEvicted(membership, config.id);
-  const refused: Reason | null = term <= durable.term
-    ? { name: "term_passed", term: durable.term }
-    : mine !== null && isNewer(mine, before)
-    ? { name: "candidate_list_outdated", epoch: mine.epoch }
-    : memberOf(membership, config.id)?.member !== durable.member && !isEvicted
-    ? { name: "no_member" }
-    : state.role === "leader" || state.leader?.id === from
-    ? null
-    : liveLeader(config, state, at);
+  const refused = overrideRefusal(config, state, asked);
   if (refused !== null) return [state, answer(state, refused)];
   // Promised transactions that the server no longer has are given up too.
   const promised = server.health === "alive" ? server.position : durable.promised;
@@ -375,6 +366,27 @@ export function onForcedQuorum(
   const known = { leader: null, ballot: null, why: null };
   const after: Follower = { ...state, ...known, durable: next, seed, electionAt };
   return [after, [persisting(next), ...answer(after, null)]];
+}
+
+/** Why this node does not store the forced member list, or null. */
+function overrideRefusal(
+  config: Config,
+  state: Follower | Leader,
+  asked: { readonly from: NodeId; readonly message: OverrideRequest; readonly at: Millis },
+): Reason | null {
+  const { message: { membership, before }, from, at } = asked;
+  const { term, member, membership: mine } = state.durable;
+  if ((membership.term ?? 0) <= term) return { name: "term_passed", term };
+  if (mine !== null && isNewer(mine, before)) {
+    return { name: "candidate_list_outdated", epoch: mine.epoch };
+  }
+  // An excluded member stores the list too, so that it votes no more under the old one.
+  const isEvicted = wasEvicted(membership, config.id);
+  if (memberOf(membership, config.id)?.member !== member && !isEvicted) {
+    return { name: "no_member" };
+  }
+  if (state.role === "leader" || state.leader?.id === from) return null;
+  return liveLeader(config, state, at);
 }
 
 /** A member other than `id` that could be promoted. */

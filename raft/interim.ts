@@ -34,9 +34,8 @@ export function interim(
   const [answered, answers] = finishRequest(next, { kind: "campaign", refused: reason });
   const [settled, more] = finishRequest(answered, { kind: "disable", refused: again });
   const [after, effects] = transferFromInterim(config, settled, at);
-  const message = `elected for term ${state.durable.term} as an interim leader: ${
-    reasonMessage(reason)
-  }`;
+  const why = reasonMessage(reason);
+  const message = `elected for term ${state.durable.term} as an interim leader: ${why}`;
   return [after, [
     ...heartbeats(config, next, at),
     { kind: "log", message },

@@ -91,12 +91,12 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   successor_sooner: ({ node }) =>
     `the applier is still busy, and ${node} has all transactions and can be writable sooner`,
   successor_backlog: ({ node }) => `a failover would wait for the applier of ${node}`,
-  successor_missing: ({ cause, request }) =>
-    `${
-      request === "leave"
-        ? "a stop was requested and no switchover was possible"
-        : "the node is the leader and no other node can take over"
-    }: ${reasonMessage(cause)}`,
+  successor_missing: ({ cause, request }) => {
+    const situation = request === "leave"
+      ? "a stop was requested and no switchover was possible"
+      : "the node is the leader and no other node can take over";
+    return `${situation}: ${reasonMessage(cause)}`;
+  },
   leader_resigned: ({ cause }) => `the leader resigned: ${reasonMessage(cause)}`,
   later_term: ({ node, term }) => `${node} is in term ${term}`,
   later_leader: ({ node, term }) => `${node} is the leader of term ${term}`,
@@ -224,15 +224,14 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   successor_not_in_step: ({ node }) =>
     `${node} has not yet received the leader's entire binary log`,
   primary_inaccessible: ({ cause }) =>
-    `the primary's agent cannot connect to its MySQL, which a switchover needs: ${
-      reasonMessage(cause)
-    }`,
+    "the primary's agent cannot connect to its MySQL, which a switchover needs: " +
+    reasonMessage(cause),
 
   change_pending: ({ node }) => `the membership change for ${node} is still in progress`,
-  change_waiting: ({ node, acknowledgements }) =>
-    `the membership change for ${node} is waiting for ${
-      counted(acknowledgements, "semi-sync replica")
-    } to connect`,
+  change_waiting: ({ node, acknowledgements }) => {
+    const replicas = counted(acknowledgements, "semi-sync replica");
+    return `the membership change for ${node} is waiting for ${replicas} to connect`;
+  },
   change_failed: ({ node, cause }) =>
     `the membership change for ${node} failed and will be retried: ${reasonMessage(cause)}`,
   access_failed: ({ cause }) => reasonMessage(cause),

@@ -60,9 +60,8 @@ export function quorumRefusal(
   // If the voters are unknown, all released members but one may have been idle.
   const { q } = quorumOf(voters?.length ?? remaining.length + 1);
   if (remaining.length < q) return null;
-  return `${
-    remaining.join(", ")
-  } may still be in the cluster, with enough votes to elect a primary`;
+  const names = remaining.join(", ");
+  return `${names} may still be in the cluster, with enough votes to elect a primary`;
 }
 
 /**

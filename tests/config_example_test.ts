@@ -95,9 +95,8 @@ function keysOf(name: string): readonly Setting[] {
 
 function exampleEntry(setting: Setting): string {
   const { name, doc, fallback, example } = setting;
-  return `${comment(doc)}${fallback === null ? "#" : ""}${name} = ${
-    formatValue(example, setting)
-  }\n`;
+  const value = formatValue(example, setting);
+  return `${comment(doc)}${fallback === null ? "#" : ""}${name} = ${value}\n`;
 }
 
 function comment(text: string): string {

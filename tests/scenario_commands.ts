@@ -414,11 +414,8 @@ function toAnswer(
     case "preVoteReply":
       return { kind: "preVoteReply", term, refused, termOfVoter, ...recordOf(words) };
     case "voteReply": {
-      const granted = refused !== null
-        ? "no"
-        : words.given.has("conditional")
-        ? "conditional"
-        : "yes";
+      const consent = words.given.has("conditional") ? "conditional" : "yes";
+      const granted = refused === null ? consent : "no";
       const canTakeOver = words.given.has("canTakeOver");
       const leaderSilentMs = words.given.has("silence") ? number(words, "silence", 0) : null;
       const told = { term, granted, refused, termOfVoter, position, leaderSilentMs } as const;

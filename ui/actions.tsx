@@ -72,13 +72,7 @@ function ActionDialog(
           />
         ))}
         <div aria-live="polite">
-          {result === "running"
-            ? <p>Running…</p>
-            : result !== null
-            ? <Report outcome={result} passed="Done" failed="Failed" />
-            : dryRun === null
-            ? <p>Running the dry run…</p>
-            : <Report outcome={dryRun} passed="Dry run passed" failed="Dry run failed" />}
+          <Progress dryRun={dryRun} result={result} />
         </div>
         <div class="row end">
           <button type="button" onClick={() => dialog.current?.close()}>
@@ -93,6 +87,15 @@ function ActionDialog(
       </div>
     </dialog>
   );
+}
+
+function Progress(
+  { dryRun, result }: { dryRun: Outcome | null; result: Outcome | "running" | null },
+) {
+  if (result === "running") return <p>Running…</p>;
+  if (result !== null) return <Report outcome={result} passed="Done" failed="Failed" />;
+  if (dryRun === null) return <p>Running the dry run…</p>;
+  return <Report outcome={dryRun} passed="Dry run passed" failed="Dry run failed" />;
 }
 
 function useAction({ path, fields, body }: Action) {

@@ -72,10 +72,8 @@ function Status(
             { "Last MySQL error": <pre>{status.mysql.lastError}</pre> }),
           ...(status && {
             MySQL: [status.mysql.endpoint, status.mysql.version].filter(Boolean).join(", version "),
-            Agent:
-              `xenon ${status.agentVersion}, ${status.role.toLowerCase()} in term ${status.term}, up ${
-                duration(status.uptimeSeconds * 1_000)
-              }`,
+            Agent: `xenon ${status.agentVersion}, ${status.role.toLowerCase()} ` +
+              `in term ${status.term}, up ${duration(status.uptimeSeconds * 1_000)}`,
           }),
         }}
       />

@@ -42,11 +42,7 @@ function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
       />
       <Fact
         label="Failure tolerance"
-        value={tolerance === null
-          ? "Unknown"
-          : failures === 0
-          ? <State tone="warn">None left</State>
-          : `${failures} ${failures === 1 ? "failure" : "failures"}`}
+        value={tolerance === null ? "Unknown" : toleratedFailures(failures)}
         note="For a failover without data loss"
       />
       <Fact
@@ -58,6 +54,11 @@ function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
       <Verification last={cluster.verification} />
     </dl>
   );
+}
+
+function toleratedFailures(count: number) {
+  if (count === 0) return <State tone="warn">None left</State>;
+  return `${count} ${count === 1 ? "failure" : "failures"}`;
 }
 
 function AutomaticFailover({ cluster }: { readonly cluster: ClusterDocument }) {

@@ -33,7 +33,8 @@ export function bannerOf(
   const { verdict: { name, message }, warnings, pause, upstream, tolerance } = cluster;
   const [tone, title] = verdicts[name];
   if (name !== "writes_open" && name !== "read_only") return { tone, title, lines: [message] };
-  const state = upstream ? "Standby" : name === "read_only" ? title : "Writable";
+  const access = name === "read_only" ? title : "Writable";
+  const state = upstream ? "Standby" : access;
   const problems = cluster.members.flatMap(problemOf);
   // The leader counts a silent voter until a timeout, so the members' own ratings replace its count.
   const lines = problems.length === 0

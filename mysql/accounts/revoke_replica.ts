@@ -88,10 +88,9 @@ export function stillShared(facts: {
   const own =
     sessions.filter((session) => session.acknowledges && stay.includes(session.user)).length;
   if (own >= k) return null;
-  return `writes need ${
-    plural(k, "acknowledgement")
-  }, but only ${own} of the remaining voters use their own replication ` +
-    `account, and the others use "${user}": upgrade xenon on all of them`;
+  const needed = plural(k, "acknowledgement");
+  return `writes need ${needed}, but only ${own} of the remaining voters use their own ` +
+    `replication account, and the others use "${user}": upgrade xenon on all of them`;
 }
 
 async function endSessions(parts: RevokeParts, accounts: readonly string[]): Promise<void> {

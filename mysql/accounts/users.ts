@@ -128,11 +128,9 @@ export function parsePrivileges(text: string): readonly string[] {
   );
   const unknown = words.filter((word) => !normalPrivileges.includes(word));
   if (unknown.length > 0) {
+    const quoted = unknown.map((word) => `"${word.slice(0, 40)}"`).join(", ");
     throw new SyntaxError(
-      `Cannot grant ${
-        unknown.map((word) => `"${word.slice(0, 40)}"`).join(", ")
-      }: the privileges ` +
-        `are ${normalPrivileges.join(", ")}`,
+      `Cannot grant ${quoted}: the privileges are ${normalPrivileges.join(", ")}`,
     );
   }
   return [...new Set(words)];

@@ -16,7 +16,7 @@ const requestSql = {
 };
 const fileName = "xenon_buffer_pool";
 const oldBlocks = "innodb_old_blocks_pct";
-/** Each is one below its maximum, which could not be told from a change by the operator. */
+// Both percentages are one below the maximum, which could not be told from an operator's change.
 const oldBlocksPercent = 94;
 const dumpPercentMax = 99;
 /** A change of innodb_old_blocks_pct holds global locks while it moves pages between sublists. */

@@ -100,7 +100,7 @@ export function withoutPages(bits: Uint8Array, other: Uint8Array | undefined): U
 
 export function pagesOf(key: number, bits: Uint8Array): number[] {
   const first = firstPageOf(key);
-  const pages = [] as number[];
+  const pages: number[] = [];
   for (let at = 0; at < bits.length * 8; at++) {
     if (bits[at >> 3]! >> at % 8 & 1) pages.push(first + at);
   }

@@ -113,17 +113,20 @@ export class TransactionSummary {
    */
   result(engines: ReadonlyMap<string, string>): Classified {
     if (this.#open || this.#events === 0) this.incomplete();
-    const tables = [...this.#tables];
-    const emptied = this.#kinds.has("memory");
-    const dropped = this.#commented ? "MEMORY" : "";
-    const inMemory = tables.every((table) => (engines.get(table) ?? dropped) === "MEMORY");
-    const data = this.#kinds.has("data") || (emptied && !inMemory);
     return {
-      kind: data ? "data" : emptied ? "memory" : "harmless",
-      tables,
+      kind: this.#classify(engines),
+      tables: [...this.#tables],
       scope: this.#scope,
       statement: shortened([...this.#statements].join("; ")) || "(empty transaction)",
     };
+  }
+
+  #classify(engines: ReadonlyMap<string, string>): ErrantClass {
+    if (this.#kinds.has("data")) return "data";
+    if (!this.#kinds.has("memory")) return "harmless";
+    const dropped = this.#commented ? "MEMORY" : "";
+    const isInMemory = (table: string) => (engines.get(table) ?? dropped) === "MEMORY";
+    return [...this.#tables].every(isInMemory) ? "memory" : "data";
   }
 
   #query(info: string): void {

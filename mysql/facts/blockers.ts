@@ -56,15 +56,14 @@ export async function largeTransaction(
   const row = large ?? definition;
   if (row === undefined) return null;
   const who = `${text(row, "user", "")}@${text(row, "host", "")}`;
-  const what = large === undefined
-    ? `a DDL statement of ${who} has run for ${
-      integer(row, "seconds")
-    } s, and writes would be blocked until it ends`
-    : `a transaction of ${who} has changed ${
-      plural(integer(row, "changed"), "row")
-    } and is still open, ` +
-      "and writes would be blocked while the new primary applies them";
-  return `${what}: wait for it to finish, or run KILL ${integer(row, "id")}`;
+  const advice = `wait for it to finish, or run KILL ${integer(row, "id")}`;
+  if (large === undefined) {
+    return `a DDL statement of ${who} has run for ${integer(row, "seconds")} s, ` +
+      `and writes would be blocked until it ends: ${advice}`;
+  }
+  const changed = plural(integer(row, "changed"), "row");
+  return `a transaction of ${who} has changed ${changed} and is still open, ` +
+    `and writes would be blocked while the new primary applies them: ${advice}`;
 }
 
 /** An application that locks tables only briefly does not prevent a switchover. */

@@ -16,11 +16,12 @@ export interface Lock {
 }
 
 export function describeLocks(locks: readonly Lock[]): string {
-  return [...Map.groupBy(locks, ({ id }) => id)].slice(0, namedMax).map(([id, own]) =>
-    `${id === 0 ? "an unknown session" : `session ${id} (${own[0]?.account})`} holds ${
-      [...new Set(own.map(({ what }) => what))].slice(0, namedMax).join(", ")
-    }`
-  ).join(" and ").replace(/\p{Cc}/gu, "?");
+  const sessions = [...Map.groupBy(locks, ({ id }) => id)].slice(0, namedMax);
+  return sessions.map(([id, own]) => {
+    const holder = id === 0 ? "an unknown session" : `session ${id} (${own[0]?.account})`;
+    const held = [...new Set(own.map(({ what }) => what))].slice(0, namedMax);
+    return `${holder} holds ${held.join(", ")}`;
+  }).join(" and ").replace(/\p{Cc}/gu, "?");
 }
 
 /** The remedy, and its statements. */

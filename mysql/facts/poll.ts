@@ -288,8 +288,10 @@ function filtersOf(settings: Row, channels: readonly Row[], binaryLog: Row | und
 
 function semiSyncOf(version: Version, names: ReadonlyMap<string, string>) {
   const has = (word: string) => names.has(`rpl_semi_sync_${word}_enabled`);
-  const namesOf = (older: string, newer: string): SemiSyncNames | undefined =>
-    has(older) ? "master" : has(newer) ? "source" : undefined;
+  const namesOf = (older: string, newer: string): SemiSyncNames | undefined => {
+    if (has(older)) return "master";
+    return has(newer) ? "source" : undefined;
+  };
   const ofSource = namesOf("master", "source");
   const ofReplica = namesOf("slave", "replica");
   const dialect = dialectOf(version, ofSource ?? ofReplica, ofReplica ?? ofSource);

@@ -100,16 +100,15 @@ async function restoreSettings(
     const kind = databaseCauseOf(error)?.kind;
     const isAnswer = kind === "sql" || kind === "timeout";
     if (signal.aborted || !isAnswer || !commitsWithoutAcks(facts, goal.k)) throw error;
-    const corrected = `Fencing the primary because it commits without replica acknowledgements: ${
-      messageOf(error)
-    }`;
+    const failure = messageOf(error);
+    const corrected =
+      `Fencing the primary because it commits without replica acknowledgements: ${failure}`;
     return unsettled({ corrected, mustFence: true });
   }
   const all = plan.statements.map(({ what }) => what).join(", ");
+  const advice = adviceFor(facts, goal);
   return unsettled({
-    corrected: `Reverted an external change to the primary's settings: ${all}; ${
-      adviceFor(facts, goal)
-    }`,
+    corrected: `Reverted an external change to the primary's settings: ${all}; ${advice}`,
   });
 }
 

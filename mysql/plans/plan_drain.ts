@@ -130,8 +130,9 @@ function verbAfterWith(sql: string): string {
 const sessionColumns = "t.PROCESSLIST_ID AS Id, t.PROCESSLIST_USER AS User, " +
   "t.PROCESSLIST_HOST AS Host, t.PROCESSLIST_COMMAND AS Command";
 
-/** Limits on the characters read: of all statements together, and of each in performance_schema. */
+/** The limit on the characters read of all statements together. */
 const textsMax = 2 ** 21;
+/** The limit on the characters read of each statement in performance_schema. */
 const prefixMax = 256;
 
 /** The threads, with the matching rows of another table as `x`. */

@@ -10,6 +10,7 @@ import {
 /** In the order in which a server passes through them. */
 export const gtidModes = ["OFF", "OFF_PERMISSIVE", "ON_PERMISSIVE", "ON"] as const;
 const consistencies = ["OFF", "WARN", "ON"] as const;
+const consistencyOfStep = { warn: "WARN", enforce: "ON" } as const;
 
 export const gtidSteps = ["warn", "enforce", "OFF_PERMISSIVE", "ON_PERMISSIVE", "ON"] as const;
 export type GtidStep = typeof gtidSteps[number];
@@ -24,7 +25,7 @@ export function gtidStep(
 ): readonly ServerChange[] {
   const isMode = step !== "warn" && step !== "enforce";
   const name = isMode ? "gtid_mode" : "enforce_gtid_consistency";
-  const value = isMode ? step : step === "warn" ? "WARN" : "ON";
+  const value = isMode ? step : consistencyOfStep[step];
   const order: readonly string[] = isMode ? gtidModes : consistencies;
   const ahead = order.indexOf(isMode ? state.gtidMode : state.enforceGtidConsistency) -
     order.indexOf(value);

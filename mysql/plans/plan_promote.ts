@@ -74,9 +74,11 @@ export function planPromote(facts: ServerFacts, goal: PromoteGoal): Plan {
   }
   const reasons = [...whyIneligible(facts, "stand"), ...keptOffline(facts, goal)];
   if (reasons.length > 0) return refuse(reasons.join("; "));
-  return planStopReceiver(facts) ?? applyReceived(facts) ?? prepare(facts, goal) ??
-    verifySafe(facts, goal) ??
-    (!marked ? mark(facts, goal, marker) : goal.staysReadOnly ? run() : makeWritable(facts, goal));
+  const preparation = planStopReceiver(facts) ?? applyReceived(facts) ?? prepare(facts, goal) ??
+    verifySafe(facts, goal);
+  if (preparation) return preparation;
+  if (!marked) return mark(facts, goal, marker);
+  return goal.staysReadOnly ? run() : makeWritable(facts, goal);
 }
 
 export const flushBinaryLogs = "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS";
@@ -106,10 +108,9 @@ export function rotateBinaryLog(facts: ServerFacts, k: number): readonly Stateme
  */
 function keptOffline({ offlineMode }: ServerFacts, { k, xaPending }: PromoteGoal): string[] {
   if (!offlineMode || xaPending === 0 || k === 0) return [];
+  const pending = plural(xaPending, "prepared XA transaction");
   return [
-    `offline_mode is ON because of ${
-      plural(xaPending, "prepared XA transaction")
-    }, which clients ` +
+    `offline_mode is ON because of ${pending}, which clients ` +
     "could commit before the term marker, and it also keeps replicas out: run XA COMMIT or " +
     "XA ROLLBACK on this server for each transaction in XA RECOVER",
   ];

@@ -203,12 +203,10 @@ function uninstallPlugins({ state, startup }: ReleaseFacts): readonly ServerChan
 }
 
 function dialectFor({ state, startup }: Omit<ReleaseFacts, "accounts">): Dialect {
-  const namesOf = (pluginState: SemiSyncReplicaState | null) =>
-    pluginState === null
-      ? undefined
-      : /_(master|slave)$/.test(pluginState.plugin)
-      ? "master"
-      : "source";
+  const namesOf = (pluginState: SemiSyncReplicaState | null) => {
+    if (pluginState === null) return undefined;
+    return /_(master|slave)$/.test(pluginState.plugin) ? "master" : "source";
+  };
   return dialectOf(startup.version, namesOf(state.semiSyncSource), namesOf(state.semiSyncReplica));
 }
 

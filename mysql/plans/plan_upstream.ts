@@ -67,11 +67,11 @@ export function applyRelayFile(facts: ServerFacts, name: string): readonly State
   ];
 }
 
+const quotedServiceTables = serviceTables.map(quoteString).join(",");
+
 /** A dump does not have these tables. The applier must be stopped. */
 export const ignoreServiceTables: Statement = onChannel(
-  `CHANGE REPLICATION FILTER REPLICATE_WILD_IGNORE_TABLE = (${
-    serviceTables.map(quoteString)
-  }) FOR CHANNEL ''`,
+  `CHANGE REPLICATION FILTER REPLICATE_WILD_IGNORE_TABLE = (${quotedServiceTables}) FOR CHANNEL ''`,
   "ignore the tables of managed services",
 );
 

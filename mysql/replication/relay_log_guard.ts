@@ -94,9 +94,8 @@ async function readChannel(query: Query, channel: string) {
       "receiver.SERVICE_STATE = 'OFF' AND applier.SERVICE_STATE = 'OFF' AS stopped " +
       "FROM performance_schema.replication_connection_status AS receiver " +
       "JOIN performance_schema.replication_applier_status AS applier " +
-      `ON applier.CHANNEL_NAME = receiver.CHANNEL_NAME WHERE receiver.CHANNEL_NAME = ${
-        quoteString(channel)
-      }`,
+      "ON applier.CHANNEL_NAME = receiver.CHANNEL_NAME " +
+      `WHERE receiver.CHANNEL_NAME = ${quoteString(channel)}`,
   );
   return {
     uuid: text(row, "uuid", ""),

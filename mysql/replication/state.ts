@@ -140,9 +140,8 @@ const announced = (...names: readonly string[]) =>
   "(SELECT MAX(CONVERT(variable.VARIABLE_VALUE USING utf8mb4)) " +
   "FROM performance_schema.user_variables_by_thread AS variable " +
   "JOIN performance_schema.threads AS thread ON thread.THREAD_ID = variable.THREAD_ID " +
-  `WHERE thread.PROCESSLIST_ID = session.ID AND variable.VARIABLE_NAME IN ('${
-    names.join("', '")
-  }'))`;
+  "WHERE thread.PROCESSLIST_ID = session.ID " +
+  `AND variable.VARIABLE_NAME IN ('${names.join("', '")}'))`;
 
 const readersQuery = "SELECT session.ID AS id, session.HOST AS host, session.USER AS user, " +
   `session.COMMAND AS command, ${announced("replica_uuid", "slave_uuid")} AS uuid, ` +

@@ -242,10 +242,9 @@ export class MysqlServer {
     }
     this.kill(process);
     if (!await this.waitGone(process, exitMsMax)) {
+      const seconds = exitMsMax / 1_000;
       throw new Error(
-        `Cannot stop mysqld ${process.pid}: it did not exit within ${
-          exitMsMax / 1_000
-        } s of SIGKILL` +
+        `Cannot stop mysqld ${process.pid}: it did not exit within ${seconds} s of SIGKILL` +
           ` and is probably blocked on I/O; check its disk (state: "${checkProcess(process)}")`,
       );
     }

@@ -166,10 +166,9 @@ function addressInUse(answer: IdentityResult): string | null {
 }
 
 function mismatchMessage(runs: string, written: string): string {
-  return `the server that last responded uses the data directory ${
-    JSON.stringify(runs)
-  }, but the option file specifies ` +
-    `${JSON.stringify(written)}: correct mysql.defaults-file or its datadir`;
+  return `the server that last responded uses the data directory ${JSON.stringify(runs)}, ` +
+    `but the option file specifies ${JSON.stringify(written)}: ` +
+    "correct mysql.defaults-file or its datadir";
 }
 
 /**

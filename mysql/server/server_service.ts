@@ -65,11 +65,10 @@ export function autoStartWarning(
     ...restart === "" ? [] : [`Restart=${restart}`],
     ...enabled ? ["at every boot"] : [],
   ];
+  const dropIn = dropInPath(service);
   const remedy = [
     ...restart === "" ? [] : [
-      `write "[Service]" and "Restart=no" into ${
-        dropInPath(service)
-      }, run "systemctl daemon-reload"`,
+      `write "[Service]" and "Restart=no" into ${dropIn}, run "systemctl daemon-reload"`,
     ],
     ...enabled ? [`run "systemctl disable ${unit}"`] : [],
   ];

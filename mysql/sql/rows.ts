@@ -68,5 +68,6 @@ export function enumValue<T>(row: Row, name: string, known: Readonly<Record<stri
 }
 
 function kindOf(value: unknown): string {
-  return value === null ? "NULL" : value === undefined ? "no such column" : typeof value;
+  if (value === null) return "NULL";
+  return value === undefined ? "no such column" : typeof value;
 }

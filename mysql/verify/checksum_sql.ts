@@ -36,9 +36,8 @@ export const smallRowsMax = 2_000;
 
 /** Stops one row beyond `smallRowsMax`, because MySQL's estimate of the size may be outdated. */
 export function smallChecksumQuery(table: Table): string {
-  return `SELECT COUNT(*) AS count, IFNULL(SUM(part), 0) AS sum FROM (SELECT ${
-    rowSum(table)
-  } AS part ` +
+  const part = rowSum(table);
+  return `SELECT COUNT(*) AS count, IFNULL(SUM(part), 0) AS sum FROM (SELECT ${part} AS part ` +
     `${fromRange(table, wholeTable)} LIMIT ${smallRowsMax + 1}) AS small`;
 }
 
@@ -73,23 +72,21 @@ export function describeRange(key: readonly Column[], range: KeyRange): string {
 
 /** Always a number, or empty for NULL, so no value can contain the separator or be too long. */
 function columnValue({ name, type, nullable }: Column): string {
-  const column = quoteIdentifier(name);
-  // A FLOAT is printed with only six digits unless it is converted to DOUBLE.
-  const value = /^(float|double)/.test(type)
-    ? `CRC32(${column} + 0e0)`
-    : type.startsWith("vector")
-    ? `CRC32(HEX(${column}))`
-    : exactNumber.test(type)
-    ? column
-    : `CRC32(${column})`;
+  const value = asNumber(quoteIdentifier(name), type);
   return nullable ? `IFNULL(${value}, '')` : value;
+}
+
+function asNumber(column: string, type: string): string {
+  // A FLOAT is printed with only six digits unless it is converted to DOUBLE.
+  if (/^(float|double)/.test(type)) return `CRC32(${column} + 0e0)`;
+  if (type.startsWith("vector")) return `CRC32(HEX(${column}))`;
+  return exactNumber.test(type) ? column : `CRC32(${column})`;
 }
 
 function fromRange(table: Table, range: KeyRange): string {
   const index = table.index === "" ? "" : ` FORCE INDEX (${quoteIdentifier(table.index)})`;
-  return `FROM ${quoteTable(table)}${index} WHERE ${
-    condition(table.key, range, literal) || "TRUE"
-  }`;
+  const where = condition(table.key, range, literal) || "TRUE";
+  return `FROM ${quoteTable(table)}${index} WHERE ${where}`;
 }
 
 /** MySQL uses no index for `(a, b) > (1, 2)`, so the comparison is written out. */

@@ -135,7 +135,8 @@ export async function compareChecksums(
   const reader = await TableReader.open(connection);
   await reader.startSnapshot();
   await reader.query("SAVEPOINT unlocked");
-  const [lines, skipped]: [string[], string[]] = [[], []];
+  const lines: string[] = [];
+  const skipped: string[] = [];
   let compared = 0;
   for await (const line of linesOf(path)) {
     const { checksum, ...expected }: Recorded = JSON.parse(line);

@@ -52,7 +52,8 @@ export class Stage {
       isPackageUpgrading: () => Promise.resolve(this.upgrading),
       checkProcess: () => {
         this.glances++;
-        return !this.runs ? "dead" : this.frozen ? "stopped" : "running";
+        if (!this.runs) return "dead";
+        return this.frozen ? "stopped" : "running";
       },
       start: () => {
         this.done.push("start");

@@ -109,10 +109,9 @@ export class S3Mock implements AsyncDisposable {
       return `<Contents><Key>${key}</Key><Size>${content.length}</Size>` +
         `<LastModified>${new Date(modifiedAt).toISOString()}</LastModified></Contents>`;
     });
+    const isTruncated = page.length === pageSize;
     return new Response(
-      `<ListBucketResult>${entries.join("")}<IsTruncated>${
-        page.length === pageSize
-      }</IsTruncated>` +
+      `<ListBucketResult>${entries.join("")}<IsTruncated>${isTruncated}</IsTruncated>` +
         `<NextContinuationToken>${page.at(-1)}</NextContinuationToken></ListBucketResult>`,
     );
   }

@@ -45,11 +45,12 @@ export async function startCluster(
   const serverLines = [...profileLines(profile ?? {}), ...given.serverLines ?? []];
   const template = await dataTemplate(profile ?? {}, { mysqld, cacheDirectory });
   const options = { cacheDirectory, program, template, ...given, mysqld, serverLines };
-  const cluster = hosts === "loopback"
-    ? loopbackCluster(options)
-    : hosts === "namespace"
-    ? await NamespaceCluster.create(options, NamespaceNode)
-    : await NamespaceCluster.create({ ...options, ownDisks: true }, PackagedNode);
+  const create = () => {
+    if (hosts === "loopback") return loopbackCluster(options);
+    if (hosts === "namespace") return NamespaceCluster.create(options, NamespaceNode);
+    return NamespaceCluster.create({ ...options, ownDisks: true }, PackagedNode);
+  };
+  const cluster = await create();
   try {
     await (bootstrap ? cluster.start() : cluster.startServers());
     if (bootstrap && profile) await addProfile(cluster, profile, given.vip);

@@ -60,11 +60,10 @@ function totalsOf(all: readonly Outcome[]): string {
   const good = all.filter(({ abortReason }) => abortReason === null);
   const longest = (value: (outcome: Outcome) => number) =>
     (Math.max(0, ...good.map(value)) / 1_000).toFixed(1);
+  const twoCommitting = longest((one) => one.twoAcknowledgingMs);
   return `with ${good.reduce((sum, one) => sum + one.acknowledged, 0)} acknowledged writes. ` +
     `Servers killed by xenon: ${killedIn(good)}. ` +
-    `The longest overlaps were ${
-      longest((one) => one.twoAcknowledgingMs)
-    } s for two servers committing, ` +
+    `The longest overlaps were ${twoCommitting} s for two servers committing, ` +
     `${longest((one) => one.twoHoldersMs)} s for two virtual IPs, and ` +
     `${longest((one) => one.twoOpenMs)} s for two servers with \`read_only\` off.`;
 }

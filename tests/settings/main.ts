@@ -61,11 +61,8 @@ for (let seed = from; seed < from + seeds; seed++) {
 }
 
 const { wanted, missing } = coverage(catalog, results);
-print(
-  `${
-    wanted.length - missing.length
-  } of ${wanted.length} variables are covered in ${options.results}`,
-);
+const covered = wanted.length - missing.length;
+print(`${covered} of ${wanted.length} variables are covered in ${options.results}`);
 if (options.cover && missing.length > 0) {
   print(`Not covered: ${missing.join(" ")}`);
   Deno.exitCode = 1;

@@ -107,7 +107,7 @@ export async function runScenario(
   );
   const archives = chosen.some(([name]) => name === "backup" || name === "restore");
   let step = "start";
-  let found = { named: [], changed: [] } as Omit<Outcome, "failure">;
+  let found: Omit<Outcome, "failure"> = { named: [], changed: [] };
   const begin = (name: string) => report(step = name);
   try {
     using repository = new TemporaryDirectory();

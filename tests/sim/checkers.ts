@@ -342,11 +342,10 @@ export class Checkers implements Observer {
     if (!newest || term === null || term >= newest.term || !server.writable) return;
     const able = server.semiSyncClients;
     if (server.semiSync.on && able < server.semiSync.k) return;
+    const name = nameOf(server.index);
     throw new Violation(
       "oneAcknowledger",
-      `${
-        nameOf(server.index)
-      } of term ${term} can still acknowledge (${able} receivers) although ` +
+      `${name} of term ${term} can still acknowledge (${able} receivers) although ` +
         `${nameOf(newest.index)} opened term ${newest.term}`,
     );
   }

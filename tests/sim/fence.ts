@@ -233,12 +233,13 @@ export class SqlFence {
     const opens = server.opening > 0 && !flaws.fenceForgetsLate;
     const waitsForApplier = server.applierLocks && server.superPending;
     const request = { ...session(requestId), state: "Waiting for global read lock" };
+    const progress = server.superPending ? "pending" : "completed";
     return {
       requestId,
       applierBusy: waitsForApplier && !flaws.fenceAwaitsApplier,
       superReadOnly: server.superReadOnly || server.superPending,
       readOnly: server.readOnly,
-      request: !this.#requested ? "none" : server.superPending ? "pending" : "completed",
+      request: this.#requested ? progress : "none",
       sessions: [
         ...[...server.sessions].map(({ born }) => session(born)),
         ...server.rollsBack && !server.readOnly ? [session(rollbackId)] : [],

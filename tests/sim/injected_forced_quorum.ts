@@ -140,7 +140,8 @@ export const forcedFailoverBugs: readonly InjectedBug[] = [
  */
 function halfHeardLeader(random: Random): readonly Fault[] {
   const at = random.between(4000, 6000);
-  const [forMs, on] = [4000, null] as const;
+  const forMs = 4000;
+  const on = null;
   const apart = [0, 1, 2].flatMap((other) =>
     [[4, other], [other, 4]].map(([node = 0, other = 0]): Fault => ({
       kind: "cutOneWay",

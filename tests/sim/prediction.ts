@@ -131,7 +131,8 @@ function demandElection(cluster: SimCluster, predictions: Set<string>): void {
   if (winner !== null && writesAfterSettling(cluster) && plan?.electable.length === 0) {
     throw new Violation("predicted", `writes returned, although the dry run refused: ${message}`);
   }
-  predictions.add(winner ? "elected" : uncertain.length > 0 ? "uncertain" : "blocked");
+  if (winner) predictions.add("elected");
+  else predictions.add(uncertain.length > 0 ? "uncertain" : "blocked");
   if (uncertain.length > 0) followAdvice(cluster);
 }
 

@@ -17,7 +17,12 @@ import { PlainUpstream } from "./plain_upstream.ts";
 
 type Draw = (random: Random) => readonly Fault[];
 
-const [a, b, c, d, e] = [0, 1, 2, 3, 4] as const;
+// The indexes of the hosts.
+const a = 0;
+const b = 1;
+const c = 2;
+const d = 3;
+const e = 4;
 /** Longer than any run. */
 const forever = 3_600_000;
 

@@ -360,7 +360,8 @@ class Run {
     yield Math.min(afterMs, statementMsMax) + this.#delayMs();
     const failed = timesOut || server.ending;
     if (threads === undefined) return !failed;
-    this.#see({ kind: failed ? "unknown" : isStop ? "stopped" : "started", threads });
+    const outcome = isStop ? "stopped" : "started";
+    this.#see({ kind: failed ? "unknown" : outcome, threads });
     for (const name of failed || isStop ? [] : threads) {
       this.#doubt[name] = 0;
       this.#threads[name] = { ...this.#threads[name], known: this.#threads[name].by === null };

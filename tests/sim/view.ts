@@ -40,11 +40,7 @@ export function viewOf(
     ...server.commitFault === "unlogged" && { binlogClosed: true },
     ...server.commitFault === "unacknowledged" &&
       { waitsFor: 0, unacknowledged: { set: server.executed.text(), continues: false } },
-    ineligible: !server.alive
-      ? "the server is dead"
-      : server.applierFailed
-      ? applierFailed
-      : server.hold && holdReasons[server.hold],
+    ineligible: whyIneligible(server),
     receivingFrom: upstream === null ? null : `${nameOf(upstream.source.index)}:${mysqlPort}`,
     triedSource: running && source !== null ? `${nameOf(source)}:${mysqlPort}` : null,
     logEnd: server.alive ? String(server.binlog.length) : null,
@@ -60,6 +56,12 @@ export function viewOf(
     ...server.relayLog.seen(server.receiver.source !== null),
     ...forgets(server),
   };
+}
+
+function whyIneligible(server: FakeServer): string | null {
+  if (!server.alive) return "the server is dead";
+  if (server.applierFailed) return applierFailed;
+  return server.hold && holdReasons[server.hold];
 }
 
 function healthOf(

@@ -131,11 +131,7 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
   const random = new Random(seed);
   const late = Random.aside(seed, 31);
   const drawnShape = withLateWitnesses(late, drawShape(random), options.lateWitnesses);
-  const shape = options.forgetful
-    ? forgetfulShape
-    : options.shape
-    ? { ...drawnShape, ...plainShape, ...options.shape }
-    : drawnShape;
+  const shape = chooseShape(drawnShape, options);
   const fates = random.fork();
   const faultWorld = { nodes: shape.hosts, changes: shape.changes, untilMs: faultsEndMs };
   const majority = drawMajority(seed, shape, options.forcesFailover);
@@ -188,6 +184,11 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     acknowledged: checkers.acknowledgedCount,
     leaders: checkers.leaderCount,
   };
+}
+
+function chooseShape(drawn: Shape, { forgetful, shape }: RunOptions): Shape {
+  if (forgetful) return forgetfulShape;
+  return shape ? { ...drawn, ...plainShape, ...shape } : drawn;
 }
 
 function extend(
@@ -309,7 +310,7 @@ function drawServers(
   shape: Shape,
   { forgetful, flaws }: { readonly forgetful?: boolean; readonly flaws: Flaws },
 ): readonly FakeServer[] {
-  const recovery = shape.careful ? 0 : forgetful ? 1 : random.pick([0, 0.3, 1]);
+  const recovery = drawRecoveryChance(random, shape, forgetful);
   return namesOf(shape.hosts).map((name, index) =>
     new FakeServer(index, name, {
       settings: {
@@ -319,6 +320,11 @@ function drawServers(
       flaws,
     })
   );
+}
+
+function drawRecoveryChance(random: Random, shape: Shape, forgetful = false): number {
+  if (shape.careful) return 0;
+  return forgetful ? 1 : random.pick([0, 0.3, 1]);
 }
 
 /** The agents that this one can currently reach. */

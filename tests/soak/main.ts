@@ -160,11 +160,8 @@ async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise
   const onPrimary = target === before.host;
   const startedAt = performance.now();
   const errorsBefore = results.failed.length;
-  print(
-    `${new Date().toISOString()} ${target.name} (${
-      onPrimary ? "primary" : "replica"
-    }): ${event.name}`,
-  );
+  const role = onPrimary ? "primary" : "replica";
+  print(`${new Date().toISOString()} ${target.name} (${role}): ${event.name}`);
   run.started.push(event.name);
   try {
     await event.run(target, deployment);
@@ -186,10 +183,9 @@ async function runEvent(run: Run, event: SoakEvent, target: DebianHost): Promise
   const alarms = { pattern: falseAlarms, label: "FALSE ALARM", seen: run.alarms };
   failures.falseAlarms += await collectLines(deployment, alarms);
   const seconds = Math.round((performance.now() - startedAt) / 1_000);
+  const stallMs = Math.round(results.longestStallMs(startedAt));
   print(
-    `  ${seconds} s, primary ${after.host.name}, longest stall ${
-      Math.round(results.longestStallMs(startedAt))
-    } ms, ` +
+    `  ${seconds} s, primary ${after.host.name}, longest stall ${stallMs} ms, ` +
       `${results.failed.length - errorsBefore} client errors`,
   );
 }

@@ -36,9 +36,8 @@ async function installOwnProgram(directory: string) {
   Deno.copyFileSync(words[at] ?? "", `${directory}/mysqld`);
   const command = [...words.slice(0, at), `${directory}/mysqld`].map((word) => `'${word}'`);
   Deno.mkdirSync(`${directory}/bin`);
-  const script = `#!/bin/sh\nexport LD_LIBRARY_PATH='${basedir}/lib'\nexec ${
-    command.join(" ")
-  } "$@"\n`;
+  const commandLine = command.join(" ");
+  const script = `#!/bin/sh\nexport LD_LIBRARY_PATH='${basedir}/lib'\nexec ${commandLine} "$@"\n`;
   Deno.writeTextFileSync(`${directory}/bin/mysqld`, script, { mode: 0o755 });
   return { mysqld: `${directory}/bin/mysqld`, basedir, plugins: String(row["plugins"]) };
 }

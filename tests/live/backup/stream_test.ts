@@ -51,14 +51,14 @@ const partBytes = 20_000_000;
 const slow = 1;
 const fast = 100_000;
 
+const escapedPassword = password.replaceAll("\\", "\\\\").replaceAll("'", "''");
+
 /** One transaction each, on the donor. */
 const preparations = [
   "CREATE DATABASE d",
   "CREATE DATABASE nothing_inside",
   "CREATE TABLE d.t (n BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY, x INT)",
-  `ALTER USER root@localhost IDENTIFIED BY '${
-    password.replaceAll("\\", "\\\\").replaceAll("'", "''")
-  }'`,
+  `ALTER USER root@localhost IDENTIFIED BY '${escapedPassword}'`,
 ];
 
 /** Two hosts, a server on the first one, and an sshd on the second. */

@@ -22,14 +22,14 @@ await testWithHosts("clients that pin keys", async (test) => {
     first,
     `cp ${dataDirectory}/{ca,public_key}.pem .; echo ${cluster.vip} db.example.com > hosts`,
   );
-  const logIn = (client: string) =>
-    runWithClients(
+  const logIn = (client: string) => {
+    const program = client.replace("mysql", "mysql --no-defaults");
+    const command = `${program} -P ${first.address.mysqlPort} -u app -e "DO 1"`;
+    return runWithClients(
       first,
-      "MYSQL_PWD=secret unshare --mount sh -c " +
-        `'mount --bind hosts /etc/hosts && ${
-          client.replace("mysql", "mysql --no-defaults")
-        } -P ${first.address.mysqlPort} -u app -e "DO 1"'`,
+      `MYSQL_PWD=secret unshare --mount sh -c 'mount --bind hosts /etc/hosts && ${command}'`,
     );
+  };
 
   await test.step("generated keys are one note, and fail after a switchover", async () => {
     assert.deepEqual(await keyFindings(first), ["note"]);

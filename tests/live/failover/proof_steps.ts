@@ -20,7 +20,10 @@ const inGate = ["mysqld-kill", "isolated", "power", "disk-full", "agent-restart"
 
 const others = Object.groupBy(
   menu.filter((fault) => !inGate.includes(fault)),
-  (fault) => fault.hosts > 3 ? "five" : processFaults.includes(fault) ? "process" : "other",
+  (fault) => {
+    if (fault.hosts > 3) return "five";
+    return processFaults.includes(fault) ? "process" : "other";
+  },
 );
 
 /** Every fault is in one group, and the faults of a group share a cluster. */

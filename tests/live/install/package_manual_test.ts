@@ -324,11 +324,10 @@ async function runJob(
   if (run !== uninstall) await waitHealthy(site);
   const checksum = await verify(site);
   const { commands, prompts } = operator;
+  const writes = ledger.acknowledged.length - earlierWrites;
   // The test runner hides output, but logs the names of steps.
   await test.step(
-    `${name}: ${commands} commands, ${prompts} prompts, ${
-      ledger.acknowledged.length - earlierWrites
-    } writes, ` +
+    `${name}: ${commands} commands, ${prompts} prompts, ${writes} writes, ` +
       `${workload.errors.length} client errors; every member has ${checksum}`,
     () => {
       assert.ok(commands <= commandsMax, `${commands} commands`);

@@ -35,7 +35,8 @@ export class XSession implements Disposable {
   async sql(text: string): Promise<"done" | "refused" | "closed"> {
     await this.#send(executeStatement, [[3, "sql"], [1, text]]);
     const { type } = await this.#until([executeOk, failed, closed]);
-    return type === executeOk ? "done" : type === failed ? "refused" : "closed";
+    if (type === executeOk) return "done";
+    return type === failed ? "refused" : "closed";
   }
 
   [Symbol.dispose](): void {

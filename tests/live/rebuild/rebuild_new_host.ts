@@ -42,9 +42,8 @@ export class NewHost implements AsyncDisposable {
   }
 
   static async open(cluster: Cluster): Promise<NewHost> {
-    const path = `PATH=${cluster.directory}/mysql${cluster.nodes.length + 1}:${
-      Deno.env.get("PATH")
-    }`;
+    const inherited = Deno.env.get("PATH");
+    const path = `PATH=${cluster.directory}/mysql${cluster.nodes.length + 1}:${inherited}`;
     const node = await cluster.addNode({
       serverLines: [],
       program: ["env", path, ...program],

@@ -104,8 +104,10 @@ async function dictionaryOf(
   const { stdout } = await new Deno.Command(ibd2sdi, { args }).output();
   const [, { object }] = JSON.parse(
     new TextDecoder().decode(stdout),
-    (key, value) =>
-      incidental.test(key) ? undefined : key === "default_value_utf8" ? value.trimEnd() : value,
+    (key, value) => {
+      if (incidental.test(key)) return undefined;
+      return key === "default_value_utf8" ? value.trimEnd() : value;
+    },
   );
   assert.equal(object.dd_object.name, name);
   return object.dd_object;

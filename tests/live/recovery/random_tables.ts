@@ -103,17 +103,21 @@ const keys = ["a", "", "é😀", 'b": ', "a.b[0]", "*"];
 
 function document(random: Random, path: string, paths: Set<string>): string {
   paths.add(path);
-  if (random.chance(path === "$" ? 0.15 : path.length > 14 ? 1 : 0.6)) return random.pick(scalars);
+  if (random.chance(scalarChance(path))) return random.pick(scalars);
   if (random.chance(0.5)) {
     const length = random.below(4);
-    return `JSON_ARRAY(${
-      Array.from({ length }, (_, at) => document(random, `${path}[${at}]`, paths))
-    })`;
+    const elements = Array.from({ length }, (_, at) => document(random, `${path}[${at}]`, paths));
+    return `JSON_ARRAY(${elements})`;
   }
   const members = some(random, keys, 0).slice(0, 3).map((key) =>
     `'${key}', ${document(random, `${path}.${JSON.stringify(key)}`, paths)}`
   );
   return `JSON_OBJECT(${members})`;
+}
+
+function scalarChance(path: string): number {
+  if (path === "$") return 0.15;
+  return path.length > 14 ? 1 : 0.6;
 }
 
 function jsonKind(random: Random): Kind {
@@ -205,11 +209,8 @@ export function randomTable(random: Random, name: string, parent?: string): Rand
     const fallback = column.literal ?? true
       ? random.pick(["", `DEFAULT ${value}`, `DEFAULT ${value}`, `DEFAULT (${value})`])
       : "";
-    items.push(
-      `${name} ${type} NULL ${fallback} ${
-        random.pick(["", "", "INVISIBLE", "COMMENT 'é'', DEFAULT (?'"])
-      }`,
-    );
+    const attribute = random.pick(["", "", "INVISIBLE", "COMMENT 'é'', DEFAULT (?'"]);
+    items.push(`${name} ${type} NULL ${fallback} ${attribute}`);
     shown.push(type.startsWith("FLOAT") ? `${name} + 0e0` : `HEX(CONCAT(${name}))`);
     shown.push(
       ...paths.map((path) =>

@@ -347,7 +347,7 @@ async function resumeReplay(
   await write(server, repository, 20);
   const directory = lab.restoreDirectory();
   const abort = new AbortController();
-  const lines = [] as string[];
+  const lines: string[] = [];
   const reporter = {
     planned: () => {},
     report: (line: string) => void lines.push(line),

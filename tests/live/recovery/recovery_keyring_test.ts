@@ -26,9 +26,8 @@ type Installation = Required<Pick<NodeOptions, "mysqld" | "edit">>;
 async function startNode(cluster: Cluster): Promise<ClusterNode> {
   const node = cluster.nodes[0]!;
   await shell(`cd ${cluster.directory}; mkdir encrypted plain; age-keygen -o key`, "");
-  const section = `${
-    repositorySection(`${cluster.directory}/encrypted`)
-  }key-file = "${cluster.directory}/key"\n`;
+  const repository = repositorySection(`${cluster.directory}/encrypted`);
+  const section = `${repository}key-file = "${cluster.directory}/key"\n`;
   await Deno.writeTextFile(node.configPath, section, { append: true });
   await bootstrapAlone(cluster);
   await writeArchived(

@@ -139,12 +139,10 @@ Deno.test({
       async () => {
         const open = (more: object) =>
           Repository.open(settingsOf({ ...s3.options("c"), ...more }), { create: true });
-        const printing = (SecretAccessKey: string) => ({
-          s3CredentialsFile: "",
-          s3CredentialsCommand: `echo '${
-            JSON.stringify({ AccessKeyId: "xenon", SecretAccessKey })
-          }'`,
-        });
+        const printing = (SecretAccessKey: string) => {
+          const credentials = JSON.stringify({ AccessKeyId: "xenon", SecretAccessKey });
+          return { s3CredentialsFile: "", s3CredentialsCommand: `echo '${credentials}'` };
+        };
         await open(printing(s3.keys.secretAccessKey));
         await assert.rejects(
           open(printing("hunter2")),

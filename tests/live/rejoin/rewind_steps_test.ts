@@ -103,7 +103,8 @@ async function standsAt(cluster: NamespaceCluster, former: NamespaceNode): Promi
   const path = `${notesOf(cluster, former)}/stands`;
   const stands = await cluster.waitFor(async () => {
     const text = await Deno.readTextFile(path).catch(() => "");
-    return text !== "" ? text : await cluster.isHealthy() ? "" : null;
+    if (text !== "") return text;
+    return await cluster.isHealthy() ? "" : null;
   });
   if (stands !== "") Deno.removeSync(path);
   return stands ?? "";

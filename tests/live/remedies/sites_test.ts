@@ -44,11 +44,8 @@ Deno.test("the advice repairs a standby", async (test) => {
     const uuid = crypto.randomUUID();
     // Each interval takes 40 characters.
     const gaps = Array.from({ length: 13_120 }, (_, at) => 10n ** 18n + 3n * BigInt(at));
-    await standby.sql(
-      `SET GLOBAL gtid_purged = '+${uuid}:${
-        gaps.map((gap) => `${gap - 2n}-${gap - 1n}`).join(":")
-      }'`,
-    );
+    const intervals = gaps.map((gap) => `${gap - 2n}-${gap - 1n}`).join(":");
+    await standby.sql(`SET GLOBAL gtid_purged = '+${uuid}:${intervals}'`);
     assert.match((await advised(west, standby, "gtid_set_large")).message, /empty transactions/);
     await standby.sql(
       ...gaps.slice(0, 100).flatMap((

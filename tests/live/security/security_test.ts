@@ -198,9 +198,8 @@ function secretOf({ configPath }: ClusterNode): string {
 }
 
 function issue(fixture: Fixture, node: ClusterNode, authority: string): Promise<string> {
-  const options = `--force --out ${
-    tlsDirectory(node)
-  } --dir ${fixture.cluster.directory}/${authority}`;
+  const output = tlsDirectory(node);
+  const options = `--force --out ${output} --dir ${fixture.cluster.directory}/${authority}`;
   return xenon(fixture, node, `tls issue 127.0.0.1 ${options}`);
 }
 

@@ -52,7 +52,7 @@ Deno.test(`${steps} random steps on two sites lose no row silently (seed ${seed}
 class Run {
   #writable: Cluster;
   #standby: Cluster;
-  #random: Random;
+  readonly #random: Random;
   /** The GTID of each acknowledged row that a forced promotion may give up; null for the others. */
   readonly #rows = new Map<number, GtidSet | null>();
   #givenUp = emptySet;

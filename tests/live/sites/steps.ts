@@ -23,11 +23,10 @@ export async function expectCommand(
     });
   const text = stdoutTail + stderrTail;
   const matches = ended.how === "exit" && ended.code === code && output.test(text);
+  const logs = site.nodes.map((node) => node.logTail()).join("\n");
   assert.ok(
     matches,
-    `Expected ${output} and exit code ${code}:\n${text}\n${
-      site.nodes.map((node) => node.logTail()).join("\n")
-    }`,
+    `Expected ${output} and exit code ${code}:\n${text}\n${logs}`,
   );
   return text;
 }
@@ -44,9 +43,8 @@ export async function waitForWriteOn(site: Cluster, { ledger }: Cluster): Promis
 
 /** Runs a client program of MySQL as root, in a shell. */
 export async function runClient({ setup, socket }: ClusterNode, command: string): Promise<void> {
-  const line = `${dirname(setup.mysqld)}/${
-    command.replace(" ", ` --no-defaults -uroot -S ${socket} `)
-  }`;
+  const withOptions = command.replace(" ", ` --no-defaults -uroot -S ${socket} `);
+  const line = `${dirname(setup.mysqld)}/${withOptions}`;
   outputOf(
     await run(["sh", "-c", line], { deadlineMs: 120_000, env: { MYSQL_PWD: setup.rootPassword } }),
   );

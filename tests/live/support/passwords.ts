@@ -9,9 +9,8 @@ export function ownPasswordFiles(config: string, node: ClusterNode): string {
 }
 
 export function passwordsOf({ setup }: ClusterNode, account: string): string[] {
-  const path = `${setup.directory}/${
-    account === "admin" ? "root" : account
-  }.password${setup.number}`;
+  const name = account === "admin" ? "root" : account;
+  const path = `${setup.directory}/${name}.password${setup.number}`;
   return Deno.readTextFileSync(path).trimEnd().split("\nalso-accept: ");
 }
 
