@@ -8,7 +8,7 @@
 
 import { type ListenAddress, readListenAddress } from "../client/listen_address.ts";
 import type { ServerFacts } from "../facts/facts.ts";
-import { type Statement, statement } from "../plans/plan.ts";
+import { statement } from "../plans/plan.ts";
 import {
   accountRows,
   allAccountsQuery,
@@ -21,7 +21,7 @@ import type { Sessions } from "../client/sessions.ts";
 import type { StatementRunner } from "../operations/statement_runner.ts";
 import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
 import { type LoginProbeResult, probeLogin } from "../client/login_probe.ts";
-import { disableBinaryLog, superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
+import { unlogged } from "../plans/statements.ts";
 import { unlessApplierBusy } from "../replication/busy_applier.ts";
 import type { Endpoint } from "../client/client.ts";
 import type { SourceName } from "./replica_accounts.ts";
@@ -85,7 +85,7 @@ export class TemporaryAccounts {
         grants: [],
         what: "a temporary account with replication.passwd",
       }, ownSession);
-      if (!await unlogged(runner, facts, create)) return null;
+      if (!await unlessApplierBusy(runner.run(unlogged(facts, create)))) return null;
       this.#present.set(user, performance.now());
       return user;
     });
@@ -165,27 +165,17 @@ export class TemporaryAccounts {
 /** A separate connection, because `sql_log_bin` is per session. */
 const ownSession = { connection: "marker" } as const;
 
-/**
- * super_read_only rejects account changes even without logging, so it is turned off meanwhile.
- * False if nothing was changed, because the applier is in a long transaction.
- */
-function unlogged(
-  runner: StatementRunner,
-  { superReadOnly }: Pick<ServerFacts, "superReadOnly">,
-  statements: readonly Statement[],
-): Promise<boolean> {
-  const changes = [disableBinaryLog, ...statements];
-  const all = superReadOnly ? [superReadOnlyOff, ...changes, superReadOnlyOn] : changes;
-  return unlessApplierBusy(runner.run(all));
-}
-
+/** False if nothing was changed, because the applier is in a long transaction. */
 function drop(
   runner: StatementRunner,
   facts: Pick<ServerFacts, "superReadOnly">,
   users: readonly string[],
 ): Promise<boolean> {
   const names = users.map((user) => quoteAccount(user, anyHost)).join(", ");
-  return unlogged(runner, facts, [
-    statement(`DROP USER IF EXISTS ${names}`, "drop temporary accounts", ownSession),
-  ]);
+  const dropUsers = statement(
+    `DROP USER IF EXISTS ${names}`,
+    "drop temporary accounts",
+    ownSession,
+  );
+  return unlessApplierBusy(runner.run(unlogged(facts, [dropUsers])));
 }

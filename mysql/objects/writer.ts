@@ -1,7 +1,7 @@
 /** Creates objects on the local server, in the change queue. */
 import type { Executor } from "../operations/executor.ts";
 import { statement } from "../plans/plan.ts";
-import { disableBinaryLog, superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
+import { unlogged } from "../plans/statements.ts";
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 
 const what = "create the object";
@@ -29,13 +29,10 @@ export class ObjectWriter {
     const warn = (message: string) => void failures.push(message);
     await this.#executor.change(what, mayFail ? { warn } : {}, async (runner) => {
       if (this.#executor.leadsReadOnly) throw new Error("The cluster is read-only");
-      const { superReadOnly } = await this.#executor.readFacts("work");
-      const batch = [
-        disableBinaryLog,
-        shortLockWait,
-        ...sql.map((one) => statement(one, what, { connection, deadline: "thread", mayFail })),
-      ];
-      await runner.run(superReadOnly ? [superReadOnlyOff, ...batch, superReadOnlyOn] : batch);
+      const facts = await this.#executor.readFacts("work");
+      const options = { connection, deadline: "thread", mayFail } as const;
+      const changes = sql.map((one) => statement(one, what, options));
+      await runner.run(unlogged(facts, [shortLockWait, ...changes]));
     });
     if (failures.length > 0) throw new Error(failures[0]);
   }

@@ -9,7 +9,7 @@ import { type Deadline, deadlinesMs, type Statement, waitSliceSeconds } from "..
 import { ApplierBusy, findLongTransactions } from "../replication/busy_applier.ts";
 import type { Query } from "../sql/rows.ts";
 import type { ReplicaReadOnly } from "./replica_read_only.ts";
-import { superReadOnlyOff, superReadOnlyOffNow, superReadOnlyOn } from "../plans/statements.ts";
+import { superReadOnlyOn } from "../plans/statements.ts";
 import { killOrphanedSessions } from "../client/orphaned_sessions.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { Periodic } from "../../lib/periodic.ts";
@@ -83,7 +83,7 @@ export class StatementRunner implements AsyncDisposable {
    */
   async run(statements: readonly Statement[]): Promise<void> {
     const toggles = statements.includes(superReadOnlyOn) &&
-      statements.some((one) => one === superReadOnlyOff || one === superReadOnlyOffNow);
+      statements.some(({ kind }) => kind === "superReadOnlyOff");
     if (toggles) await this.#checkApplier(statements);
     for (const [index, next] of statements.entries()) {
       try {
@@ -123,7 +123,7 @@ export class StatementRunner implements AsyncDisposable {
 
   async #checkApplier(statements: readonly Statement[]): Promise<void> {
     this.#options.replicaReadOnly?.requireNoRequest();
-    if (statements.includes(superReadOnlyOffNow)) return;
+    if (statements.some(({ ignoresBusyApplier }) => ignoresBusyApplier)) return;
     const gtids = await findLongTransactions(this.#readApplier);
     if (gtids !== null) throw new ApplierBusy(gtids);
   }

@@ -52,6 +52,7 @@ export type StatementKind =
   | "raiseNetTimeout"
   | "setPassword"
   | "commitEmpty"
+  | "superReadOnlyOff"
   | "makeWritable"
   | "other";
 
@@ -71,6 +72,8 @@ export interface Statement {
   readonly stalls: boolean;
   /** A failure is only a warning, and the next statement runs. Used for operator settings. */
   readonly mayFail: boolean;
+  /** It turns super_read_only off even while the applier is in a long transaction. */
+  readonly ignoresBusyApplier?: boolean;
   /** Logged when it runs, for a statement that operators must know about. */
   readonly warning?: string;
   /**

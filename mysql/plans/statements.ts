@@ -11,10 +11,11 @@ import { formatAddress } from "../../lib/text.ts";
 export const superReadOnlyOff: Statement = statement(
   "SET GLOBAL super_read_only = OFF",
   "turn super_read_only off, keeping read_only on",
+  { kind: "superReadOnlyOff" },
 );
 
 /** The same for a change that cannot wait for the applier, such as a plugin that commits depend on. */
-export const superReadOnlyOffNow: Statement = { ...superReadOnlyOff };
+export const superReadOnlyOffNow: Statement = { ...superReadOnlyOff, ignoresBusyApplier: true };
 
 export const superReadOnlyOn: Statement = statement(
   "SET GLOBAL super_read_only = ON",
@@ -36,6 +37,18 @@ export const disableBinaryLog: Statement = statement(
   "disable binary logging for this session",
   { connection: "marker" },
 );
+
+/**
+ * Wraps "marker" statements so that they are not written to the binary log. super_read_only rejects
+ * changes even without logging, so it is turned off meanwhile.
+ */
+export function unlogged(
+  { superReadOnly }: Pick<ServerFacts, "superReadOnly">,
+  statements: readonly Statement[],
+): readonly Statement[] {
+  const changes = [disableBinaryLog, ...statements];
+  return superReadOnly ? [superReadOnlyOff, ...changes, superReadOnlyOn] : changes;
+}
 
 /** Errors of INSTALL PLUGIN that mean the plugin is already loaded. */
 export const alreadyInstalled: readonly number[] = [1125, 1968];
