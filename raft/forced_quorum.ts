@@ -346,7 +346,7 @@ export function onForcedQuorum(
     readonly at: Millis;
   },
 ): Step {
-  const { message: { membership }, from, request, at } = asked;
+  const { message: { membership }, request, at } = asked;
   const { durable, server } = state;
   const answer = (next: State, refused: Reason | null) =>
     request === null ? [] : [{ kind: "reply", request, message: verdict(next, refused) } as const];

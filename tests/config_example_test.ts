@@ -105,7 +105,8 @@ function comment(text: string): string {
 
 function tableRow(setting: Setting): string {
   const { name, doc, fallback, effect, derived, shared } = setting;
-  const value = fallback === null ? (derived ? "derived" : "") : withUnit(setting, fallback);
+  const withoutDefault = derived ? "derived" : "";
+  const value = fallback === null ? withoutDefault : withUnit(setting, fallback);
   const summary = doc.split(/\.(?: |$)/)[0];
   return `| \`${name}\`${shared ? "†" : ""} | ${value} | ${effects[effect]} | ${summary} |\n`;
 }
