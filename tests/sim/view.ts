@@ -58,7 +58,7 @@ export function viewOf(
   };
 }
 
-function whyIneligible(server: FakeServer): string | null {
+function whyIneligible(server: FakeServer): ServerView["ineligible"] {
   if (!server.alive) return "the server is dead";
   if (server.applierFailed) return applierFailed;
   return server.hold && holdReasons[server.hold];
