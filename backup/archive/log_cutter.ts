@@ -57,8 +57,12 @@ export class LogCutter {
   #cut(file: LogFile, wanted: GtidSet, splitAt: readonly number[]): Cut | null {
     const from = this.#resumeIn(file, wanted) ??
       { offset: file.header.length, before: file.previous };
-    const [skipped, taken] = [new GtidCollector(), new GtidCollector()];
-    let [start, end, firstAt, lastAt] = [-1, -1, Infinity, 0];
+    const skipped = new GtidCollector();
+    const taken = new GtidCollector();
+    let start = -1;
+    let end = -1;
+    let firstAt = Infinity;
+    let lastAt = 0;
     for (const transaction of file.transactions(from.offset)) {
       if (!holds(wanted, transaction)) {
         if (start >= 0) break;

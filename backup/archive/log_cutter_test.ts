@@ -61,7 +61,8 @@ Deno.test("purged transactions do not hold up later ones", () => {
 
 Deno.test("a file that was replaced under its name is read from the start", () => {
   using logs = writeLogs();
-  const [cutter, path] = [new LogCutter(), logs.paths[0]!];
+  const cutter = new LogCutter();
+  const path = logs.paths[0]!;
   cutter.next([path], parse(upTo(2)));
   Deno.renameSync(logs.paths[1]!, path);
   assert.equal(formatLine(cutter.next([path], parse(`${uuid}:5-8`))!.gtids), `${uuid}:5-8`);

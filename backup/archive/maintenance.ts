@@ -53,7 +53,8 @@ class Maintenance {
   }
 
   async run(): Promise<Maintained> {
-    const [repository, options] = [this.#repository, this.#options];
+    const repository = this.#repository;
+    const options = this.#options;
     const { now } = options;
     const { catalog } = await this.#inspect();
     const history = catalog.histories.find(({ number }) => number === options.history);

@@ -89,8 +89,12 @@ async function storePiece(
   { key, recipients }: { readonly key: string; readonly recipients: readonly string[] },
 ): Promise<Piece> {
   const header = Buffer.from(sources.current!.file.header);
-  const [written, read] = [createHash("sha256").update(header), createHash("sha256")];
-  let [gtids, firstAt, lastAt, bytes] = [emptySet, Infinity, 0, 0];
+  const written = createHash("sha256").update(header);
+  const read = createHash("sha256");
+  let gtids = emptySet;
+  let firstAt = Infinity;
+  let lastAt = 0;
+  let bytes = 0;
   async function* content() {
     yield header;
     while (sources.current && header.equals(sources.current.file.header) && bytes < pieceBytesMax) {

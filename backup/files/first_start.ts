@@ -29,7 +29,8 @@ export async function prepareFirstStart(
   layout: Layout,
   { version, persistedIn, binaryLog, timestampMs }: FirstStart,
 ): Promise<void> {
-  const [target, owner] = [targetOf(layout), layout.owner];
+  const target = targetOf(layout);
+  const owner = layout.owner;
   await directories.removeFile(`${target}/auto.cnf`);
   const read = parseVersion(version);
   const before = persistedIn === null
@@ -51,7 +52,8 @@ async function adoptBinaryLog(
   layout: Layout,
   log: LogLocation | null,
 ): Promise<void> {
-  const [target, owner] = [targetOf(layout), layout.owner];
+  const target = targetOf(layout);
+  const owner = layout.owner;
   const position = await directories.read(`${target}/${positionFileName}`);
   const base = /([^/\t]+)\.\d+\t/.exec(position ?? "")?.[1];
   if (base === undefined) return;

@@ -48,7 +48,8 @@ function logLocations(
 ): readonly DataLocation[] {
   if (log === null) return [];
   const slash = log.index.lastIndexOf("/");
-  const [indexDirectory, indexName] = [log.index.slice(0, slash), log.index.slice(slash + 1)];
+  const indexDirectory = log.index.slice(0, slash);
+  const indexName = log.index.slice(slash + 1);
   const numbered = `${quoted(log.base)}\\.\\d{6,}`;
   if (indexDirectory === log.directory) {
     return [{ role, directory: log.directory, names: [numbered, quoted(indexName)] }];

@@ -59,11 +59,14 @@ export async function writeManifest(
 /** Counts the files of a backup, which the caller then adds with their checksums. */
 export async function beginManifest(backup: string, facts: BackupFacts) {
   const folders: string[] = [];
-  let [files, bytes] = [0, 0];
+  let files = 0;
+  let bytes = 0;
   for await (const file of filesIn(`${backup}/${dataName}`, folders)) {
-    [files, bytes] = [files + 1, bytes + file.bytes];
+    files++;
+    bytes += file.bytes;
   }
-  const [path, encoder] = [`${backup}/${manifestName}`, new ManifestEncoder()];
+  const path = `${backup}/${manifestName}`;
+  const encoder = new ManifestEncoder();
   const append = (text: string) => Deno.writeTextFile(path, text, { append: true });
   await Deno.writeTextFile(path, encoder.begin({ ...facts, bytes, folders: folders.sort() }));
   return {
@@ -159,7 +162,8 @@ export async function copyFiles(
     await Deno.mkdir(`${to}/${directory}`, { recursive: true, mode: 0o750 });
   }
   const from = `${backup}/${dataName}`;
-  let [files, bytesDone] = [0, 0];
+  let files = 0;
+  let bytesDone = 0;
   for await (const batch of batchesOf(manifest.files())) {
     const paths = batch.map(({ path }) => path);
     const command = ["cp", "--reflink=auto", "--parents", "-t", to, "--", ...paths];
@@ -171,10 +175,9 @@ export async function copyFiles(
     const wrong = paths.filter((_, at) => sums[at]?.sha256 !== batch[at]?.sha256);
     if (wrong.length > 0) {
       const found = plural(wrong.length, "file differs", "files differ");
+      const shown = wrong.slice(0, shownMax).join(", ");
       throw new Error(
-        `The backup "${backup}" is damaged, at least ${found}: ${
-          wrong.slice(0, shownMax).join(", ")
-        }`,
+        `The backup "${backup}" is damaged, at least ${found}: ${shown}`,
       );
     }
     files += batch.length;

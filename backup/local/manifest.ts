@@ -140,10 +140,12 @@ export function whyNotVerifiable(donorVersion: string, serverVersion: string): s
 
 /** Data can be started by the same version, or by a later patch release, which upgrades it. */
 function whyNotStartable(dataVersion: string, serverVersion: string): string | null {
-  const [from, to] = [parseVersion(dataVersion), parseVersion(serverVersion)];
+  const from = parseVersion(dataVersion);
+  const to = parseVersion(serverVersion);
   if (!from.ok) return from.reason;
   if (!to.ok) return to.reason;
-  const [old, own] = [from.version, to.version];
+  const old = from.version;
+  const own = to.version;
   const sameSeries = old.major === own.major && old.minor === own.minor;
   return sameSeries && own.patch >= old.patch ? null : "other";
 }

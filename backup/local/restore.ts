@@ -124,7 +124,8 @@ async function copyAndVerify(
   manifest: StoredManifest,
 ): Promise<void> {
   const { owner, backup } = checkpoint;
-  const [work, target] = [workOf(checkpoint), targetOf(checkpoint)];
+  const work = workOf(checkpoint);
+  const target = targetOf(checkpoint);
   await directories.make(dataOf(checkpoint).directory, owner);
   await directories.make(work, owner);
   await directories.make(target, owner);
@@ -212,10 +213,9 @@ async function withRollback(
     // The restarted agent resumes from the checkpoint.
     if (task.agentIsStopping()) throw error;
     await undo(options, task, checkpoint).catch((undoError) => {
+      const undoFailure = messageOf(undoError);
       throw new Error(
-        `${messageOf(error)}; the rollback failed (${
-          messageOf(undoError)
-        }) and MySQL was not started: ` +
+        `${messageOf(error)}; the rollback failed (${undoFailure}) and MySQL was not started: ` +
           "fix the cause and restart the agent to retry the rollback",
       );
     });

@@ -115,9 +115,8 @@ async function make(options: BackupOptions, backup: Backup, task: JobTask): Prom
     const { files, bytes } = await writeManifest(backup.part, facts, task);
     await finish(options, backup);
     task.report("Wrote the manifest with all checksums");
-    return `${backup.request.to}/${backup.name} holds ${plural(files, "file")}, ${
-      Math.round(bytes / 1_048_576)
-    } MB`;
+    const megabytes = Math.round(bytes / 1_048_576);
+    return `${backup.request.to}/${backup.name} holds ${plural(files, "file")}, ${megabytes} MB`;
   } catch (error) {
     // On agent shutdown, the restarted agent cleans up.
     if (!task.agentIsStopping()) await options.directories.removeTree(backup.part);

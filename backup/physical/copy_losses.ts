@@ -94,18 +94,18 @@ function engineProblem(inventory: Inventory, { method, seeds }: CopyKind): strin
   const tables = uncopiedTables(inventory, method);
   const [first] = tables;
   if (first === undefined) return null;
+  const statement = toInnodb(first);
   const how = inventory.waiting
-    ? `on the donor, which cannot commit replicated statements yet, with "SET sql_log_bin = 0; ${
-      toInnodb(first)
-    }"`
-    : `on the ${seeds ? "source" : "primary"} with "${toInnodb(first)}"`;
-  const other = seeds
-    ? ", or load a dump into this cluster first"
-    : uncopiedTables(inventory, "xtrabackup").length === 0
-    ? ", or use --method=xtrabackup"
-    : "";
+    ? `on the donor, which cannot commit replicated statements yet, with "SET sql_log_bin = 0; ${statement}"`
+    : `on the ${seeds ? "source" : "primary"} with "${statement}"`;
+  const other = engineAlternative(inventory, seeds);
   return `the rows of ${abbreviateNames(tables.map(describeTable))} are not copied: ` +
     `convert ${tables.length === 1 ? "the table" : "each table"} ${how}${other}`;
+}
+
+function engineAlternative(inventory: Inventory, seeds: CopyKind["seeds"]): string {
+  if (seeds) return ", or load a dump into this cluster first";
+  return uncopiedTables(inventory, "xtrabackup").length === 0 ? ", or use --method=xtrabackup" : "";
 }
 
 function discardProblem(inventory: Inventory, { method, discardsOld }: CopyKind): string | null {
@@ -133,15 +133,16 @@ function encryptionProblem(
     ...encryptedLogs.filter((name) => name !== "binlog_encryption" || method === "xtrabackup"),
   ];
   if (names.length === 0) return null;
-  const remedy = !canClone(kind)
-    ? "copy it with a tool that manages keys, or turn the encryption off"
-    : purpose === "rebuild"
-    ? "use --method=clone"
-    : "it is backed up only by clone, with a file keyring, into a [repository] that was created with a key-file; " +
-      "otherwise use a backup tool that manages keys, or turn the encryption off";
-  return `encrypted data (${
-    abbreviateNames(names)
-  }) would be unreadable without the keyring: ${remedy}`;
+  const remedy = encryptionRemedy(kind);
+  const listed = abbreviateNames(names);
+  return `encrypted data (${listed}) would be unreadable without the keyring: ${remedy}`;
+}
+
+function encryptionRemedy(kind: CopyKind): string {
+  if (!canClone(kind)) return "copy it with a tool that manages keys, or turn the encryption off";
+  if (kind.purpose === "rebuild") return "use --method=clone";
+  return "it is backed up only by clone, with a file keyring, into a [repository] that was created with a key-file; " +
+    "otherwise use a backup tool that manages keys, or turn the encryption off";
 }
 
 /** A clone writes such files to the donor's own paths, and xtrabackup does not put them back there. */

@@ -12,10 +12,9 @@ export const fixedNames = namesWhere(({ initial }) => initial);
 export const settingsSchema = v.record(v.string(), v.pipe(v.string(), v.maxLength(1_000)));
 export type FixedSettings = Readonly<v.InferOutput<typeof settingsSchema>>;
 
+const fixedColumns = fixedNames.map((name) => `@@GLOBAL.${name} AS ${name}`).join(", ");
 /** Runs on the donor. */
-export const fixedQuery = `SELECT ${
-  fixedNames.map((name) => `@@GLOBAL.${name} AS ${name}`).join(", ")
-}`;
+export const fixedQuery = `SELECT ${fixedColumns}`;
 
 /** Reads the row of `fixedQuery`. */
 export function readFixed(rows: unknown): FixedSettings {

@@ -80,7 +80,8 @@ Deno.test("a lost donor is replaced, unless commits need the old data back", asy
 
 Deno.test("a donor that has recovered is preferred to the primary once", async () => {
   const node = new FakeNode();
-  const [method, donors] = [methodOf(node), [] as string[]];
+  const method = methodOf(node);
+  const donors = [] as string[];
   const copy: CopyMethod["copy"] = (asked, control) =>
     donors.push(asked.donor.id) < 3
       ? Promise.reject(new CopyInterrupted("it restarted", "any"))

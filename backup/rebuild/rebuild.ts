@@ -100,10 +100,9 @@ async function resume(run: Run, begun: RebuildCheckpoint | null): Promise<string
   task.report(`The agent restarted in the rebuild phase "${phase}": rolling back`);
   const reason = "The agent restarted during the rebuild";
   await undo(run, begun, reason);
+  const outcome = begun.discard === "begun" ? noOldData : "rolled back to the old data";
   throw new Error(
-    `${reason}: ${
-      begun.discard === "begun" ? noOldData : "rolled back to the old data"
-    }. Run "${command}" again`,
+    `${reason}: ${outcome}. Run "${command}" again`,
   );
 }
 
@@ -204,12 +203,11 @@ async function undo(run: Run, checkpoint: RebuildCheckpoint, reason: string): Pr
       );
     }
     const data = dataOf(checkpoint).directory;
+    const work = workOf(checkpoint);
     throw new Error(
       `${reason}; the rollback failed (${why}) and MySQL was not started. The old data is in ` +
         `${data}/${checkpoint.holding}. Fix the cause and restart the agent to retry the rollback; or stop ` +
-        `the agent, move the files back to ${data}, remove ${
-          workOf(checkpoint)
-        }, and start the agent`,
+        `the agent, move the files back to ${data}, remove ${work}, and start the agent`,
     );
   }
 }

@@ -64,9 +64,8 @@ export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransa
   const whole = sql === null && names.length > 0
     ? " (complete binary logs, because no suitable mysqlbinlog is installed)"
     : "";
-  const number = `${count(found)} of ${plural(count(gtids), "transaction")} in ${
-    names.join(", ") || "no file"
-  }${whole}`;
+  const fileList = names.join(", ") || "no file";
+  const number = `${count(found)} of ${plural(count(gtids), "transaction")} in ${fileList}${whole}`;
   const rest = isEmpty(missing) ? "" : "; the others are only in the old data, which is kept";
   return { directory, what: `${number}${rest}`, complete: isEmpty(missing) };
 }

@@ -69,9 +69,8 @@ export function othersProblem(
     return !serves || !status?.alive || status.suspect;
   }).map(({ id }) => id);
   if (leader === null) return "--discard-old needs a primary";
+  const names = unhealthy.join(", ");
   return unhealthy.length === 0
     ? null
-    : `--discard-old needs all other voters healthy: repair or remove ${
-      unhealthy.join(", ")
-    } first`;
+    : `--discard-old needs all other voters healthy: repair or remove ${names} first`;
 }

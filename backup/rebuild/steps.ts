@@ -399,12 +399,11 @@ async function listAgain({ options: { host, ticker }, task }: Run, donor: string
 /** The donor's tables may have changed since the preflight, and older agents do not report them. */
 async function refuseIncomplete(host: Host, { method, donor }: RebuildCheckpoint): Promise<void> {
   const { inventory, unreadable } = await host.inspect();
+  const unreadableNames = abbreviateNames(unreadable);
   const problems = [
     ...inventoryProblems(inventory, { method, purpose: "rebuild", version: donor.version }),
     ...unreadable.length === 0 ? [] : [
-      `the encrypted tables ${
-        abbreviateNames(unreadable)
-      } cannot be read: check the keyring of this host`,
+      `the encrypted tables ${unreadableNames} cannot be read: check the keyring of this host`,
     ],
   ];
   if (problems.length > 0) throw new Error(`The copy is incomplete: ${problems.join("; ")}`);
@@ -447,10 +446,9 @@ async function until(
     const { follows, executed, readPosition = "", message } = host.local();
     if (follows) position = `${executed} ${readPosition}`;
     if (stalled(position)) {
+      const minutes = followMsMax / 60_000;
       throw new Error(
-        `The rebuilt server did not ${what}, and made no progress for ${
-          followMsMax / 60_000
-        } minutes: ${message}`,
+        `The rebuilt server did not ${what}, and made no progress for ${minutes} minutes: ${message}`,
       );
     }
     if (polls % pollsPerReport === 0) {

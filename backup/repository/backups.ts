@@ -60,7 +60,8 @@ export async function uploadBackup(
       throw error;
     });
   const { source, method, serverVersion, settings = null, excluded } = facts;
-  const [gtids, takenAt] = [formatLine(parse(facts.gtids)), Date.parse(facts.endedAt)];
+  const gtids = formatLine(parse(facts.gtids));
+  const takenAt = Date.parse(facts.endedAt);
   const origin = { source, method, serverVersion, settings, server, excluded };
   const { recipients } = repository;
   const record = { name, history, directory, gtids, takenAt, ...origin, recipients, bytes, parts };

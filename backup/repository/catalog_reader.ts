@@ -51,7 +51,8 @@ export class CatalogReader {
     const index = useIndex && this.#cache.size === 0 ? await readIndex(store, objects) : [];
     const copies = new Map(index.flatMap(({ records }) => [...records]));
     const read = mapAhead(objects, requestsInFlight, async (object) => {
-      const [version, copy] = [versionOf(object), copies.get(object.key)];
+      const version = versionOf(object);
+      const copy = copies.get(object.key);
       const cached = isRewritten(object) ? undefined : this.#cache.get(version);
       const entry = cached ??
         this.#decode(

@@ -29,8 +29,7 @@ export async function setMark(store: Store, key: string, damaged: boolean): Prom
     else await store.remove(markOf(key));
     return null;
   } catch (error) {
-    return `Cannot record that ${key} is ${damaged ? "damaged" : "intact again"}: ${
-      messageOf(error)
-    }`;
+    const failure = messageOf(error);
+    return `Cannot record that ${key} is ${damaged ? "damaged" : "intact again"}: ${failure}`;
   }
 }

@@ -250,7 +250,8 @@ export class Repository {
 
   /** The stream that `uploadLarge` stored, in `reusedBlocks`. `onPart` receives the size of each part that was read. */
   async *downloadLarge(download: Download, onPart: (bytes: number) => void): Chunks {
-    const [stored, decrypt] = [this.#getParts(download, onPart), this.#decrypt()];
+    const stored = this.#getParts(download, onPart);
+    const decrypt = this.#decrypt();
     yield* await isInstalled("zstd")
       ? throughPrograms([...decrypt, ["zstd", "--decompress"]], stored, reusedBlocks)
       : inParts(decompress(throughPrograms(decrypt, stored)), reusedBlocks.bytes);
@@ -385,7 +386,8 @@ class KeyFile {
    */
   seal(content: Uint8Array, recipients: readonly string[]): readonly Uint8Array[] {
     return recipients.flatMap((recipient) => {
-      const [key, nonce] = [this.#indexKeys.get(recipient), randomBytes(nonceBytes)];
+      const key = this.#indexKeys.get(recipient);
+      const nonce = randomBytes(nonceBytes);
       if (key === undefined) return [];
       const cipher = createCipheriv(cipherName, key, nonce);
       return [Buffer.concat([nonce, cipher.update(content), cipher.final(), cipher.getAuthTag()])];

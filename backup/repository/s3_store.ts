@@ -133,13 +133,7 @@ export class S3Store implements Store {
     this.#signer = null;
     const { endpoint, bucket } = this.#location;
     const code = errorCode(response);
-    const fix = code === "NoSuchBucket"
-      ? ": create the bucket"
-      : response.status === 403 || credentialCodes.includes(code)
-      ? ": check the S3 credentials, their permissions and this host's clock"
-      : response.status < 500
-      ? ": check s3-endpoint, s3-region and s3-virtual-hosted"
-      : "";
+    const fix = remedyFor(response.status, code);
     const answer = `HTTP ${response.status} ${code}`.trim();
     throw new Error(`Cannot ${action} in bucket ${bucket}: ${endpoint} answered ${answer}${fix}`);
   }
@@ -307,10 +301,17 @@ function fromIni(text: string): Found | null {
   const profile = profiles.find((part) => /^\s*\[default\]/.test(part)) ?? profiles[0] ?? "";
   const value = (key: string) =>
     new RegExp(`^\\s*${key}[ \\t]*=[ \\t]*(\\S+)`, "im").exec(profile)?.[1];
-  const [AccessKeyId, SecretAccessKey] = [
-    value("aws_access_key_id"),
-    value("aws_secret_access_key"),
-  ];
+  const AccessKeyId = value("aws_access_key_id");
+  const SecretAccessKey = value("aws_secret_access_key");
   if (AccessKeyId === undefined || SecretAccessKey === undefined) return null;
   return { AccessKeyId, SecretAccessKey, SessionToken: value("aws_session_token") };
+}
+
+/** The end of an error message; empty for a failure of the storage itself. */
+function remedyFor(status: number, code: string): string {
+  if (code === "NoSuchBucket") return ": create the bucket";
+  if (status === 403 || credentialCodes.includes(code)) {
+    return ": check the S3 credentials, their permissions and this host's clock";
+  }
+  return status < 500 ? ": check s3-endpoint, s3-region and s3-virtual-hosted" : "";
 }

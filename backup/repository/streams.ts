@@ -157,7 +157,9 @@ export async function* inParts(input: Chunks, size: number): AsyncIterable<Bytes
       const rest = chunk.subarray(size - bytes);
       const last = chunk.subarray(0, size - bytes) as Bytes;
       yield bytes === 0 ? last : Buffer.concat([...pending, last]);
-      [pending, bytes, chunk] = [[], 0, rest];
+      pending = [];
+      bytes = 0;
+      chunk = rest;
     }
     pending.push(chunk);
     bytes += chunk.length;

@@ -66,11 +66,11 @@ export class TarReader {
     const [path = ""] = (parts.length > 0 ? Buffer.concat(parts) : header.subarray(0, 100))
       .toString().split("\0");
     this.#left = bytes;
-    this.#observers = type === "L"
-      ? [{ write: (piece) => void this.#longName.push(new Uint8Array(piece)) }]
-      : type === "0"
-      ? this.open({ path, bytes })
-      : [];
+    if (type === "L") {
+      this.#observers = [{ write: (piece) => void this.#longName.push(new Uint8Array(piece)) }];
+    } else {
+      this.#observers = type === "0" ? this.open({ path, bytes }) : [];
+    }
     return true;
   }
 }

@@ -144,6 +144,7 @@ function warningsOf(
     : "EMPTY, because the backup lacks their rows";
   const selection = describeSelection(tables).join(" ");
   const drill = failedDrills(catalog, backup, gtids).at(-1);
+  const drillRisk = drill?.applier ? "the replay may fail" : "a drill failed";
   return [
     backup.server === undefined &&
     "this backup has no record of the server's settings, so this host's option file and time zone are used",
@@ -152,9 +153,7 @@ function warningsOf(
     !isEmpty(skip) && `the changes of ${formatLine(skip)} are left out`,
     selection !== "" && `not all tables are restored (${selection})`,
     drill !== undefined &&
-    `${
-      drill.applier ? "the replay may fail" : "a drill failed"
-    } on these transactions: ${drill.message}`,
+    `${drillRisk} on these transactions: ${drill.message}`,
   ].filter((line) => line !== false);
 }
 

@@ -30,9 +30,8 @@ function rangesIn(lineage: Lineage, catalog: Catalog): readonly ListedRange[] {
   // Consecutive backups of one series and key that the same drills affect share their ranges.
   const groups: { key: string; backups: [Backup, ...Backup[]] }[] = [];
   for (const backup of lineage.backups.filter((candidate) => !isUnreadable(catalog, candidate))) {
-    const key = `${seriesOf(backup.serverVersion)} ${
-      failedDrills(catalog, backup).length
-    } ${backup.recipients}`;
+    const failures = failedDrills(catalog, backup).length;
+    const key = `${seriesOf(backup.serverVersion)} ${failures} ${backup.recipients}`;
     if (groups.at(-1)?.key === key) groups.at(-1)?.backups.push(backup);
     else groups.push({ key, backups: [backup] });
   }

@@ -36,7 +36,9 @@ export async function* relayBatches(
     batch = { ...batch, gtids: union(batch.gtids, piece.gtids), bytes: batch.bytes + piece.bytes };
     if (batch.bytes < limit) continue;
     yield batch;
-    [batch, header, limit] = [empty(), null, Math.min(batchBytesMax, 4 * limit)];
+    batch = empty();
+    header = null;
+    limit = Math.min(batchBytesMax, 4 * limit);
   }
   if (header !== null) yield batch;
 }
@@ -50,7 +52,8 @@ function* contentOf(
   yield* opening;
   if (piece.whole) return yield* file.copy(file.header.length, file.size);
   const found = new GtidCollector();
-  let [start, end] = [0, 0];
+  let start = 0;
+  let end = 0;
   for (const transaction of file.transactions()) {
     if (!holds(piece.gtids, transaction)) continue;
     found.add(transaction);

@@ -181,7 +181,8 @@ export async function restorePersisted(
   { variables, persisted }: ServerSettings,
   { host, report }: { readonly host: ServerVariables; readonly report: Report },
 ): Promise<void> {
-  const [restored, left]: [string[], string[]] = [[], []];
+  const restored: string[] = [];
+  const left: string[] = [];
   for (const [name, value] of Object.entries(persisted)) {
     if (roleVariable.test(name)) continue;
     const done = value !== null && !hostVariable.test(name) &&
@@ -200,10 +201,9 @@ export async function restorePersisted(
     report(`Warning: these persisted variables are not restored: ${left.join(", ")}`);
   }
   if (different.length === 0) return;
+  const listed = different.join(", ");
   report(
-    `Warning: the primary had other settings than this host. Add to the option file: ${
-      different.join(", ")
-    }`,
+    `Warning: the primary had other settings than this host. Add to the option file: ${listed}`,
   );
 }
 

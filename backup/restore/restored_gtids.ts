@@ -27,13 +27,13 @@ export async function skipTransactions(
   state: RestoreState,
 ): Promise<void> {
   const { skip = emptySet } = run.request;
-  const [executed, skipped] = [await executedOn(connection), parse(state.skipped ?? "")];
+  const executed = await executedOn(connection);
+  const skipped = parse(state.skipped ?? "");
   const changed = intersect(executed, union(subtract(skip, skipped), subtract(skipped, skip)));
   if (!isEmpty(changed)) {
+    const passed = formatLine(changed);
     throw new Error(
-      `The interrupted restore has passed ${
-        formatLine(changed)
-      } with another --skip: repeat that one, ` +
+      `The interrupted restore has passed ${passed} with another --skip: repeat that one, ` +
         `or start again after "xenon restore --stop --dir ${run.directory}"`,
     );
   }

@@ -155,10 +155,9 @@ async function reportMemoryTables(
     name,
   ) => !named.has(name));
   if (names.length === 0) return;
+  const emptied = abbreviateNames(names).replace(/\p{Cc}/gu, " ");
   reporter.report(
-    `Warning: this restore restarts the server, which empties ${
-      abbreviateNames(names).replace(/\p{Cc}/gu, " ")
-    }`,
+    `Warning: this restore restarts the server, which empties ${emptied}`,
   );
 }
 

@@ -181,9 +181,8 @@ async function readStoredValues(
   const temporary = quoteTable({ ...table, name: probe });
   await server.query(
     `CREATE TEMPORARY TABLE ${temporary} ENGINE=InnoDB ` +
-      `SELECT ${[...used.map((other) => `NULL AS ${other}`), name]} FROM ${
-        quoteTable(table)
-      } LIMIT 0`,
+      `SELECT ${[...used.map((other) => `NULL AS ${other}`), name]} ` +
+      `FROM ${quoteTable(table)} LIMIT 0`,
   );
   try {
     const numbers = splitAtList(type, list)!.items.map((_, at) =>
@@ -213,7 +212,8 @@ export function differenceOf(
   copy: ExactDefinition,
   reworded = false,
 ): string | null {
-  const [expected, found] = [linesOf(original.body), linesOf(copy.body)];
+  const expected = linesOf(original.body);
+  const found = linesOf(copy.body);
   // MySQL does not always print an expression that it has parsed in the same words.
   const sameText = isDeepStrictEqual(expected, found) ||
     isDeepStrictEqual(linesOf(original.resolved), linesOf(copy.resolved));

@@ -14,9 +14,8 @@ export async function copyHistograms(options: CopyOptions, { table, staging }: T
       `JSON_EXTRACT(HISTOGRAM, '$."number-of-buckets-specified"') AS buckets, ` +
       `JSON_EXTRACT(HISTOGRAM, '$."auto-update"') AS updates ` +
       "FROM information_schema.COLUMN_STATISTICS " +
-      `WHERE SCHEMA_NAME = ${quoteString(table.schema)} AND TABLE_NAME = ${
-        quoteString(table.name)
-      }`,
+      `WHERE SCHEMA_NAME = ${quoteString(table.schema)} ` +
+      `AND TABLE_NAME = ${quoteString(table.name)}`,
   );
   for (const row of histograms) {
     const name = text(row, "name");

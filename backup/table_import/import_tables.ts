@@ -241,8 +241,7 @@ async function countOrphans(
       `NOT EXISTS (SELECT 1 FROM ${quoteTable(key.parent)} AS p WHERE ${equal.join(" AND ")})`,
     );
   }
-  const sql = `SELECT COUNT(*) AS count FROM ${quoteTable(child)} AS c WHERE ${
-    conditions.join(" AND ")
-  }`;
+  const where = conditions.join(" AND ");
+  const sql = `SELECT COUNT(*) AS count FROM ${quoteTable(child)} AS c WHERE ${where}`;
   return integer((await primary.scan(key.parent, sql))[0] ?? {}, "count");
 }

@@ -73,7 +73,8 @@ function* scalarsOf(text: string) {
   let next = 2;
   for (const isArray of [false, true]) {
     for (const container of containers.filter((one) => one.isArray === isArray)) {
-      [container.first, next] = [next, next + container.count];
+      container.first = next;
+      next += container.count;
     }
   }
   yield* walk(text, containers);
@@ -104,11 +105,11 @@ function guessType(token: string): string | undefined {
   if (!/^-?(\d+\.\d+0$|[\d.]{16}|[\d.]+e)/.test(token) || /^-?\d{1,19}$/.test(token)) {
     return undefined;
   }
-  return token.includes("e") || token.includes(".") && String(Number(token)) === token
-    ? "DOUBLE"
-    : /^\d+$/.test(token) && BigInt(token) < 2n ** 64n
-    ? undefined
-    : "DECIMAL";
+  if (token.includes("e") || token.includes(".") && String(Number(token)) === token) {
+    return "DOUBLE";
+  }
+  const isUnsigned = /^\d+$/.test(token) && BigInt(token) < 2n ** 64n;
+  return isUnsigned ? undefined : "DECIMAL";
 }
 
 /** The column types behind the numbers in "base64:typeN:". */

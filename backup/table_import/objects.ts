@@ -76,15 +76,14 @@ export async function readObject(
   const settings = Object.fromEntries(
     Object.entries(row).filter(([column]) => sessionVariables.includes(column)),
   );
+  let statement = created;
+  if (kind === "VIEW") statement = renameSchema(created, name.schema, schema);
+  if (kind === "EVENT") statement = created.replace(eventState, "DISABLE");
   return {
     kind,
     schema,
     name: name.name,
-    statement: kind === "VIEW"
-      ? renameSchema(created, name.schema, schema)
-      : kind === "EVENT"
-      ? created.replace(eventState, "DISABLE")
-      : created,
+    statement,
     settings,
     schemaCollation: row["Database Collation"],
   };
@@ -117,10 +116,9 @@ export async function readTriggers(
     const named = { kind: "TRIGGER", schema, name: text(row, "name") } as const;
     const trigger = await readObject(server, named, target.schema);
     const definer = text(row, "definer").split(/@(?=[^@]*$)/).map(quoteString).join("@");
+    const tableName = quoteIdentifier(target.name);
     const start = `CREATE DEFINER = ${definer} TRIGGER ${quoteIdentifier(named.name)} ` +
-      `${text(row, "timing")} ${text(row, "event")} ON ${
-        quoteIdentifier(target.name)
-      } FOR EACH ROW`;
+      `${text(row, "timing")} ${text(row, "event")} ON ${tableName} FOR EACH ROW`;
     triggers.push({ ...trigger, statement: toBytes(start) + triggerBody(trigger.statement) });
   }
   return triggers;
@@ -135,11 +133,10 @@ export async function createObject(primary: TableReader, object: StoredObject): 
     // MySQL 5.7 has already converted the name of a routine.
     const special = part === head && object.name.match(/[^\0-\x7f]+/g) || [];
     if (!special.every((text) => found.includes(toBytes(text)))) continue;
+    const characterSet = quoteIdentifier(settings["character_set_client"]!);
     const { bytes = "" } = await readBytes(
       primary,
-      `SELECT CONVERT(${quoteString(fromBytes(found))} USING ${
-        quoteIdentifier(settings["character_set_client"]!)
-      }) AS bytes`,
+      `SELECT CONVERT(${quoteString(fromBytes(found))} USING ${characterSet}) AS bytes`,
     );
     statement = statement.replace(part, () => bytes);
   }

@@ -34,13 +34,14 @@ export async function copyRows(options: CopyOptions, copy: TableCopy): Promise<v
     isJson: type === "json",
   }));
   await using inserter = await prepareInsert(primary, copy, stored);
-  const select = `SELECT ${columns.map(({ select }) => select).join() || 1} FROM ${
-    quoteTable(table)
-  }`;
+  const values = columns.map(({ select }) => select).join() || 1;
+  const select = `SELECT ${values} FROM ${quoteTable(table)}`;
   const batch: string[] = [];
-  let [rows, bytes] = [0, 0];
+  let rows = 0;
+  let bytes = 0;
   const flush = async () => {
-    [rows, bytes] = [rows + batch.length, 0];
+    rows += batch.length;
+    bytes = 0;
     if (batch.length > 0) await inserter.insert(batch.splice(0).join());
     await progress(`Copying ${tableLabel(table)}: ${plural(rows, "row")}`);
   };
@@ -94,13 +95,11 @@ async function prepareInsert(
     };
   }
   const batch = quoteTable({ ...staging, name: temporaryName() });
-  const definitions = columns.map(({ name, type, collation }) =>
-    isNumbered(type)
-      ? `${name} BIGINT UNSIGNED`
-      : `${name} ${type.replace(scaled, "$1")} ${
-        collation && `COLLATE ${quoteIdentifier(collation)}`
-      } NULL`
-  );
+  const definitions = columns.map(({ name, type, collation }) => {
+    if (isNumbered(type)) return `${name} BIGINT UNSIGNED`;
+    const collate = collation && `COLLATE ${quoteIdentifier(collation)}`;
+    return `${name} ${type.replace(scaled, "$1")} ${collate} NULL`;
+  });
   await run(`CREATE TEMPORARY TABLE ${batch} (${definitions}) ENGINE=InnoDB`);
   return {
     async insert(rows: string) {
@@ -143,7 +142,8 @@ const otherSettings =
 
 async function compareRows({ source, primary, progress }: CopyOptions, copy: TableCopy) {
   const { table, staging, computes } = copy;
-  let [rows, sum] = [0, 0n];
+  let rows = 0;
+  let sum = 0n;
   for (let rest: KeyRange | null = wholeTable; rest !== null;) {
     await progress(`Comparing ${tableLabel(table)}: ${plural(rows, "row")}`);
     const range: KeyRange = await source.firstRows(table, rest, comparedRows);
@@ -160,7 +160,8 @@ async function compareRows({ source, primary, progress }: CopyOptions, copy: Tab
         ...hasJson ? ["If a JSON value is the cause, --json-as-text copies its text"] : [],
       ].join(". "));
     }
-    [rows, sum] = [rows + found.rows, sum + BigInt(found.sum)];
+    rows += found.rows;
+    sum += BigInt(found.sum);
     rest = range.through && { after: range.through, through: null };
   }
   return { rows, sum };
@@ -179,11 +180,10 @@ async function compareJsonTypes(options: CopyOptions, { table, staging }: TableC
     const read = async (server: TableReader, of: TableName) =>
       text((await server.scan(of, `SELECT ${sum} AS sum FROM ${quoteTable(of)}`))[0] ?? {}, "sum");
     const [expected, found] = await Promise.all([read(source, table), read(primary, staging)]);
+    const column = quoteIdentifier(name);
     // Early releases of MySQL 5.7 cannot tell a decimal from a double in a whole document.
     const fractions = `SELECT 1 FROM ${quoteTable(table)} ` +
-      `WHERE CAST(${
-        quoteIdentifier(name)
-      } AS CHAR) REGEXP '(^|[[ ])-?[0-9]+[.][0-9]+([],}]|$)' LIMIT 1`;
+      `WHERE CAST(${column} AS CHAR) REGEXP '(^|[[ ])-?[0-9]+[.][0-9]+([],}]|$)' LIMIT 1`;
     const isCertain = has(source.version, "the function JSON_STORAGE_SIZE") ||
       (await source.scan(table, fractions)).length === 0;
     if (expected === found && isCertain) continue;
@@ -207,10 +207,9 @@ async function checkIndexes({ primary, progress }: CopyOptions, copy: TableCopy,
     }
     for (const index of rows > 0 ? computedIndexes : []) {
       if (await findsRows(primary, staging, { index, rows })) continue;
+      const label = tableLabel({ schema: tableLabel(table), name: index });
       throw new Error(
-        `The index ${
-          tableLabel({ schema: tableLabel(table), name: index })
-        } would not find all rows. ` +
+        `The index ${label} would not find all rows. ` +
           otherSettings,
       );
     }

@@ -69,7 +69,9 @@ export function splitAtList(sql: string, start: RegExp) {
   if (found === null) return null;
   const first = found.index + found[0].length;
   const items: string[] = [];
-  for (let [at, from, depth] = [first, first, 0]; at < plain.length; at++) {
+  let from = first;
+  let depth = 0;
+  for (let at = first; at < plain.length; at++) {
     if (depth === 0 && (plain[at] === "," || plain[at] === ")")) {
       items.push(sql.slice(from, at));
       from = at + 1;

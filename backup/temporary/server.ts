@@ -64,9 +64,11 @@ export class TemporaryServer implements AsyncDisposable {
   readonly version: Version;
   readonly directory: string;
   readonly owner: Owner;
+  readonly socketPath: string;
   readonly #account: StartOptions["account"];
 
-  private constructor(options: StartOptions, readonly socketPath: string) {
+  private constructor(options: StartOptions, socketPath: string) {
+    this.socketPath = socketPath;
     this.version = options.version;
     this.directory = options.workDirectory;
     this.owner = options.owner;

@@ -68,7 +68,8 @@ export async function observeSettings(
       Object.keys(row).map((column) => text(row, column, "")) as [string, string]
     );
   const variables = Object.fromEntries(await pairs(queries.variables));
-  const [persisted, setAt] = [await pairs(queries.persisted), await pairs(queries.setAt)];
+  const persisted = await pairs(queries.persisted);
+  const setAt = await pairs(queries.setAt);
   const libraries = new Set((await pairs(queries.plugins)).map(([, file]) => file));
   return {
     settings: {

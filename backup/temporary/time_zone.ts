@@ -6,7 +6,8 @@ import { Buffer } from "node:buffer";
 import { type Row, text } from "../../mysql/sql/rows.ts";
 
 /** The range of TIMESTAMP, in seconds since 1970. */
-const [firstSecond, lastSecond] = [1, 2 ** 31 - 1];
+const firstSecond = 1;
+const lastSecond = 2 ** 31 - 1;
 const sampleSeconds = 7 * 86_400;
 /** A query of this size fits the smallest parser_max_mem_size. */
 const termsMax = 500;

@@ -40,24 +40,24 @@ const unknownStatus = {
 
 export class Follower {
   /** What the leader reported last, and when. */
-  private copied: { readonly status: RepositoryStatus; readonly at: number } | null = null;
-  private access = { key: "", nextAt: 0, error: null as string | null };
-  private filled: GtidSet = emptySet;
+  #copied: { readonly status: RepositoryStatus; readonly at: number } | null = null;
+  #access = { key: "", nextAt: 0, error: null as string | null };
+  #filled: GtidSet = emptySet;
 
   constructor(private readonly options: FollowerOptions) {}
 
   /** Why this member cannot use the leader's repository. */
   get accessError(): string | null {
-    return this.access.error;
+    return this.#access.error;
   }
 
   /** The time since the leader's last report. */
   get ageMs(): number {
-    return this.options.clock.now() - (this.copied?.at ?? -Infinity);
+    return this.options.clock.now() - (this.#copied?.at ?? -Infinity);
   }
 
   forget(): void {
-    this.copied = null;
+    this.#copied = null;
   }
 
   /** Stores the leader's status. `location` is this member's repository. */
@@ -65,17 +65,17 @@ export class Follower {
     if (repository?.location !== location) {
       const error = `the primary's repository is ${repository?.location ?? "not configured"}: ` +
         "give all members the same [repository] section";
-      this.access = { key: "", nextAt: 0, error };
-      this.copied = null;
+      this.#access = { key: "", nextAt: 0, error };
+      this.#copied = null;
     } else if (committed !== null) {
-      this.copied = { status: repository, at: this.options.clock.now() };
+      this.#copied = { status: repository, at: this.options.clock.now() };
     }
   }
 
   status(location: string): RepositoryStatus {
     const { clock, config } = this.options;
-    if (this.copied?.status.location !== location) return { ...unknownStatus, location };
-    const { status, at } = this.copied;
+    if (this.#copied?.status.location !== location) return { ...unknownStatus, location };
+    const { status, at } = this.#copied;
     // The lag grows while no report arrives from the leader.
     const overdueMs = Math.max(0, clock.now() - at - config.repository.archiveIntervalMs - callMs);
     if (status.lagSeconds === null && overdueMs === 0) return status;
@@ -84,21 +84,21 @@ export class Follower {
 
   /** Checks the access to the repository, and archives what the leader cannot. */
   async runDuties(settings: RepositorySettings): Promise<void> {
-    const overview = this.copied?.status.overview ?? null;
+    const overview = this.#copied?.status.overview ?? null;
     if (overview === null) return;
-    await this.probe(settings, overview);
-    if (overview.wanted === "") this.filled = emptySet;
-    else if (this.access.error === null) await this.fill(settings, overview);
+    await this.#probe(settings, overview);
+    if (overview.wanted === "") this.#filled = emptySet;
+    else if (this.#access.error === null) await this.#fill(settings, overview);
   }
 
   /** A member that cannot use the repository would stop archiving when it becomes the primary. */
-  private async probe(
+  async #probe(
     settings: RepositorySettings,
     { id, history, missingKeys }: Overview,
   ): Promise<void> {
     const { clock } = this.options;
     const key = JSON.stringify([settings, id, missingKeys]);
-    if (key === this.access.key && clock.now() < this.access.nextAt) return;
+    if (key === this.#access.key && clock.now() < this.#access.nextAt) return;
     const options = { signal: this.options.signal, silenceMs: 4 * probeAgainMs };
     const error = await runInWorker(
       settings,
@@ -106,19 +106,19 @@ export class Follower {
       options,
     )
       .then(() => null, messageOf);
-    this.access = {
+    this.#access = {
       key,
       error,
       nextAt: clock.now() + (error === null ? probeEveryMs : probeAgainMs),
     };
   }
 
-  private async fill(settings: RepositorySettings, overview: Overview): Promise<void> {
+  async #fill(settings: RepositorySettings, overview: Overview): Promise<void> {
     const log = await this.options.localLog().catch(() => null);
     if (log === null) return;
     const logged = subtract(parse(log.executed), parse(log.purged));
     // `filled` prevents a second upload while the leader has not yet seen the first.
-    const wanted = subtract(intersect(parse(overview.wanted), logged), this.filled);
+    const wanted = subtract(intersect(parse(overview.wanted), logged), this.#filled);
     if (isEmpty(wanted)) return;
     const { id: repository, history, purged: preceding } = overview;
     const params = {
@@ -134,7 +134,7 @@ export class Follower {
         silenceMs,
       }),
     );
-    this.filled = union(this.filled, isEmpty(done) ? wanted : done);
+    this.#filled = union(this.#filled, isEmpty(done) ? wanted : done);
     if (isEmpty(done)) return;
     this.options.log.write(
       "info",

@@ -114,7 +114,8 @@ async function upload(
   if (mysqld === undefined) task.report(pagesNotChecked);
   const request = { task: "upload", params: { ...params, ...backup, mysqld } } as const;
   const result = await runInWorker(settings, request, following(task));
-  const [{ source }, calls] = [backup.facts, createCopyCalls(peers)];
+  const { source } = backup.facts;
+  const calls = createCopyCalls(peers);
   if ("damaged" in result) {
     await calls.checked(source, result.damaged);
     throw new DamagedPages(result.damaged, `The copy of ${source}`);

@@ -51,30 +51,29 @@ const anyDonor = { self: "", from: null };
 const kinds = ["backup", "drill"] as const;
 
 export class BackupScheduler {
-  private running: (Running & { readonly heardAt: number; readonly name: string | null }) | null =
-    null;
-  private readonly failures = new Map<RepositoryJobKind, Failure>();
+  #running: (Running & { readonly heardAt: number; readonly name: string | null }) | null = null;
+  readonly #failures = new Map<RepositoryJobKind, Failure>();
   /** The scheduled times that this leader has completed. */
-  private readonly done = new Map<RepositoryJobKind, number>();
-  private readonly failedNodes = new Set<string>();
-  private gapSince: number | null = null;
+  readonly #done = new Map<RepositoryJobKind, number>();
+  readonly #failedNodes = new Set<string>();
+  #gapSince: number | null = null;
   /** Gaps that keep recurring must not cause one backup after another. */
-  private gapClosedAt = -Infinity;
+  #gapClosedAt = -Infinity;
   /** Neither must an upgraded member whose backups fail or are canceled. */
-  private seriesTriedAt = -Infinity;
+  #seriesTriedAt = -Infinity;
   /** Nor an applier that keeps failing. */
-  private repairTriedAt = -Infinity;
-  private followsRepair = false;
-  private starting = false;
+  #repairTriedAt = -Infinity;
+  #followsRepair = false;
+  #starting = false;
   /** The members as they were last seen, for their MySQL versions. */
-  private polled = { at: -Infinity, members: [] as readonly DonorCandidate[] };
+  #polled = { at: -Infinity, members: [] as readonly DonorCandidate[] };
 
   constructor(private readonly options: SchedulerOptions) {}
 
   status(overview: Overview | null) {
     const { date, schedules } = this.options;
-    const [backup, drill] = kinds.map((kind) => this.failures.get(kind));
-    const running = this.running;
+    const [backup, drill] = kinds.map((kind) => this.#failures.get(kind));
+    const running = this.#running;
     // A drill that could not even record its result.
     const unrecorded =
       drill !== undefined && drill.at - unreachableMs > (overview?.lastDrill?.endedAt ?? 0)
@@ -88,7 +87,7 @@ export class BackupScheduler {
         ? null
         : { node: running.node, kind: running.kind, job: running.job },
       lastBackupError: backup === undefined
-        ? this.inheritedError(overview)
+        ? this.#inheritedError(overview)
         : `${backup.node}: ${backup.message}`,
       nextBackupAt: nextRun(schedules().backup, date()),
       backupDueAt: overview === null ? null : nextDue(schedules().backup, overview, date()),
@@ -98,94 +97,94 @@ export class BackupScheduler {
   /** `overview` must be newer than the last call of `ended`. */
   async round(overview: Overview): Promise<void> {
     const now = this.options.date();
-    this.gapSince = overview.gap === "" ? null : this.gapSince ?? now;
-    if (this.running !== null) return await this.watch();
-    if (now - this.polled.at >= versionsEveryMs) {
-      this.polled = { at: now, members: await this.options.members() };
+    this.#gapSince = overview.gap === "" ? null : this.#gapSince ?? now;
+    if (this.#running !== null) return await this.#watch();
+    if (now - this.#polled.at >= versionsEveryMs) {
+      this.#polled = { at: now, members: await this.options.members() };
     }
     for (const kind of kinds) {
-      const failure = this.failures.get(kind);
+      const failure = this.#failures.get(kind);
       const retryMs = Math.min(retryMsMax, firstRetryMs * 2 ** ((failure?.count ?? 0) - 1));
-      const due = this.due(kind, overview, now);
-      if (due === null || this.starting || now < (failure?.at ?? -Infinity) + retryMs) continue;
+      const due = this.#due(kind, overview, now);
+      if (due === null || this.#starting || now < (failure?.at ?? -Infinity) + retryMs) continue;
       return await this.start(kind, overview, due).then(() => {}, () => {});
     }
   }
 
   /** Starts a job now. Throws if one is already running or no member can run it. */
   async start(kind: RepositoryJobKind, overview: Overview, at: number): Promise<Started> {
-    if (this.starting) throw new Error("A backup or restore drill is just starting: try again");
-    this.starting = true;
+    if (this.#starting) throw new Error("A backup or restore drill is just starting: try again");
+    this.#starting = true;
     let node = "the cluster";
     try {
-      const members = this.polled.members = await this.options.members();
-      if (this.running !== null) await this.watch();
-      if (this.running === null) await this.adopt(members);
-      if (this.running !== null) {
-        const { kind, node, job } = this.running;
+      const members = this.#polled.members = await this.options.members();
+      if (this.#running !== null) await this.#watch();
+      if (this.#running === null) await this.#adopt(members);
+      if (this.#running !== null) {
+        const { kind, node, job } = this.#running;
         throw new Busy(`A ${kind} is already running on ${node} as job ${job}: wait for it`);
       }
       // A backup is for the newest series in use, and a drill needs the series of the backup.
       const series = kind === "backup"
         ? newestSeries(members)
         : seriesOf(ownBackups(overview).at(-1)?.serverVersion ?? "");
-      node = this.choose(members, series);
+      node = this.#choose(members, series);
       const name = backupName(new Date(at));
       const params = { name, repository: overview.id, history: overview.history.number };
       const job = await this.options.submit(node, jobNames[kind], params);
-      this.followsRepair = kind === "backup" && this.isRepaired(overview);
-      this.running = { node, kind, job, name, heardAt: this.options.date() };
+      this.#followsRepair = kind === "backup" && this.#isRepaired(overview);
+      this.#running = { node, kind, job, name, heardAt: this.options.date() };
       return { node, job };
     } catch (error) {
-      if (!(error instanceof Busy)) this.fail(kind, node, messageOf(error));
+      if (!(error instanceof Busy)) this.#fail(kind, node, messageOf(error));
       throw error;
     } finally {
-      this.starting = false;
+      this.#starting = false;
     }
   }
 
   /** A failure in an earlier term is reported until the repository has a new backup. */
-  private inheritedError(overview: Overview | null): string | null {
+  #inheritedError(overview: Overview | null): string | null {
     const { previous } = this.options;
     if (!previous?.lastBackupError) return null;
     const known = new Set(previous.overview?.backups.map(({ name }) => name));
     return overview?.backups.some(({ name }) => !known.has(name)) ? null : previous.lastBackupError;
   }
 
-  private due(kind: RepositoryJobKind, overview: Overview, now: number): number | null {
+  #due(kind: RepositoryJobKind, overview: Overview, now: number): number | null {
     const schedule = this.options.schedules()[kind];
     const own = ownBackups(overview);
     const newest = own.at(-1);
-    const done = this.done.get(kind) ?? 0;
+    const done = this.#done.get(kind) ?? 0;
     if (kind === "drill") {
       const last = overview.lastDrill?.endedAt ?? overview.backups[0]?.takenAt ?? now;
       return newest === undefined ? null : dueRun(schedule, Math.max(last, done), now);
     }
-    const gap = this.gapSince !== null && now - this.gapSince >= gapGraceMs &&
-      now - this.gapClosedAt >= retryMsMax;
+    const gap = this.#gapSince !== null && now - this.#gapSince >= gapGraceMs &&
+      now - this.#gapClosedAt >= retryMsMax;
     if (newest === undefined || newest.damaged || overview.keyReplaced || gap) return now;
     const failedAt = overview.lastDrill?.ok === false ? overview.lastDrill.endedAt : 0;
     if (Math.max(done, newest.takenAt) < failedAt && failedAt <= now) return now;
-    if (this.isRepaired(overview) && now - this.repairTriedAt >= retryMsMax) return now;
-    if (this.seriesChanged(newest.serverVersion) && now - this.seriesTriedAt >= retryMsMax) {
+    if (this.#isRepaired(overview) && now - this.#repairTriedAt >= retryMsMax) return now;
+    if (this.#seriesChanged(newest.serverVersion) && now - this.#seriesTriedAt >= retryMsMax) {
       return now;
     }
     return dueRun(schedule, Math.max(done, ...own.map(({ name }) => timeOfName(name))), now);
   }
 
   /** Whether a healthy replica has passed every transaction that a restore may fail on. */
-  private isRepaired({ applierErrors = [] }: Overview): boolean {
+  #isRepaired({ applierErrors = [] }: Overview): boolean {
     const failed = applierErrors.filter(({ current }) => current).map(({ gtid }) => gtid).join();
     return failed !== "" &&
-      this.polled.members.some((member) =>
+      this.#polled.members.some((member) =>
         member.status?.role !== "LEADER" && chooseDonor([member], anyDonor).kind === "donor" &&
         contains(parse(member.status?.executed ?? ""), parse(failed))
       );
   }
 
   /** True after an upgrade of any member, or a downgrade of all. */
-  private seriesChanged(backupVersion: string | undefined): boolean {
-    const { members } = this.polled;
+  #seriesChanged(backupVersion: string | undefined): boolean {
+    const { members } = this.#polled;
     const series = newestSeries(members);
     if (backupVersion === undefined || series === "") return false;
     const order = compareSeries(series, seriesOf(backupVersion));
@@ -196,64 +195,65 @@ export class BackupScheduler {
   }
 
   /** Takes over a job that the previous leader started. */
-  private async adopt(members: readonly DonorCandidate[]): Promise<void> {
+  async #adopt(members: readonly DonorCandidate[]): Promise<void> {
     await Promise.all(members.map(async ({ id: node, status }) => {
       const job = status === null
         ? undefined
         : (await this.options.jobsOf(node))?.find(({ state }) => state === "running");
       const kind = kinds.find((known) => jobNames[known] === job?.kind);
       if (job === undefined || kind === undefined) return;
-      this.running = { node, kind, job: job.number, name: null, heardAt: this.options.date() };
+      this.#running = { node, kind, job: job.number, name: null, heardAt: this.options.date() };
     }));
   }
 
   /** Each retry uses the next replica. The primary is used only if no replica is healthy. */
-  private choose(members: readonly DonorCandidate[], series: string): string {
+  #choose(members: readonly DonorCandidate[], series: string): string {
     const untried = members.filter(({ id, status }) =>
-      !this.failedNodes.has(id) && status?.role !== "LEADER" && !status?.damaged
+      !this.#failedNodes.has(id) && status?.role !== "LEADER" && !status?.damaged
     );
     let choice = chooseDonor(ofSeries(untried, series), anyDonor);
     if (choice.kind === "none") choice = chooseDonor(untried, anyDonor);
     if (choice.kind === "none") {
-      this.failedNodes.clear();
+      this.#failedNodes.clear();
       choice = chooseDonor(members, anyDonor);
     }
     if (choice.kind === "none") throw new Error(choice.problems.join("; "));
     return choice.donor.id;
   }
 
-  private async watch(): Promise<void> {
-    const running = this.running;
+  async #watch(): Promise<void> {
+    const running = this.#running;
     if (running === null) return;
     const jobs = await this.options.jobsOf(running.node);
-    if (this.running?.job !== running.job || this.running.node !== running.node) return;
+    if (this.#running?.job !== running.job || this.#running.node !== running.node) return;
     const now = this.options.date();
     const job = jobs?.find(({ number }) => number === running.job);
-    if (job?.state === "running") this.running = { ...running, heardAt: now };
+    if (job?.state === "running") this.#running = { ...running, heardAt: now };
     if (job?.state === "running" || (jobs === null && now - running.heardAt < unreachableMs)) {
       return;
     }
-    this.running = null;
+    this.#running = null;
     const { kind, node, name } = running;
     // A job that an operator canceled is not retried until its next scheduled time.
     if (job?.state === "done" || job?.state === "canceled") {
-      this.done.set(kind, job.state === "canceled" ? now : name === null ? 0 : timeOfName(name));
-      if (this.followsRepair) this.repairTriedAt = now;
-      const { members } = this.polled;
+      const startedAt = name === null ? 0 : timeOfName(name);
+      this.#done.set(kind, job.state === "canceled" ? now : startedAt);
+      if (this.#followsRepair) this.#repairTriedAt = now;
+      const { members } = this.#polled;
       const upgraded = ofSeries(members, newestSeries(members)).some(({ id }) => id === node);
-      if (kind === "backup" && (job.state === "canceled" || !upgraded)) this.seriesTriedAt = now;
+      if (kind === "backup" && (job.state === "canceled" || !upgraded)) this.#seriesTriedAt = now;
     }
     if (job?.state === "done") {
-      this.failures.delete(kind);
-      if (kind === "backup" && this.gapSince !== null) this.gapClosedAt = now;
-    } else this.fail(kind, node, job?.message ?? "its agent stopped answering");
+      this.#failures.delete(kind);
+      if (kind === "backup" && this.#gapSince !== null) this.#gapClosedAt = now;
+    } else this.#fail(kind, node, job?.message ?? "its agent stopped answering");
     this.options.ended();
   }
 
-  private fail(kind: RepositoryJobKind, node: string, message: string): void {
-    const count = (this.failures.get(kind)?.count ?? 0) + 1;
-    this.failures.set(kind, { at: this.options.date(), node, message, count });
-    this.failedNodes.add(node);
+  #fail(kind: RepositoryJobKind, node: string, message: string): void {
+    const count = (this.#failures.get(kind)?.count ?? 0) + 1;
+    this.#failures.set(kind, { at: this.options.date(), node, message, count });
+    this.#failedNodes.add(node);
   }
 }
 

@@ -78,9 +78,8 @@ function overdue({ lastBackupError, backupDueAt }: RepositoryStatus, now: number
     return `the last backup failed on ${lastBackupError}. Fix that and run: xenon backup now`;
   }
   if (backupDueAt === null || now - backupDueAt < backupToleranceMs) return null;
-  return `the backup that was due at ${
-    formatTime(backupDueAt)
-  } is not finished: see xenon backup list`;
+  const dueAt = formatTime(backupDueAt);
+  return `the backup that was due at ${dueAt} is not finished: see xenon backup list`;
 }
 
 function ofContents(
@@ -119,10 +118,8 @@ function ofContents(
     [
       "archive_new_history",
       reason !== "first" && (!hasBackup || now - createdAt < newHistoryMs) &&
-      `history ${number} of the archive started at ${formatTime(createdAt)} ${
-          describeReason(reason)
-        }: ` +
-        "see xenon backup list",
+      `history ${number} of the archive started at ${formatTime(createdAt)} ` +
+        `${describeReason(reason)}: see xenon backup list`,
     ],
     [
       "restore_drill_failed",

@@ -131,7 +131,8 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
       throw new RpcError("busy", stillRunning, { reasons: [stillRunning] });
     };
   };
-  const [size, inventory] = [scan(dataBytesOf), scan(readInventory)];
+  const size = scan(dataBytesOf);
+  const inventory = scan(readInventory);
   const tables = scan(async (query) => packTableList(await readTableList(query, options.isSchema)));
   // A recipient up to 0.5.0 does not read this from the donor's status.
   const checkRedo = () => {

@@ -93,14 +93,14 @@ export class JobJournal {
   /** Resolves when the record is on disk. */
   write(record: JobRecord): Promise<void> {
     const text = encodeState(translate(record, toStored) as Json);
-    return this.files.writeDurably("writeJob", this.path(record.number), text);
+    return this.files.writeDurably("writeJob", this.#path(record.number), text);
   }
 
   forget(number: number): Promise<void> {
-    return this.files.remove("forgetJob", this.path(number));
+    return this.files.remove("forgetJob", this.#path(number));
   }
 
-  private path(number: number): string {
+  #path(number: number): string {
     return `${this.directory}/job-${number}.json`;
   }
 }

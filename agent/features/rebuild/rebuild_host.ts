@@ -79,7 +79,8 @@ export function createRebuildHost(
 }
 
 function localOf(node: RunningNode): LocalNode {
-  const [status, state] = [node.status(), node.state];
+  const status = node.status();
+  const state = node.state;
   const { mysql, role } = status;
   const alive = mysql.state === "ALIVE";
   const follows = alive && status.leader !== "" && mysql.receiverRunning && mysql.applierRunning &&

@@ -137,7 +137,8 @@ async function ensureAccount(
   if (await mayClone(options, request)) return;
   await options.admit(request.donor.id);
   const { id } = request.donor;
-  const [stalled, elapsed] = [stallTimer(performance, admittedMs), stopwatch()];
+  const stalled = stallTimer(performance, admittedMs);
+  const elapsed = stopwatch();
   for (let polls = 1; !await mayClone(options, request); polls++) {
     if (stalled(await options.position?.(id)) || elapsed() > 1_000 * secondsBehindMax) {
       throw new Error(

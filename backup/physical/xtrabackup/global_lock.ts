@@ -247,10 +247,9 @@ export class GlobalLock implements AsyncDisposable {
       const ddl = await readDdl((sql) => connection.query(sql, queryLimits), "waiting");
       if (ddl !== null) return this.#yieldTo(ddl);
       const [blocker] = await connection.query(blockerSql, queryLimits);
+      const session = blocker === undefined ? "another session" : describeSession(blocker);
       throw new Error(
-        `xtrabackup's global read lock was canceled, because it waited for ${
-          blocker === undefined ? "another session" : describeSession(blocker)
-        }: if queries still wait for a table flush, end that session`,
+        `xtrabackup's global read lock was canceled, because it waited for ${session}: if queries still wait for a table flush, end that session`,
       );
     }
   }

@@ -109,10 +109,11 @@ const knownErrors: readonly KnownError[] = [
   },
   {
     pattern: /Permission denied \(|Too many authentication failures/,
-    explain: ({ user, host, port }, { key }) =>
-      `${user}@${host} rejected the donor's ssh keys: run "ssh-copy-id${
-        key === null ? "" : ` -i ${key}`
-      } -p ${port} ${user}@${host}" as the agent's user`,
+    explain: ({ user, host, port }, { key }) => {
+      const keyOption = key === null ? "" : ` -i ${key}`;
+      const command = `ssh-copy-id${keyOption} -p ${port} ${user}@${host}`;
+      return `${user}@${host} rejected the donor's ssh keys: run "${command}" as the agent's user`;
+    },
   },
   {
     pattern: /bad permissions|UNPROTECTED PRIVATE KEY/,
