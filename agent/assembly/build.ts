@@ -9,10 +9,11 @@ import { MysqlDatabase } from "../../mysql/database.ts";
 import { takesConnections } from "../../mysql/server/reach.ts";
 import { openServer, readServerLocation, serverPort } from "../features/server/server.ts";
 import { openCertificates } from "../shared/checks/certificates.ts";
-import { createSender } from "../features/rebuild/job_kinds.ts";
+import { createSender } from "../features/copies/service.ts";
 import { type DatabaseOptions, databaseSettings } from "../features/server/database.ts";
 import { openHistory } from "./history.ts";
-import { donorMethods, openJobs } from "../features/rebuild/service.ts";
+import { openJobs } from "../features/jobs/service.ts";
+import { donorMethods } from "../features/copies/clone_donor.ts";
 import { openRepository } from "../features/backup/service.ts";
 import { openVerification } from "../features/verify/service.ts";
 import type { AgentContext } from "../features/context.ts";
@@ -29,6 +30,8 @@ import { openRestart } from "../features/restart/service.ts";
 import { AppliedVariables } from "../features/settings/applied_variables.ts";
 import { openObjects } from "../features/objects/service.ts";
 import { openWarming } from "../features/warm/service.ts";
+import { rebuildKind } from "../features/rebuild/service.ts";
+import { localBackupKinds } from "../features/backup/local_jobs.ts";
 
 export interface BuildOptions
   extends Pick<SiteContext, "config" | "secrets" | "version" | "clock" | "log" | "node"> {
@@ -63,7 +66,9 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     resources,
   );
   const objects = openObjects(context, database.objectWriter, resources);
-  const jobRunner: Jobs = await openJobs(context, objects.findExtra, {
+  const jobRunner: Jobs = await openJobs(context, {
+    rebuild: rebuildKind(context, objects.findExtra),
+    ...localBackupKinds(context),
     ...kinds,
     ...restart.kinds,
     verify: verification.kind,

@@ -7,7 +7,7 @@ import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { has } from "../../mysql/capabilities.ts";
 import type { LogLocation, ServerVariables } from "../../mysql/server/server_variables.ts";
 import { parseVersion, type Version } from "../../mysql/version.ts";
-import type { Directories } from "../ports.ts";
+import type { Directories } from "./directories.ts";
 import { type Layout, targetOf } from "./moves.ts";
 
 /** In a copy by xtrabackup: its binary log position. */

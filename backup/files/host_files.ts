@@ -4,7 +4,7 @@
  */
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { belongs, type DataLocation } from "./locations.ts";
-import type { Directories } from "../ports.ts";
+import type { Directories } from "./directories.ts";
 
 export interface HostFiles {
   /** Names that stay in place. */

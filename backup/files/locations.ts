@@ -7,7 +7,7 @@
  */
 import * as v from "valibot";
 import type { LogLocation, ServerDirectories } from "../../mysql/server/server_variables.ts";
-import { type Directories } from "../ports.ts";
+import type { Directories } from "./directories.ts";
 
 /** A directory and which of its entries belong to the server. */
 export const locationSchema = v.object({

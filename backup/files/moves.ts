@@ -4,7 +4,7 @@
  */
 import { deviceFor } from "./work_directories.ts";
 import { belongs, type DataLocation, locationFor, separateLocations } from "./locations.ts";
-import type { Directories, Owner } from "../ports.ts";
+import type { Directories, Owner } from "./directories.ts";
 
 /** Limits the numbered directories that repeated rollbacks create. */
 const discardedMax = 1_000;

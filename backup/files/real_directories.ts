@@ -6,7 +6,7 @@ import { lchown } from "node:fs/promises";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { freeBytes } from "../../mysql/server/server_directories.ts";
 import { ownPrefix } from "./locations.ts";
-import type { Directories, Owner } from "../ports.ts";
+import type { Directories, Owner } from "./directories.ts";
 import { directoryPart, messageOf } from "../../lib/text.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import { directoryMode, fileMode, syncDirectory } from "./trees.ts";

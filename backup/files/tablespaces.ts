@@ -5,7 +5,7 @@
  */
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { type DataLocation, isWithin, realPathOf } from "./locations.ts";
-import type { Directories } from "../ports.ts";
+import type { Directories } from "./directories.ts";
 import { directoryPart } from "../../lib/text.ts";
 
 const tablespaceFile = ".*\\.ib[du]";

@@ -86,3 +86,7 @@ export async function* walk(
     if (entry.isDirectory) yield* walk(path);
   }
 }
+
+export function bytesOf(files: readonly { readonly bytes: number }[]): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0);
+}

@@ -4,7 +4,7 @@
  * holding directory.
  */
 import { belongs, type DataLocation, ownPrefix, separateLocations } from "./locations.ts";
-import type { Directories } from "../ports.ts";
+import type { Directories } from "./directories.ts";
 import { directoryPart } from "../../lib/text.ts";
 
 export interface JobDirectories {

@@ -9,7 +9,7 @@ import * as v from "valibot";
 import { linesOf } from "../../lib/lines.ts";
 import { plural } from "../../lib/text.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
-import { walk } from "../files/trees.ts";
+import { bytesOf, walk } from "../files/trees.ts";
 import {
   dataName,
   decodeManifest,
@@ -208,8 +208,4 @@ async function* batchesOf<File extends SizedFile>(
     batch.push(file);
   }
   if (batch.length > 0) yield batch;
-}
-
-export function bytesOf(files: readonly SizedFile[]): number {
-  return files.reduce((sum, { bytes }) => sum + bytes, 0);
 }

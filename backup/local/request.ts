@@ -5,8 +5,9 @@ import type { CopyIdleTables } from "./idle_tables.ts";
 import type { Retention } from "./directory.ts";
 import { copyChoices, type CopyLimits, type CopyMethod } from "../physical/copy_method.ts";
 import type { FixedSettings } from "../physical/fixed_settings.ts";
-import type { Directories, Host } from "../ports.ts";
-import type { Started } from "../temporary/start_once.ts";
+import type { Host } from "../job/ports.ts";
+import type { Directories } from "../files/directories.ts";
+import type { Started } from "../physical/start_once.ts";
 import type { TemporaryServerOptions } from "../temporary/server.ts";
 
 const pathLengthMax = 4_096;
@@ -41,7 +42,7 @@ export interface BackupOptions {
   readonly directories: Directories;
   /** In the order in which "auto" tries them. */
   readonly methods: readonly CopyMethod[];
-  /** Verifies that a server starts on the copy; see backup/temporary/start_once.ts. Adds the keyring that the copy needs. */
+  /** Verifies that a server starts on the copy; see backup/physical/start_once.ts. Adds the keyring that the copy needs. */
   readonly startOnce: (
     copy: Pick<TemporaryServerOptions, "dataDirectory" | "owner" | "workDirectory" | "signal"> & {
       /** Of the donor; null if its agent does not report them. */

@@ -22,8 +22,9 @@ import {
   workOf,
 } from "../files/moves.ts";
 import { abbreviateNames, uncopiedTables } from "../physical/copy_losses.ts";
-import type { Directories, Host, JobTask } from "../ports.ts";
-import { gtidsOfCopy, waitForServer } from "../physical/started_copy.ts";
+import type { Host, JobTask } from "../job/ports.ts";
+import type { Directories } from "../files/directories.ts";
+import { gtidsOfCopy, waitForServer } from "../job/started_copy.ts";
 import { decodeRestoreRequest } from "./request.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
 import { DamagedPages } from "../physical/copy_method.ts";

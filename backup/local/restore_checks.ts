@@ -10,7 +10,8 @@ import {
   pathProblem,
   realLocations,
 } from "../files/locations.ts";
-import type { Directories, Host, JobTask, Ticker } from "../ports.ts";
+import type { Host, JobTask, Ticker } from "../job/ports.ts";
+import type { Directories } from "../files/directories.ts";
 import { manifestName, whyNotRestorable } from "./manifest.ts";
 import { decodeRestoreRequest } from "./request.ts";
 import { whyWritable } from "../files/first_start.ts";

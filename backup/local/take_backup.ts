@@ -22,7 +22,8 @@ import {
   decodeBackupRequest,
   decodePart,
 } from "./request.ts";
-import type { JobTask, Owner } from "../ports.ts";
+import type { JobTask } from "../job/ports.ts";
+import type { Owner } from "../files/directories.ts";
 import type { CopyIdleTables } from "./idle_tables.ts";
 import { type BackupFacts, writeManifest } from "./backup_files.ts";
 import {
@@ -50,7 +51,7 @@ import { realPathOf } from "../files/locations.ts";
 import { messageOf, plural } from "../../lib/text.ts";
 import { tableFinder } from "../physical/table_files.ts";
 import { compareTables } from "../physical/table_list.ts";
-import { gtidsOfCopy, missingFrom } from "../physical/started_copy.ts";
+import { gtidsOfCopy, missingFrom } from "../job/started_copy.ts";
 
 /** Allows for logs and temporary files. */
 const spaceFactor = 1.1;

@@ -1,7 +1,7 @@
 /** Backups in temporary directories, with a fake copy method and real files and checksums. */
 import assert from "node:assert/strict";
 import type { BackupOptions } from "./request.ts";
-import type { JobTask } from "../ports.ts";
+import type { JobTask } from "../job/ports.ts";
 import { type CopyMethod, DamagedPages, DonorUnsuitable } from "../physical/copy_method.ts";
 import type { DonorCandidate } from "../physical/donor.ts";
 import { plainInventory } from "../physical/inventory.ts";

@@ -8,7 +8,7 @@ import { type EngineTable, outsideInnodb } from "../../mysql/facts/engines.ts";
 import { type Query, type Row, text } from "../../mysql/sql/rows.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../../mysql/version.ts";
-import { grantToSeeAllTables } from "./xtrabackup/grants.ts";
+import { grantToSeeAllTables } from "./grants.ts";
 import { directoryPart } from "../../lib/text.ts";
 
 /** Length limit of each list that is sent to another agent. One entry is enough to refuse a copy. */
@@ -140,4 +140,10 @@ export async function readInventory(
     missingGrant: grantToSeeAllTables(grants, text(self, "account")),
     ...hasBackupLocks && { hasBackupLocks },
   };
+}
+
+export interface Inspection {
+  readonly inventory: Inventory;
+  /** Encrypted tables that the server cannot open. */
+  readonly unreadable: readonly string[];
 }

@@ -7,8 +7,8 @@ import { describeResult, type ProcessResult, run, succeeded } from "../../lib/pr
 import { pause } from "../../lib/real_clock.ts";
 import { plural } from "../../lib/text.ts";
 import { type CopyControl, DamagedPages } from "./copy_method.ts";
-import { findTool } from "../temporary/tools.ts";
-import { bytesOf } from "../local/backup_files.ts";
+import { findTool } from "./tools.ts";
+import { bytesOf } from "../files/trees.ts";
 
 export interface PageRequest {
   readonly mysqld: string;

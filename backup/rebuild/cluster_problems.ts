@@ -1,7 +1,7 @@
 /** Why the state of the other members forbids a rebuild now. The advice to rebuild checks it too. */
 import { plural } from "../../lib/text.ts";
 import type { DonorCandidate } from "../physical/donor.ts";
-import type { ClusterState, LocalNode } from "../ports.ts";
+import type { ClusterState, LocalNode } from "../job/ports.ts";
 
 interface Request {
   readonly host: { readonly self: string };

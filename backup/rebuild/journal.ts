@@ -1,5 +1,5 @@
 /** The journal of one rebuild. Each phase is written to disk before it starts. */
-import type { JobTask } from "../ports.ts";
+import type { JobTask } from "../job/ports.ts";
 import type { Phase, RebuildCheckpoint } from "./checkpoint.ts";
 
 /** The backup states of radondb/xenon, shown in the status table. */

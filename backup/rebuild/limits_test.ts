@@ -13,7 +13,7 @@ import {
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
 import { CopyInterrupted, type CopyMethod } from "../physical/copy_method.ts";
-import type { Host } from "../ports.ts";
+import type { Host } from "../job/ports.ts";
 import type { RebuildOptions } from "./checks.ts";
 import { rebuildServer } from "./rebuild.ts";
 
@@ -81,7 +81,7 @@ Deno.test("a lost donor is replaced, unless commits need the old data back", asy
 Deno.test("a donor that has recovered is preferred to the primary once", async () => {
   const node = new FakeNode();
   const method = methodOf(node);
-  const donors = [] as string[];
+  const donors: string[] = [];
   const copy: CopyMethod["copy"] = (asked, control) =>
     donors.push(asked.donor.id) < 3
       ? Promise.reject(new CopyInterrupted("it restarted", "any"))

@@ -25,7 +25,7 @@ import {
   restoreOld,
   workOf,
 } from "../files/moves.ts";
-import type { JobTask } from "../ports.ts";
+import type { JobTask } from "../job/ports.ts";
 import {
   type Checked,
   checkRebuild,

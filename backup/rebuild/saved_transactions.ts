@@ -18,7 +18,7 @@ import type { Connection } from "../../mysql/client/client.ts";
 import { run, succeeded } from "../../lib/process.ts";
 import { rowsOf, text } from "../../mysql/sql/rows.ts";
 import { makeDirectory, syncDirectory } from "../files/trees.ts";
-import type { SavedTransactions } from "../ports.ts";
+import type { SavedTransactions } from "../job/ports.ts";
 import { directoryPart, plural } from "../../lib/text.ts";
 import { linesOf } from "../../lib/lines.ts";
 import { readPreviousGtids } from "../../mysql/binary_log/previous_gtids.ts";

@@ -1,7 +1,8 @@
 /** Whether a rebuild's copy fits on the disk, and whether the old data may be deleted to make room. */
 import type { GtidSet } from "../../mysql/gtid.ts";
 import { dataOf, entriesOf } from "../files/moves.ts";
-import type { ClusterState, Directories, LocalNode } from "../ports.ts";
+import type { ClusterState, LocalNode } from "../job/ports.ts";
+import type { Directories } from "../files/directories.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import { problemOf } from "../physical/donor.ts";
 

@@ -19,11 +19,11 @@ import {
   stageCopy,
   workOf,
 } from "../files/moves.ts";
-import type { Host, JobTask, LocalNode } from "../ports.ts";
+import type { Host, JobTask, LocalNode } from "../job/ports.ts";
 import { copyRequestOf, type RebuildOptions } from "./checks.ts";
 import { commitsNeed } from "./cluster_problems.ts";
 import { hasTablespaces } from "../files/tablespaces.ts";
-import { gtidsOfCopy, missingFrom, waitForServer } from "../physical/started_copy.ts";
+import { gtidsOfCopy, missingFrom, waitForServer } from "../job/started_copy.ts";
 import { prepareFirstStart } from "../files/first_start.ts";
 import { othersProblem } from "./space.ts";
 import { compareTables } from "../physical/table_list.ts";

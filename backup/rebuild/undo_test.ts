@@ -8,7 +8,7 @@ import {
   rebuildRequest,
   taskOf,
 } from "../../tests/fakes/rebuild_node.ts";
-import type { Directories } from "../ports.ts";
+import type { Directories } from "../files/directories.ts";
 import { rebuildServer } from "./rebuild.ts";
 import type { RebuildOptions } from "./checks.ts";
 

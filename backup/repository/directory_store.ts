@@ -4,23 +4,27 @@ import { type Bytes, markerKey, type PutOptions, type Store, type StoredObject }
 import { directoryPart } from "../../lib/text.ts";
 
 export class DirectoryStore implements Store {
-  constructor(private readonly root: string) {}
+  readonly #root: string;
+
+  constructor(root: string) {
+    this.#root = root;
+  }
 
   get(key: string): Promise<Bytes | null> {
-    return unlessMissing(Deno.readFile(`${this.root}/${key}`));
+    return unlessMissing(Deno.readFile(`${this.#root}/${key}`));
   }
 
   async put(key: string, content: Bytes, { ifAbsent = false }: PutOptions = {}): Promise<boolean> {
     // Without this check, an unmounted repository would continue on the local disk.
-    const required = key === markerKey ? this.root : `${this.root}/${markerKey}`;
+    const required = key === markerKey ? this.#root : `${this.#root}/${markerKey}`;
     if (await unlessMissing(Deno.stat(required)) === null) {
       throw new Error(`${required} does not exist: create or mount the repository's directory`);
     }
-    const path = `${this.root}/${key}`;
+    const path = `${this.#root}/${key}`;
     await makeDirectory(directoryPart(path));
     // Root may write a lost marker again for agents that run as another user.
     const owner = key === markerKey && Deno.uid() === 0
-      ? await unlessMissing(Deno.stat(`${this.root}/catalog`))
+      ? await unlessMissing(Deno.stat(`${this.#root}/catalog`))
       : null;
     try {
       await writeAtomically(path, content, { replace: !ifAbsent, ...owner && { owner } });
@@ -32,20 +36,20 @@ export class DirectoryStore implements Store {
   }
 
   async *list(prefix: string): AsyncIterable<StoredObject> {
-    const entries = await unlessMissing(Array.fromAsync(Deno.readDir(`${this.root}/${prefix}`)));
+    const entries = await unlessMissing(Array.fromAsync(Deno.readDir(`${this.#root}/${prefix}`)));
     for (const { name, isDirectory } of entries ?? []) {
       const key = `${prefix}${name}`;
       if (isDirectory) {
         yield* this.list(`${key}/`);
         continue;
       }
-      const file = await unlessMissing(Deno.stat(`${this.root}/${key}`));
+      const file = await unlessMissing(Deno.stat(`${this.#root}/${key}`));
       if (file !== null) yield { key, bytes: file.size, modifiedAt: file.mtime?.getTime() ?? 0 };
     }
   }
 
   async remove(key: string): Promise<void> {
-    const path = `${this.root}/${key}`;
+    const path = `${this.#root}/${key}`;
     await unlessMissing(Deno.remove(path));
     // Succeeds only for the last object of a directory.
     if (key.includes("/")) await Deno.remove(directoryPart(path)).catch(() => {});

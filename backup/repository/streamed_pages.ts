@@ -3,7 +3,7 @@
  * only confirms sound files: `checkPages` reads the others, and explains what is wrong with them.
  */
 import { encryptionFlag, flagsOffset, pageBytes, tablespaceName } from "../physical/pages.ts";
-import { findTool } from "../temporary/tools.ts";
+import { findTool } from "../physical/tools.ts";
 import { blockBytes, type FileObserver, type TarFile } from "./tar_reader.ts";
 
 interface Check {

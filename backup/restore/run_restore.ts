@@ -9,9 +9,9 @@ import { realDirectories } from "../files/real_directories.ts";
 import { syncDirectory } from "../files/trees.ts";
 import { abbreviateNames } from "../physical/copy_losses.ts";
 import { readInventory } from "../physical/inventory.ts";
-import { assertDecryptable, installKeys, loadKeys } from "../temporary/keyring.ts";
+import { assertDecryptable, installKeys, loadKeys } from "../physical/keyring.ts";
 import { dataName, manifestName } from "../local/manifest.ts";
-import type { Owner } from "../ports.ts";
+import type { Owner } from "../files/directories.ts";
 import { downloadBackup } from "../repository/backups.ts";
 import type { Plan } from "./plan.ts";
 import {

@@ -3,7 +3,6 @@ import * as v from "valibot";
 import type { TableName } from "../../mysql/facts/engines.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { type Query, text } from "../../mysql/sql/rows.ts";
-import { isTable } from "../table_import/sql.ts";
 import type { TablePattern, TableSelection } from "./target.ts";
 
 /** Returns a name as the server compares it. */
@@ -46,14 +45,14 @@ export const targetsSchema = v.object({
   /** The requested names that a table or view has. */
   existing: names,
   readOnlySchemas: v.array(v.string()),
-  /** The session of a running copy. */
+  /** The session of a running import. The key is part of an RPC result. */
   copySession: v.nullable(v.string()),
 });
 
 export type TargetNames = v.InferOutput<typeof targetsParams>;
 export type Targets = v.InferOutput<typeof targetsSchema>;
 
-/** What would obstruct a copy to these names. Reads only the data dictionary's entries for them. */
+/** What would obstruct an import under these names. Reads only the data dictionary's entries for them. */
 export async function readTargets(query: Query, wanted: TargetNames): Promise<Targets> {
   const nameMode = await readNameMode(query);
   const rule = nameRule(nameMode);
@@ -74,4 +73,9 @@ export async function readTargets(query: Query, wanted: TargetNames): Promise<Ta
   }
   const [lock = {}] = await query("SELECT IS_USED_LOCK('xenon_copy') AS id");
   return { nameMode, existing, readOnlySchemas, copySession: text(lock, "id", "") || null };
+}
+
+/** A condition on a view of information_schema. */
+export function isTable({ schema, name }: TableName): string {
+  return `TABLE_SCHEMA = ${quoteString(schema)} AND TABLE_NAME = ${quoteString(name)}`;
 }

@@ -1,4 +1,4 @@
-/** The refusals of a copy that need no restored data, so that they come before the restore. Pure. */
+/** The refusals of an import that need no restored data, so that they come before the restore. Pure. */
 import type { TableName } from "../../mysql/facts/engines.ts";
 import { systemSchemas } from "../../mysql/facts/tables.ts";
 import { quoteIdentifier } from "../../mysql/sql/quote.ts";
@@ -13,7 +13,7 @@ import {
 } from "../restore/table_names.ts";
 import { describePattern, type TablePattern, type TableSelection } from "../restore/target.ts";
 
-export interface CopyRequest {
+export interface ImportRequest {
   readonly patterns: readonly TablePattern[];
   readonly into: string | undefined;
   readonly selection: TableSelection;
@@ -41,13 +41,13 @@ export function lacksRows(table: TableName): Error {
   );
 }
 
-export function otherCopy(session: string): Error {
+export function otherImport(session: string): Error {
   return new Error(`Another copy is running in the primary's session ${session}: wait for it`);
 }
 
-/** Refuses names that no copy can have. */
+/** Refuses names that no imported table can have. */
 export function checkNames(
-  { patterns, into, rule }: Pick<CopyRequest, "patterns" | "into" | "rule">,
+  { patterns, into, rule }: Pick<ImportRequest, "patterns" | "into" | "rule">,
 ): void {
   const own = [into?.toLowerCase() ?? "", ...patterns.map(({ schema }) => rule(schema))]
     .find((schema) => systemSchemas.includes(schema));
@@ -61,9 +61,9 @@ export function checkNames(
   }
 }
 
-/** Refuses a copy of something that --exclude leaves out. Returns warnings about --only. */
+/** Refuses an import of something that --exclude leaves out. Returns warnings about --only. */
 export function checkSelected(
-  { patterns, selection: { only, exclude }, rule }: CopyRequest,
+  { patterns, selection: { only, exclude }, rule }: ImportRequest,
 ): readonly string[] {
   const warnings: string[] = [];
   for (const pattern of patterns) {
@@ -83,7 +83,7 @@ export function checkSelected(
 }
 
 /** The names that `checkTargets` needs to have looked up on the primary. */
-export function targetNames(request: CopyRequest): TargetNames {
+export function targetNames(request: ImportRequest): TargetNames {
   const { patterns, into, rule } = request;
   return {
     schemas: [...new Set(patterns.map(({ schema }) => into ?? rule(schema)))],
@@ -93,10 +93,10 @@ export function targetNames(request: CopyRequest): TargetNames {
   };
 }
 
-export function checkTargets(request: CopyRequest, targets: Targets): void {
+export function checkTargets(request: ImportRequest, targets: Targets): void {
   const { existing, readOnlySchemas: [readOnly], copySession } = targets;
   const onPrimary = nameRule(targets.nameMode);
-  if (copySession !== null) throw otherCopy(copySession);
+  if (copySession !== null) throw otherImport(copySession);
   if (readOnly !== undefined) {
     const schema = quoteIdentifier(readOnly);
     throw new Error(
@@ -114,23 +114,23 @@ export function checkTargets(request: CopyRequest, targets: Targets): void {
       !covers(request.rule, other, table) && covers(onPrimary, targetOf(request, other), target);
     if (named.some(collides)) throw sameTarget(target);
   }
-  // The copy of a schema skips the tables that exist.
+  // The import of a schema skips the tables that exist.
   const empty = emptyTables(request).find((table) => occupant(table) === undefined);
   if (empty !== undefined) throw lacksRows(empty);
 }
 
-function namedTables({ patterns }: CopyRequest): readonly TableName[] {
+function namedTables({ patterns }: ImportRequest): readonly TableName[] {
   return patterns.flatMap(({ schema, name }) => name === null ? [] : [{ schema, name }]);
 }
 
-/** No backup has the rows of a MEMORY table, so its definition is copied with a warning. */
-function emptyTables({ patterns, selection, excluded, rule }: CopyRequest): readonly TableName[] {
+/** No backup has the rows of a MEMORY table, so its definition is imported with a warning. */
+function emptyTables({ patterns, selection, excluded, rule }: ImportRequest): readonly TableName[] {
   return excluded.filter((table) =>
     table.engine !== "MEMORY" && isSelected(rule, selection, table) &&
     patterns.some((pattern) => covers(rule, pattern, table))
   );
 }
 
-function targetOf({ into, rule }: CopyRequest, { schema, name }: TableName): TableName {
+function targetOf({ into, rule }: ImportRequest, { schema, name }: TableName): TableName {
   return { schema: into ?? rule(schema), name: rule(name) };
 }

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { checkNames, checkSelected, checkTargets, type CopyRequest } from "./checks.ts";
+import { checkNames, checkSelected, checkTargets, type ImportRequest } from "./checks.ts";
 import { lowerCase, nameRule, type Targets } from "../restore/table_names.ts";
 import { allTables, parseTablePattern } from "../restore/target.ts";
 
 const patternsOf = (names: string) => names.split(",").map((name) => parseTablePattern(name)!);
 const orders = { schema: "lab", name: "orders" };
 
-function check(names: string, given: Partial<CopyRequest> = {}, found: Partial<Targets> = {}) {
+function check(names: string, given: Partial<ImportRequest> = {}, found: Partial<Targets> = {}) {
   const request = {
     patterns: patternsOf(names),
     into: undefined,
@@ -36,7 +36,7 @@ Deno.test("names follow lower_case_table_names of their server", () => {
   assert.throws(() => check("a.t,b.T", { into: "c" }), /Two tables would become c.t/);
 });
 
-Deno.test("names that no copy can have are refused", () => {
+Deno.test("names that no imported table can have are refused", () => {
   assert.throws(() => check("MySQL.user"), /own schema/);
   assert.throws(() => check("lab", { into: "sys" }), /own schema/);
   for (const into of ["", "a ", "😀", "a".repeat(65)]) {
@@ -45,7 +45,7 @@ Deno.test("names that no copy can have are refused", () => {
   check("lab", { into: "é".repeat(64) });
 });
 
-Deno.test("a copy needs tables that the restore selects", () => {
+Deno.test("an import needs tables that the restore selects", () => {
   const only = { selection: { only: patternsOf("LAB.orders"), exclude: [] } };
   const exclude = { selection: { only: [], exclude: patternsOf("LAB.orders") } };
   check("lab,lab.Orders", only);
@@ -54,7 +54,7 @@ Deno.test("a copy needs tables that the restore selects", () => {
   assert.throws(() => check("lab.Orders", exclude), /--exclude leaves out/);
 });
 
-Deno.test("a table without rows in the backup is refused only if it would be copied", () => {
+Deno.test("a table without rows in the backup is refused only if it would be imported", () => {
   const excluded = [{ ...orders, engine: "MyISAM" }];
   assert.throws(() => check("lab", { excluded }), /lacks the rows/);
   check("lab", { excluded }, { existing: [orders] });

@@ -1,4 +1,4 @@
-/** Creates and alters the copy of a table under its temporary name, and compares each result with the original. */
+/** Creates and alters an imported table under its temporary name, and compares each result with the original. */
 import { isDeepStrictEqual } from "node:util";
 import { has } from "../../mysql/capabilities.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
@@ -15,7 +15,7 @@ import {
   typesOf,
   variantsOf,
 } from "./indexes.ts";
-import type { CopyOptions, TableCopy } from "./plan.ts";
+import type { ImportOptions, PlannedTable } from "./plan.ts";
 import { computingSettings, indexSettings, runDdl, runDdlBytes, withSettings } from "./session.ts";
 import { changeList, type ForeignKey, toBytes } from "./sql.ts";
 
@@ -23,13 +23,13 @@ import { changeList, type ForeignKey, toBytes } from "./sql.ts";
 const variantErrors = [1071, 1267, 1270, 1271];
 
 /** Creates the empty table with these foreign keys. */
-export async function createCopy(
-  options: CopyOptions,
-  copy: TableCopy,
+export async function createStaging(
+  options: ImportOptions,
+  planned: PlannedTable,
   keys: readonly ForeignKey[],
 ): Promise<void> {
   const { source, primary } = options;
-  await primary.query(`USE ${quoteIdentifier(copy.staging.schema)}`);
+  await primary.query(`USE ${quoteIdentifier(planned.staging.schema)}`);
   // MySQL 5.7 does not print its default collation, which later series have changed.
   const implied = (collation: string) =>
     primary.query(`/*!80011 SET SESSION default_collation_for_utf8mb4 = ${collation} */`);
@@ -37,33 +37,33 @@ export async function createCopy(
     has(source.version, "utf8mb4_0900_ai_ci") ? "utf8mb4_0900_ai_ci" : "utf8mb4_general_ci",
   );
   const body = changeList(
-    copy.body,
+    planned.body,
     /\(/,
     (items) => [...items, ...keys.map(clauseOf).map(toBytes)],
   );
-  const statement = toBytes(`CREATE TABLE ${quoteTable(copy.staging)}`) + body;
+  const statement = toBytes(`CREATE TABLE ${quoteTable(planned.staging)}`) + body;
   const { forCreation } = await computingSettings(primary);
   await withSettings(
     primary,
-    `${copy.zoneSetting}, ${forCreation}`,
+    `${planned.zoneSetting}, ${forCreation}`,
     () => runDdlBytes(primary, statement),
   );
   await implied("DEFAULT");
-  let found = await compareDefinition(primary, copy, { keys, altered: false });
-  const dropped = found.nullDefaults.filter((name) => !copy.nullDefaults.includes(name));
+  let found = await compareDefinition(primary, planned, { keys, altered: false });
+  const dropped = found.nullDefaults.filter((name) => !planned.nullDefaults.includes(name));
   const clauses = dropped.map((name) => `ALTER COLUMN ${quoteIdentifier(name)} DROP DEFAULT`);
-  if (clauses.length > 0) found = await alterCopy(primary, copy, { clauses, keys });
-  const first = copy.indexes.findIndex((index) => !hasSameOrigin(index, indexIn(found, index)));
+  if (clauses.length > 0) found = await alterStaging(primary, planned, { clauses, keys });
+  const first = planned.indexes.findIndex((index) => !hasSameOrigin(index, indexIn(found, index)));
   if (first >= 0) {
     // The later ones are added again too, because the optimizer takes the first of two equal indexes.
-    for (const index of copy.indexes.slice(first)) await replaceIndex(primary, copy, index);
-    const replaced = await compareDefinition(primary, copy, { keys, altered: true });
+    for (const index of planned.indexes.slice(first)) await replaceIndex(primary, planned, index);
+    const replaced = await compareDefinition(primary, planned, { keys, altered: true });
     const changed = found.indexes.find((index) => !hasSameText(index, indexIn(replaced, index)));
-    if (changed !== undefined) throw unusable(copy, changed, "another expression");
+    if (changed !== undefined) throw unusable(planned, changed, "another expression");
     found = replaced;
   }
-  assertCollations(copy, found);
-  reportTypes(options, copy, found);
+  assertCollations(planned, found);
+  reportTypes(options, planned, found);
 }
 
 function indexIn({ indexes }: ExactDefinition, { name }: DefinedIndex): DefinedIndex {
@@ -71,64 +71,72 @@ function indexIn({ indexes }: ExactDefinition, { name }: DefinedIndex): DefinedI
 }
 
 /** Creates an index of the empty table again, until its hidden columns are those of the original. */
-async function replaceIndex(primary: TableReader, copy: TableCopy, index: DefinedIndex) {
+async function replaceIndex(primary: TableReader, planned: PlannedTable, index: DefinedIndex) {
   const clauses = [
-    ...copy.floatDefaults,
+    ...planned.floatDefaults,
     "ALGORITHM=COPY",
     `DROP KEY ${quoteIdentifier(index.name)}`,
   ];
-  const start = toBytes(`ALTER TABLE ${quoteTable(copy.staging)} ${clauses}, ADD `);
+  const start = toBytes(`ALTER TABLE ${quoteTable(planned.staging)} ${clauses}, ADD `);
   for (const variant of variantsOf(index)) {
-    const settings = `${copy.zoneSetting}, ${indexSettings(variant)}`;
+    const settings = `${planned.zoneSetting}, ${indexSettings(variant)}`;
     try {
       await withSettings(primary, settings, () => runDdlBytes(primary, start + variant.clause));
     } catch (error) {
       if (error instanceof DatabaseError && variantErrors.includes(error.errno)) continue;
       throw error;
     }
-    if (hasSameOrigin(index, indexIn(await readDefinition(primary, copy.staging), index))) return;
+    if (hasSameOrigin(index, indexIn(await readDefinition(primary, planned.staging), index))) {
+      return;
+    }
   }
 }
 
-function assertCollations(copy: TableCopy, found: ExactDefinition): void {
-  for (const index of copy.indexes) {
+function assertCollations(planned: PlannedTable, found: ExactDefinition): void {
+  for (const index of planned.indexes) {
     const collations = collationsOf(indexIn(found, index));
     if (collations === collationsOf(index)) continue;
     const wanted = collationsOf(index) || "none";
-    throw unusable(copy, index, `the collation ${collations || "none"} instead of ${wanted}`);
+    throw unusable(planned, index, `the collation ${collations || "none"} instead of ${wanted}`);
   }
 }
 
-function unusable(copy: TableCopy, index: DefinedIndex, difference: string): Error {
+function unusable(planned: PlannedTable, index: DefinedIndex, difference: string): Error {
   return new Error(
-    `The index ${indexLabel(copy, index)} would have ${difference}, so queries might not use it: ` +
+    `The index ${
+      indexLabel(planned, index)
+    } would have ${difference}, so queries might not use it: ` +
       "copy this table with mysqldump, and create the index again with the application's settings",
   );
 }
 
-/** Replicas use their global div_precision_increment, so the copy cannot take that of the original. */
-function reportTypes({ report }: CopyOptions, copy: TableCopy, found: ExactDefinition): void {
-  for (const index of copy.indexes) {
+/** Replicas use their global div_precision_increment, so the imported table cannot take that of the original. */
+function reportTypes(
+  { report }: ImportOptions,
+  planned: PlannedTable,
+  found: ExactDefinition,
+): void {
+  for (const index of planned.indexes) {
     const types = typesOf(indexIn(found, index));
     const original = typesOf(index);
     if (types === original) continue;
     report(
-      `Warning: the index ${indexLabel(copy, index)} holds ${types} instead of ${original}, ` +
+      `Warning: the index ${indexLabel(planned, index)} holds ${types} instead of ${original}, ` +
         "because it was computed with the primary's version and global settings",
     );
   }
 }
 
-function indexLabel({ table }: TableCopy, { name }: DefinedIndex): string {
+function indexLabel({ table }: PlannedTable, { name }: DefinedIndex): string {
   return tableLabel({ schema: tableLabel(table), name });
 }
 
 async function compareDefinition(
   primary: TableReader,
-  copy: TableCopy,
+  planned: PlannedTable,
   { keys, altered }: { readonly keys: readonly ForeignKey[]; readonly altered: boolean },
 ) {
-  const found = await readDefinition(primary, copy.staging);
+  const found = await readDefinition(primary, planned.staging);
   // MySQL treats both as the default, and the series print it differently.
   const plain = (key: ForeignKey) => ({
     ...key,
@@ -139,11 +147,11 @@ async function compareDefinition(
   const lacking = keys.find((key) =>
     !found.foreignKeys.some((other) => isDeepStrictEqual(plain(key), plain(other)))
   );
-  const added = found.nullDefaults.find((name) => altered && !copy.nullDefaults.includes(name));
-  const difference = differenceOf(copy, found, altered) ??
+  const added = found.nullDefaults.find((name) => altered && !planned.nullDefaults.includes(name));
+  const difference = differenceOf(planned, found, altered) ??
     (lacking && `the foreign key ${lacking.name} differs`) ?? (added && `${added} has a default`);
   if (difference === undefined) return found;
-  throw new Error(`The copy of ${tableLabel(copy.table)} has another definition: ${difference}`);
+  throw new Error(`The copy of ${tableLabel(planned.table)} has another definition: ${difference}`);
 }
 
 function clauseOf({ name, columns, parent, parentColumns, actions }: ForeignKey): string {
@@ -153,21 +161,24 @@ function clauseOf({ name, columns, parent, parentColumns, actions }: ForeignKey)
 
 export async function addForeignKeys(
   primary: TableReader,
-  copy: TableCopy,
+  planned: PlannedTable,
   keys: readonly ForeignKey[],
 ) {
   if (keys.length === 0) return;
   // Another algorithm would compute the checked indexes again.
   const clauses = [...keys.map((key) => `ADD ${clauseOf(key)}`), "ALGORITHM=INPLACE"];
-  assertCollations(copy, await alterCopy(primary, copy, { clauses, keys }));
+  assertCollations(planned, await alterStaging(primary, planned, { clauses, keys }));
 }
 
-async function alterCopy(
+async function alterStaging(
   primary: TableReader,
-  copy: TableCopy,
+  planned: PlannedTable,
   { clauses, keys }: { readonly clauses: readonly string[]; readonly keys: readonly ForeignKey[] },
 ) {
-  const sql = `ALTER TABLE ${quoteTable(copy.staging)} ${[...copy.floatDefaults, ...clauses]}`;
-  await withSettings(primary, copy.zoneSetting, () => runDdl(primary, sql));
-  return await compareDefinition(primary, copy, { keys, altered: true });
+  const sql = `ALTER TABLE ${quoteTable(planned.staging)} ${[
+    ...planned.floatDefaults,
+    ...clauses,
+  ]}`;
+  await withSettings(primary, planned.zoneSetting, () => runDdl(primary, sql));
+  return await compareDefinition(primary, planned, { keys, altered: true });
 }

@@ -15,10 +15,9 @@ import { type DefinedIndex, isIndex, readIndexes } from "./indexes.ts";
 import { readBytes, withSettings } from "./session.ts";
 import {
   changeList,
-  copiedValue,
   type ForeignKey,
   fromBytes,
-  isTable,
+  importedValue,
   masked,
   nameOf,
   splitAtList,
@@ -26,6 +25,7 @@ import {
   toBytes,
   withoutMatches,
 } from "./sql.ts";
+import { isTable } from "../restore/table_names.ts";
 
 export interface DefinedColumn {
   /** Quoted. */
@@ -159,7 +159,7 @@ async function readStoredValues(
   const isExpression = text(row, "extra", "").includes("DEFAULT_GENERATED");
   const isFloat = /^(float|double)/.test(type);
   const read = async (value: string, from: string) => {
-    const { select, literal } = copiedValue(value, isFloat ? type : "blob");
+    const { select, literal } = importedValue(value, isFloat ? type : "blob");
     const found = await server.query(`SELECT ${select} AS value FROM ${from}`);
     return found.map(({ value }) => Buffer.from(value as Uint8Array)).map((value) =>
       collation.startsWith("utf8") && !value.includes(0)
@@ -174,7 +174,7 @@ async function readStoredValues(
     ? await read(`DEFAULT(${name})`, oneRow)
     : [];
   if (!/^(enum|set)\(.*[?\ufffd]/s.test(type)) return { members: null, fallback };
-  // The copied column keeps its default, which may use other columns.
+  // The selected column keeps its default, which may use other columns.
   const used = rows.map((other) => columnOf(other).name).filter((other) =>
     isExpression && other !== name && printed.includes(toBytes(other))
   );
@@ -203,24 +203,25 @@ function withValues(item: string, { members, fallback }: StoredValues): string {
 }
 
 /**
- * Names a part of the original that the copy lacks; null if they are equal. Foreign keys and
+ * Names a part of the original that the imported table lacks; null if they are equal. Foreign keys and
  * `nullDefaults` are left out. `reworded` accepts other expressions, which ALTER TABLE stores with
  * their implicit conversions.
  */
 export function differenceOf(
   original: ExactDefinition,
-  copy: ExactDefinition,
+  imported: ExactDefinition,
   reworded = false,
 ): string | null {
   const expected = linesOf(original.body);
-  const found = linesOf(copy.body);
+  const found = linesOf(imported.body);
   // MySQL does not always print an expression that it has parsed in the same words.
   const sameText = isDeepStrictEqual(expected, found) ||
-    isDeepStrictEqual(linesOf(original.resolved), linesOf(copy.resolved));
+    isDeepStrictEqual(linesOf(original.resolved), linesOf(imported.resolved));
   if (
-    (sameText || reworded && original.computes || original.hasDictionary !== copy.hasDictionary) &&
-    original.table.definition.portable === copy.table.definition.portable &&
-    isDeepStrictEqual(original.values, copy.values)
+    (sameText || reworded && original.computes ||
+      original.hasDictionary !== imported.hasDictionary) &&
+    original.table.definition.portable === imported.table.definition.portable &&
+    isDeepStrictEqual(original.values, imported.values)
   ) return null;
   const lacking = expected.find((line) => !found.includes(line));
   const added = found.find((line) => !expected.includes(line));

@@ -3,7 +3,8 @@ import type { TableName } from "../../mysql/facts/engines.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { type Row, text } from "../../mysql/sql/rows.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { changeList, isTable, nameOf } from "./sql.ts";
+import { changeList, nameOf } from "./sql.ts";
+import { isTable } from "../restore/table_names.ts";
 
 const list = /\(/;
 const columnExpression = / (GENERATED ALWAYS AS|DEFAULT) \(/;

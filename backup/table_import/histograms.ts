@@ -1,12 +1,12 @@
-/** Computes the histograms of a restored table again for its copy. */
+/** Computes the histograms of a restored table again for the imported table. */
 import { has } from "../../mysql/capabilities.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { quoteIdentifier, quoteString } from "../../mysql/sql/quote.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
-import type { CopyOptions, TableCopy } from "./plan.ts";
+import type { ImportOptions, PlannedTable } from "./plan.ts";
 
-export async function copyHistograms(options: CopyOptions, { table, staging }: TableCopy) {
+export async function importHistograms(options: ImportOptions, { table, staging }: PlannedTable) {
   const { source, primary, report } = options;
   if (!has(source.version, "histograms")) return;
   const histograms = await source.query(

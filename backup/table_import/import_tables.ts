@@ -1,5 +1,5 @@
 /**
- * Copies restored tables to the primary. Each is loaded and compared under a temporary name, and only
+ * Imports restored tables into the primary. Each is loaded and compared under a temporary name, and only
  * then gets its triggers. One RENAME gives all of them their names. Routines precede it,
  * because triggers call them; views and events follow.
  */
@@ -10,9 +10,9 @@ import { quoteAccount, quoteIdentifier, quoteString } from "../../mysql/sql/quot
 import { integer, text } from "../../mysql/sql/rows.ts";
 import { storesRows, tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { otherCopy } from "./checks.ts";
-import { addForeignKeys, createCopy } from "./create.ts";
-import { copyHistograms } from "./histograms.ts";
+import { otherImport } from "./checks.ts";
+import { addForeignKeys, createStaging } from "./create.ts";
+import { importHistograms } from "./histograms.ts";
 import {
   createObject,
   isSameObject,
@@ -23,46 +23,48 @@ import {
   type StoredObject,
 } from "./objects.ts";
 import {
-  type CopyOptions,
   exists,
+  type ImportOptions,
   isSameTable,
-  planCopy,
-  type TableCopy,
+  planImport,
+  type PlannedTable,
   temporaryNames,
 } from "./plan.ts";
-import { copyRows, verifyRows } from "./rows.ts";
+import { importRows, verifyRows } from "./rows.ts";
 import { computingSettings, prepareSessions, runDdl, withSettings, writeMs } from "./session.ts";
 import type { ForeignKey } from "./sql.ts";
 
-export type { CopyOptions };
+export type { ImportOptions };
 
-interface Copying extends CopyOptions {
-  /** The schemas that this copy has created. */
+interface Importing extends ImportOptions {
+  /** The schemas that this import has created. */
   readonly created: readonly string[];
 }
 
 /** Returns one line for each table and object. */
-export async function copyTables(options: CopyOptions): Promise<readonly string[]> {
+export async function importTables(options: ImportOptions): Promise<readonly string[]> {
   const { source, primary } = options;
   await prepareSessions(source, primary);
   const [lock = {}] = await primary.query(
     "SELECT GET_LOCK('xenon_copy', 5) AS granted, IS_USED_LOCK('xenon_copy') AS id",
   );
-  if (text(lock, "granted") !== "1") throw otherCopy(String(lock.id));
+  if (text(lock, "granted") !== "1") throw otherImport(String(lock.id));
   await dropLeftovers(primary);
-  const { tables, objects, schemas } = await planCopy(options);
+  const { tables, objects, schemas } = await planImport(options);
   const ofKind = (...kinds: readonly string[]) =>
     objects.filter(({ kind }) => kinds.includes(kind));
   try {
-    const copying = { ...options, created: await createSchemas(options, schemas) };
+    const importing = { ...options, created: await createSchemas(options, schemas) };
     const lines: string[] = [];
-    for (const copy of tables) lines.push(await copyTable(copying, copy, tables));
+    for (const planned of tables) lines.push(await importTable(importing, planned, tables));
     // A foreign key restricts the clients of its parent, so those to tables in use come last.
     const keys: (readonly ForeignKey[])[] = [];
-    for (const copy of tables) keys.push(await chooseForeignKeys(options, copy, tables));
-    lines.push(...await copyObjects(copying, ofKind("FUNCTION", "PROCEDURE")));
+    for (const planned of tables) keys.push(await chooseForeignKeys(options, planned, tables));
+    lines.push(...await importObjects(importing, ofKind("FUNCTION", "PROCEDURE")));
     await options.progress("Renaming the tables");
-    for (const [index, copy] of tables.entries()) await addForeignKeys(primary, copy, keys[index]!);
+    for (const [index, planned] of tables.entries()) {
+      await addForeignKeys(primary, planned, keys[index]!);
+    }
     const renames = tables.map(({ staging, target }) =>
       `${quoteTable(staging)} TO ${quoteTable(target)}`
     );
@@ -70,7 +72,7 @@ export async function copyTables(options: CopyOptions): Promise<readonly string[
     const rename = () => runDdl(primary, `RENAME TABLE ${renames.join(", ")}`);
     const { forViews } = await computingSettings(primary);
     if (renames.length > 0) await withSettings(primary, forViews, rename);
-    return [...lines, ...await copyObjects(copying, ofKind("VIEW", "EVENT"))];
+    return [...lines, ...await importObjects(importing, ofKind("VIEW", "EVENT"))];
   } catch (error) {
     await dropLeftovers(primary).catch(() =>
       options.report("Warning: tables named xenon_copy_* may remain until the next copy drops them")
@@ -109,7 +111,7 @@ async function collationOf(server: TableReader, schema: string): Promise<string 
 }
 
 async function createSchemas(
-  { source, primary }: CopyOptions,
+  { source, primary }: ImportOptions,
   schemas: ReadonlyMap<string, string>,
 ) {
   const created: string[] = [];
@@ -123,24 +125,24 @@ async function createSchemas(
   return created;
 }
 
-async function copyTable(
-  copying: Copying,
-  copy: TableCopy,
-  copies: readonly TableCopy[],
+async function importTable(
+  importing: Importing,
+  planned: PlannedTable,
+  tables: readonly PlannedTable[],
 ): Promise<string> {
-  const { primary } = copying;
-  const { table, target, staging, triggers } = copy;
-  const keys = copy.foreignKeys.flatMap((key) => {
-    const parent = copies.find((other) => isSameTable(other.table, key.parent))?.staging;
+  const { primary } = importing;
+  const { table, target, staging, triggers } = planned;
+  const keys = planned.foreignKeys.flatMap((key) => {
+    const parent = tables.find((other) => isSameTable(other.table, key.parent))?.staging;
     return parent === undefined ? [] : [{ ...key, parent }];
   });
-  await createCopy(copying, copy, keys);
-  if (storesRows(table)) await copyRows(copying, copy);
-  const result = storesRows(table) ? await verifyRows(copying, copy) : "only its definition";
+  await createStaging(importing, planned, keys);
+  if (storesRows(table)) await importRows(importing, planned);
+  const result = storesRows(table) ? await verifyRows(importing, planned) : "only its definition";
   // A table with STATS_AUTO_RECALC = 0 would keep the statistics of an empty one.
   if (storesRows(table)) await primary.scan(table, `ANALYZE TABLE ${quoteTable(staging)}`);
-  await copyHistograms(copying, copy);
-  for (const trigger of triggers) await create(copying, trigger);
+  await importHistograms(importing, planned);
+  for (const trigger of triggers) await create(importing, trigger);
   const found = triggers.length === 0 ? [] : await readTriggers(primary, staging, staging);
   const changed = triggers.find((trigger) => !found.some((other) => isSameObject(trigger, other)));
   if (changed !== undefined) {
@@ -150,7 +152,10 @@ async function copyTable(
 }
 
 /** The variables of a stored program get the collation that its schema has at that time. */
-async function create({ primary, created, report }: Copying, object: StoredObject): Promise<void> {
+async function create(
+  { primary, created, report }: Importing,
+  object: StoredObject,
+): Promise<void> {
   const { schema, schemaCollation: wanted, statement } = object;
   const current = await collationOf(primary, schema);
   const [from, to] = [current, wanted ?? current].map((name) => name?.replace("utf8mb3", "utf8"));
@@ -168,14 +173,17 @@ async function create({ primary, created, report }: Copying, object: StoredObjec
 }
 
 /** A view may need another one, so those that fail are repeated while any succeeds. */
-async function copyObjects(copying: Copying, objects: readonly StoredObject[]): Promise<string[]> {
+async function importObjects(
+  importing: Importing,
+  objects: readonly StoredObject[],
+): Promise<string[]> {
   const lines: string[] = [];
   const failures = new Map<StoredObject, string>();
   for (let rest = objects; rest.length > 0; rest = [...failures.keys()]) {
     failures.clear();
     for (const object of rest) {
-      await copying.progress(`Creating ${objectLabel(object)}`);
-      const failure = await tryCopy(copying, object);
+      await importing.progress(`Creating ${objectLabel(object)}`);
+      const failure = await tryImport(importing, object);
       if (failure !== null) failures.set(object, failure);
       else {lines.push(
           `Copied ${objectLabel(object)}${object.kind === "EVENT" ? ", disabled" : ""}`,
@@ -184,16 +192,16 @@ async function copyObjects(copying: Copying, objects: readonly StoredObject[]): 
     if (failures.size === rest.length) break;
   }
   for (const [object, failure] of failures) {
-    copying.report(`Not copied: ${objectLabel(object)}: ${failure}`);
+    importing.report(`Not copied: ${objectLabel(object)}: ${failure}`);
   }
   return lines;
 }
 
-/** Null if the primary has an exact copy afterwards; otherwise it has none. */
-async function tryCopy(copying: Copying, object: StoredObject): Promise<string | null> {
-  const { primary } = copying;
+/** Null if the primary has an identical object afterwards; otherwise it has none. */
+async function tryImport(importing: Importing, object: StoredObject): Promise<string | null> {
+  const { primary } = importing;
   try {
-    await create(copying, object);
+    await create(importing, object);
   } catch (error) {
     if (error instanceof DatabaseError && error.kind === "sql") return error.detail;
     throw error;
@@ -206,15 +214,15 @@ async function tryCopy(copying: Copying, object: StoredObject): Promise<string |
   return "MySQL changes its definition";
 }
 
-/** Those to tables in use, which a copy in another schema must not restrict. */
+/** Those to tables in use, which an imported table in another schema must not restrict. */
 async function chooseForeignKeys(
-  { primary, report, progress }: CopyOptions,
-  { table, target, staging, foreignKeys }: TableCopy,
-  copies: readonly TableCopy[],
+  { primary, report, progress }: ImportOptions,
+  { table, target, staging, foreignKeys }: PlannedTable,
+  tables: readonly PlannedTable[],
 ): Promise<readonly ForeignKey[]> {
   const chosen: ForeignKey[] = [];
   for (const key of foreignKeys) {
-    if (copies.some((other) => isSameTable(other.table, key.parent))) continue;
+    if (tables.some((other) => isSameTable(other.table, key.parent))) continue;
     const subject = `the foreign key from ${tableLabel(target)} to ${tableLabel(key.parent)}`;
     if (target.schema !== table.schema) {
       report(`Not copied: ${subject}`);

@@ -1,5 +1,5 @@
 /**
- * Copies JSON values with their types. The text of a document does not show whether 1.5 is a DECIMAL,
+ * Imports JSON values with their types. The text of a document does not show whether 1.5 is a DECIMAL,
  * or a string a DATE, and MySQL's JSON parser rounds long numbers. So the server lists the values that
  * the text would change, and JSON_SET puts them back. Pure.
  */

@@ -1,4 +1,4 @@
-/** Copies triggers, routines, views and events, each with the settings of the session that created it. */
+/** Imports triggers, routines, views and events, each with the settings of the session that created it. */
 import { isDeepStrictEqual } from "node:util";
 import { has } from "../../mysql/capabilities.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";

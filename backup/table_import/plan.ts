@@ -1,4 +1,4 @@
-/** Chooses the restored tables and objects to copy to the primary, and finds name conflicts before any row is copied. */
+/** Chooses the restored tables and objects to import into the primary, and finds name conflicts before any row is imported. */
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
@@ -23,7 +23,7 @@ import {
   readNameMode,
 } from "../restore/table_names.ts";
 
-export interface CopyOptions {
+export interface ImportOptions {
   readonly source: TableReader;
   readonly primary: TableReader;
   readonly patterns: readonly TablePattern[];
@@ -35,26 +35,26 @@ export interface CopyOptions {
   readonly jsonAsText?: boolean | undefined;
   /** Called for everything that is left out or arrives changed. */
   readonly report: (line: string) => void;
-  /** Called between statements. It may wait for replicas, and throws to end the copy. */
+  /** Called between statements. It may wait for replicas, and throws to end the import. */
   readonly progress: (line: string) => Promise<void>;
 }
 
-export interface TableCopy extends ExactDefinition {
+export interface PlannedTable extends ExactDefinition {
   readonly target: TableName;
   /** Its name until it is complete. */
   readonly staging: TableName;
   readonly triggers: readonly StoredObject[];
 }
 
-export interface CopyPlan {
-  readonly tables: TableCopy[];
+export interface ImportPlan {
+  readonly tables: PlannedTable[];
   /** Routines, views and events. */
   readonly objects: StoredObject[];
   /** For each schema on the primary, the restored one whose defaults it gets if it is new. */
   readonly schemas: Map<string, string>;
 }
 
-/** The names of a copy's account and of its unfinished tables. */
+/** The names of an import's account and of its unfinished tables. */
 export const temporaryNames = /^xenon_copy_[0-9a-f]{16}$/;
 
 export function temporaryName(): string {
@@ -65,19 +65,19 @@ export function isSameTable(a: TableName, b: TableName): boolean {
   return a.schema === b.schema && a.name === b.name;
 }
 
-interface Planning extends CopyOptions {
+interface Planning extends ImportOptions {
   /** The primary's. It has already been applied to `into`. */
   readonly rule: NameRule;
 }
 
-export async function planCopy(given: CopyOptions): Promise<CopyPlan> {
+export async function planImport(given: ImportOptions): Promise<ImportPlan> {
   const { source, primary, patterns } = given;
   const sourceRule = nameRule(await readNameMode((sql) => source.query(sql)));
   const rule = nameRule(await readNameMode((sql) => primary.query(sql)));
   checkNames({ ...given, rule: sourceRule });
   const options = { ...given, rule, into: given.into && rule(given.into) };
   const restored = (await source.tables()).filter(({ name }) => !temporaryNames.test(name));
-  const plan: CopyPlan = { tables: [], objects: [], schemas: new Map() };
+  const plan: ImportPlan = { tables: [], objects: [], schemas: new Map() };
   for (const pattern of patterns) {
     const schema = sourceRule(pattern.schema);
     const isNamed = pattern.name !== null;
@@ -99,12 +99,12 @@ export async function planCopy(given: CopyOptions): Promise<CopyPlan> {
 
 async function addTable(
   options: Planning,
-  { tables }: CopyPlan,
+  { tables }: ImportPlan,
   { table, isNamed }: { readonly table: TableName; readonly isNamed: boolean },
 ): Promise<void> {
   const { into, rule } = options;
   const target = { schema: into ?? rule(table.schema), name: rule(table.name) };
-  const earlier = tables.find((copy) => isSameTable(copy.target, target))?.table;
+  const earlier = tables.find((planned) => isSameTable(planned.target, target))?.table;
   if (earlier !== undefined) {
     if (isSameTable(earlier, table)) return;
     throw sameTarget(target);
@@ -116,10 +116,10 @@ async function addTable(
 }
 
 async function planTable(
-  options: CopyOptions,
+  options: ImportOptions,
   name: TableName,
   target: TableName,
-): Promise<TableCopy> {
+): Promise<PlannedTable> {
   const { source, primary, excluded, report } = options;
   const definition = await readDefinition(source, name);
   if (definition.table.engine === "MEMORY") {
@@ -144,7 +144,7 @@ async function planTable(
 }
 
 /** The names belong to one schema. */
-async function addObjects(options: Planning, plan: CopyPlan, names: readonly ObjectName[]) {
+async function addObjects(options: Planning, plan: ImportPlan, names: readonly ObjectName[]) {
   const { source, primary, into, report, rule } = options;
   if (names[0] === undefined) return;
   const schema = into ?? rule(names[0].schema);
@@ -177,9 +177,9 @@ async function addObjects(options: Planning, plan: CopyPlan, names: readonly Obj
 
 const lossyResult = /\) RETURNS (enum|set)\(.*\?.*\) CHARSET /;
 
-/** Changes to a copy in another schema must not reach the tables in use. */
+/** Changes to an imported table in another schema must not reach the tables in use. */
 async function selfContained(
-  { source, into, report }: CopyOptions,
+  { source, into, report }: ImportOptions,
   schema: string,
   objects: readonly StoredObject[],
 ): Promise<readonly StoredObject[]> {

@@ -1,4 +1,4 @@
-/** Loads the rows of a restored table into its copy, and verifies the result. */
+/** Loads the rows of a restored table into the imported table, and verifies the result. */
 import type { Buffer } from "node:buffer";
 import { plural } from "../../lib/text.ts";
 import { has } from "../../mysql/capabilities.ts";
@@ -10,9 +10,9 @@ import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import type { DefinedColumn } from "./definition.ts";
 import { jsonExpression, selectJson, splitJson, typesChecksum } from "./json.ts";
-import { type CopyOptions, type TableCopy, temporaryName } from "./plan.ts";
+import { type ImportOptions, type PlannedTable, temporaryName } from "./plan.ts";
 import { computingSettings, withSettings, writeMs } from "./session.ts";
-import { copiedValue, hexLiteral, isNumbered } from "./sql.ts";
+import { hexLiteral, importedValue, isNumbered } from "./sql.ts";
 
 /** With one more row in hexadecimal, a statement stays below the 4 MB that MySQL 5.7 accepts. */
 const batchBytes = 2 ** 19;
@@ -23,17 +23,17 @@ const comparedRows = 100_000;
 const checkMs = 24 * 3_600_000;
 const scaled = /^(float|double)\(.*\)/;
 
-export async function copyRows(options: CopyOptions, copy: TableCopy): Promise<void> {
+export async function importRows(options: ImportOptions, planned: PlannedTable): Promise<void> {
   const { source, primary, progress, jsonAsText } = options;
-  const { table } = copy;
+  const { table } = planned;
   const readsTypes = !jsonAsText && has(source.version, "the function JSON_TABLE");
-  const stored = copy.columns.filter(({ isGenerated }) => !isGenerated);
+  const stored = planned.columns.filter(({ isGenerated }) => !isGenerated);
   const columns = stored.map(({ name, type }) => ({
-    ...copiedValue(name, type),
+    ...importedValue(name, type),
     ...type === "json" && readsTypes && { select: selectJson(name) },
     isJson: type === "json",
   }));
-  await using inserter = await prepareInsert(primary, copy, stored);
+  await using inserter = await prepareInsert(primary, planned, stored);
   const values = columns.map(({ select }) => select).join() || 1;
   const select = `SELECT ${values} FROM ${quoteTable(table)}`;
   const batch: string[] = [];
@@ -76,7 +76,7 @@ export async function copyRows(options: CopyOptions, copy: TableCopy): Promise<v
  */
 async function prepareInsert(
   primary: TableReader,
-  { staging, computes }: TableCopy,
+  { staging, computes }: PlannedTable,
   columns: readonly DefinedColumn[],
 ) {
   const run = async (sql: string) => void await primary.query(sql, writeMs);
@@ -129,19 +129,19 @@ async function sendInParts(primary: TableReader, variable: string, value: Buffer
   throw new Error(`A value has ${value.length} bytes: raise max_allowed_packet`);
 }
 
-/** Throws unless the copy has the same rows and sound indexes. Returns the number of rows and their checksum. */
-export async function verifyRows(options: CopyOptions, copy: TableCopy): Promise<string> {
-  const { rows, sum } = await compareRows(options, copy);
-  await compareJsonTypes(options, copy);
-  await checkIndexes(options, copy, rows);
+/** Throws unless the imported table has the same rows and sound indexes. Returns the number of rows and their checksum. */
+export async function verifyRows(options: ImportOptions, planned: PlannedTable): Promise<string> {
+  const { rows, sum } = await compareRows(options, planned);
+  await compareJsonTypes(options, planned);
+  await checkIndexes(options, planned, rows);
   return `${plural(rows, "row")}, checksum ${sum} on both servers`;
 }
 
 const otherSettings =
   "The table's expressions may need another time_zone or sql_mode than the primary's";
 
-async function compareRows({ source, primary, progress }: CopyOptions, copy: TableCopy) {
-  const { table, staging, computes } = copy;
+async function compareRows({ source, primary, progress }: ImportOptions, planned: PlannedTable) {
+  const { table, staging, computes } = planned;
   let rows = 0;
   let sum = 0n;
   for (let rest: KeyRange | null = wholeTable; rest !== null;) {
@@ -168,7 +168,7 @@ async function compareRows({ source, primary, progress }: CopyOptions, copy: Tab
 }
 
 /** Checksums cover only the text of a JSON value. */
-async function compareJsonTypes(options: CopyOptions, { table, staging }: TableCopy) {
+async function compareJsonTypes(options: ImportOptions, { table, staging }: PlannedTable) {
   const { source, primary, report, progress, jsonAsText } = options;
   const hasJsonTable = [source, primary].every(({ version }) =>
     has(version, "the function JSON_TABLE")
@@ -176,14 +176,14 @@ async function compareJsonTypes(options: CopyOptions, { table, staging }: TableC
   for (const { name } of table.columns.filter(({ type }) => type === "json")) {
     const column = tableLabel({ ...table, name: `${table.name}.${name}` });
     await progress(`Comparing the JSON types of ${column}`);
-    const sum = typesChecksum(quoteIdentifier(name), hasJsonTable);
+    const quoted = quoteIdentifier(name);
+    const sum = typesChecksum(quoted, hasJsonTable);
     const read = async (server: TableReader, of: TableName) =>
       text((await server.scan(of, `SELECT ${sum} AS sum FROM ${quoteTable(of)}`))[0] ?? {}, "sum");
     const [expected, found] = await Promise.all([read(source, table), read(primary, staging)]);
-    const column = quoteIdentifier(name);
     // Early releases of MySQL 5.7 cannot tell a decimal from a double in a whole document.
     const fractions = `SELECT 1 FROM ${quoteTable(table)} ` +
-      `WHERE CAST(${column} AS CHAR) REGEXP '(^|[[ ])-?[0-9]+[.][0-9]+([],}]|$)' LIMIT 1`;
+      `WHERE CAST(${quoted} AS CHAR) REGEXP '(^|[[ ])-?[0-9]+[.][0-9]+([],}]|$)' LIMIT 1`;
     const isCertain = has(source.version, "the function JSON_STORAGE_SIZE") ||
       (await source.scan(table, fractions)).length === 0;
     if (expected === found && isCertain) continue;
@@ -194,8 +194,12 @@ async function compareJsonTypes(options: CopyOptions, { table, staging }: TableC
 }
 
 /** With the settings of the server's clients, because an index on an expression may be sound for others. */
-async function checkIndexes({ primary, progress }: CopyOptions, copy: TableCopy, rows: number) {
-  const { table, staging, computedIndexes } = copy;
+async function checkIndexes(
+  { primary, progress }: ImportOptions,
+  planned: PlannedTable,
+  rows: number,
+) {
+  const { table, staging, computedIndexes } = planned;
   await progress(`Checking the indexes of ${tableLabel(table)}`);
   await closeTable(primary, staging);
   await withSettings(primary, "SET SESSION time_zone = DEFAULT, sql_mode = DEFAULT", async () => {

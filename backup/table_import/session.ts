@@ -1,4 +1,4 @@
-/** The session settings of a copy, and the statements that need special ones. */
+/** The session settings of an import, and the statements that need special ones. */
 import { Buffer } from "node:buffer";
 import { pause } from "../../lib/real_clock.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
@@ -67,7 +67,7 @@ export async function computingSettings(primary: TableReader) {
   return {
     forCreation: creationMode(text(row, "modes").includes("NO_UNSIGNED_SUBTRACTION")),
     forLiterals: withMode(lenient),
-    // Without ALLOW_INVALID_DATES, MySQL copies the values of another table instead of converting them.
+    // Without ALLOW_INVALID_DATES, MySQL takes the values of another table instead of converting them.
     forTable: withMode("NO_AUTO_VALUE_ON_ZERO"),
     // These decide the types of a view's columns, and whether they are nullable.
     forViews: `${withMode([lenient, ...strict].join())}, group_concat_max_len = DEFAULT`,

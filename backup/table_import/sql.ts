@@ -15,15 +15,15 @@ export function fromBytes(bytes: string): string {
   return Buffer.from(bytes, "latin1").toString();
 }
 
-export interface CopiedValue {
+export interface ImportedValue {
   /** Selects the value as bytes, which no character set or driver converts. */
   readonly select: string;
   readonly literal: (value: Buffer) => string;
 }
 
 /** `name` is quoted. */
-export function copiedValue(name: string, type: string): CopiedValue {
-  const column = (value: string, literal: CopiedValue["literal"]): CopiedValue => ({
+export function importedValue(name: string, type: string): ImportedValue {
+  const column = (value: string, literal: ImportedValue["literal"]): ImportedValue => ({
     select: `CAST(${value} AS BINARY)`,
     literal,
   });
@@ -37,7 +37,7 @@ export function copiedValue(name: string, type: string): CopiedValue {
   return column(name, hexLiteral);
 }
 
-/** Whether the values of a type are copied by their numbers. */
+/** Whether the values of a type are imported by their numbers. */
 export function isNumbered(type: string): boolean {
   return /^(enum|set|bit)\b/.test(type);
 }
@@ -97,11 +97,6 @@ export function changeList(
 /** The first name in a line of the definition. */
 export function nameOf(item: string): string {
   return fromBytes(/`((?:[^`]|``)+)`/.exec(item)?.[1] ?? "").replaceAll("``", "`");
-}
-
-/** A condition on a view of information_schema. */
-export function isTable({ schema, name }: TableName): string {
-  return `TABLE_SCHEMA = ${quoteString(schema)} AND TABLE_NAME = ${quoteString(name)}`;
 }
 
 /** Replaces a schema in the text of a view, in which MySQL qualifies and quotes every name. */

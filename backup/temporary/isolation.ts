@@ -10,7 +10,7 @@ import { tablespaceRoots } from "../files/tablespaces.ts";
 import { below } from "../../mysql/server/server_paths.ts";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
-import type { Owner } from "../ports.ts";
+import type { Owner } from "../files/directories.ts";
 import { writeAtomically } from "../../lib/files.ts";
 
 export interface IsolationRequest {

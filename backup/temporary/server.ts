@@ -17,7 +17,7 @@ import {
 import { pause } from "../../lib/real_clock.ts";
 import type { Version } from "../../mysql/version.ts";
 import { killOrphans } from "./orphan_processes.ts";
-import type { Owner } from "../ports.ts";
+import type { Owner } from "../files/directories.ts";
 import { realDirectories } from "../files/real_directories.ts";
 
 export interface TemporaryServerOptions {

@@ -4,7 +4,7 @@ import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { statusesOf } from "../../agent/shared/cluster/gather.ts";
 import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
 import { temporaryName } from "../../backup/table_import/plan.ts";
-import { copyTables } from "../../backup/table_import/import_tables.ts";
+import { importTables } from "../../backup/table_import/import_tables.ts";
 import { clientFileOf, connectToRestored } from "../../backup/restore/replay_server.ts";
 import { lockRestoreDirectory, readState, workName } from "../../backup/restore/restore_state.ts";
 import { messageOf, quoteShell } from "../../lib/text.ts";
@@ -57,7 +57,7 @@ export async function copyToPrimary(
   screen.line(`Copying to the primary from the restore ${state.request}`);
   try {
     let isWhole = true;
-    const lines = await copyTables({
+    const lines = await importTables({
       source: await TableReader.open(restored),
       primary: await connectToPrimary(context, cluster, resources),
       patterns: copy,

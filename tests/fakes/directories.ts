@@ -1,6 +1,6 @@
 /** An in-memory file system for tests of moves and rebuilds. */
 import { ownPrefix } from "../../backup/files/locations.ts";
-import type { Directories, Owner } from "../../backup/ports.ts";
+import type { Directories, Owner } from "../../backup/files/directories.ts";
 
 export interface MemoryDirectories extends Directories {
   /** Every file with its text, by path. */

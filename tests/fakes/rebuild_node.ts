@@ -1,10 +1,14 @@
 /** A fake node in a cluster of three, for rebuild tests. Its data is an in-memory directory. */
 import { type CopyMethod, DamagedPages } from "../../backup/physical/copy_method.ts";
 import { type MemoryDirectories, memoryDirectories } from "./directories.ts";
-import { type Inventory, plainInventory } from "../../backup/physical/inventory.ts";
+import {
+  type Inspection,
+  type Inventory,
+  plainInventory,
+} from "../../backup/physical/inventory.ts";
 import { packTableList, type TableList } from "../../backup/physical/table_list.ts";
 import type { Json } from "../../lib/json.ts";
-import type { ClusterState, Host, Inspection, JobTask, LocalNode } from "../../backup/ports.ts";
+import type { ClusterState, Host, JobTask, LocalNode } from "../../backup/job/ports.ts";
 import type { RebuildOptions, RebuildRequest } from "../../backup/rebuild/checks.ts";
 
 export const own = "00000000-0000-0000-0000-00000000000a";

@@ -1,11 +1,10 @@
 /** A backup and an empty host in temporary directories, for restore tests. */
 import { createHash } from "node:crypto";
-import { bytesOf } from "../../backup/local/backup_files.ts";
-import { plainInventory } from "../../backup/physical/inventory.ts";
+import { type Inspection, plainInventory } from "../../backup/physical/inventory.ts";
 import { encodeManifest, type Manifest } from "../../backup/local/manifest.ts";
-import type { ClusterState, Host, Inspection, JobTask, LocalNode } from "../../backup/ports.ts";
+import type { ClusterState, Host, JobTask, LocalNode } from "../../backup/job/ports.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
-import { walk } from "../../backup/files/trees.ts";
+import { bytesOf, walk } from "../../backup/files/trees.ts";
 import type { RestoreOptions } from "../../backup/local/restore_checks.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";

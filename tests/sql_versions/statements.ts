@@ -4,7 +4,7 @@ import { dataFilesQuery } from "../../mysql/buffer_pool/data_files.ts";
 import { sizeQuery } from "../../backup/physical/clone/offer.ts";
 import { fixedQuery } from "../../backup/physical/fixed_settings.ts";
 import { settingsQueries } from "../../backup/temporary/server_settings.ts";
-import { missingGrants } from "../../backup/physical/xtrabackup/grants.ts";
+import { missingGrants } from "../../backup/physical/grants.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { readListenAddress } from "../../mysql/client/listen_address.ts";
 import {
@@ -57,7 +57,7 @@ export async function saidTo(
     "backup/temporary/server_settings.ts": Object.values(settingsQueries(version)).filter((sql) =>
       sql !== null
     ),
-    "backup/physical/xtrabackup/grants.ts": grantsIn(
+    "backup/physical/grants.ts": grantsIn(
       missingGrants({ grants: [], account: "a@b", version }),
     ),
     "mysql/buffer_pool/data_files.ts": [dataFilesQuery(version)],

@@ -43,8 +43,11 @@ export class Follower {
   #copied: { readonly status: RepositoryStatus; readonly at: number } | null = null;
   #access = { key: "", nextAt: 0, error: null as string | null };
   #filled: GtidSet = emptySet;
+  readonly #options: FollowerOptions;
 
-  constructor(private readonly options: FollowerOptions) {}
+  constructor(options: FollowerOptions) {
+    this.#options = options;
+  }
 
   /** Why this member cannot use the leader's repository. */
   get accessError(): string | null {
@@ -53,7 +56,7 @@ export class Follower {
 
   /** The time since the leader's last report. */
   get ageMs(): number {
-    return this.options.clock.now() - (this.#copied?.at ?? -Infinity);
+    return this.#options.clock.now() - (this.#copied?.at ?? -Infinity);
   }
 
   forget(): void {
@@ -68,12 +71,12 @@ export class Follower {
       this.#access = { key: "", nextAt: 0, error };
       this.#copied = null;
     } else if (committed !== null) {
-      this.#copied = { status: repository, at: this.options.clock.now() };
+      this.#copied = { status: repository, at: this.#options.clock.now() };
     }
   }
 
   status(location: string): RepositoryStatus {
-    const { clock, config } = this.options;
+    const { clock, config } = this.#options;
     if (this.#copied?.status.location !== location) return { ...unknownStatus, location };
     const { status, at } = this.#copied;
     // The lag grows while no report arrives from the leader.
@@ -96,10 +99,10 @@ export class Follower {
     settings: RepositorySettings,
     { id, history, missingKeys }: Overview,
   ): Promise<void> {
-    const { clock } = this.options;
+    const { clock } = this.#options;
     const key = JSON.stringify([settings, id, missingKeys]);
     if (key === this.#access.key && clock.now() < this.#access.nextAt) return;
-    const options = { signal: this.options.signal, silenceMs: 4 * probeAgainMs };
+    const options = { signal: this.#options.signal, silenceMs: 4 * probeAgainMs };
     const error = await runInWorker(
       settings,
       { task: "probe", params: { repository: id, history: history.number } },
@@ -114,7 +117,7 @@ export class Follower {
   }
 
   async #fill(settings: RepositorySettings, overview: Overview): Promise<void> {
-    const log = await this.options.localLog().catch(() => null);
+    const log = await this.#options.localLog().catch(() => null);
     if (log === null) return;
     const logged = subtract(parse(log.executed), parse(log.purged));
     // `filled` prevents a second upload while the leader has not yet seen the first.
@@ -130,17 +133,17 @@ export class Follower {
     };
     const done = parse(
       await runInWorker(settings, { task: "fill", params }, {
-        signal: this.options.signal,
+        signal: this.#options.signal,
         silenceMs,
       }),
     );
     this.#filled = union(this.#filled, isEmpty(done) ? wanted : done);
     if (isEmpty(done)) return;
-    this.options.log.write(
+    this.#options.log.write(
       "info",
       `Archived ${formatLine(done)}, which the primary's binary log lacks`,
       {},
     );
-    this.options.onFilled();
+    this.#options.onFilled();
   }
 }

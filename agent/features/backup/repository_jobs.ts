@@ -26,7 +26,7 @@ import {
   workDirectoryOf,
 } from "../../base/config/config_shape.ts";
 import type { JobKind } from "../jobs/jobs.ts";
-import type { JobTask } from "../../../backup/ports.ts";
+import type { JobTask } from "../../../backup/job/ports.ts";
 import {
   type BackupStatus,
   jobNames,
@@ -35,12 +35,12 @@ import {
 } from "../../base/schemas/backup.ts";
 import { type CallOptions, runInWorker } from "./worker_process.ts";
 import type { AgentContext } from "../context.ts";
-import { missingFrom } from "../../../backup/physical/started_copy.ts";
+import { missingFrom } from "../../../backup/job/started_copy.ts";
 import { dictionaryScanMs } from "../../../mysql/facts/engines.ts";
 import { rebuildOptions } from "../rebuild/service.ts";
 import { createCopyCalls } from "../copies/copy_calls.ts";
 import { pagesNotChecked } from "../rebuild/rebuild_host.ts";
-import { backupOptions } from "../rebuild/job_kinds.ts";
+import { backupOptions } from "./local_jobs.ts";
 import { connect } from "./local_log.ts";
 
 interface JobContext extends AgentContext {

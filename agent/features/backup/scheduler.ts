@@ -67,11 +67,14 @@ export class BackupScheduler {
   #starting = false;
   /** The members as they were last seen, for their MySQL versions. */
   #polled = { at: -Infinity, members: [] as readonly DonorCandidate[] };
+  readonly #options: SchedulerOptions;
 
-  constructor(private readonly options: SchedulerOptions) {}
+  constructor(options: SchedulerOptions) {
+    this.#options = options;
+  }
 
   status(overview: Overview | null) {
-    const { date, schedules } = this.options;
+    const { date, schedules } = this.#options;
     const [backup, drill] = kinds.map((kind) => this.#failures.get(kind));
     const running = this.#running;
     // A drill that could not even record its result.
@@ -96,11 +99,11 @@ export class BackupScheduler {
 
   /** `overview` must be newer than the last call of `ended`. */
   async round(overview: Overview): Promise<void> {
-    const now = this.options.date();
+    const now = this.#options.date();
     this.#gapSince = overview.gap === "" ? null : this.#gapSince ?? now;
     if (this.#running !== null) return await this.#watch();
     if (now - this.#polled.at >= versionsEveryMs) {
-      this.#polled = { at: now, members: await this.options.members() };
+      this.#polled = { at: now, members: await this.#options.members() };
     }
     for (const kind of kinds) {
       const failure = this.#failures.get(kind);
@@ -117,7 +120,7 @@ export class BackupScheduler {
     this.#starting = true;
     let node = "the cluster";
     try {
-      const members = this.#polled.members = await this.options.members();
+      const members = this.#polled.members = await this.#options.members();
       if (this.#running !== null) await this.#watch();
       if (this.#running === null) await this.#adopt(members);
       if (this.#running !== null) {
@@ -131,9 +134,9 @@ export class BackupScheduler {
       node = this.#choose(members, series);
       const name = backupName(new Date(at));
       const params = { name, repository: overview.id, history: overview.history.number };
-      const job = await this.options.submit(node, jobNames[kind], params);
+      const job = await this.#options.submit(node, jobNames[kind], params);
       this.#followsRepair = kind === "backup" && this.#isRepaired(overview);
-      this.#running = { node, kind, job, name, heardAt: this.options.date() };
+      this.#running = { node, kind, job, name, heardAt: this.#options.date() };
       return { node, job };
     } catch (error) {
       if (!(error instanceof Busy)) this.#fail(kind, node, messageOf(error));
@@ -145,14 +148,14 @@ export class BackupScheduler {
 
   /** A failure in an earlier term is reported until the repository has a new backup. */
   #inheritedError(overview: Overview | null): string | null {
-    const { previous } = this.options;
+    const { previous } = this.#options;
     if (!previous?.lastBackupError) return null;
     const known = new Set(previous.overview?.backups.map(({ name }) => name));
     return overview?.backups.some(({ name }) => !known.has(name)) ? null : previous.lastBackupError;
   }
 
   #due(kind: RepositoryJobKind, overview: Overview, now: number): number | null {
-    const schedule = this.options.schedules()[kind];
+    const schedule = this.#options.schedules()[kind];
     const own = ownBackups(overview);
     const newest = own.at(-1);
     const done = this.#done.get(kind) ?? 0;
@@ -199,10 +202,10 @@ export class BackupScheduler {
     await Promise.all(members.map(async ({ id: node, status }) => {
       const job = status === null
         ? undefined
-        : (await this.options.jobsOf(node))?.find(({ state }) => state === "running");
+        : (await this.#options.jobsOf(node))?.find(({ state }) => state === "running");
       const kind = kinds.find((known) => jobNames[known] === job?.kind);
       if (job === undefined || kind === undefined) return;
-      this.#running = { node, kind, job: job.number, name: null, heardAt: this.options.date() };
+      this.#running = { node, kind, job: job.number, name: null, heardAt: this.#options.date() };
     }));
   }
 
@@ -224,9 +227,9 @@ export class BackupScheduler {
   async #watch(): Promise<void> {
     const running = this.#running;
     if (running === null) return;
-    const jobs = await this.options.jobsOf(running.node);
+    const jobs = await this.#options.jobsOf(running.node);
     if (this.#running?.job !== running.job || this.#running.node !== running.node) return;
-    const now = this.options.date();
+    const now = this.#options.date();
     const job = jobs?.find(({ number }) => number === running.job);
     if (job?.state === "running") this.#running = { ...running, heardAt: now };
     if (job?.state === "running" || (jobs === null && now - running.heardAt < unreachableMs)) {
@@ -247,12 +250,12 @@ export class BackupScheduler {
       this.#failures.delete(kind);
       if (kind === "backup" && this.#gapSince !== null) this.#gapClosedAt = now;
     } else this.#fail(kind, node, job?.message ?? "its agent stopped answering");
-    this.options.ended();
+    this.#options.ended();
   }
 
   #fail(kind: RepositoryJobKind, node: string, message: string): void {
     const count = (this.#failures.get(kind)?.count ?? 0) + 1;
-    this.#failures.set(kind, { at: this.options.date(), node, message, count });
+    this.#failures.set(kind, { at: this.#options.date(), node, message, count });
     this.#failedNodes.add(node);
   }
 }

@@ -69,18 +69,24 @@ function translate(record: unknown, names: Names): unknown {
 
 /** Reads and writes the records of one node. */
 export class JobJournal {
-  constructor(private readonly files: JobFiles, private readonly directory: string) {}
+  readonly #files: JobFiles;
+  readonly #directory: string;
+
+  constructor(files: JobFiles, directory: string) {
+    this.#files = files;
+    this.#directory = directory;
+  }
 
   /**
    * All records, oldest first. An unreadable record stops the agent, because it may refer to moved
    * data.
    */
   async read(): Promise<readonly JobRecord[]> {
-    const names = await this.files.list("listJobs", this.directory);
+    const names = await this.#files.list("listJobs", this.#directory);
     const records: JobRecord[] = [];
     for (const name of names.filter((file) => /^job-\d+\.json$/.test(file))) {
-      const path = `${this.directory}/${name}`;
-      const decoded = decodeState(await this.files.read("readJob", path));
+      const path = `${this.#directory}/${name}`;
+      const decoded = decodeState(await this.#files.read("readJob", path));
       if (decoded.kind === "missing") continue;
       if (decoded.kind !== "intact") throw unreadable(path, decoded.reason);
       const result = v.safeParse(recordSchema, translate(decoded.payload, fromStored));
@@ -93,15 +99,15 @@ export class JobJournal {
   /** Resolves when the record is on disk. */
   write(record: JobRecord): Promise<void> {
     const text = encodeState(translate(record, toStored) as Json);
-    return this.files.writeDurably("writeJob", this.#path(record.number), text);
+    return this.#files.writeDurably("writeJob", this.#path(record.number), text);
   }
 
   forget(number: number): Promise<void> {
-    return this.files.remove("forgetJob", this.#path(number));
+    return this.#files.remove("forgetJob", this.#path(number));
   }
 
   #path(number: number): string {
-    return `${this.directory}/job-${number}.json`;
+    return `${this.#directory}/job-${number}.json`;
   }
 }
 

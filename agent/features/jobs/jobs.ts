@@ -20,7 +20,7 @@ import {
 } from "../../base/schemas/jobs.ts";
 import { isRestart } from "../../base/schemas/restart.ts";
 import { messageOf, truncate } from "../../../lib/text.ts";
-import type { JobTask } from "../../../backup/ports.ts";
+import type { JobTask } from "../../../backup/job/ports.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 

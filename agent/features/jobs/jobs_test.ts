@@ -3,7 +3,7 @@ import * as v from "valibot";
 import type { Json } from "../../../lib/json.ts";
 import { type JobFiles, JobJournal } from "./job_journal.ts";
 import { type JobKind, Jobs } from "./jobs.ts";
-import type { JobTask } from "../../../backup/ports.ts";
+import type { JobTask } from "../../../backup/job/ports.ts";
 import { jobLinesMax, jobPageSchema } from "../../base/schemas/jobs.ts";
 import { decodeKeys, encodeKeys } from "../../base/schemas/released_keys.ts";
 

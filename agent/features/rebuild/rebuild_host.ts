@@ -1,6 +1,6 @@
 /** Gives a rebuild this node's status and that of the other members. */
 import { gtidFault } from "../../../raft/state.ts";
-import type { CheckedFiles, ClusterState, Host, LocalNode } from "../../../backup/ports.ts";
+import type { CheckedFiles, ClusterState, Host, LocalNode } from "../../../backup/job/ports.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";
 import { createCopyCalls } from "../copies/copy_calls.ts";
 import type { Peers } from "../../base/schemas/calls.ts";

@@ -16,7 +16,7 @@ import type { RebuildTools } from "./rebuild_host.ts";
 import { forcedShutdown } from "../rewind/forced_shutdown.ts";
 import { readTableList } from "../../../backup/physical/table_list.ts";
 import { dictionaryScanMs } from "../../../mysql/facts/engines.ts";
-import { inspectTables } from "../../../backup/temporary/keyring.ts";
+import { inspectTables } from "../../../backup/physical/keyring.ts";
 
 export interface RebuildToolsOptions {
   readonly server: MysqlServer;

@@ -19,7 +19,7 @@ import { readUnit } from "../../../mysql/server/server_service.ts";
 import { channelSummary } from "../../shared/cluster/topology_text.ts";
 import type { ChangeReport, Probe, ReleasePlan, StepParams } from "../../base/schemas/release.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import { copyAccount } from "../rebuild/service.ts";
+import { copyAccount } from "../copies/clone_donor.ts";
 import { readServerLocation } from "../server/server.ts";
 import { ServerSession } from "../server/server_changes.ts";
 import type { Context } from "../context.ts";

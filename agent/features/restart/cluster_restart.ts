@@ -2,7 +2,7 @@
  * The job of `xenon cluster restart`. It reads the roles again before each member, so a failover
  * only changes the order. A cancellation takes effect when the current member is running again.
  */
-import type { JobTask } from "../../../backup/ports.ts";
+import type { JobTask } from "../../../backup/job/ports.ts";
 import { wait, waitUnless } from "../../../lib/clock.ts";
 import { messageOf, plural } from "../../../lib/text.ts";
 import { callPeer } from "../../base/schemas/calls.ts";

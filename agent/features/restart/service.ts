@@ -1,6 +1,6 @@
 /** Connects `mysql restart` and `cluster restart` to the agent's jobs, calls and status. */
 import * as v from "valibot";
-import type { JobTask } from "../../../backup/ports.ts";
+import type { JobTask } from "../../../backup/job/ports.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { messageOf } from "../../../lib/text.ts";
 import {

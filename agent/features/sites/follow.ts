@@ -2,7 +2,7 @@
  * The job of `xenon cluster follow`, on the primary: checks the source, clones it if necessary, rebuilds
  * the replicas that lack the cloned or loaded data, and starts replication.
  */
-import type { JobTask } from "../../../backup/ports.ts";
+import type { JobTask } from "../../../backup/job/ports.ts";
 import { checkRebuild } from "../../../backup/rebuild/checks.ts";
 import { rebuildServer } from "../../../backup/rebuild/rebuild.ts";
 import { pollUntil, waitUnless } from "../../../lib/clock.ts";

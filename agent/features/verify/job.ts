@@ -9,7 +9,7 @@ import { equalSmallTables } from "../../../mysql/verify/small_tables.ts";
 import { compareNames, type TableName } from "../../../mysql/verify/table.ts";
 import type { Cluster } from "../../shared/cluster/agents.ts";
 import { type ClusterView, gatherCluster } from "../../shared/cluster/gather.ts";
-import type { JobTask } from "../../../backup/ports.ts";
+import type { JobTask } from "../../../backup/job/ports.ts";
 import type { Json } from "../../../lib/json.ts";
 import {
   canContinue,

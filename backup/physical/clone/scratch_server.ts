@@ -7,7 +7,7 @@ import { versionOf } from "../../../mysql/server/server.ts";
 import { readOnlyStartOptions } from "../../../mysql/server/start_options.ts";
 import { realDirectories } from "../../files/real_directories.ts";
 import { withoutDirectories } from "../fixed_settings.ts";
-import type { Owner } from "../../ports.ts";
+import type { Owner } from "../../files/directories.ts";
 import type { Isolation } from "../../temporary/isolation.ts";
 import { runServer, TemporaryServer, type TemporaryServerOptions } from "../../temporary/server.ts";
 import type { CloneOffer } from "./offer.ts";

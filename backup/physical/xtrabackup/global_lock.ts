@@ -249,7 +249,8 @@ export class GlobalLock implements AsyncDisposable {
       const [blocker] = await connection.query(blockerSql, queryLimits);
       const session = blocker === undefined ? "another session" : describeSession(blocker);
       throw new Error(
-        `xtrabackup's global read lock was canceled, because it waited for ${session}: if queries still wait for a table flush, end that session`,
+        `xtrabackup's global read lock was canceled, because it waited for ${session}: ` +
+          "if queries still wait for a table flush, end that session",
       );
     }
   }

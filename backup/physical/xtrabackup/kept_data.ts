@@ -1,7 +1,7 @@
 /** Finds the data that a rebuild or restore has kept, which XtraBackup 8 takes for the server's own. */
 import { resolve } from "node:path";
 import { ownPrefix } from "../../files/locations.ts";
-import type { Directories } from "../../ports.ts";
+import type { Directories } from "../../files/directories.ts";
 
 /** The variables with the directories that the tool searches for tablespaces. */
 export const searchedVariables = [

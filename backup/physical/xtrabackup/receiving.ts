@@ -29,10 +29,14 @@ const endMs = 5_000;
 const fullBytes = 16 * 2 ** 20;
 
 export class Receiving {
-  constructor(private readonly toolDirectory: string) {}
+  readonly #toolDirectory: string;
+
+  constructor(toolDirectory: string) {
+    this.#toolDirectory = toolDirectory;
+  }
 
   version(): Promise<string | null> {
-    return toolVersionIn(this.toolDirectory);
+    return toolVersionIn(this.#toolDirectory);
   }
 
   async makeTarget({ target, owner }: CopyRequest): Promise<void> {
@@ -97,7 +101,7 @@ export class Receiving {
       if (keyringConfigName.test(name)) await Deno.remove(`${target}/${name}`);
     }
     const request = {
-      toolDirectory: this.toolDirectory,
+      toolDirectory: this.#toolDirectory,
       directory: target,
       useMemory: limits.useMemory,
     };

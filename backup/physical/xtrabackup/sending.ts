@@ -21,7 +21,7 @@ import {
 } from "./ssh.ts";
 import { sendCopy } from "./stream.ts";
 import type { CopyInterrupted } from "../copy_method.ts";
-import { missingGrants } from "./grants.ts";
+import { missingGrants } from "../grants.ts";
 import {
   backupCommand,
   damagedFileIn,

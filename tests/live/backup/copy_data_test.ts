@@ -7,7 +7,7 @@ import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { contentsOf } from "../../fakes/restore.ts";
 import { decodeManifest, encodeManifest } from "../../../backup/local/manifest.ts";
-import { startOnce } from "../../../backup/temporary/start_once.ts";
+import { startOnce } from "../../../backup/physical/start_once.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { emptyHost, namesIn, refusal, withoutSsh } from "./copy_steps.ts";
 import { holdCopyBelow } from "../rebuild/held_copy.ts";

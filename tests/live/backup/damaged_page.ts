@@ -1,5 +1,5 @@
 /** Tables for the tests of page checksums, and damage to their files. */
-import { findTool } from "../../../backup/temporary/tools.ts";
+import { findTool } from "../../../backup/physical/tools.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 
 export const formats = { plain: "", zipped: "KEY_BLOCK_SIZE=4", sparse: "COMPRESSION='zlib'" };

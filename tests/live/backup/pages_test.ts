@@ -7,7 +7,7 @@ import { TarReader } from "../../../backup/repository/tar_reader.ts";
 import { runDrill } from "../../../backup/restore/drill.ts";
 import { listedRanges } from "../../../backup/restore/ranges.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
-import { findTool } from "../../../backup/temporary/tools.ts";
+import { findTool } from "../../../backup/physical/tools.ts";
 import { labRestoreHost } from "../../lab/archived_server.ts";
 import { findMysqld, program } from "../../lab/checkout.ts";
 import { outputOf } from "../../../lab/cluster_node.ts";

@@ -1,6 +1,6 @@
 /** Recovery of a clone stops at the first redo log block without a checksum, and MySQL starts anyway. */
 import assert from "node:assert/strict";
-import { startOnce } from "../../../backup/temporary/start_once.ts";
+import { startOnce } from "../../../backup/physical/start_once.ts";
 import { connectAsRoot, openForWrites, runStatements } from "../../../lab/sandbox.ts";
 import { assertSameData } from "../../../lab/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";

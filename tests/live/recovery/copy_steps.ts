@@ -1,5 +1,5 @@
 /** Shared by the tests of `restore --copy` that run without agents. */
-import { type CopyOptions, copyTables } from "../../../backup/table_import/import_tables.ts";
+import { type ImportOptions, importTables } from "../../../backup/table_import/import_tables.ts";
 import { parseTablePattern } from "../../../backup/restore/target.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { TableReader } from "../../../mysql/verify/table_reader.ts";
@@ -20,12 +20,12 @@ export const labZone = [
 export async function copy(
   servers: Servers,
   names: readonly string[],
-  options: Partial<CopyOptions> = {},
+  options: Partial<ImportOptions> = {},
 ) {
   await using source = await connectAsXenon(servers.source.sandbox);
   await using primary = await connectAsXenon(servers.primary.sandbox);
   const reported: string[] = [];
-  const lines = await copyTables({
+  const lines = await importTables({
     source: await TableReader.open(source),
     primary: await TableReader.open(primary),
     patterns: names.map((name) => parseTablePattern(name)!),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseVersion, type Version } from "../../../mysql/version.ts";
+import { parseVersion, type Version } from "../../mysql/version.ts";
 import { grantToSeeAllTables, missingGrants } from "./grants.ts";
 
 const account = "copier@localhost";

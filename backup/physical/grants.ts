@@ -2,8 +2,8 @@
  * Checks an account for the privileges that xtrabackup needs on the donor. See "Connection and
  * privileges needed" in its manual.
  */
-import { has } from "../../../mysql/capabilities.ts";
-import type { Version } from "../../../mysql/version.ts";
+import { has } from "../../mysql/capabilities.ts";
+import type { Version } from "../../mysql/version.ts";
 
 const globalPrivileges = ["RELOAD", "PROCESS", "LOCK TABLES", "REPLICATION CLIENT"] as const;
 /** Tables that xtrabackup must be able to read. */

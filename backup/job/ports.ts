@@ -1,14 +1,11 @@
-/**
- * The interfaces through which rebuild, backup and restore reach the job, the node and the file
- * system.
- */
-import type { ServerVariables } from "../mysql/server/server_variables.ts";
-import type { CopyControl, CopyProgress } from "./physical/copy_method.ts";
-import type { DonorCandidate } from "./physical/donor.ts";
-import type { FixedSettings } from "./physical/fixed_settings.ts";
-import type { Inventory } from "./physical/inventory.ts";
-import type { TableList } from "./physical/table_list.ts";
-import { type Json } from "../lib/json.ts";
+/** The interfaces through which rebuild, backup and restore reach the job runner and the node. */
+import type { ServerVariables } from "../../mysql/server/server_variables.ts";
+import type { CopyControl, CopyProgress } from "../physical/copy_method.ts";
+import type { DonorCandidate } from "../physical/donor.ts";
+import type { FixedSettings } from "../physical/fixed_settings.ts";
+import type { Inspection, Inventory } from "../physical/inventory.ts";
+import type { TableList } from "../physical/table_list.ts";
+import { type Json } from "../../lib/json.ts";
 
 /** The context of a running job. */
 export interface JobTask {
@@ -149,59 +146,12 @@ export interface CheckedFiles {
   readonly running?: boolean;
 }
 
-export interface Inspection {
-  readonly inventory: Inventory;
-  /** Encrypted tables that the server cannot open. */
-  readonly unreadable: readonly string[];
-}
-
 export interface SavedTransactions {
   readonly directory: string;
   /** A description of the content. */
   readonly what: string;
   /** False when some of the transactions are only in the old data. */
   readonly complete: boolean;
-}
-
-export interface Owner {
-  readonly uid: number;
-  readonly gid: number;
-}
-
-/** File system operations. Only trees inside a job's own directory can be removed. */
-export interface Directories {
-  /** Entry names; null if the directory does not exist. */
-  list(directory: string): Promise<readonly string[] | null>;
-  /** With all symbolic links resolved; null if the path does not exist. */
-  realPath(path: string): Promise<string | null>;
-  /** Moves one entry to another directory on the same file system. */
-  move(name: string, from: string, to: string): Promise<void>;
-  /** Renames a file that the job created. */
-  rename(from: string, to: string): Promise<void>;
-  /** Copies one entry recursively to another file system, and syncs it. */
-  copy(name: string, from: string, to: string): Promise<void>;
-  /** Syncs a directory's entries to disk. A missing directory is ignored. */
-  sync(directory: string): Promise<void>;
-  /** Creates a directory unless it exists. */
-  make(directory: string, owner: Owner): Promise<void>;
-  /** Like `make`, but exclusive: false if the directory exists. */
-  makeNew(directory: string, owner: Owner): Promise<boolean>;
-  owner(path: string): Promise<Owner | null>;
-  /** The owner of a new data directory: the named user, or else the agent's user. */
-  ownerNamed(user: string | undefined): Promise<Owner>;
-  /** Changes ownership recursively. */
-  give(directory: string, owner: Owner): Promise<void>;
-  write(path: string, text: string, owner: Owner): Promise<void>;
-  read(path: string): Promise<string | null>;
-  /** A missing file is ignored. */
-  removeFile(path: string): Promise<void>;
-  /** Refuses any path outside a job's own directory. */
-  removeTree(path: string): Promise<void>;
-  freeBytes(directory: string): Promise<number>;
-  /** The disk space that these entries of a directory occupy. */
-  usedBytes(directory: string, names: readonly string[]): Promise<number>;
-  /** The device ID of a directory; null if the path is missing, a file or a symbolic link. */
-  device(path: string): Promise<number | null>;
 }
 
 /** A clock with abortable waits. */

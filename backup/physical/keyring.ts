@@ -8,9 +8,9 @@ import type { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { dictionaryScanMs, quoteTable } from "../../mysql/facts/engines.ts";
 import { realDirectories } from "../files/real_directories.ts";
-import { readInventory } from "../physical/inventory.ts";
-import type { Isolation, KeyringFile } from "./isolation.ts";
-import type { Inspection, Owner } from "../ports.ts";
+import { type Inspection, readInventory } from "./inventory.ts";
+import type { Isolation, KeyringFile } from "../temporary/isolation.ts";
+import type { Owner } from "../files/directories.ts";
 
 /** The data directory of a temporary server. */
 export interface KeyedData {

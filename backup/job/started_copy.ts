@@ -1,6 +1,6 @@
 /** Verifies a server that was started on copied data: waits for it, and checks its GTID set. */
 import { contains, formatLine, parse, subtract, union } from "../../mysql/gtid.ts";
-import type { Host, Ticker } from "../ports.ts";
+import type { Host, Ticker } from "./ports.ts";
 import { stallTimer } from "../../lib/clock.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 

@@ -7,9 +7,9 @@ import { versionOf } from "../../mysql/server/server.ts";
 import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { realDirectories } from "../files/real_directories.ts";
-import { dictionaryQueries, type Inventory, inventoryOf } from "../physical/inventory.ts";
-import { type TableList, tableListQueries } from "../physical/table_list.ts";
-import { crashRecoveryMs, runServer, type TemporaryServerOptions } from "./server.ts";
+import { dictionaryQueries, type Inventory, inventoryOf } from "./inventory.ts";
+import { type TableList, tableListQueries } from "./table_list.ts";
+import { crashRecoveryMs, runServer, type TemporaryServerOptions } from "../temporary/server.ts";
 
 /** What the server found in the copy. */
 export interface Started {
@@ -18,6 +18,9 @@ export interface Started {
   /** Empty without `listsTables`. */
   readonly tables: TableList;
 }
+
+/** Enough memory to start a prepared backup, without burdening the production server. */
+export const checkMemoryBytes = 128 * 1024 ** 2;
 
 /** MY-012545; MySQL 5.7 logs no error codes. */
 const invalidRedoBlock = /Log block \d+ at lsn \d+ has valid header, but checksum field contains/;
