@@ -37,6 +37,22 @@ export const agentDirectories: readonly string[] = Object.entries({
   names.split(/\s+/).map((name) => name === "." ? `agent/${layer}/` : `agent/${layer}/${name}/`)
 );
 
+/** The directories of backup/, lowest first, with the same rule as `agentDirectories`. */
+export const backupDirectories: readonly string[] = [
+  "backup/files/",
+  "backup/temporary/",
+  "backup/physical/",
+  "backup/physical/clone/",
+  "backup/physical/xtrabackup/",
+  "backup/job/",
+  "backup/rebuild/",
+  "backup/local/",
+  "backup/repository/",
+  "backup/archive/",
+  "backup/restore/",
+  "backup/table_import/",
+];
+
 /**
  * The only files above agent/shared/ that cmd/ may import. They run the agent, or work on this host
  * without one, and are loaded through `import()` so that they do not slow down the other commands.
@@ -73,6 +89,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/backup/follower.ts",
   "agent/features/backup/leader_archive.ts",
   "agent/features/backup/leadership.ts",
+  "agent/features/backup/local_jobs.ts",
   "agent/features/backup/local_log.ts",
   "agent/features/backup/repository_jobs.ts",
   "agent/features/backup/service.ts",
@@ -82,10 +99,12 @@ export const impureFiles: readonly string[] = [
   "agent/features/checks/calls.ts",
   "agent/features/checks/read_host_facts.ts",
   "agent/features/checks/read_server_facts.ts",
+  "agent/features/copies/clone_donor.ts",
+  "agent/features/copies/service.ts",
   "agent/features/dashboard/service.ts",
   "agent/features/failover/fence_without_agent.ts",
   "agent/features/hooks/",
-  "agent/features/rebuild/job_kinds.ts",
+  "agent/features/jobs/service.ts",
   "agent/features/rebuild/rebuild_tools.ts",
   "agent/features/rebuild/service.ts",
   "agent/features/join/",
@@ -202,10 +221,10 @@ export const impureFiles: readonly string[] = [
   "backup/repository/streamed_pages.ts",
   "backup/repository/streams.ts",
   "backup/temporary/isolation.ts",
-  "backup/temporary/keyring.ts",
+  "backup/physical/keyring.ts",
   "backup/temporary/server.ts",
-  "backup/temporary/start_once.ts",
-  "backup/temporary/tools.ts",
+  "backup/physical/start_once.ts",
+  "backup/physical/tools.ts",
   "backup/physical/xtrabackup/global_lock.ts",
   "backup/physical/xtrabackup/kept_data.ts",
   "backup/physical/xtrabackup/receiving.ts",

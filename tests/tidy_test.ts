@@ -5,6 +5,7 @@ import {
   agentDirectories,
   agentEntryPoints,
   allowedImports,
+  backupDirectories,
   impureFiles,
   isPure,
   listFiles,
@@ -37,7 +38,6 @@ const switchedOff = /Deno\.test\.(only|ignore)|\b(only|ignore): true/;
 const files = listFiles(root);
 const sources = files.filter(isSource);
 const productSources = sources.filter((path) => !/^tests\/|_test\.ts$/.test(path));
-const agentSources = productSources.filter((path) => path.startsWith("agent/"));
 const commandSources = productSources.filter((path) => path.startsWith("cmd/"));
 const texts = new Map(files.filter(isText).map((path) => [path, read(path)]));
 
@@ -49,17 +49,20 @@ Deno.test("every import points to a lower layer", () => {
   );
 });
 
-Deno.test("imports in agent/, also of types, point to the same or an earlier directory", () => {
-  const parent = (path: string) => path.replace(/[^/]*$/, "");
-  assert.deepEqual(new Set(agentSources.map(parent)), new Set(agentDirectories));
-  const rank = (path: string) => agentDirectories.indexOf(parent(path));
-  refuseAny(
-    agentSources.flatMap((path) =>
-      agentImportsOf(path).filter((target) => rank(target) > rank(path))
-        .map((target) => `${path} imports ${target}, which is later in agentDirectories`)
-    ),
-  );
-});
+for (const [top, order] of Object.entries({ agent: agentDirectories, backup: backupDirectories })) {
+  Deno.test(`imports in ${top}/, also of types, point to the same or an earlier directory`, () => {
+    const paths = productSources.filter((path) => directoryOf(path) === top);
+    const parent = (path: string) => path.replace(/[^/]*$/, "");
+    assert.deepEqual(new Set(paths.map(parent)), new Set(order));
+    const rank = (path: string) => order.indexOf(parent(path));
+    refuseAny(
+      paths.flatMap((path) =>
+        fileImportsOf(path).filter((target) => rank(target) > rank(path))
+          .map((target) => `${path} imports ${target}, which is later in ${top}Directories`)
+      ),
+    );
+  });
+}
 
 Deno.test("the files outside raft/ form no import cycle, not even of types", () => {
   const checked = new Set<string>();
