@@ -43,7 +43,7 @@ MIXED ?=
 
 .PHONY: help build ui compile deb rpm try-deb demo test test-integration test-all ok coverage sim check tidy clean \
 	proof soak release downloads packages servers bench test-compiled test-xtrabackup test-settings \
-	ci-container ci-xtrabackup ci-draft-release
+	ci-container ci-xtrabackup ci-draft-release library
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 28
@@ -52,6 +52,9 @@ build: dist/xenon ## Build dist/xenon, a self-extracting executable, with checks
 
 ui: $(DENO) ## Bundle the dashboard after a change in ui/.
 	$(DENO) run -A ui/build.ts
+
+library: $(DENO) ## Bundle the library after a change in what mod.ts imports.
+	$(DENO) run -A packaging/library.ts
 
 compile: $(DENO) ## Build dist/xenon-compiled with deno compile; downloads Deno's base binary.
 	packaging/compile.sh

@@ -23,41 +23,13 @@
  * }
  * ```
  *
- * Importing this module reads no file and opens no connection.
+ * Importing this module reads no file and opens no connection. "xenon/api" and "xenon/gtid" export
+ * the HTTP client and the GTID sets separately.
  *
  * @module
  */
-import {
-  compare,
-  contains,
-  count,
-  format,
-  intersect,
-  isEmpty,
-  parse,
-  subtract,
-  union,
-} from "./mysql/gtid.ts";
-
-export {
-  type ApiClient,
-  type ApiClientOptions,
-  ApiError,
-  createApiClient,
-  type RequestOptions,
-} from "./agent/shared/api/client.ts";
-export type {
-  ActionResult,
-  Backups,
-  ClusterDocument,
-  History,
-  Job,
-  NodeDetails,
-  Warning,
-  Whoami,
-  Why,
-} from "./agent/shared/api/schemas.ts";
-export type { AuditEntry } from "./agent/base/schemas/auth.ts";
+export * from "./library/api.ts";
+export * from "./library/gtid.ts";
 export {
   CallError,
   type CallFailure,
@@ -68,32 +40,3 @@ export {
   createClient,
 } from "./agent/transport/rpc/client.ts";
 export type { ReleasedStatus as NodeStatus, Role } from "./agent/base/schemas/status.ts";
-export type { GtidOrder, GtidSet, Interval } from "./mysql/gtid.ts";
-
-/**
- * GTID sets as immutable values.
- *
- * ```ts
- * import { gtid } from "xenon";
- * import assert from "node:assert/strict";
- *
- * const server = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
- * const primary = gtid.parse(`${server}:1-120`);
- * const replica = gtid.parse(`${server}:1-100:105`);
- *
- * assert.equal(gtid.compare(replica, primary), "behind");
- * assert.equal(gtid.contains(primary, replica), true);
- * assert.equal(gtid.format(gtid.subtract(primary, replica)), `${server}:101-104:106-120`);
- * ```
- */
-export const gtid = {
-  compare,
-  contains,
-  count,
-  format,
-  intersect,
-  isEmpty,
-  parse,
-  subtract,
-  union,
-} as const;

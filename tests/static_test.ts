@@ -14,6 +14,9 @@ Deno.test("the linter finds no problem", () => assertSucceeds(deno, "lint"));
 Deno.test("the dashboard's bundle is current", () =>
   assertSucceeds(deno, "run", "-A", "ui/build.ts", "--check"));
 
+Deno.test("the library's bundle is current", () =>
+  assertSucceeds(deno, "run", "-A", "packaging/library.ts", "--check"));
+
 Deno.test({
   ...skippable("ShellCheck finds no problem", whyMissing("shellcheck")),
   fn: () => assertSucceeds("shellcheck", ...listFiles(root).filter(isShellScript)),

@@ -13,6 +13,7 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   mysql: ["lib"],
   backup: ["mysql", "lib"],
   agent: ["raft", "backup", "mysql", "lib"],
+  library: ["agent", "mysql"],
   lab: ["agent", "raft", "backup", "mysql", "lib"],
   cmd: ["lab", "agent", "raft", "backup", "mysql", "lib"],
   // The dashboard runs in a browser and imports only types.
@@ -255,6 +256,7 @@ export const impureFiles: readonly string[] = [
   "lib/process.ts",
   "lib/real_clock.ts",
   "lib/trust_store.ts",
+  "library/api.ts",
   "main.ts",
   "mod.ts",
   "mysql/accounts/administration.ts",
