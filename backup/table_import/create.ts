@@ -102,10 +102,9 @@ function assertCollations(planned: PlannedTable, found: ExactDefinition): void {
 }
 
 function unusable(planned: PlannedTable, index: DefinedIndex, difference: string): Error {
+  const label = indexLabel(planned, index);
   return new Error(
-    `The index ${
-      indexLabel(planned, index)
-    } would have ${difference}, so queries might not use it: ` +
+    `The index ${label} would have ${difference}, so queries might not use it: ` +
       "copy this table with mysqldump, and create the index again with the application's settings",
   );
 }

@@ -1,6 +1,6 @@
 /** Reads and writes the SQL that recreates a table and its values on another server. Pure. */
 import { Buffer } from "node:buffer";
-import { quoteIdentifier, quoteString } from "../../mysql/sql/quote.ts";
+import { quoteIdentifier } from "../../mysql/sql/quote.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
 
 /**

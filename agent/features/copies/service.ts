@@ -2,7 +2,6 @@
 import type { AgentContext } from "../context.ts";
 import type { Host } from "../../../backup/job/ports.ts";
 import { copyAccount } from "./clone_donor.ts";
-import { position } from "../../base/schemas/positions.ts";
 import { createCopyCalls } from "./copy_calls.ts";
 import { createClone } from "../../../backup/physical/clone/clone.ts";
 import type { CopyMethod } from "../../../backup/physical/copy_method.ts";
