@@ -72,7 +72,7 @@ Deno.test("version-aware functions return SQL that each release accepts", () => 
 });
 
 /** These files briefly start servers of any release. */
-const starters = /^backup\/temporary\/(start_once|server)\.ts$/;
+const starters = /^backup\/(physical\/start_once|temporary\/server)\.ts$/;
 
 Deno.test("a server is started only with options that its release has", () => {
   const written = sources.filter(({ path, text }) =>
