@@ -249,7 +249,7 @@ function sortedSet(found) {
   };
 }
 function merge(intervals) {
-  const sorted = intervals.toSorted((a, b) => a.first < b.first ? -1 : a.first > b.first ? 1 : 0);
+  const sorted = intervals.toSorted(compareStarts);
   const merged = [];
   for (const next of sorted) {
     const before = merged.at(-1);
@@ -264,6 +264,10 @@ function merge(intervals) {
     }
   }
   return merged;
+}
+function compareStarts(a, b) {
+  if (a.first === b.first) return 0;
+  return a.first < b.first ? -1 : 1;
 }
 
 export {

@@ -210,10 +210,8 @@ async function authoritiesOf([leaf, ...intermediates], authorities) {
   return authorities.filter((ca) => reached.has(ca));
 }
 function validityProblem({ validFrom, validTo }) {
-  const [from, until] = [
-    Date.parse(validFrom),
-    Date.parse(validTo)
-  ];
+  const from = Date.parse(validFrom);
+  const until = Date.parse(validTo);
   if (until < Date.now()) return `it expired at ${new Date(until).toISOString()}`;
   if (from <= Date.now()) return null;
   return `it is not valid before ${new Date(from).toISOString()} (check this host's clock)`;
@@ -324,10 +322,8 @@ function algorithmOf(identifier) {
       hash: hash3 === void 0 ? `the algorithm ${id2}` : hash3
     };
   }
-  const [hash2, salt] = [
-    tagged(parameters, tags.pssHash),
-    tagged(parameters, tags.pssSalt)
-  ];
+  const hash2 = tagged(parameters, tags.pssHash);
+  const salt = tagged(parameters, tags.pssSalt);
   return {
     hash: hash2 === void 0 ? "sha1" : algorithmOf(hash2).hash,
     saltLength: salt instanceof Integer ? salt.valueBlock.valueDec : 20
@@ -5211,9 +5207,12 @@ var connectionsParams = v30.object({
 import * as v31 from "valibot";
 
 // mysql/plans/statements.ts
-var superReadOnlyOff = statement("SET GLOBAL super_read_only = OFF", "turn super_read_only off, keeping read_only on");
+var superReadOnlyOff = statement("SET GLOBAL super_read_only = OFF", "turn super_read_only off, keeping read_only on", {
+  kind: "superReadOnlyOff"
+});
 var superReadOnlyOffNow = {
-  ...superReadOnlyOff
+  ...superReadOnlyOff,
+  ignoresBusyApplier: true
 };
 var superReadOnlyOn = statement("SET GLOBAL super_read_only = ON", "turn super_read_only back on");
 var readOnlyOff = statement("SET GLOBAL read_only = OFF", "make the server writable", {
@@ -6590,10 +6589,15 @@ function decodeRelayed(body) {
   };
   const { because: message2 } = body;
   if (body.kind === "silent") {
-    const kind2 = body.gone ? "refused" : body.late ? "timeout" : "unreachable";
+    if (body.gone) return {
+      failed: {
+        kind: "refused",
+        message: message2
+      }
+    };
     return {
       failed: {
-        kind: kind2,
+        kind: body.late ? "timeout" : "unreachable",
         message: message2
       }
     };
