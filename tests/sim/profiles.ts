@@ -154,12 +154,16 @@ function slowServers(faultsEndMs: number): RunOptions {
 }
 
 export const profiles = {
-  // No agent restarts: a resuming leader relies on the conflict probe, which the model lacks.
+  /** Switchovers leave the virtual IP behind, while a pause begins and agents restart. */
   stuckAddress: {
     ...scripted((random) => [
       ...on([b], "takeover", [random.between(3600, 5000)]),
       ...on([a], "pause", [random.between(3600, 9000), 11_000]),
       ...on([c], "takeover", [random.between(5000, 9000)]),
+      ...[a, b, c].flatMap((node) => {
+        const at = random.between(3600, 11_000);
+        return on([node], "agentCrash", [at, at + random.between(50, 1000)]);
+      }),
     ]),
     flaws: { addressRemovalFails: true },
   },
