@@ -63,6 +63,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   const durable: Durable = {
     ...withoutBound(state.durable),
     lastLeader: { term: state.term, id: config.id },
+    promotingTerm: state.term,
     checked: checkedBy(config, state.durable, { leader: self, position }),
     uncertain: null,
     // Everything received is in `promised`, and a primary receives nothing more.
@@ -465,7 +466,8 @@ function promoted(config: Config, promoting: Leader, at: Millis): Step {
 function becomePrimary(config: Config, state: Leader, at: Millis): Step {
   const writable = !state.readOnly;
   const server = { ...state.server, superWritable: writable, writable };
-  const durable = { ...state.durable, resumable: { term: state.durable.term, attempts: 0 } };
+  const { promotingTerm: _, ...rest } = state.durable;
+  const durable = { ...rest, resumable: { term: rest.term, attempts: 0 } };
   const next: Leader = { ...state, stage: "leading", server, durable };
   const tookMs = Math.round(at - state.since);
   const access = writable ? "writable" : "read-only";

@@ -116,9 +116,10 @@ export function pauseUnknown({ paused, durable }: Common, ask: PreVote): Reason 
  * was heard after it.
  */
 export function sincePause(config: Config, state: Common, at: Millis): Millis | null {
-  const { lastLeader, pause } = state.durable;
-  // This host has no virtual IP from an earlier term: every fence and agent start removes it.
-  if (pause === null || lastLeader?.id === config.id) return null;
+  const { lastLeader, pause, promotingTerm } = state.durable;
+  // The last primary has already waited for the leases of all other hosts.
+  const wasPrimary = lastLeader?.id === config.id && lastLeader.term !== promotingTerm;
+  if (pause === null || wasPrimary) return null;
   const endedAt = pause.until - state.wallClockOffset;
   // The last long renewal may have come just before the end of the pause, and a heartbeat just
   // after. A leader in its promotion does not count: it may still have been waiting for that lease.

@@ -18,6 +18,7 @@ const led: Durable = {
 const cases: readonly (readonly [string, Durable, boolean])[] = [
   ["was leading during a pause", led, true],
   ["was not paused", { ...led, pause: null }, false],
+  ["had not finished its promotion", { ...led, promotingTerm: 3 }, false],
   ["resigned", { ...led, resigned: 3 }, false],
   // Earlier lists are not persisted, and another leader may be elected under one of them.
   [

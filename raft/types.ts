@@ -344,6 +344,11 @@ export interface Durable {
    * processes in a row that resumed it and then failed. See resume.ts.
    */
   readonly resumable?: { readonly term: number; readonly attempts: number };
+  /**
+   * The last term that this node won, until it becomes the primary. An earlier leader may still have
+   * the virtual IP meanwhile.
+   */
+  readonly promotingTerm?: number;
   /** Disabled by an operator: the node neither votes nor acknowledges. */
   readonly disabled: boolean;
   /** The latest pause or resume command; null before the first. */

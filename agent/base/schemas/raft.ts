@@ -98,6 +98,7 @@ const storedDurableSchema = v.object({
   checked: v.optional(leaderships, []),
   resigned: count,
   resumable: v.exactOptional(v.object({ term: count, attempts: count })),
+  promotingTerm: v.exactOptional(count),
   disabled: v.boolean(),
   pause: v.optional(v.nullable(v.object({ ...pauseNumbers, until: number })), null),
   uncertain: v.nullable(stored),
