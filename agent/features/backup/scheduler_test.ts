@@ -125,6 +125,25 @@ Deno.test("a failed or lost backup is reported and retried on another replica", 
   assert.equal(cluster.scheduler.status(cluster.overview).lastBackupError, null);
 });
 
+Deno.test("during a restart, a backup waits for a free replica without a failure", async () => {
+  const cluster = new Cluster();
+  cluster.jobs.push(
+    { node: "b", kind: "cluster-restart", name: "", state: "running" },
+    { node: "c", kind: "restart", name: "", state: "running" },
+  );
+  assert.equal((await cluster.pass(60)).length, 2);
+  assert.equal(cluster.scheduler.status(cluster.overview).lastBackupError, null);
+  cluster.end("done");
+  assert.equal((await cluster.pass(5)).at(-1), "c 02T02-00-00Z");
+});
+
+Deno.test("a request that meets a starting backup is refused once that job exists", async () => {
+  const { scheduler, overview, now } = new Cluster();
+  const first = scheduler.start("backup", overview, now);
+  await assert.rejects(scheduler.start("drill", overview, now), /already running on b/);
+  await first;
+});
+
 Deno.test("a canceled backup waits for its next scheduled time", async () => {
   const cluster = new Cluster();
   await cluster.pass(5);

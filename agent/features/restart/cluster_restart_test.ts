@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { messageOf } from "../../../lib/text.ts";
 import { FakeClock, settle } from "../../../tests/fakes/clock.ts";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
+import { jobNames } from "../../base/schemas/backup.ts";
 import { type CallResult, errorResult } from "../../base/schemas/calls.ts";
 import type { ClusterRestartRequest, RestartProgress } from "../../base/schemas/restart.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
@@ -24,12 +25,22 @@ class Agents {
   switchoversToRefuse = 0;
   /** The kind of job that `b` is running. */
   busy: string | null = null;
+  /** The state of a backup that `b` starts just before it is asked to restart. */
+  racingBackup: "running" | "done" | null = null;
+  #busyState = "running";
+  readonly lines: string[] = [];
   progress: RestartProgress | null = null;
   result: string | null = null;
   afterFirstRestart: () => unknown = () => {};
 
   call(id: string, { method }: { readonly method: string }): Promise<CallResult> {
     const change = this.changes[id];
+    if (method === "jobs.submit" && id === b && this.racingBackup !== null) {
+      this.busy = jobNames.backup;
+      this.#busyState = this.racingBackup;
+      this.racingBackup = null;
+      return Promise.resolve(errorResult("refused", "Cannot start another job"));
+    }
     if (method === "raft.tryToLeader" && this.switchoversToRefuse-- > 0) {
       return Promise.resolve(errorResult("refused", "a statement is running"));
     }
@@ -51,7 +62,7 @@ class Agents {
         return { problems: [], pending: [], last: this.progress };
       case "jobs.list":
         return {
-          jobs: busy && id === b ? [{ ...job, kind: busy, state: "running", sentence: "" }] : [],
+          jobs: busy && id === b ? [{ ...job, kind: busy, state: this.#busyState, sentence: "" }] : [],
         };
       case "jobs.submit":
         this.#restart(id);
@@ -91,7 +102,7 @@ class Agents {
       resumed: saved !== null,
       signal: this.abort.signal,
       agentIsStopping: () => false,
-      report() {},
+      report: (line) => void this.lines.push(line),
       progress() {},
       save: ({ checkpoint }) =>
         Promise.resolve(void (this.progress = checkpoint as RestartProgress)),
@@ -129,6 +140,41 @@ Deno.test("lag, an uncertain voter and a backup delay the next member without a 
     agents.changes[a] = {};
     agents.busy = null;
     assert.match(await agents.wait(), /^Restarted 3 servers/);
+  }
+});
+
+Deno.test("a backup, drill or verification delays the first member, and a rebuild refuses it", async () => {
+  for (const kind of [jobNames.backup, jobNames.drill, "backup", "verify"]) {
+    const agents = new Agents();
+    agents.busy = kind;
+    assert.deepEqual([await agents.run(), agents.events], ["running", []]);
+    assert.equal(agents.lines.length, 1);
+    assert.ok(agents.lines[0]?.startsWith(`Waiting: ${b} is running job 7 (${kind})`));
+    agents.busy = null;
+    assert.match(await agents.wait(), /^Restarted 3 servers/);
+  }
+  const agents = new Agents();
+  agents.busy = "rebuild";
+  assert.match(await agents.run(), /^Nothing was restarted/);
+});
+
+Deno.test("the wait for a backup can be canceled", async () => {
+  const agents = new Agents();
+  agents.busy = jobNames.backup;
+  await agents.run();
+  agents.abort.abort(new Error("Canceled"));
+  assert.match(await agents.wait(), /^Canceled\. Not finished/);
+  assert.deepEqual(agents.events, []);
+});
+
+Deno.test("a backup that starts on the next member after the checks only delays it", async () => {
+  for (const state of ["running", "done"] as const) {
+    const agents = new Agents();
+    agents.racingBackup = state;
+    assert.match(await agents.run(), state === "running" ? /^running/ : /^Restarted 3/);
+    agents.busy = null;
+    assert.match(await agents.wait(), /^Restarted 3 servers/);
+    assert.deepEqual(agents.events, [a, b, "switchover", c]);
   }
 });
 
