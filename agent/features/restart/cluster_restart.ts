@@ -5,7 +5,7 @@
 import type { JobTask } from "../../../backup/job/ports.ts";
 import { wait, waitUnless } from "../../../lib/clock.ts";
 import { messageOf, plural } from "../../../lib/text.ts";
-import { callPeer } from "../../base/schemas/calls.ts";
+import { callPeer, isError } from "../../base/schemas/calls.ts";
 import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
 import {
   type ClusterRestartRequest,
@@ -34,12 +34,12 @@ import {
   restartOrder,
   runningJobs,
 } from "../../shared/cluster/restart_plan.ts";
+import { BlockingJobs } from "../../shared/cluster/routine_jobs.ts";
 import { planSwitchover, runSwitchover } from "../../shared/cluster/switchover.ts";
 import { oneLine } from "../../shared/cluster/text.ts";
 import { assessCluster } from "../../shared/cluster/verdict.ts";
 import { warmTarget } from "../../shared/cluster/warm.ts";
 import type { Context } from "../context.ts";
-import { callOrThrow } from "../peer_calls.ts";
 
 /** The restart of the local server, as a job of its own or within a cluster restart. */
 export interface ServerRestartTask extends Pick<JobTask, "number" | "signal" | "report"> {
@@ -54,9 +54,9 @@ export interface ClusterRestartOptions extends Pick<Context, "clock" | "date"> {
   readonly restartServer: (task: ServerRestartTask) => Promise<string>;
 }
 
-/** A fault ends the job if it lasts. Work that grows with the data has no time limit. */
+/** A fault ends the job if it lasts. Work that grows with the data, and other jobs, have no time limit. */
 interface Delay {
-  readonly kind: "fault" | "work";
+  readonly kind: "fault" | "work" | "job";
   readonly message: string;
 }
 
@@ -95,6 +95,7 @@ class ClusterRestart {
   readonly #options: ClusterRestartOptions;
   readonly #task: JobTask;
   readonly #request: ClusterRestartRequest;
+  readonly #blockingJobs: BlockingJobs;
   #progress: RestartProgress;
   #failedSwitchovers = 0;
   #warmed: string | undefined;
@@ -107,6 +108,7 @@ class ClusterRestart {
     this.#options = options;
     this.#task = task;
     this.#request = task.request;
+    this.#blockingJobs = new BlockingJobs(options.cluster);
     this.#progress = progress;
   }
 
@@ -152,7 +154,7 @@ class ClusterRestart {
     const [job] = await runningJobs(this.#options.cluster, gathered, this.#task.number);
     if (job !== undefined && remaining.length > 0) {
       // Two cluster restarts would wait for each other.
-      return (job.kind === restartKinds.cluster ? fault : work)(describeJob(job));
+      return (job.kind === restartKinds.cluster ? fault : otherJob)(describeJob(job));
     }
     const [next] = restartOrder(gathered, remaining);
     if (next !== undefined && isServerDown(next)) return { gathered, next };
@@ -214,11 +216,12 @@ class ClusterRestart {
     if (hold !== null) throw new Error(hold);
     const { remaining, restarted } = this.#progress;
     const position = `${restarted.length + 1} of ${restarted.length + remaining.length}`;
-    this.#task.report(`Restarting MySQL on ${node} (${position})`);
     const isLocal = node === this.#options.cluster.local;
-    await this.#save({
-      current: isLocal ? { node, phase: "check" } : { node, job: await this.#submit(node) },
-    });
+    const current = isLocal ? { node, phase: "check" as const } : await this.#submit(node);
+    // The caller waits for the other job, and checks the cluster again.
+    if (current === null) return;
+    this.#task.report(`Restarting MySQL on ${node} (${position})`);
+    await this.#save({ current });
     await this.#finishCurrent();
   }
 
@@ -227,11 +230,15 @@ class ClusterRestart {
     return { upgrade, force, coordinator: this.#options.cluster.local };
   }
 
-  async #submit(node: string): Promise<number> {
+  /** Null if a routine job has started on the member since the checks. */
+  async #submit(node: string): Promise<RestartProgress["current"]> {
     const params = encodeSubmitParams(restartKinds.server, this.#serverRequest);
     const call = { method: "jobs.submit", params, deadlineMs: restartCallMs } as const;
-    return (await callOrThrow(this.#options.cluster, node, { ...call, errorPrefix: `${node}: ` }))
-      .number;
+    const answer = await callPeer(this.#options.cluster, node, call);
+    if ("ok" in answer) return { node, job: answer.ok.number };
+    const blocking = isError(answer.failed, "refused") ? await this.#blockingJobs.find([node]) : [];
+    if (blocking.length > 0) return null;
+    throw new Error(`${node}: ${answer.failed.message}`);
   }
 
   async #finishCurrent(): Promise<void> {
@@ -287,16 +294,22 @@ class ClusterRestart {
     const { signal, report } = this.#task;
     let healthyAt = clock.now();
     let reportedAt = clock.now();
+    let reported = "";
     for (;; await waitUnless(signal, clock, pollMs)) {
       const gathered = await gatherCluster(cluster, restartCallMs);
       const result = gathered.view === null ? fault("no agent responds") : await attempt(gathered);
       signal.throwIfAborted();
       if (!("message" in result)) return result;
-      if (result.kind === "work") healthyAt = clock.now();
+      if (result.kind !== "fault") healthyAt = clock.now();
       if (clock.now() - healthyAt >= faultMsMax) {
         throw new Error(`Stopped after waiting ${faultMsMax / 1_000} s: ${result.message}`);
       }
-      if (clock.now() - reportedAt < reportEveryMs) continue;
+      // A job can run for hours, so it is reported immediately and only once.
+      const isDue = result.kind === "job"
+        ? result.message !== reported
+        : clock.now() - reportedAt >= reportEveryMs;
+      if (!isDue) continue;
+      reported = result.message;
       reportedAt = clock.now();
       report(`Waiting: ${result.message}`);
     }
@@ -318,6 +331,10 @@ function fault(message: string): Delay {
 
 function work(message: string): Delay {
   return { kind: "work", message };
+}
+
+function otherJob(message: string): Delay {
+  return { kind: "job", message };
 }
 
 function withDetails(error: unknown): string {

@@ -1,7 +1,6 @@
 /** Decides which members a cluster restart includes, in which order, and whether it is safe. */
 import { isNeverWritable } from "../../../raft/priority.ts";
 import { callEach, isError } from "../../base/schemas/calls.ts";
-import type { JobSummary } from "../../base/schemas/jobs.ts";
 import type { ClusterRestartRequest, RestartInspection } from "../../base/schemas/restart.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Cluster, Refusal } from "./agents.ts";
@@ -13,6 +12,7 @@ import {
   unhealthy,
 } from "./conditions.ts";
 import { gatherCluster, type Gathered, statusesOf } from "./gather.ts";
+import { type MemberJob, routineKinds } from "./routine_jobs.ts";
 import { listed, oneLine } from "./text.ts";
 import { assessCluster } from "./verdict.ts";
 
@@ -24,10 +24,6 @@ export interface RestartPlan {
   /** By the unfinished run that this one continues. */
   readonly alreadyRestarted: readonly string[];
   readonly warnings: readonly string[];
-}
-
-export interface RunningJob extends JobSummary {
-  readonly node: string;
 }
 
 /** Generous, because a host is busy while its MySQL starts. */
@@ -58,7 +54,8 @@ export async function planRestart(
   if (unknown !== undefined) {
     throw new Refusal(`${unknown} is not a member`, { next: `name ${listed(members, "or")}` });
   }
-  refuseIf((await runningJobs(cluster, gathered, ownJob)).map(describeJob));
+  const jobs = await runningJobs(cluster, gathered, ownJob);
+  refuseIf(jobs.filter(({ kind }) => !routineKinds.includes(kind)).map(describeJob));
   const included = members.filter((id) => !request.skip.includes(id));
   const inspections = await inspect(cluster, included, request);
   const down = statusesOf(gathered.nodes).filter(isServerDown).map(({ id }) => id);
@@ -79,7 +76,11 @@ export async function planRestart(
     ),
     ...request.force ? [] : warnings.map((warning) => `${warning}; --force accepts that`),
   ]);
-  return { primary, restart: ordered.map(({ id }) => id), alreadyRestarted, warnings };
+  const waits = (ordered.length === 0 ? [] : jobs).map(({ node, number, kind }) =>
+    `The restart will wait for job ${number} (${kind}) on ${node}`
+  );
+  const restart = ordered.map(({ id }) => id);
+  return { primary, restart, alreadyRestarted, warnings: [...warnings, ...waits] };
 }
 
 function refuseIf(details: readonly string[]): void {
@@ -189,7 +190,7 @@ export async function runningJobs(
   cluster: Cluster,
   { nodes }: Gathered,
   ownJob?: number,
-): Promise<readonly RunningJob[]> {
+): Promise<readonly MemberJob[]> {
   const call = { method: "jobs.list", params: {}, deadlineMs: restartCallMs } as const;
   const answers = await callEach(cluster, statusesOf(nodes).map(({ id }) => id), call);
   return answers.flatMap(({ id: node, ...answer }) =>
@@ -199,7 +200,7 @@ export async function runningJobs(
   );
 }
 
-export function describeJob({ node, number, kind }: RunningJob): string {
+export function describeJob({ node, number, kind }: MemberJob): string {
   return `${node} is running job ${number} (${kind}): see "xenon jobs follow" there`;
 }
 
