@@ -5,11 +5,13 @@ import type { MethodName, Result } from "../agent/base/schemas/methods.ts";
 import { type CommandLine, integerBetween, withOutput } from "./arguments.ts";
 import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
 import { callError, callLocal, callOrThrow } from "./calls/request.ts";
+import { startWhenFree } from "./calls/start_job.ts";
 import { command, group } from "./command.ts";
 import { exitCodes, failure, type Outcome, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
 import { formatSeconds } from "../agent/shared/cluster/changes.ts";
+import { routineKinds } from "../agent/shared/cluster/routine_jobs.ts";
 import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
 
 /** The agent writes the job's journal before it responds. */
@@ -92,12 +94,20 @@ export async function submitJob(
   { kind, request, quiet = false }: Submission,
   context: CommandContext,
 ): Promise<Outcome> {
-  const { number } = await askJobs(cluster, {
-    method: "jobs.submit",
-    params: encodeSubmitParams(kind, request),
-    deadlineMs: submitMs,
-  });
+  const number = await startJob(cluster, { kind, request }, context);
   return await followJob(cluster, { number, context, quiet });
+}
+
+/** Submits a job to the local agent, after a routine job of another kind has ended. Returns its number. */
+export async function startJob(
+  cluster: Cluster,
+  { kind, request }: Submission,
+  context: CommandContext,
+): Promise<number> {
+  const params = encodeSubmitParams(kind, request);
+  const call = { method: "jobs.submit", params, deadlineMs: submitMs, next } as const;
+  const kinds = routineKinds.filter((routine) => routine !== kind);
+  return (await startWhenFree(cluster, call, { kinds }, context)).number;
 }
 
 export interface FollowOptions {

@@ -5,7 +5,7 @@ import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
 import { createFakeEnvironment } from "../tests/fakes/environment.ts";
 import { createFakeScreen } from "../tests/fakes/screen.ts";
 import { CommandError } from "./exit.ts";
-import { askJobs, followJob, progressLine, submitJob } from "./jobs.ts";
+import { askJobs, followJob, progressLine, startJob, submitJob } from "./jobs.ts";
 import type { Cluster, Services } from "./ports.ts";
 
 const running: JobSummary = {
@@ -69,6 +69,41 @@ Deno.test("submitJob() shows every line once, and the progress between them", as
   assert.equal(screen.shown[2], "~500 MB of 2.0 GB (25%), 100 MB/s, 15 s left");
   assert.deepEqual(outcome, { code: 0, stdout: "", stderr: "" });
   assert.deepEqual(asked[0]?.params, { kind: "rebuild", wish: job.request });
+});
+
+/** An agent whose job has ended after `polls` lists. It refuses the first `refusals` submissions. */
+function busyAgent(kind: string, { polls = 3, refusals = 1 } = {}): Cluster {
+  return {
+    local: "a:1",
+    call(_endpoint, { method }) {
+      if (method === "jobs.list") {
+        const state = polls-- > 0 ? "running" : "done";
+        return Promise.resolve({ ok: { jobs: [encodeKeys({ ...running, kind, state })] } });
+      }
+      const refuses = refusals-- > 0 || polls > 0;
+      return Promise.resolve(refuses ? errorResult("refused", "Not now") : { ok: { number: 8 } });
+    },
+  };
+}
+
+const backup = { kind: "backup", request: {} };
+
+Deno.test("startJob() waits for a drill, also one that ends right after the refusal", async () => {
+  for (const polls of [3, 0]) {
+    assert.equal(await startJob(busyAgent("restore-drill", { polls }), backup, stage().context), 8);
+  }
+});
+
+Deno.test("startJob() starts nothing after Ctrl-C", async () => {
+  const started = startJob(busyAgent("restore-drill"), backup, stage(1).context);
+  await assert.rejects(started, /Nothing was started: the wait for job 7 \(restore-drill\) on a:1/);
+});
+
+Deno.test("startJob() reports a rebuild, a job of its own kind and any other refusal", async () => {
+  const lasting = busyAgent("restore-drill", { refusals: Infinity });
+  for (const agent of [busyAgent("rebuild"), busyAgent("backup"), lasting]) {
+    await assert.rejects(startJob(agent, backup, stage().context), /Not now/);
+  }
 });
 
 Deno.test("followJob() prints a failed job's reason once", async () => {

@@ -1,8 +1,10 @@
 /** `xenon backup`. */
+import { jobNames } from "../../agent/base/schemas/backup.ts";
 import { createCluster } from "../../agent/shared/cluster/agents.ts";
 import { withOutput } from "../arguments.ts";
-import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
-import { callOrThrow } from "../calls/request.ts";
+import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
+import { gather } from "../calls/gather.ts";
+import { startWhenFree } from "../calls/start_job.ts";
 import { command, group } from "../command.ts";
 import type { Outcome } from "../exit.ts";
 import { followJob } from "../jobs.ts";
@@ -80,12 +82,17 @@ export const backupCommand = group({
 
 async function startJob(context: CommandContext, kind: "backup" | "drill"): Promise<Outcome> {
   const cluster = await openCluster(context);
-  const { node, job } = await callOrThrow(cluster, {
+  const call = {
     method: "backup.start",
     params: { kind },
     deadlineMs: changeDeadlineMs(context),
     next: "see xenon backup list",
-  });
+  } as const;
+  const blockers = {
+    kinds: Object.values(jobNames),
+    nodes: async () => (await gather(cluster, readDeadlineMs(context))).view.members,
+  };
+  const { node, job } = await startWhenFree(cluster, call, blockers, context);
   context.env.report(`Started job ${job} on ${node}`);
   return await followJob(createCluster(cluster, node), { number: job, context });
 }

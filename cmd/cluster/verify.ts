@@ -1,7 +1,6 @@
 /** `xenon cluster verify`: starts the job on the primary's agent, follows it and prints its report. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { callEach } from "../../agent/base/schemas/calls.ts";
-import { encodeSubmitParams } from "../../agent/base/schemas/jobs.ts";
 import { featureRefusal } from "../../agent/base/schemas/features.ts";
 import type { VerifyReport, VerifySummary } from "../../agent/base/schemas/verify.ts";
 import { createCluster } from "../../agent/shared/cluster/agents.ts";
@@ -25,7 +24,7 @@ import { gather } from "../calls/gather.ts";
 import { valuesIn } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
-import { askJobs, cancelJob, followJob } from "../jobs.ts";
+import { askJobs, cancelJob, followJob, startJob } from "../jobs.ts";
 import { isForPrograms, type Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
@@ -82,7 +81,7 @@ async function verifyCluster(
 ): Promise<Outcome> {
   const cluster = await openCluster(context);
   const gathered = await gather(cluster, readDeadlineMs(context));
-  const { node, number } = await chooseJob(cluster, options, gathered);
+  const { node, number } = await chooseJob(cluster, options, gathered, context);
   const agent = createCluster(cluster, node);
   if (options.cancel) {
     await cancelJob(agent, number, deadlineMs);
@@ -118,22 +117,19 @@ async function verifyCluster(
 }
 
 /** The job that the command refers to, which it submits if necessary. */
-async function chooseJob(cluster: Cluster, options: VerifyOptions, gathered: Gathered) {
+async function chooseJob(
+  cluster: Cluster,
+  options: VerifyOptions,
+  gathered: Gathered,
+  context: CommandContext,
+) {
   const { tables = [], nodes = [], maxLag: maxLagMs = null, upstream } = options;
   const action = (["resume", "last", "cancel"] as const).find((flag) => options[flag]) ?? "start";
   const last = await lastJob(cluster, gathered);
   const submit = async (node: string, resume: number | null) => {
-    const params = encodeSubmitParams("verify", {
-      tables,
-      nodes,
-      maxLagMs,
-      resume,
-      ...upstream && { upstream },
-    });
-    return {
-      node,
-      ...await askJobs(createCluster(cluster, node), { method: "jobs.submit", params, deadlineMs }),
-    };
+    const request = { tables, nodes, maxLagMs, resume, ...upstream && { upstream } };
+    const agent = createCluster(cluster, node);
+    return { node, number: await startJob(agent, { kind: "verify", request }, context) };
   };
   if (last?.state === "running") {
     if (action !== "start") return last;
