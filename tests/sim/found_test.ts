@@ -108,3 +108,9 @@ for (const seed of [2063, 7663, 9820]) {
 Deno.test("seed 86: the vote of a held replica omitted what it acknowledged since its last poll", () => {
   assert.equal(run(86, profiles.heldAcknowledges).violation, null);
 });
+
+for (const seed of [23, 62]) {
+  Deno.test(`seed ${seed}: an agent restart in a pause ended the wait for the virtual IP`, () => {
+    assert.equal(run(seed, profiles.stuckAddress).violation, null);
+  });
+}

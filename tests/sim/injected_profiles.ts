@@ -1,7 +1,7 @@
 /** Injected bugs in the rules that only the fault profiles reach. */
 import type { Effect } from "../../raft/effect.ts";
 import { isHeld } from "../../raft/held.ts";
-import { EMPTY_POSITION } from "../../raft/types.ts";
+import { type Durable, EMPTY_POSITION } from "../../raft/types.ts";
 import type { CheckerName } from "./checkers.ts";
 import { type Core, realCore } from "./core.ts";
 import type { Flaws } from "./flaws.ts";
@@ -35,6 +35,24 @@ const bugs: readonly ProfileBug[] = [
     profile: "stuckAddress",
     flaws: { addressRemovalFails: true },
     core: onMessage("transferGrant", (grant) => ({ ...grant, vipReleased: true })),
+    foundBy: ["oneAddress"],
+  },
+  {
+    name: "an unfinished promotion is resumed during a pause",
+    profile: "stuckAddress",
+    flaws: { addressRemovalFails: true },
+    core: withDisk(withoutPromotingTerm),
+    foundBy: ["oneAddress"],
+  },
+  {
+    name: "a winner that is elected again does not wait for the long lease of a pause",
+    profile: "stuckAddress",
+    flaws: { addressRemovalFails: true },
+    core: withState((state) =>
+      state.role === "candidate"
+        ? { ...state, durable: withoutPromotingTerm(state.durable) }
+        : state
+    ),
     foundBy: ["oneAddress"],
   },
   {
@@ -372,6 +390,10 @@ export const profileBugs: readonly InjectedBug[] = bugs.map((
   foundBy,
   seedsMax: 100,
 }));
+
+function withoutPromotingTerm({ promotingTerm: _, ...durable }: Durable): Durable {
+  return durable;
+}
 
 function withoutAccess(state: State): State {
   if (state.durable.membership === null) return state;
