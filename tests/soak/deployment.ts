@@ -122,8 +122,6 @@ export class Deployment {
   async #addRepository(): Promise<void> {
     const key = await this.longLived.must("age-keygen");
     const { url, s3Endpoint, s3CredentialsFile } = this.s3.options("soak");
-    // The next run is a day away: xenon refuses some commands of the events during a backup.
-    const schedule = `0 ${new Date().getUTCHours()} * * *`;
     for (const host of this.members) {
       writePrivate(host, "/etc/xenon/backup.key", key);
       writePrivate(host, "/etc/xenon/s3.credentials", Deno.readTextFileSync(s3CredentialsFile));
@@ -133,8 +131,6 @@ url = "${url}"
 s3-endpoint = "${s3Endpoint}"
 s3-credentials-file = "/etc/xenon/s3.credentials"
 key-file = "/etc/xenon/backup.key"
-schedule = "${schedule}"
-drill-schedule = "${schedule}"
 END
 sync --file-system /etc/xenon`);
     }

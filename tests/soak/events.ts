@@ -1,5 +1,6 @@
 /** The faults, short disturbances and routine jobs of the soak test. */
 import { kinds } from "../../bench/disturbances/list.ts";
+import { waitFor } from "../../lab/wait.ts";
 import { pause } from "../../lib/real_clock.ts";
 import type { DebianHost } from "../live/install/debian_hosts.ts";
 import type { Deployment } from "./deployment.ts";
@@ -32,6 +33,18 @@ function command(line: string, changesPrimary: SoakEvent["changesPrimary"]): Soa
   return { name: line, changesPrimary, run: (target) => target.must(line) };
 }
 
+/** Few runs reach the time of the daily backup. */
+async function restartDuringBackup(target: DebianHost): Promise<void> {
+  const restart = async () => {
+    await waitFor(
+      async () => (await target.must("xenon backup list")).includes("Running: "),
+      "the backup has not started",
+    );
+    await target.must("xenon cluster restart --yes");
+  };
+  await Promise.all([target.must("xenon backup now"), restart()]);
+}
+
 export const events: readonly SoakEvent[] = [
   ...networkKinds.flatMap((kind): SoakEvent[] => [
     { name: `short ${kind}`, changesPrimary: "never", run: disturb(kind, shortMs) },
@@ -52,6 +65,7 @@ export const events: readonly SoakEvent[] = [
   command("apt-get install --reinstall mysql-server", "if it is the target"),
   command("xenon switchover --yes", "always"),
   command("xenon cluster restart --yes", "always"),
+  { name: "restart during a backup", changesPrimary: "always", run: restartDuringBackup },
   command("xenon cluster verify", "never"),
   command("xenon backup now", "never"),
   command("xenon backup drill", "never"),

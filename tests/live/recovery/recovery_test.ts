@@ -81,11 +81,24 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
     () => drillAndShow(primary, replica),
   );
 
+  await t.step("a rolling restart waits for a drill", () => restartDuringDrill(cluster));
+
   await t.step(
     "a global max_execution_time of 1 ms affects no backup, drill or restore",
     () => runJobsUnderLimit(cluster),
   );
 });
+
+async function restartDuringDrill(cluster: Cluster): Promise<void> {
+  const { primary, replica, other } = await cluster.roles();
+  const { node } = await primary.call("backup.start", { kind: "drill" }) as { node: string };
+  const busy = node === replica.id ? replica : other;
+  const skipped = cluster.nodes.filter((member) => member !== busy).map(({ id }) => id);
+  const restart = ["cluster", "restart", "--yes", "--skip", skipped.join()];
+  const { stdoutTail, stderrTail } = await primary.xenon(restart, limits);
+  assert.match(stderrTail + stdoutTail, /Waiting: .*\(restore-drill\)[^]*Restarted 1 server/);
+  assert.match(await busy.xenonOk("jobs", "list", "-o", "tsv"), /restore-drill\tdone/);
+}
 
 async function runJobsUnderLimit(cluster: Cluster): Promise<void> {
   const { primary, replica } = await cluster.roles();
