@@ -15,6 +15,7 @@ import {
   repositorySection,
   restoreOn,
   untilArchived,
+  untilBackups,
   untilRepository,
   writeArchived,
 } from "./repository_steps.ts";
@@ -81,7 +82,7 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
     () => drillAndShow(primary, replica),
   );
 
-  await t.step("a rolling restart waits for a drill", () => restartDuringDrill(cluster));
+  await t.step("a rolling restart waits for a backup", () => restartDuringBackup(cluster));
 
   await t.step(
     "a global max_execution_time of 1 ms affects no backup, drill or restore",
@@ -89,15 +90,22 @@ Deno.test("a dropped table comes back from the repository", async (t) => {
   );
 });
 
-async function restartDuringDrill(cluster: Cluster): Promise<void> {
+async function restartDuringBackup(cluster: Cluster): Promise<void> {
   const { primary, replica, other } = await cluster.roles();
-  const { node } = await primary.call("backup.start", { kind: "drill" }) as { node: string };
-  const busy = node === replica.id ? replica : other;
-  const skipped = cluster.nodes.filter((member) => member !== busy).map(({ id }) => id);
-  const restart = ["cluster", "restart", "--yes", "--skip", skipped.join()];
-  const { stdoutTail, stderrTail } = await primary.xenon(restart, limits);
-  assert.match(stderrTail + stdoutTail, /Waiting: .*\(restore-drill\)[^]*Restarted 1 server/);
-  assert.match(await busy.xenonOk("jobs", "list", "-o", "tsv"), /restore-drill\tdone/);
+  // A backup first waits until its replica has caught up, which these locks prevent.
+  await using locks = new AsyncDisposableStack();
+  for (const node of [replica, other]) {
+    await locks.use(await node.root()).query("LOCK TABLES xenon_demo.probes READ", limits);
+  }
+  await writeArchived(primary, "INSERT INTO xenon_demo.probes VALUES ()");
+  const { node } = await primary.call("backup.start", { kind: "backup" }) as { node: string };
+  const skipped = cluster.nodes.map(({ id }) => id).filter((id) => id !== node);
+  const restart = primary.xenon(["cluster", "restart", "--yes", "--skip", skipped.join()], limits);
+  await cluster.waitFor(() => /Waiting: .*\(repository-backup\)/.test(primary.log()));
+  await locks.disposeAsync();
+  const { stdoutTail, stderrTail } = await restart;
+  assert.match(stderrTail + stdoutTail, /Waiting: [^]*Restarted 1 server/);
+  await untilBackups(primary, 2);
 }
 
 async function runJobsUnderLimit(cluster: Cluster): Promise<void> {
