@@ -5,8 +5,10 @@
 import { chooseDonor, type DonorCandidate } from "../../../backup/physical/donor.ts";
 import { backupName, timeOfName } from "../../../backup/local/directory.ts";
 import { seriesOf } from "../../../backup/restore/ranges.ts";
+import { serialQueue } from "../../../lib/serial_queue.ts";
 import { messageOf } from "../../../lib/text.ts";
 import type { JobSummary } from "../../base/schemas/jobs.ts";
+import { isRestart } from "../../base/schemas/restart.ts";
 import { dueRun, nextRun, type Schedule } from "../../base/config/schedule.ts";
 import {
   jobNames,
@@ -33,6 +35,7 @@ export interface SchedulerOptions {
 }
 
 type Running = NonNullable<RepositoryStatus["running"]>;
+type RunningJobs = ReadonlyMap<string, JobSummary>;
 
 interface Failure {
   readonly at: number;
@@ -64,7 +67,7 @@ export class BackupScheduler {
   /** Nor an applier that keeps failing. */
   #repairTriedAt = -Infinity;
   #followsRepair = false;
-  #starting = false;
+  readonly #inTurn = serialQueue();
   /** The members as they were last seen, for their MySQL versions. */
   #polled = { at: -Infinity, members: [] as readonly DonorCandidate[] };
   readonly #options: SchedulerOptions;
@@ -109,20 +112,23 @@ export class BackupScheduler {
       const failure = this.#failures.get(kind);
       const retryMs = Math.min(retryMsMax, firstRetryMs * 2 ** ((failure?.count ?? 0) - 1));
       const due = this.#due(kind, overview, now);
-      if (due === null || this.#starting || now < (failure?.at ?? -Infinity) + retryMs) continue;
+      if (due === null || now < (failure?.at ?? -Infinity) + retryMs) continue;
       return await this.start(kind, overview, due).then(() => {}, () => {});
     }
   }
 
   /** Starts a job now. Throws if one is already running or no member can run it. */
-  async start(kind: RepositoryJobKind, overview: Overview, at: number): Promise<Started> {
-    if (this.#starting) throw new Error("A backup or restore drill is just starting: try again");
-    this.#starting = true;
+  start(kind: RepositoryJobKind, overview: Overview, at: number): Promise<Started> {
+    return this.#inTurn(() => this.#start(kind, overview, at));
+  }
+
+  async #start(kind: RepositoryJobKind, overview: Overview, at: number): Promise<Started> {
     let node = "the cluster";
     try {
       const members = this.#polled.members = await this.#options.members();
       if (this.#running !== null) await this.#watch();
-      if (this.#running === null) await this.#adopt(members);
+      const jobs = await this.#runningJobs(members);
+      if (this.#running === null) this.#adopt(jobs);
       if (this.#running !== null) {
         const { kind, node, job } = this.#running;
         throw new Busy(`A ${kind} is already running on ${node} as job ${job}: wait for it`);
@@ -131,7 +137,7 @@ export class BackupScheduler {
       const series = kind === "backup"
         ? newestSeries(members)
         : seriesOf(ownBackups(overview).at(-1)?.serverVersion ?? "");
-      node = this.#choose(members, series);
+      node = this.#choose(availableMembers(members, jobs, series), series);
       const name = backupName(new Date(at));
       const params = { name, repository: overview.id, history: overview.history.number };
       const job = await this.#options.submit(node, jobNames[kind], params);
@@ -141,8 +147,6 @@ export class BackupScheduler {
     } catch (error) {
       if (!(error instanceof Busy)) this.#fail(kind, node, messageOf(error));
       throw error;
-    } finally {
-      this.#starting = false;
     }
   }
 
@@ -197,16 +201,25 @@ export class BackupScheduler {
     return order > 0 || (order < 0 && !members.some(mayRunIt));
   }
 
+  /** The running job of each member that has one. */
+  async #runningJobs(members: readonly DonorCandidate[]): Promise<RunningJobs> {
+    const jobs = new Map<string, JobSummary>();
+    await Promise.all(
+      members.filter(({ status }) => status !== null).map(async ({ id }) => {
+        const job = (await this.#options.jobsOf(id))?.find(({ state }) => state === "running");
+        if (job !== undefined) jobs.set(id, job);
+      }),
+    );
+    return jobs;
+  }
+
   /** Takes over a job that the previous leader started. */
-  async #adopt(members: readonly DonorCandidate[]): Promise<void> {
-    await Promise.all(members.map(async ({ id: node, status }) => {
-      const job = status === null
-        ? undefined
-        : (await this.#options.jobsOf(node))?.find(({ state }) => state === "running");
-      const kind = kinds.find((known) => jobNames[known] === job?.kind);
-      if (job === undefined || kind === undefined) return;
+  #adopt(jobs: RunningJobs): void {
+    for (const [node, job] of jobs) {
+      const kind = kinds.find((known) => jobNames[known] === job.kind);
+      if (kind === undefined) continue;
       this.#running = { node, kind, job: job.number, name: null, heardAt: this.#options.date() };
-    }));
+    }
   }
 
   /** Each retry uses the next replica. The primary is used only if no replica is healthy. */
@@ -261,6 +274,19 @@ export class BackupScheduler {
 }
 
 class Busy extends Error {}
+
+/** A restart occupies the replicas only temporarily, so it is no reason to fail or to use the primary. */
+function availableMembers(
+  members: readonly DonorCandidate[],
+  jobs: RunningJobs,
+  series: string,
+): readonly DonorCandidate[] {
+  const [restarting] = [...jobs].find(([, job]) => isRestart(job)) ?? [];
+  if (restarting === undefined) return members;
+  const free = members.filter(({ id, status }) => !jobs.has(id) && status?.role !== "LEADER");
+  if (chooseDonor(ofSeries(free, series), anyDonor).kind === "donor") return free;
+  throw new Busy(`No replica is free while ${restarting} is running a restart: wait for it`);
+}
 
 function compareSeries(a: string, b: string): number {
   return a.localeCompare(b, "en", { numeric: true });

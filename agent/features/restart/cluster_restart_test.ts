@@ -62,7 +62,9 @@ class Agents {
         return { problems: [], pending: [], last: this.progress };
       case "jobs.list":
         return {
-          jobs: busy && id === b ? [{ ...job, kind: busy, state: this.#busyState, sentence: "" }] : [],
+          jobs: busy && id === b
+            ? [{ ...job, kind: busy, state: this.#busyState, sentence: "" }]
+            : [],
         };
       case "jobs.submit":
         this.#restart(id);
