@@ -4,6 +4,7 @@ import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { tableName } from "../../../lab/workload.ts";
+import { uuidOf } from "../support/waiting_commits.ts";
 
 const patienceMs = 90_000;
 const statementMs = 10_000;
@@ -13,6 +14,7 @@ export async function crashWhileCommitting<Node extends NamespaceNode>(
   cluster: NamespaceCluster<Node>,
   former: Node,
 ): Promise<string> {
+  const uuid = await uuidOf(former);
   // Drops all packets from its server, too briefly for the agents to notice.
   await cluster.network.fault([{ from: former.host.name, fromTcpPort: mysqlPort }]);
   await using root = await former.root();
@@ -23,12 +25,18 @@ export async function crashWhileCommitting<Node extends NamespaceNode>(
   ).catch(() => {
     // The server exits before it responds.
   });
+  const ask = (sql: string) => root.query(sql, { deadlineMs: statementMs });
   const gtid = await waitFor(async () => {
-    const [row] = await root.query("SELECT @@GLOBAL.gtid_owned AS owned", {
-      deadlineMs: statementMs,
-    });
-    return /([0-9a-f-]{36}:\d+)#/.exec(String(row?.["owned"]))?.[1] ?? null;
+    const [row] = await ask("SELECT @@GLOBAL.gtid_owned AS owned");
+    // The agent's no-op commits wait too, under another UUID.
+    return new RegExp(`${uuid}:\\d+`).exec(String(row?.["owned"]))?.[0] ?? null;
   });
+  // A commit gets its GTID before it is written. This statement waits for that write.
+  await ask("SHOW BINARY LOGS");
+  // The wait for an acknowledgement follows the sync, so the commit then survives a power loss.
+  await waitFor(async () =>
+    (await ask("SHOW PROCESSLIST")).some((row) => String(row["State"]).includes("semi-sync ACK"))
+  );
   await former.signalServer("SIGKILL");
   await waiting;
   client.destroy();

@@ -23,8 +23,10 @@ export async function waitingCommits(
   const sessions = await Promise.all(statements.map(() => node.root()));
   await root.query("SET sql_log_bin = 0", quick);
   await root.query(`ALTER USER ${await replicationAccounts(node)} ACCOUNT LOCK`, quick);
+  // A replica that has just logged in has not requested the binary log yet.
   const dumps = await root.query(
-    "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%'",
+    "SELECT ID AS id FROM information_schema.PROCESSLIST " +
+      "WHERE COMMAND LIKE 'Binlog Dump%' OR USER LIKE 'repl%'",
     quick,
   );
   for (const { id } of dumps) {
