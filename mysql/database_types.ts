@@ -48,6 +48,11 @@ export interface Drain {
   readonly holdConnections: () => Promise<void>;
   /** Called when writes stop. */
   readonly onReadOnly: () => void;
+  /**
+   * Resolves when the sockets of a removed address have been destroyed. Idle sessions stay open until
+   * then, because closing such a socket would not reach its client, and would leave it on this host.
+   */
+  readonly socketsCleared?: Promise<void>;
 }
 
 export type PollResult = SuccessfulPoll | FailedPoll;

@@ -169,7 +169,11 @@ export interface DemoteParts extends Omit<DrainParts, "connection" | "check"> {
   readonly isElectedProcess: () => boolean;
   readonly deadlineMs: number;
   /** Receives the idle sessions that a successful demotion has left open. */
-  readonly closeLater: (parts: DrainParts, ids: ReadonlySet<number>) => void;
+  readonly closeLater: (
+    parts: DrainParts,
+    ids: ReadonlySet<number>,
+    socketsCleared?: Promise<void>,
+  ) => void;
 }
 
 /** A failed undo ends in a fence, so a slow server is waited for. The poll detects a frozen one. */
@@ -247,7 +251,7 @@ async function stopWrites(
     state = await readDemoteFacts(draining.connection, request, time.leftMs + statementMs);
     action = planDemote(state, time.over);
   }
-  if (idle.size > 0) parts.closeLater(closing, idle);
+  if (idle.size > 0) parts.closeLater(closing, idle, parts.drain.socketsCleared);
   return state.executed;
 }
 

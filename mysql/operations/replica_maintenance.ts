@@ -8,11 +8,8 @@ import type { ServerFacts } from "../facts/facts.ts";
 import { flushBinaryLogs } from "../plans/plan_promote.ts";
 import { closeRemaining, type DrainParts } from "./drain.ts";
 
-/**
- * The successor's promotion needs this server first, and the active clients reconnect. The agent also
- * destroys the sockets of the virtual IP before then, because closing them would not reach a client.
- */
-export const closeAfterMs = 1_500;
+/** The successor's promotion needs this server first, and the active clients reconnect. */
+const closeAfterMs = 1_500;
 const statementMs = 60_000;
 /** Leaves time for the switchover within the unit's TimeoutStopSec. */
 const finishMs = 8_000;
@@ -37,13 +34,16 @@ export class ReplicaMaintenance {
   }
 
   /**
-   * Closes the sessions that a demotion has left open. It never reconnects, because a restarted server
-   * reuses their IDs.
+   * Closes the sessions that a demotion has left open, and not before `socketsCleared`. It never
+   * reconnects, because a restarted server reuses their IDs.
    */
-  closeSessions(parts: DrainParts, ids: ReadonlySet<number>): void {
+  closeSessions(parts: DrainParts, ids: ReadonlySet<number>, socketsCleared?: Promise<void>): void {
     const abort = new AbortController();
     const check = () => abort.signal.throwIfAborted();
+    const aborted = new Promise((resolve) => abort.signal.addEventListener("abort", resolve));
     const ended = waitUnless(abort.signal, { after }, closeAfterMs)
+      .then(() => Promise.race([socketsCleared, aborted]))
+      .then(check)
       .then(() => closeRemaining({ ...parts, check, statementMs }, ids))
       .catch((error) => {
         if (abort.signal.aborted || !parts.connection.usable) return;

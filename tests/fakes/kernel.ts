@@ -2,6 +2,7 @@
  * A fake kernel for virtual IP tests. Addresses have lifetimes, and commands can be slow, missing
  * or forbidden.
  */
+import { wait } from "../../lib/clock.ts";
 import type { ProcessEnd, ProcessResult, RunOptions } from "../../lib/process.ts";
 import type { VipConfig } from "../../agent/base/config/config_shape.ts";
 import { withPrefix } from "../../agent/features/vip/vip_commands.ts";
@@ -22,6 +23,8 @@ export class FakeKernel {
   otherUntil = -Infinity;
   /** Programs that this host does not have. */
   missing = new Set<string>();
+  /** Commands that contain a key take this many milliseconds. */
+  readonly slowCommands = new Map<string, number>();
   permitted = true;
   removable = true;
   /**
@@ -67,6 +70,7 @@ export class FakeKernel {
     }
     if (text.includes("-D")) return await this.#probe(command, options.deadlineMs);
     if (text.includes("replace") && this.gate !== null) await this.gate;
+    for (const [part, ms] of this.slowCommands) if (text.includes(part)) await wait(this.clock, ms);
     const { code, stdout, stderr } = this.#act(text);
     return result(command, { how: "exit", code }, { stdout, stderr });
   };
@@ -92,8 +96,7 @@ export class FakeKernel {
 
   /** arping(8) sends one request and listens for a second. */
   async #probe(command: readonly string[], deadlineMs: number): Promise<ProcessResult> {
-    const wait = (ms: number) => new Promise<void>((resolve) => this.clock.after(ms, resolve));
-    await wait(Math.min(this.slowMs, deadlineMs));
+    await wait(this.clock, Math.min(this.slowMs, deadlineMs));
     if (this.slowMs >= deadlineMs) {
       return result(command, { how: "timeout", afterMs: deadlineMs, forced: true });
     }
@@ -101,7 +104,7 @@ export class FakeKernel {
       const stdout = `Unicast reply from ${this.#vip.address} [${otherHardware}]  0.5ms`;
       return result(command, { how: "exit", code: 1 }, { stdout });
     }
-    await wait(1_000);
+    await wait(this.clock, 1_000);
     return result(command, { how: "exit", code: 0 }, { stdout: "Received 0 response(s)" });
   }
 

@@ -11,31 +11,41 @@ const leadershipMs = 1_500;
 
 /** A host whose quorum answers whenever `confirm` is called. */
 export class VipTestHost {
-  readonly clock = new FakeClock();
-  readonly kernel = new FakeKernel(this.clock, vip);
+  readonly clock: FakeClock;
+  readonly kernel: FakeKernel;
   readonly warnings: string[] = [];
   readonly news: string[] = [];
   readonly shared: ClientConnection[][] = [];
   readonly tickled: ClientConnection[] = [];
   readonly leadership = new AbortController();
-  confirmedAt = this.clock.now();
+  confirmedAt: number;
   paused = false;
-  readonly address = new VipLease({
-    vip,
-    share: (connections) => this.shared.push(connections),
-    tickle: (_, connections) => this.tickled.push(...connections),
-    clock: this.clock,
-    log: {
-      write: (level, message) => {
-        (level === "info" ? this.news : this.warnings).push(message);
+  /** While this is null, ss(8) lists the connections. */
+  socketTable: ClientConnection[] | null = null;
+  readonly address: VipLease;
+
+  constructor(clock = new FakeClock()) {
+    this.clock = clock;
+    this.kernel = new FakeKernel(clock, vip);
+    this.confirmedAt = clock.now();
+    this.address = new VipLease({
+      vip,
+      sockets: { read: () => this.socketTable },
+      share: (connections) => this.shared.push(connections),
+      tickle: (_, connections) => this.tickled.push(...connections),
+      clock: this.clock,
+      log: {
+        write: (level, message) => {
+          (level === "info" ? this.news : this.warnings).push(message);
+        },
       },
-    },
-    leadershipMs,
-    confirmedAt: () => this.confirmedAt,
-    paused: () => this.paused,
-    runCommand: this.kernel.run,
-    kernel: this.kernel,
-  });
+      leadershipMs,
+      confirmedAt: () => this.confirmedAt,
+      paused: () => this.paused,
+      runCommand: this.kernel.run,
+      kernel: this.kernel,
+    });
+  }
 
   confirm(): void {
     this.confirmedAt = this.clock.now();

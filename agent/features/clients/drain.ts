@@ -5,7 +5,10 @@ import type { VirtualIp } from "../vip/vip.ts";
 import type { Context } from "../context.ts";
 import type { Traffic } from "./traffic.ts";
 
-/** Makes the server read-only and closes its application sessions. Returns `gtid_executed`. */
+/**
+ * Makes the server read-only, closes its application sessions, and then calls `removeAddress`, which
+ * must not reject. Returns `gtid_executed` and the result of that call.
+ */
 export async function drainAndDemote(
   { database, vip, traffic, config, clock, historyRecorder }:
     & Pick<Context, "clock" | "config" | "database">
@@ -16,7 +19,8 @@ export async function drainAndDemote(
     },
   deadlineMs: number,
   scope: LeaderScope,
-): Promise<string> {
+  removeAddress: () => Promise<boolean>,
+): Promise<{ readonly executed: string; readonly vipReleased: boolean }> {
   const timeoutMs = config.clients.drainMs;
   async function holdConnections(): Promise<void> {
     historyRecorder?.draining(clock.now());
@@ -24,15 +28,24 @@ export async function drainAndDemote(
     // At least half of the time is left for the transactions of the last connections.
     await Promise.all([vip.hold(), traffic.drain(timeoutMs / 2)]);
   }
-  const drain = { timeoutMs, holdConnections, onReadOnly: () => traffic.enter("readOnly") };
+  const cleared = Promise.withResolvers<void>();
+  const drain = {
+    timeoutMs,
+    holdConnections,
+    onReadOnly: () => traffic.enter("readOnly"),
+    socketsCleared: cleared.promise,
+  };
   try {
     const executed = await database.demote(deadlineMs, scope, drain);
     await vip.flush();
-    return executed;
+    return { executed, vipReleased: await removeAddress() };
   } catch (error) {
     // After a fence, the virtual IP keeps rejecting connections.
     if (!scope.signal.aborted) vip.admitClients();
     traffic.enter("serving");
     throw error;
+  } finally {
+    // Not awaited, because writes are down until the successor is promoted.
+    cleared.resolve(vip.cleared());
   }
 }

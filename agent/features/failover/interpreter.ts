@@ -382,14 +382,21 @@ export class Interpreter {
 
   async #demote(op: number): Promise<OperationDone> {
     const { database, clock, protocol, watch, store } = this.#options;
-    const closed = await drainAndDemote(this.#options, protocol.electionMs, this.#scope());
-    this.fencer.setWritable(false);
-    // Not earlier: leader-stop-command may remove an address that the last replies still need.
-    this.#hooks.stop();
-    // Remove the virtual IP last, so that clients receive the disconnect.
-    const vipReleased = await this.#removeAddress({ serverDied: false, drained: true });
+    const removeAddress = () => {
+      this.fencer.setWritable(false);
+      // Not earlier: leader-stop-command may remove an address that the last replies still need.
+      this.#hooks.stop();
+      // Remove the virtual IP last, so that clients receive the disconnect.
+      return this.#removeAddress({ serverDied: false, drained: true });
+    };
+    const { executed, vipReleased } = await drainAndDemote(
+      this.#options,
+      protocol.electionMs,
+      this.#scope(),
+      removeAddress,
+    );
     const { errant } = store.current.memory;
-    const gtids = protocol.positions.subtract(position(closed), position(errant));
+    const gtids = protocol.positions.subtract(position(executed), position(errant));
     const incarnation = incarnationOf(watch.identity);
     // Abort the remaining operations of this leadership. The server stays read-only.
     this.#leadership.abort(new Error("leadership was transferred"));

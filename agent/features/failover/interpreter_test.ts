@@ -115,6 +115,7 @@ class Stage {
       hold: () => Promise.resolve(void this.clients.push("held")),
       flush: () => Promise.resolve(void this.clients.push("flushed")),
       admitClients: () => void this.clients.push("admitted"),
+      cleared: () => Promise.resolve(),
       wakeClients: () => Promise.resolve(),
       take: async ({ opened }: Claim) => {
         this.taken++;

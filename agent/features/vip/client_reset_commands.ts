@@ -90,11 +90,13 @@ export function resetCommand(target: AddressTarget): Command {
 }
 
 /**
- * Destroys the sockets of an address that has left. It spares FIN-WAIT-1, in which Linux before 6.11
- * would then keep a closed socket forever.
+ * Destroys the sockets of an address that has left. Linux before 6.11 would then keep a closed socket
+ * with an unacknowledged FIN forever, so there such a socket is left to expire.
  */
-export function clearCommand(target: AddressTarget): Command {
+export function clearCommand(target: AddressTarget, kernelRelease: string): Command {
   const states = ["established", "close-wait", "fin-wait-2", "time-wait"];
+  const [major = 0, minor = 0] = kernelRelease.split(".").map((part) => parseInt(part));
+  if (major > 6 || (major === 6 && minor >= 11)) states.push("fin-wait-1", "closing", "last-ack");
   return socketsCommand(target, ["--kill", ...states.flatMap((state) => ["state", state])]);
 }
 

@@ -5,15 +5,15 @@
  * them (tickles.ts). A host that has lost the address tickles its own connections too,
  * because the shared list lacks the newest ones. An outdated list does no harm.
  */
-import { wait, waitUnless } from "../../../lib/clock.ts";
+import { atMost, wait, waitUnless } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { type run, succeeded } from "../../../lib/process.ts";
-import { closeAfterMs } from "../../../mysql/operations/replica_maintenance.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import { clearCommand, unclosedCommand } from "./client_reset_commands.ts";
 import { type ClientConnection, connectionsMax } from "../../base/schemas/node.ts";
 import { parseConnections } from "./vip_commands.ts";
 import type { Context } from "../context.ts";
+import type { SocketTable } from "./socket_table.ts";
 import { type ClientState, sendTickles } from "./tickles.ts";
 
 export interface ClientTrackerOptions extends Pick<Context, "clock" | "log"> {
@@ -22,6 +22,10 @@ export interface ClientTrackerOptions extends Pick<Context, "clock" | "log"> {
   readonly holds: () => boolean;
   /** Sends the list to the other members in the background. */
   readonly share: (connections: ClientConnection[]) => void;
+  /** If it is absent or fails, ss(8) lists the connections. */
+  readonly sockets?: Pick<SocketTable, "read"> | undefined;
+  /** As printed by `uname -r`. Without it, the kernel is assumed to be old. */
+  readonly kernelRelease?: string;
   /** Replaced in tests. */
   readonly tickle?: typeof sendTickles;
 }
@@ -30,8 +34,8 @@ export interface ClientTrackerOptions extends Pick<Context, "clock" | "log"> {
 const intervalMs = 550;
 /** Clients must receive the announcement first, or they would answer to the former holder. */
 const firstRoundMs = 100;
-/** Time for the active clients to reconnect after a switchover, before idle sessions are closed. */
-const reconnectMs = closeAfterMs - 500;
+/** Time for the active clients to reconnect after a switchover, before the idle ones are reset. */
+const reconnectMs = 1_000;
 /** An unchanged list is sent again after this time, for agents that have restarted. */
 const reshareMs = 2_000;
 /** How long tickles are repeated once the address has a holder, and while none is known. */
@@ -41,6 +45,8 @@ const withoutHolderMs = 300_000;
 const batchSize = 100;
 const listMs = 1_000;
 const clearMs = 10_000;
+/** The longest that the clients may delay the exit of the agent. */
+const finishMs = 3_000;
 /** A long list is read and sent less often, so that the cost does not grow with it. */
 const msPerConnection = 2;
 
@@ -109,10 +115,21 @@ export class ClientTracker implements Disposable {
     this.#clearing = { abort, ended: this.#clear(abort.signal).catch(() => {}) };
   }
 
+  /** Resolves when the work that `released` started has ended, successfully or not. */
+  async cleared(): Promise<void> {
+    await this.#clearing?.ended;
+  }
+
+  /** The connections of a long list were not reset, so an agent handles them before it exits. */
+  async finish(): Promise<void> {
+    if (!this.hasLongList) return;
+    await atMost(finishMs, this.#options.clock, this.cleared().then(() => this.#ticklePending()));
+  }
+
   /** Must precede adding the address, or new connections could be destroyed. */
   async stopClearing(): Promise<void> {
     this.#clearing?.abort.abort();
-    await this.#clearing?.ended;
+    await this.cleared();
   }
 
   /**
@@ -125,9 +142,11 @@ export class ClientTracker implements Disposable {
     // A long list may be seconds old.
     if (this.hasLongList && !isPostponed) void this.tickleRemaining();
     await waitUnless(signal, clock, reconnectMs);
-    if (isPostponed) await this.tickleRemaining();
+    // Destroying a socket now sends no packet, so its client must be listed first.
+    await this.tickleRemaining();
     signal.throwIfAborted();
-    await runCommand(clearCommand(vip), { deadlineMs: clearMs, termMs: 0, signal });
+    const command = clearCommand(vip, this.#options.kernelRelease ?? "");
+    await runCommand(command, { deadlineMs: clearMs, termMs: 0, signal });
   }
 
   /** Starts tickling the connections that remain on this host. Returns whether there are any. */
@@ -216,9 +235,11 @@ export class ClientTracker implements Disposable {
     }
   }
 
-  /** Null if ss(8) fails. */
+  /** Null on failure. */
   async #list(): Promise<ClientConnection[] | null> {
-    const { vip, runCommand } = this.#options;
+    const { vip, sockets, runCommand } = this.#options;
+    const connections = sockets?.read();
+    if (connections) return connections;
     const result = await runCommand(unclosedCommand(vip), { deadlineMs: listMs, termMs: 0 });
     return succeeded(result) ? parseConnections(result.stdoutTail) : null;
   }

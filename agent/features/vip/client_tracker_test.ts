@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { VipTestHost } from "../../../tests/fakes/vip_host.ts";
 import type { ClientConnection } from "../../base/schemas/node.ts";
+import { clearCommand } from "./client_reset_commands.ts";
 import { parseConnections } from "./vip_commands.ts";
 
 /** The fake kernel's only connection. */
@@ -141,4 +142,39 @@ Deno.test("a former holder destroys its remaining sockets, unless the address re
     await host.lead(2_000);
     assert.equal(host.kernel.count("--kill state established"), returns ? 0 : 1);
   }
+});
+
+Deno.test("closed sockets are destroyed only by a kernel that then frees them", () => {
+  const releases = ["4.18.0-553.el8", "5.15.0", "6.8.0-45-generic", "6.11-rc7", "6.12.9", "7.0.1"];
+  const target = { address: "192.0.2.9", interface: "eth0" };
+  assert.deepEqual(
+    releases.filter((release) => clearCommand(target, release).includes("fin-wait-1")),
+    ["6.11-rc7", "6.12.9", "7.0.1"],
+  );
+});
+
+Deno.test("an agent that exits after a switchover first tickles and destroys a large pool", async () => {
+  const host = new VipTestHost();
+  Object.assign(host.kernel, { connectedUntil: Infinity, connections: 5_000 });
+  await host.taken();
+  await host.lead(1_000);
+  await host.address.drop({ serverDied: false, drained: true });
+  const exited = host.address.tracker.finish().then(() => host.address[Symbol.asyncDispose]());
+  assert.equal((await ticklesWithin(host, 2_000)).length, 5_000);
+  await exited;
+  assert.equal(host.kernel.count("--kill state established"), 1);
+});
+
+Deno.test("the holder starts ss only if it cannot read the socket table", async () => {
+  const host = new VipTestHost();
+  host.socketTable = [];
+  await host.taken();
+  await host.lead(60_000);
+  host.socketTable = [connection];
+  await host.lead(600);
+  assert.deepEqual(host.shared.at(-1), [connection]);
+  assert.equal(host.kernel.count("--tcp"), 0);
+  host.socketTable = null;
+  await host.lead(600);
+  assert.deepEqual(host.shared.at(-1), []);
 });

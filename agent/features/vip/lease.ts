@@ -36,7 +36,9 @@ import { messageOf } from "../../../lib/text.ts";
 import type { Context } from "../context.ts";
 
 export interface VipLeaseOptions
-  extends Pick<ClientTrackerOptions, "share" | "tickle">, Pick<Context, "clock" | "log"> {
+  extends
+    Pick<ClientTrackerOptions, "share" | "sockets" | "kernelRelease" | "tickle">,
+    Pick<Context, "clock" | "log"> {
   readonly vip: VipConfig;
   /** The leader's lease (`raft.leaseMs`), as opposed to the address's. */
   readonly leadershipMs: number;
@@ -223,15 +225,20 @@ export class VipLease implements VirtualIp {
     const { vip, log, clock } = this.#options;
     this.#generation++;
     const had = this.holds();
+    // The lease may expire during a slow switchover.
+    const leavesSockets = had || (this.#wanted && release?.drained);
     const dismissed = this.#release(release);
     const adding = this.#adding;
     adding?.abort.abort(new Error("the address is being released"));
     if (adding !== null) await atMost(addingEndMs, clock, adding.ended);
     await dismissed;
     await this.#kernel.remove();
-    if (!had) return;
-    this.tracker.released();
-    log.write("info", `Released the virtual IP ${vip.address}`, {});
+    if (leavesSockets) this.tracker.released();
+    if (had) log.write("info", `Released the virtual IP ${vip.address}`, {});
+  }
+
+  cleared(): Promise<void> {
+    return this.tracker.cleared();
   }
 
   async leave(): Promise<void> {

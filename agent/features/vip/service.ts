@@ -12,6 +12,7 @@ import { messageOf } from "../../../lib/text.ts";
 import { type Link, openLink } from "./link.ts";
 import { readListeners } from "./listeners.ts";
 import type { VipProbes } from "./reachability.ts";
+import { SocketTable } from "./socket_table.ts";
 
 const sshPort = 22;
 
@@ -23,17 +24,19 @@ export async function openVip(
   { readonly vip: VirtualIp; readonly vipMethods: RpcMethods; readonly vipProbes: VipProbes | null }
 > {
   const { self, store, date, node } = context;
-  const lease = createVipLease(context);
+  const lease = createVipLease(context, resources);
   const tracker = resources.use(lease?.tracker);
   const vip = lease ?? noVirtualIp;
   const { durable } = store.current;
   await vip.removeAtBoot(
     !isManaged(durable) || mayResume(self, durable, date()),
   );
-  resources.defer(() => {
+  resources.defer(async () => {
     if (!isManaged(store.current.durable)) return;
     const state = node()?.state;
-    return state !== undefined && keepsLeading(state) ? vip.leave() : vip.drop();
+    if (state !== undefined && keepsLeading(state)) return await vip.leave();
+    await vip.drop();
+    await tracker?.finish();
   });
   const vipMethods = serve({
     "node.vipConnections": ({ connections }) => {
@@ -67,12 +70,24 @@ function createProbes(
   };
 }
 
+function openSocketTable(address: string): SocketTable | undefined {
+  try {
+    return new SocketTable(address);
+  } catch {
+    // Without libc, ss(8) lists the connections.
+    return undefined;
+  }
+}
+
 function createVipLease(
   { config, protocol, clock, log, peers, node }: AgentContext,
+  resources: AsyncDisposableStack,
 ): VipLease | null {
   if (config.vip === null || config.raft.witness) return null;
   return new VipLease({
     vip: config.vip,
+    kernelRelease: Deno.osRelease(),
+    sockets: resources.use(openSocketTable(config.vip.address)),
     share: (connections) => {
       const call = { params: { connections }, deadlineMs: config.raft.electionMs };
       for (const { id } of node()?.state.durable.membership?.members ?? []) {

@@ -46,6 +46,8 @@ export interface VirtualIp {
   wakeClients(): Promise<void>;
   /** Removes the address and verifies that it is gone. Idempotent, and safe at any time. */
   drop(release?: VipRelease): Promise<void>;
+  /** After `drop`, waits for the attempt to destroy the remaining sockets. Never rejects. */
+  cleared(): Promise<void>;
   /** The agent stops and leaves the address for its next process. */
   leave(): Promise<void>;
   /** Makes the address permanent on this host, and stops managing it. Idempotent. */
@@ -94,6 +96,7 @@ export const noVirtualIp: VirtualIp = {
   admitClients: () => {},
   wakeClients: () => Promise.resolve(),
   drop: () => Promise.resolve(),
+  cleared: () => Promise.resolve(),
   leave: () => Promise.resolve(),
   keep: () => Promise.resolve(),
   announce: () => {},
