@@ -5,7 +5,7 @@ import { SocketTable } from "./socket_table.ts";
 const address = "127.83.0.9";
 
 async function connect(resources: DisposableStack, listener: Deno.TcpListener) {
-  const client = resources.use(await Deno.connect(listener.addr));
+  const client = resources.use(await Deno.connect({ ...listener.addr, transport: "tcp" }));
   resources.use(await listener.accept());
   return [client.localAddr.hostname, client.localAddr.port, listener.addr.port].join();
 }
