@@ -19,7 +19,7 @@ import { DatabaseError } from "../mysql/client/client_error.ts";
 import type { ServerProcess } from "../mysql/server/server_process.ts";
 import { AgentClient } from "./agent_client.ts";
 import { AgentProcess } from "./agent_process.ts";
-import { keepLogs } from "./kept_logs.ts";
+import { keepCommand, keepLogs } from "./kept_logs.ts";
 import { type NodeConfig, nodeConfigText, type Timing } from "./node_config.ts";
 import {
   connectAsRoot,
@@ -294,8 +294,10 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
   }
 
   /** Runs a xenon command on this node. */
-  xenon(args: readonly string[], options: Partial<RunOptions> = {}): Promise<ProcessResult> {
-    return run(this.command(args), { deadlineMs: commandMs, ...options });
+  async xenon(args: readonly string[], options: Partial<RunOptions> = {}): Promise<ProcessResult> {
+    const result = await run(this.command(args), { deadlineMs: commandMs, ...options });
+    keepCommand(this.id, args, result);
+    return result;
   }
 
   /** Runs a xenon command that must succeed, and returns its output. */

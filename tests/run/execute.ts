@@ -1,7 +1,7 @@
 /** Runs one job in a temporary directory of its own, and removes what it leaves behind. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { keptLogsVariable } from "../../lab/kept_logs.ts";
+import { commandsLog, keptLogsVariable } from "../../lab/kept_logs.ts";
 import { portsVariable } from "../../lab/sandbox.ts";
 import { thorough } from "../live/support/thorough.ts";
 import { readResult, type Result } from "./result.ts";
@@ -70,8 +70,9 @@ export async function execute(job: Job, logPath: string, lane: Lane): Promise<Re
       stdin: "null",
       signal: AbortSignal.any([stop, timeout]),
     }).spawn().status;
-    if (success) await succeeds(["rm", "-rf", keptLogs]);
-    else if (existsSync(keptLogs)) {
+    if (success) {
+      await succeeds(["find", keptLogs, "-mindepth", "1", "!", "-name", commandsLog, "-delete"]);
+    } else if (existsSync(keptLogs)) {
       Deno.writeTextFileSync(logPath, `Agent and server logs: ${keptLogs}\n`, { append: true });
     }
     const note = timeout.aborted ? `\nStopped after ${jobMinutesMax} minutes.` : "";
