@@ -28,8 +28,8 @@
  *
  * @module
  */
-export * from "./library/api.ts";
-export * from "./library/gtid.ts";
+export * from "./exports/api.ts";
+export * from "./exports/gtid.ts";
 export {
   CallError,
   type CallFailure,

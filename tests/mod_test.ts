@@ -14,7 +14,7 @@ async function deno(args: readonly string[], env: Readonly<Record<string, string
 
 Deno.test("the library's documented examples run unchanged against agents", async () => {
   await withAgents(async ({ members: [agent = ""], directory }) => {
-    const files = ["mod.ts", "library/gtid.ts", "agent/transport/rpc/client.ts"];
+    const files = ["mod.ts", "exports/gtid.ts", "agent/transport/rpc/client.ts"];
     const env = { XENON_AGENT: agent, XENON_SECRET: secretText };
     // The examples use the default timeout. tests/static_test.ts checks their types.
     const freeze =

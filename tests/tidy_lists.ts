@@ -13,7 +13,7 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   mysql: ["lib"],
   backup: ["mysql", "lib"],
   agent: ["raft", "backup", "mysql", "lib"],
-  library: ["agent", "mysql"],
+  exports: ["agent", "mysql"],
   lab: ["agent", "raft", "backup", "mysql", "lib"],
   cmd: ["lab", "agent", "raft", "backup", "mysql", "lib"],
   // The dashboard runs in a browser and imports only types.
@@ -257,7 +257,7 @@ export const impureFiles: readonly string[] = [
   "lib/process.ts",
   "lib/real_clock.ts",
   "lib/trust_store.ts",
-  "library/api.ts",
+  "exports/api.ts",
   "main.ts",
   "mod.ts",
   "mysql/accounts/administration.ts",

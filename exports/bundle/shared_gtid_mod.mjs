@@ -11,7 +11,7 @@ import {
   union
 } from "./shared_api_gtid_mod.mjs";
 
-// library/gtid.ts
+// exports/gtid.ts
 var gtid = {
   compare,
   contains,
