@@ -124,10 +124,9 @@ export function quantityBetween(min: number, max: number, unit: Unit): (text: st
   return (text) => {
     const number = amountOf(text, unit);
     if (Number.isInteger(number) && number >= min && number <= max) return number;
+    const example = formatQuantity(30, unit);
     throw new InvalidArgumentError(
-      `Expected whole ${unit.name} from ${min} to ${max}, or a ${unit.kind} such as "${
-        formatQuantity(30, unit)
-      }".`,
+      `Expected whole ${unit.name} from ${min} to ${max}, or a ${unit.kind} such as "${example}".`,
     );
   };
 }

@@ -66,8 +66,8 @@ export const auditCommand = command({
 function rowOf(
   { at, node, caller, remote, action, details, result, error, count }: AuditEntry,
 ): readonly string[] {
-  const outcome = `${result}${count > 1 ? ` ${count} times` : ""}${
-    error === null ? "" : `: ${error}`
-  }`;
+  const times = count > 1 ? ` ${count} times` : "";
+  const cause = error === null ? "" : `: ${error}`;
+  const outcome = `${result}${times}${cause}`;
   return [timeOf(at), node, caller, remote, `${action} ${details}`, outcome].map(oneLine);
 }

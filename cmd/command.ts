@@ -66,7 +66,8 @@ async function resolveHostNames(line: Tree, context: CommandContext): Promise<vo
     const nodes = await resolveNodes(context, [value].flat().map(String));
     return parseArg === parseNode ? nodes[0] : nodes;
   };
-  const [options, args] = [line.opts(), line.processedArgs];
+  const options = line.opts();
+  const args = line.processedArgs;
   for (const option of line.options) {
     const key = option.attributeName();
     if (key in options) options[key] = await resolved(option, options[key]);

@@ -212,11 +212,10 @@ function jobsTable(jobs: readonly JobSummary[]): Table {
 export function progressLine({ progress }: Pick<JobSummary, "progress">): string | null {
   if (progress === null || progress.bytesDone === 0) return null;
   const { bytesDone, bytesTotal, bytesPerSecond, etaSeconds } = progress;
+  const percentOf = (total: number) => Math.min(100, Math.floor(100 * bytesDone / total));
   const share = bytesTotal === null || bytesTotal === 0
     ? " processed"
-    : ` of ${formatBytes(bytesTotal)} (${
-      Math.min(100, Math.floor(100 * bytesDone / bytesTotal))
-    }%)`;
+    : ` of ${formatBytes(bytesTotal)} (${percentOf(bytesTotal)}%)`;
   const rate = bytesPerSecond > 0 ? `, ${formatBytes(bytesPerSecond)}/s` : "";
   const estimating = bytesTotal === null ? "" : ", estimating the time left";
   const left = etaSeconds === null ? estimating : `, ${formatSeconds(etaSeconds)} left`;

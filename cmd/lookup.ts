@@ -118,7 +118,7 @@ async function read(env: Environment, path: string): Promise<string | undefined>
     return await env.readText(path);
   } catch (error) {
     throw new CommandError(`Cannot read "${path}"`, {
-      next: /is a directory/i.test(String(error))
+      next: error instanceof Error && error.name === "IsADirectory"
         ? "specify a file, not a directory"
         : "run as a user who can read it, or specify another config with --config FILE",
       cause: error,
@@ -132,7 +132,8 @@ export function resolvePath(directory: string, path: string): string {
 
 function directoryOf(path: string): string {
   const slash = path.lastIndexOf("/");
-  return slash > 0 ? path.slice(0, slash) : slash === 0 ? "/" : "";
+  if (slash < 0) return "";
+  return slash === 0 ? "/" : path.slice(0, slash);
 }
 
 /** The error for an invalid config. Pass `details` unless the problems were already printed. */

@@ -110,7 +110,7 @@ export function parseArguments(args: readonly string[]): Parsed {
     if (!(error instanceof CommanderError)) throw error;
     if (help !== "") return { kind: "help", text: help };
     // Commander reports a group without a subcommand as an error. Show its help instead.
-    if (errorText.startsWith("Usage:") && target.args.length <= 1) {
+    if (error.code === "commander.help" && target.args.length <= 1) {
       return { kind: "help", text: errorText };
     }
     return { kind: "usageError", message: usageErrorOf(target, errorText || error.message) };

@@ -110,8 +110,10 @@ export async function raftStatus(cluster: Cluster, deadlineMs: number): Promise<
 /** `raft nodes`: the members this agent knows, in the stored order. */
 export async function raftNodes(cluster: Cluster, deadlineMs: number): Promise<Output> {
   const { members, voters, witness } = await askLocal(cluster, deadlineMs);
-  const kindOf = (id: string) =>
-    id === witness ? "witness" : voters.includes(id) ? "voter" : "idle or learner";
+  const kindOf = (id: string) => {
+    if (id === witness) return "witness";
+    return voters.includes(id) ? "voter" : "idle or learner";
+  };
   return {
     table: { header: ["Nodes"], rows: members.map((id) => [id]) },
     wide: { header: ["Nodes", "Kind"], rows: members.map((id) => [id, kindOf(id)]) },

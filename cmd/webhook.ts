@@ -130,9 +130,7 @@ function outputOf(results: readonly WebhookTest[]): Output {
   const rows = results.flatMap(({ id, tried }) => tried.map((result) => ({ id, ...result })));
   return {
     text: rows.map(({ id, url, because }) =>
-      `${id} ${because === null ? "posted to" : "could not post to"} ${url}${
-        because === null ? "" : `: ${because}`
-      }\n`
+      because === null ? `${id} posted to ${url}\n` : `${id} could not post to ${url}: ${because}\n`
     ).join(""),
     table: {
       header: ["ID", "URL", "Posted", "Sentence"],

@@ -34,7 +34,8 @@ Deno.test("resolveAhead() resolves durations and times of day into the future", 
   };
   assert.equal(ahead("2h"), nowMs + 7_200_000);
   const local = new Date(nowMs);
-  const [hours, minutes] = [local.getHours(), local.getMinutes()];
+  const hours = local.getHours();
+  const minutes = local.getMinutes();
   const word = `${hours}:${String(minutes).padStart(2, "0")}`;
   assert.equal(ahead(word), new Date(nowMs).setHours(hours + 24, minutes, 0, 0));
   assert.equal(ahead("2026-07-31T15:58:33Z"), Date.UTC(2026, 6, 31, 15, 58, 33));

@@ -46,11 +46,10 @@ Deno.test("xenon why names the missing voters if the quorum is lost", async () =
   for (const alive of [first, second]) {
     const { stdout } = await why({ [alive]: leaderless(alive) });
     const others = guideNodes.filter((id) => id !== alive);
+    const either = others.join(" or ");
     assert.equal(
       stdout.split("\n")[0],
-      `No quorum: writes are down as seen from here. 1/3 voters reachable; bring back ${
-        others.join(" or ")
-      }.`,
+      `No quorum: writes are down as seen from here. 1/3 voters reachable; bring back ${either}.`,
     );
     assert.match(stdout, /None: an election needs 2 votes, with only 1 available/);
   }

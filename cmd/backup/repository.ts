@@ -146,7 +146,9 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
     (sum, item) => sum + item.storedBytes,
     0,
   );
-  let [objects, bytesDone, damaged] = [0, 0, 0];
+  let objects = 0;
+  let bytesDone = 0;
+  let damaged = 0;
   for await (const { bytes, problem, warning } of verifyObjects(repository, catalog)) {
     if (screen.detached) {
       throw new CommandError("The verification was interrupted", { next: "run it again" });
@@ -236,7 +238,7 @@ export function listOutput({ location, catalog, damage, status }: Listing): Outp
         backup.source,
         formatBytes(backup.bytes),
         formatBytes(backup.storedBytes),
-        backup.damaged ? "DAMAGED" : backup.excluded?.length ? "PARTIAL" : "ok",
+        stateOf(backup),
       ]),
     },
     below: joinLines(lines.map(withoutControls)),
@@ -262,10 +264,16 @@ export function listOutput({ location, catalog, damage, status }: Listing): Outp
   };
 }
 
+function stateOf(
+  backup: { readonly damaged?: unknown; readonly excluded?: readonly unknown[] | undefined },
+): string {
+  if (backup.damaged) return "DAMAGED";
+  return backup.excluded?.length ? "PARTIAL" : "ok";
+}
+
 function describeDrill({ endedAt, node, ok, seconds, message }: Drill): string {
-  return `${formatTime(endedAt)} on ${node}, ${
-    ok ? "passed in" : "FAILED after"
-  } ${seconds} s: ${message}`;
+  const result = ok ? "passed in" : "FAILED after";
+  return `${formatTime(endedAt)} on ${node}, ${result} ${seconds} s: ${message}`;
 }
 
 function statusLines(

@@ -54,7 +54,8 @@ export async function setup(
       s3CaFile: await read(options.s3CaFile),
     },
   };
-  const [settings, files] = [byKey(request.location), byKey(request.files)];
+  const settings = byKey(request.location);
+  const files = byKey(request.files);
   const write = await checkConfiguration(context, cluster, {
     ids,
     retry,

@@ -64,14 +64,15 @@ export function workDeadlineMs({ timeoutMs }: CommonOptions): number {
 
 /** Null if the environment has no token. */
 export function remoteAccess({ variable }: Pick<Environment, "variable">): RemoteAccess | null {
-  const [text, file] = [variable("XENON_TOKEN"), variable("XENON_TOKEN_FILE")];
+  const text = variable("XENON_TOKEN") ?? "";
+  const file = variable("XENON_TOKEN_FILE") ?? "";
   if (text && file) {
     throw new CommandError("Both XENON_TOKEN and XENON_TOKEN_FILE are set", {
       next: "unset one of them",
     });
   }
-  const token = text ? { text } : file ? { file } : null;
-  if (token === null) return null;
+  if (!text && !file) return null;
+  const token = text ? { text } : { file };
   const agents = splitList(variable("XENON_AGENT") ?? "");
   if (agents.length > 0) return { agents, token, caFile: variable("XENON_CA_FILE") || undefined };
   throw new CommandError("A token is set, but XENON_AGENT is not", {

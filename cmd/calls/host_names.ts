@@ -20,11 +20,9 @@ export async function resolveNodes(
 
 /** Returns `node` if it is a member's address, or names no member. The domain is optional. */
 export function memberNamed(node: string, { nodes }: Pick<ClusterView, "nodes">): string {
-  const [ids, statuses, wanted] = [
-    nodes.map(({ id }) => id),
-    statusesOf(nodes),
-    parseEndpoint(node),
-  ];
+  const ids = nodes.map(({ id }) => id);
+  const statuses = statusesOf(nodes);
+  const wanted = parseEndpoint(node);
   if (wanted === null || ids.includes(node)) return node;
   const matches = ids.filter((id) => {
     const name = statuses.find((status) => status.id === id)?.names?.host ??

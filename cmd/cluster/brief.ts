@@ -99,20 +99,16 @@ function addressLines({ nodes, view }: ClusterView, nameOf: (id: string) => stri
   const statuses = statusesOf(nodes);
   const reported = statuses.map(({ leader }) => leader)
     .find((id) => nodes.some((node) => node.id === id && "failed" in node));
+  const absent = reported === undefined ? "none known" : `${nameOf(reported)}, unreachable`;
   const primary = view.role === "LEADER"
     ? `${nameOf(view.id)}, MySQL at ${view.mysql.endpoint}`
-    : reported === undefined
-    ? "none known"
-    : `${nameOf(reported)}, unreachable`;
+    : absent;
   const address = statuses.find(({ vip }) => vip)?.vip?.address;
   const holders = statuses.filter(({ vip }) => vip?.held).map(({ id }) => nameOf(id));
   // Agents up to 0.5.0 do not report it.
   const allTell = nodes.every((node) => "ok" in node && (node.ok.vip || node.id === view.witness));
-  const where = holders.length > 0
-    ? `on ${listed(holders, "and")}`
-    : allTell
-    ? "ON NO HOST"
-    : "host unknown";
+  const unheld = allTell ? "ON NO HOST" : "host unknown";
+  const where = holders.length > 0 ? `on ${listed(holders, "and")}` : unheld;
   return [`Primary:    ${primary}`, ...address ? [`Virtual IP: ${address}, ${where}`] : [], ""];
 }
 
@@ -128,7 +124,8 @@ function nodeLines(gathered: ClusterView, hosts: ReadonlyMap<string, string>, co
   const { nodes } = withLocalNode(gathered);
   const shown = nodes.map((node) => {
     const flagged = assessMember(gathered, node).advice.length > 0;
-    return { node, flagged, rank: isLeader(node) ? 0 : flagged ? 1 : 2 };
+    if (isLeader(node)) return { node, flagged, rank: 0 };
+    return { node, flagged, rank: flagged ? 1 : 2 };
   }).sort((left, right) => left.rank - right.rank);
   const idWidth = Math.max(...nodes.map(({ id }) => id.length));
   const hostWidth = Math.max(...[...hosts.values()].map((host) => host.length));

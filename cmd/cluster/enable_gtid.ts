@@ -201,9 +201,8 @@ function refuseBlocked({ servers, withoutServer, primaries }: Topology): void {
           if (stopped && primaries.includes(id)) return [];
           const { sourceHost, sourcePort } = channel;
           if (node === null) {
-            return `its source ${
-              formatAddress(sourceHost, sourcePort)
-            } is not among the nodes: ${include}`;
+            const source = formatAddress(sourceHost, sourcePort);
+            return `its source ${source} is not among the nodes: ${include}`;
           }
           const runs = channel.receiver === "running" && channel.applier === "running";
           return runs ? [] : `start its replication first (${channelSummary(channel)})`;

@@ -8,9 +8,8 @@ import { remediesByReason } from "../../agent/shared/cluster/member_problems.ts"
 
 /** A member without an agent can always be evicted. */
 function giveUp(nodes: string, to: string): string {
-  return `to give up what exists only on ${nodes}, run "systemctl stop xenon" there, then: ${
-    forced(to)
-  }`;
+  const stop = 'run "systemctl stop xenon" there';
+  return `to give up what exists only on ${nodes}, ${stop}, then: ${forced(to)}`;
 }
 
 function forced(to: string): string {
@@ -49,7 +48,9 @@ export function failoverRemedy(
   cluster: ClusterView,
 ): string {
   const first = refused?.reasons[0];
-  const [name, node, reason] = [first?.name, String(first?.node ?? to), String(first?.reason)];
+  const name = first?.name;
+  const node = String(first?.node ?? to);
+  const reason = String(first?.reason);
   const others = statusesOf(cluster.nodes).filter(({ id }) => id !== to);
   if (name === "cluster_led") return remedyWithLeader(cluster, node, to);
   if (mayAcceptWrites(cluster)) return primaryMayRun;

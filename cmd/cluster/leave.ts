@@ -66,19 +66,17 @@ async function refuseIfStillMember(
     answer.cluster === state.cluster && answer.members.includes(self)
   ).map(({ id }) => id);
   if (listing.length > 0) {
+    const members = listing.join(", ");
     throw new CommandError(
-      `Cannot leave cluster ${state.cluster}: this node is still a member according to ${
-        listing.join(", ")
-      }`,
+      `Cannot leave cluster ${state.cluster}: this node is still a member according to ${members}`,
       { next: `start this node's agent, then run xenon cluster remove ${self} on ${listing[0]}` },
     );
   }
   const unreachable = answers.filter((answer) => "failed" in answer).map(({ id }) => id);
   if (unreachable.length === 0 || force) return;
+  const silent = unreachable.join(", ");
   throw new CommandError(
-    `Cannot verify that cluster ${state.cluster} no longer needs this node: no response from ${
-      unreachable.join(", ")
-    }`,
+    `Cannot verify that cluster ${state.cluster} no longer needs this node: no response from ${silent}`,
     { next: "start those agents, or use --force if their hosts are permanently lost" },
   );
 }

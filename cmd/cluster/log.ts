@@ -60,7 +60,10 @@ export async function clusterLog(
     "ok" in answer ? answer.ok.page.lines.map((line) => ({ id: answer.id, ...line })) : []
   );
   // The sort is stable: equal timestamps keep the order of members and of each node's lines.
-  lines.sort((left, right) => left.time < right.time ? -1 : left.time > right.time ? 1 : 0);
+  lines.sort((left, right) => {
+    if (left.time === right.time) return 0;
+    return left.time < right.time ? -1 : 1;
+  });
   const width = Math.max(0, ...answers.map(({ id }) => id.length));
   return {
     text: lines.map(({ id, line }) => `${id.padEnd(width)} ${line}\n`).join(""),
@@ -114,6 +117,7 @@ function notesOf(answer: NodeLog): readonly string[] {
 
 /** Clamped to four-digit years. */
 function instant(ms: number): string {
-  const [least, most] = [Date.UTC(1, 0), Date.UTC(9999, 11, 31, 23, 59, 59, 999)];
+  const least = Date.UTC(1, 0);
+  const most = Date.UTC(9999, 11, 31, 23, 59, 59, 999);
   return new Date(Math.min(most, Math.max(least, ms))).toISOString();
 }

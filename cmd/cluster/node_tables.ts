@@ -236,9 +236,8 @@ export function readerLines(node: StatusResult): readonly string[] {
   // A reader without a UUID, such as mysqlbinlog, is remembered only for a rewind.
   return readers.filter((reader) => reader.connected || reader.serverUuid !== "").map((reader) => {
     const kind = reader.serverUuid === "" ? "Binary log reader" : "Unmanaged replica";
-    return `${kind} of ${node.id}: ${readerName(reader)}${
-      reader.connected ? "" : ", disconnected"
-    }`;
+    const state = reader.connected ? "" : ", disconnected";
+    return `${kind} of ${node.id}: ${readerName(reader)}${state}`;
   });
 }
 

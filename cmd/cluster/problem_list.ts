@@ -93,7 +93,8 @@ export function problemLines(gathered: ClusterView, options: Options): readonly 
 }
 
 function memberEntry(member: StatusResult, problem: Problem, isPrimary: boolean): Entry {
-  const [{ id: node }, { name, state, deferred }] = [member, problem];
+  const { id: node } = member;
+  const { name, state, deferred } = problem;
   const isWarning = "ok" in member && hasWarning(member.ok, name);
   const check = Object.entries(checks).find(([key]) => key === name)?.[1][1];
   const command = deferred?.fix ?? problem.fix ?? problem.sql;
@@ -102,8 +103,7 @@ function memberEntry(member: StatusResult, problem: Problem, isPrimary: boolean)
     deferred?.message ?? problem.message,
     deferred?.when ?? "",
   ];
-  // A check that is only a warning does not affect the next failover.
-  const level = state?.[0] === "bad" ? 0 : !isWarning ? 2 : severityOf(name) === "error" ? 1 : 3;
+  const level = state?.[0] === "bad" ? 0 : levelOf(name, isWarning);
   return {
     node,
     title: (isWarning ? check : titles[name] ?? state?.[1]) ?? "Not ready for a failover",
@@ -152,4 +152,10 @@ function groupLines(group: readonly Entry[], number: string, { nameOf, columns }
 function hanging(marker: string, words: readonly string[], columns: number): readonly string[] {
   return fill(words, columns, " ".repeat(marker.length))
     .map((line, at) => at === 0 ? marker + line.trimStart() : line);
+}
+
+/** A check that is only a warning does not affect the next failover, so it is listed last. */
+function levelOf(name: string, isWarning: boolean): number {
+  if (!isWarning) return 2;
+  return severityOf(name) === "error" ? 1 : 3;
 }

@@ -87,7 +87,8 @@ export async function setVariables(
   },
 ): Promise<Output> {
   const { cluster, view, list } = current;
-  const [ids, deadlineMs] = [current.members.map(({ id }) => id), changeDeadlineMs(context)];
+  const ids = current.members.map(({ id }) => id);
+  const deadlineMs = changeDeadlineMs(context);
   if (view.cluster === null) refuse(["this host is in no cluster"]);
   if (view.voters.filter((id) => ids.includes(id)).length < view.quorum.q) {
     refuse(["a majority of the voters must be reachable and up to date", ...current.absent]);
@@ -107,10 +108,8 @@ export async function setVariables(
     ),
   );
   const kept = Object.entries(list.variables).filter(([name]) => !reset.includes(name));
-  const [variables, named] = [mergeVariables(Object.fromEntries(kept), set), [
-    ...Object.keys(set),
-    ...reset,
-  ]];
+  const variables = mergeVariables(Object.fromEntries(kept), set);
+  const named = [...Object.keys(set), ...reset];
   const changed = { ...current, list: { ...list, variables } };
   if (dryRun) return show(changed, named, () => "valid; not changed");
   // The time keeps an interrupted command and a later one from using the same revision.
@@ -177,8 +176,10 @@ async function tryOnOne(
   { cluster, members, primary, replicating }: ClusterVariables,
   call: AgentCall<"variables.write">,
 ) {
-  const rank = ({ id }: { readonly id: string }) =>
-    id === primary?.id ? 2 : replicating.includes(id) ? 0 : 1;
+  const rank = ({ id }: { readonly id: string }) => {
+    if (id === primary?.id) return 2;
+    return replicating.includes(id) ? 0 : 1;
+  };
   const [first] = members.filter(({ running, hasTrial }) => running !== null && hasTrial)
     .sort((one, other) => rank(one) - rank(other));
   if (first === undefined) return [];

@@ -209,9 +209,8 @@ async function promote(
   primary: Cluster,
   params: { readonly force: boolean; readonly dryRun: boolean },
 ) {
-  const next = `check xenon cluster status, then repeat the command${
-    params.force ? "" : "; if the source is lost, use --force"
-  }`;
+  const forceHint = params.force ? "" : "; if the source is lost, use --force";
+  const next = `check xenon cluster status, then repeat the command${forceHint}`;
   let endsAt = env.now() + (timeoutMs ?? promoteMs);
   for (let reported = "";;) {
     const result = await callOrThrow(primary, {

@@ -181,14 +181,12 @@ async function scheduleSwitchover(
   });
   const target = to === null ? "the best candidate" : to;
   const aheadMs = date - env.date();
+  const direction = aheadMs > 0 ? "ahead of" : "behind";
   const differs = Math.abs(aheadMs) > clockToleranceMs
-    ? `, which is ${formatDuration(Math.abs(aheadMs))} ${
-      aheadMs > 0 ? "ahead of" : "behind"
-    } this one`
+    ? `, which is ${formatDuration(Math.abs(aheadMs))} ${direction} this one`
     : "";
-  const message = `Switchover from ${leader} to ${target} scheduled for ${time}, in ${
-    formatDuration(atMs - date)
-  }`;
+  const delay = formatDuration(atMs - date);
+  const message = `Switchover from ${leader} to ${target} scheduled for ${time}, in ${delay}`;
   const refused = successors.find(({ id }) => id === to)?.refused ?? null;
   const lines = [
     message,
@@ -217,11 +215,10 @@ export async function cancelSwitchover(
     method: "raft.cancelSwitchover",
     params: {},
   });
-  const message = cancelled === null
+  const time = cancelled === null ? null : timeOf(cancelled.at);
+  const message = time === null
     ? "No switchover is scheduled"
-    : `Canceled the switchover scheduled for ${
-      timeOf(cancelled.at)
-    }; ${leader} remains the primary`;
+    : `Canceled the switchover scheduled for ${time}; ${leader} remains the primary`;
   return {
     text: `${message}\n`,
     table: { header: ["Leader", "Sentence"], rows: [[leader, message]] },

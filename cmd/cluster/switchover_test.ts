@@ -58,16 +58,21 @@ async function switchover(words: string, place: Place = {}) {
   const outdated = [...place.outdated ?? []];
   const cluster: Cluster = {
     local: first,
-    call: (endpoint, question, deadline) =>
-      question.method === "raft.tryToLeader" && refusal !== undefined
-        ? Promise.resolve(errorResult("refused", refusal))
-        : question.method === "raft.tryToLeader" && place.targetDies
-        ? Promise.resolve({ failed: { kind: "unreachable", message: "connection reset" } })
-        : question.method === "raft.successors" && outdated.length > 0
-        ? Promise.resolve({ ok: { successors: outdated.shift() } })
-        : question.method.startsWith("warm.") && !place.warming
-        ? Promise.resolve(errorResult("methodNotFound", "unknown method"))
-        : fake.call(endpoint, question, deadline),
+    call: (endpoint, question, deadline) => {
+      if (question.method === "raft.tryToLeader" && refusal !== undefined) {
+        return Promise.resolve(errorResult("refused", refusal));
+      }
+      if (question.method === "raft.tryToLeader" && place.targetDies) {
+        return Promise.resolve({ failed: { kind: "unreachable", message: "connection reset" } });
+      }
+      if (question.method === "raft.successors" && outdated.length > 0) {
+        return Promise.resolve({ ok: { successors: outdated.shift() } });
+      }
+      if (question.method.startsWith("warm.") && !place.warming) {
+        return Promise.resolve(errorResult("methodNotFound", "unknown method"));
+      }
+      return fake.call(endpoint, question, deadline);
+    },
   };
   let electedAt: number | null = null;
   const call: Cluster["call"] = (id, question, deadline) => {

@@ -169,12 +169,11 @@ async function lastJob(cluster: Cluster, { nodes }: Gathered) {
 
 function reportOutput(report: VerifyReport, summary: VerifySummary): Output {
   const { primary, differences, members } = report;
+  const source = report.upstream ? "upstream" : "primary";
   const lines = differences.flatMap(({ node, table, kind, ranges }) => [
     `${table} on ${node}: ${differenceLabels[kind]}`,
     ...ranges.map(({ keyRange, primaryRows, replicaRows }) =>
-      `  ${keyRange} (rows: ${replicaRows} there, ${primaryRows} on the ${
-        report.upstream ? "upstream" : "primary"
-      })`
+      `  ${keyRange} (rows: ${replicaRows} there, ${primaryRows} on the ${source})`
     ),
   ]);
   const text = lines.length === 0 ? [] : ["", ...lines, ...advice(report, summary)];

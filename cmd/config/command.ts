@@ -188,14 +188,16 @@ function noJson(
   { line, column }: { readonly line: number; readonly column: number },
 ): CommandError {
   const scratch = "or write a configuration from scratch with xenon init";
-  const [why, next] = text.trim() === ""
-    ? ["because it is empty", `restore it, ${scratch}`]
-    : /^\s*\[[\w-]+\]/m.test(text)
-    ? ["as JSON: it is already in TOML", "check it with xenon config check"]
-    : hasReplacementCharacters(text)
-    ? ["as JSON: it contains invalid characters", `save it as UTF-8, ${scratch}`]
-    : [`as JSON, see line ${line}, column ${column}`, `correct it there, ${scratch}`];
-  return new CommandError(`Cannot read "${from}" ${why}`, { next });
+  const error = (why: string, next: string) =>
+    new CommandError(`Cannot read "${from}" ${why}`, { next });
+  if (text.trim() === "") return error("because it is empty", `restore it, ${scratch}`);
+  if (/^\s*\[[\w-]+\]/m.test(text)) {
+    return error("as JSON: it is already in TOML", "check it with xenon config check");
+  }
+  if (hasReplacementCharacters(text)) {
+    return error("as JSON: it contains invalid characters", `save it as UTF-8, ${scratch}`);
+  }
+  return error(`as JSON, see line ${line}, column ${column}`, `correct it there, ${scratch}`);
 }
 
 async function readJson(env: Environment, path: string): Promise<string> {

@@ -67,7 +67,8 @@ export function printHaproxy({ nodes, view }: Gathered, options: HaproxyOptions)
       next: "bootstrap the cluster with xenon cluster add",
     });
   }
-  const [write, read] = [endpointOf(options.write), endpointOf(options.read)];
+  const write = endpointOf(options.write);
+  const read = endpointOf(options.read);
   const overlaps = write.host === read.host || isWildcard(write.host) || isWildcard(read.host);
   // HAProxy would accept this, and send some writers to replicas.
   if (write.port === read.port && overlaps) {

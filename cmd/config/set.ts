@@ -67,10 +67,9 @@ export const setCommand = command({
         (waits === null || written.length === 0 ? "" : `${waits}; restart one node at a time\n`),
     );
     if (failed === null) return outcome;
-    const without = due.map(({ id }) => id).filter((id) => !written.includes(id)).join(", ");
-    const message = `Cannot set ${key} on all nodes, ${without} ${
-      without.includes(",") ? "have" : "has"
-    } the old value: ${failed}`;
+    const without = due.map(({ id }) => id).filter((id) => !written.includes(id));
+    const subject = `${without.join(", ")} ${without.length > 1 ? "have" : "has"}`;
+    const message = `Cannot set ${key} on all nodes, ${subject} the old value: ${failed}`;
     const next = "correct that and repeat the command: it skips nodes that have the value";
     return withFailure(outcome, new CommandError(message, { next }));
   },

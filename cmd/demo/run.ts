@@ -199,9 +199,8 @@ const limits = { deadlineMs: 180_000 };
 /** Adds a repository to the configuration of a node. */
 function withRepository(config: string, directory: string, intervalMs = 1_000): string {
   Deno.mkdirSync(directory, { recursive: true });
-  return `${config}[repository]\nurl = ${
-    JSON.stringify(directory)
-  }\narchive-interval = ${intervalMs}\n` +
+  const url = JSON.stringify(directory);
+  return `${config}[repository]\nurl = ${url}\narchive-interval = ${intervalMs}\n` +
     'schedule = ""\ndrill-schedule = ""\n';
 }
 

@@ -91,12 +91,9 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
   ]);
   const covered = (id: string) => [
     ...(members.find((member) => member.id === id)?.diagnostics.findings ?? [])
-      .flatMap(({ name, severity }) =>
-        severity === "good"
-          ? []
-          : name === "setting" && severity === "error"
-          ? "server_unfit"
-          : name
+      .filter(({ severity }) => severity !== "good")
+      .map(({ name, severity }) =>
+        name === "setting" && severity === "error" ? "server_unfit" : name
       ),
     ...preflight.length > 0 ? coveredByPreflight : [],
     "setting_differs",

@@ -63,7 +63,8 @@ function linesOf(groups: readonly Group[], { findings, columns }: Report): reado
   const nodesOf = (list: readonly NodeFinding[]) => list.map(({ node }) => node).filter(Boolean);
   const hosts = new Set(nodesOf(findings)).size;
   return groups.flatMap((group) => {
-    const [nodes, { message = "", fix = null } = {}] = [nodesOf(group), group[0]];
+    const nodes = nodesOf(group);
+    const { message = "", fix = null } = group[0] ?? {};
     const all = hosts === 2 ? "both hosts" : `all ${hosts} hosts`;
     const where = nodes.length === hosts ? all : nodes.join(" and ");
     const text = hosts < 2 || where === "" ? message : `${where}: ${message}`;

@@ -62,7 +62,9 @@ export async function accept(request: Acceptance): Promise<Outcome> {
 
 async function commitAll({ cluster, env, replica, primary }: Pair, all: string): Promise<string[]> {
   const action = "commit empty transactions";
-  let [gtids, movedAt, toldAt] = [all, env.now(), env.now()];
+  let gtids = all;
+  let movedAt = env.now();
+  let toldAt = env.now();
   while (gtids !== "") {
     const params = { gtids, node: replica.id, automatic: false };
     const call = { method: "errant.commit", params, action } as const;

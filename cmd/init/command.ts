@@ -164,10 +164,8 @@ function render(settings: Settings): string {
 /** Validates the settings, and then replaces each password with the path of a file to write. */
 async function withPasswordFiles(context: CommandContext, path: string, inline: Settings) {
   validateAll(render(inline));
-  const [settings, files] = [{ ...inline }, []] as [
-    Record<string, TomlValue>,
-    { write(): Promise<void> }[],
-  ];
+  const settings: Record<string, TomlValue> = { ...inline };
+  const files: { write(): Promise<void> }[] = [];
   for (const name of ["mysql.passwd", "replication.passwd"]) {
     const password = String(settings[name] ?? "");
     delete settings[name];

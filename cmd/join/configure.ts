@@ -158,7 +158,8 @@ async function writeBeside(name: string, text: string, context: Configuring): Pr
 async function writeTls({ ca }: Grant, names: string[], context: Configuring): Promise<Settings> {
   if (ca === null) return {};
   const dir = `${dirname(context.path)}/tls`;
-  const [certFile, keyFile] = [`${dir}/${tlsFileNames.cert}`, `${dir}/${tlsFileNames.key}`];
+  const certFile = `${dir}/${tlsFileNames.cert}`;
+  const keyFile = `${dir}/${tlsFileNames.key}`;
   const caFile = `${dir}/${tlsFileNames.ca}`;
   if (ca.key !== null) await writeBeside(`tls/${tlsFileNames.caKey}`, ca.key, context);
   await context.services.writePrivate(caFile, ca.cert, { replace: true });

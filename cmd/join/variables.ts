@@ -27,9 +27,8 @@ export async function offerVariables(
       context.env.report(`${name} is "${value}" on the primary, but ${others.join(" and ")}`);
     }
     const set = Object.fromEntries(offered);
-    warning = `A failover would change results: run xenon cluster set ${
-      formatVariables(set).join(" ")
-    }`;
+    const assignments = formatVariables(set).join(" ");
+    warning = `A failover would change results: run xenon cluster set ${assignments}`;
     if (!yes || offered.flatMap(differing).some(({ id }) => !joined.includes(id))) {
       const question = "Set the primary's values on all members?";
       await requireConfirmation(context, { question, withoutTerminal: "refuse", next: "" });

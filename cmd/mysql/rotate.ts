@@ -19,10 +19,8 @@ export const rotateCommand = command({
   options: (line) =>
     line.addArgument(new Argument("<account>", "Which password").choices(rotatedAccounts)),
   async run(context, _options, [account]) {
-    const [failure, retry] = [
-      `Cannot rotate the ${account} password`,
-      `xenon mysql rotate ${account}`,
-    ];
+    const failure = `Cannot rotate the ${account} password`;
+    const retry = `xenon mysql rotate ${account}`;
     const key = `${account === "admin" ? "mysql" : account}.passwd-file`;
     const cluster = await openCluster(context);
     const gathered = await gather(cluster, queryDeadlineMs(context));

@@ -18,19 +18,23 @@ export async function prepareRemoval(env: Environment): Promise<number> {
   const { members = [] } = await readStoredMembers(directory) ?? {};
   const { kind } = decodeState(await env.readText(`${directory}/state.json`) ?? null);
   const release = parseJson(await env.readText(`${directory}/release.json`) ?? "null");
-  const reasons = members.some((id) => config === null || id === config.server.id)
-    ? [
+  const reasons: string[] = [];
+  if (members.some((id) => config === null || id === config.server.id)) {
+    const self = config?.server.id ?? "HOST";
+    reasons.push(
       "xenon: This host is a cluster member, so removing the package could stop writes. First run",
-      `  xenon cluster remove ${
-        config?.server.id ?? "HOST"
-      }   to take this host out (on a primary, after xenon switchover), or`,
+      `  xenon cluster remove ${self}   to take this host out (on a primary, after xenon switchover), or`,
       "  xenon cluster release   to turn the whole cluster into plain replication.",
-    ]
-    : members.length === 0 && isRecord(release) && release.finished === false
-    ? ["xenon: The release of this cluster is unfinished. First repeat xenon cluster release."]
-    : kind !== "intact" && kind !== "missing"
-    ? [`xenon: Cannot read ${directory}/state.json, so this host may be a cluster member.`]
-    : [];
+    );
+  } else if (members.length === 0 && isRecord(release) && release.finished === false) {
+    reasons.push(
+      "xenon: The release of this cluster is unfinished. First repeat xenon cluster release.",
+    );
+  } else if (kind !== "intact" && kind !== "missing") {
+    reasons.push(
+      `xenon: Cannot read ${directory}/state.json, so this host may be a cluster member.`,
+    );
+  }
   if (reasons.length > 0 && env.variable("XENON_FORCE_REMOVE") !== "1") {
     for (const line of reasons) env.report(line);
     env.report("To remove the package anyway, set XENON_FORCE_REMOVE=1.");

@@ -72,12 +72,9 @@ export async function copyToPrimary(
     });
     return { lines, isWhole, kept: `The restored data is kept until ${stop}` };
   } catch (error) {
+    const option = `--defaults-file=${quoteShell(clientFile)}`;
     throw new CommandError(messageOf(error), {
-      details: [
-        `mysql and mysqldump reach the restored data with --defaults-file=${
-          quoteShell(clientFile)
-        }`,
-      ],
+      details: [`mysql and mysqldump reach the restored data with ${option}`],
       next:
         `the restored data is kept: repeat the command without --before, --time or --latest, or run ${stop}`,
     });
@@ -96,9 +93,11 @@ async function connectToPrimary(
     statusesOf(nodes).find(({ id }) => id === view.leader)?.mysql.endpoint ?? "",
   );
   if (address === null) throw new Error("The cluster has no primary: see xenon why");
-  const [user, deadlineMs] = [temporaryName(), changeDeadlineMs(context)];
+  const user = temporaryName();
+  const deadlineMs = changeDeadlineMs(context);
   const password = newPassword(crypto.randomUUID(), Infinity);
-  const [account, call] = [{ user, host: "%" }, { method: "user.change", deadlineMs }] as const;
+  const account = { user, host: "%" };
+  const call = { method: "user.change", deadlineMs } as const;
   await callOrThrow(cluster, {
     ...call,
     node: view.id,
@@ -132,7 +131,8 @@ function throttled(context: Copying, cluster: Cluster): (line: string) => Promis
   const { env, screen, signal } = context;
   const isReplica = ({ id, voters, mysql }: NodeStatus) =>
     voters.includes(id) && mysql.applierRunning;
-  let [checkAt, lagging] = [0, false];
+  let checkAt = 0;
+  let lagging = false;
   // In the background, so that an unreachable member does not slow the copy down.
   const check = async () => {
     checkAt = Infinity;

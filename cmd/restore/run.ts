@@ -192,21 +192,30 @@ async function restoreInto(
     // Those of `checkCopy` have their own advice.
     if (error instanceof CommandError) throw error;
     const state = await readState(`${directory}/${workName}`).catch(() => null);
-    const remove = `"xenon restore --stop --dir ${directory}"`;
-    const next = error instanceof ReplayFailure
-      ? `add --skip ${error.transaction.gtid} to continue without it; or run ${remove}, ` +
-        "and restore with --before, --only or --exclude"
-      : state?.phase === "replaying" && error instanceof DamagedObject
-      ? `run ${remove} and "xenon backup verify", then choose a target that xenon backup list shows`
-      : state?.phase === "replaying"
-      ? `repeat the command that started the restore (${state.request}) to continue it, or remove it with ${remove}`
-      : error instanceof DamagedPages
-      ? "choose an older backup with --backup NAME, or add --allow-damaged to rescue the other tables"
-      : error instanceof DamagedObject
-      ? "choose an older backup with --backup NAME, or an earlier target"
-      : "see xenon backup list and xenon restore --help";
+    const next = adviceAfter(error, directory, state?.phase === "replaying" ? state.request : null);
     throw new CommandError(messageOf(signal.aborted ? signal.reason : error), { next });
   }
+}
+
+/** `replaying` is the request of a restore whose replay can be continued, or null. */
+function adviceAfter(error: unknown, directory: string, replaying: string | null): string {
+  const remove = `"xenon restore --stop --dir ${directory}"`;
+  if (error instanceof ReplayFailure) {
+    return `add --skip ${error.transaction.gtid} to continue without it; or run ${remove}, ` +
+      "and restore with --before, --only or --exclude";
+  }
+  if (replaying !== null) {
+    return error instanceof DamagedObject
+      ? `run ${remove} and "xenon backup verify", then choose a target that xenon backup list shows`
+      : `repeat the command that started the restore (${replaying}) to continue it, or remove it with ${remove}`;
+  }
+  if (error instanceof DamagedPages) {
+    return "choose an older backup with --backup NAME, or add --allow-damaged to rescue the other tables";
+  }
+  if (error instanceof DamagedObject) {
+    return "choose an older backup with --backup NAME, or an earlier target";
+  }
+  return "see xenon backup list and xenon restore --help";
 }
 
 async function requestOf(options: RestoreOptions, context: CommandContext): Promise<PlanRequest> {
@@ -295,14 +304,12 @@ function planLines(
 ): string[] {
   const shown = ({ at, gtid, statement }: ShownTransaction) =>
     `${formatTime(at)}  ${gtid}  ${statement}`;
+  const replay = `${plural(transactions, "transaction")} (${formatBytes(logBytes)})`;
+  const last = lastKept === null ? "the last transaction of the backup" : shown(lastKept);
   return [
     `Backup:          ${backup.name} (${formatBytes(backup.bytes)}, MySQL ${backup.serverVersion})`,
-    `Replay:          ${plural(transactions, "transaction")} (${
-      formatBytes(logBytes)
-    }) of history ${history}`,
-    `Last kept:       ${
-      lastKept === null ? "the last transaction of the backup" : shown(lastKept)
-    }`,
+    `Replay:          ${replay} of history ${history}`,
+    `Last kept:       ${last}`,
     `First left out:  ${firstLeftOut === null ? "none in the archive" : shown(firstLeftOut)}`,
     `Resulting GTIDs: ${formatLine(gtids)}`,
     ...warnings.map(warningLine),

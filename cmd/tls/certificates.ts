@@ -18,7 +18,8 @@ export async function writeAuthority(
   { dir, days }: { readonly dir: string; readonly days: number },
   { env, services }: CommandContext,
 ): Promise<void> {
-  const [certPath, keyPath] = [`${dir}/${tlsFileNames.ca}`, `${dir}/${tlsFileNames.caKey}`];
+  const certPath = `${dir}/${tlsFileNames.ca}`;
+  const keyPath = `${dir}/${tlsFileNames.caKey}`;
   for (const path of [certPath, keyPath]) {
     if (await env.readText(path) === undefined) continue;
     throw new CommandError(`Cannot create a CA because ${path} exists`, {
@@ -136,7 +137,8 @@ export async function planTls(
   const dir = secretFile.replace(/[^/]*$/, "tls");
   const path = (name: keyof typeof tlsFileNames) => `${dir}/${tlsFileNames[name]}`;
   const exists = async (file: string) => await context.env.readText(file) !== undefined;
-  const [hasCertificate, hasCa] = [await exists(path("cert")), await exists(path("caKey"))];
+  const hasCertificate = await exists(path("cert"));
+  const hasCa = await exists(path("caKey"));
   const possible = hasCertificate || hasCa || !await exists(secretFile);
   const offered = async () =>
     !/^n/i.test(await setup.ask("Encrypt traffic between the agents with TLS? (empty for yes)"));
