@@ -23,7 +23,7 @@ export function createCluster(peers: Peers, local: string): Cluster {
 
 /** An operation on the cluster that cannot be done now. Commands and the HTTP API report it to the operator. */
 export class Refusal extends Error {
-  override readonly name = "Refusal";
+  override readonly name: string = "Refusal";
   /** What to do about it, beginning in lower case. */
   readonly next: string;
   /** One line for each node or reason. */
@@ -31,9 +31,13 @@ export class Refusal extends Error {
 
   constructor(
     message: string,
-    options: { readonly next: string; readonly details?: readonly string[] },
+    options: {
+      readonly next: string;
+      readonly details?: readonly string[];
+      readonly cause?: unknown;
+    },
   ) {
-    super(message);
+    super(message, options);
     this.next = options.next;
     this.details = options.details ?? [];
   }
