@@ -3,7 +3,6 @@
  * here, and only its hash is sent to the agents.
  */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { featureRefusal } from "../agent/base/schemas/features.ts";
 import {
   hashToken,
   type TokenInfo,
@@ -12,12 +11,14 @@ import {
   tokenPrefix,
   tokenRoles,
 } from "../agent/base/schemas/auth.ts";
-import { listed, timeOf } from "../agent/shared/cluster/text.ts";
+import { featureRefusal } from "../agent/base/schemas/features.ts";
+import { callOrThrow } from "../agent/procedures/calls.ts";
+import { gatherAnywhere } from "../agent/procedures/gather.ts";
 import { statusesOf } from "../agent/shared/cluster/gather.ts";
+import { listed, timeOf } from "../agent/shared/cluster/text.ts";
 import { outputOption, spanUpTo, withOutput } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
-import { gatherAnywhere } from "./calls/gather.ts";
-import { callLocal, callOrThrow } from "./calls/request.ts";
+import { callLocal } from "./calls/request.ts";
 import { command, group } from "./command.ts";
 import { CommandError, type Outcome, printLines, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";

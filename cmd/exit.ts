@@ -22,13 +22,10 @@ export interface Outcome {
   readonly stderr: string;
 }
 
-/** An expected failure, with the operator's next step. */
-export class CommandError extends Error {
+/** A refusal by the command itself, which may have another exit code. */
+export class CommandError extends Refusal {
   override readonly name = "CommandError";
   readonly code: ExitCode;
-  readonly next: string;
-  /** Printed above the message, one per line. */
-  readonly details: readonly string[];
 
   /** `message` states what failed and why. `next` starts in lower case. */
   constructor(message: string, options: {
@@ -37,10 +34,8 @@ export class CommandError extends Error {
     readonly cause?: unknown;
     readonly details?: readonly string[];
   }) {
-    super(message, { cause: options.cause });
-    this.details = options.details ?? [];
+    super(message, options);
     this.code = options.code ?? exitCodes.failed;
-    this.next = options.next;
   }
 }
 
@@ -50,16 +45,15 @@ const detailsMax = 100;
 
 /** Turns anything thrown by a command into its outcome. */
 export function explain(error: unknown): Outcome {
-  if (error instanceof CommandError) {
+  if (error instanceof Refusal) {
     const next = `; next: ${error.next}`;
     const room = Math.max(lineLengthMax - next.length, lineLengthMax / 2);
     return failure(
-      error.code,
+      error instanceof CommandError ? error.code : exitCodes.failed,
       errorLine(withCauses(error).replace(/\.$/, ""), room) + next,
       error.details,
     );
   }
-  if (error instanceof Refusal) return explain(new CommandError(error.message, error));
   const message = error instanceof Error ? withCauses(error) : String(error);
   const next = "next: check the usage with --help, or see the agent's log";
   return failure(exitCodes.failed, `${message}; ${next}`);
@@ -109,7 +103,7 @@ function withCauses(error: Error): string {
 }
 
 /** Keeps the output, and adds the error and its exit code. */
-export function withFailure(outcome: Outcome, failed: CommandError | null): Outcome {
+export function withFailure(outcome: Outcome, failed: Refusal | null): Outcome {
   if (failed === null) return outcome;
   const { code, stderr } = explain(failed);
   return { code, stdout: outcome.stdout, stderr: outcome.stderr + stderr };

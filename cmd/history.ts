@@ -4,8 +4,10 @@ import {
   type DisturbanceKind,
   disturbanceKinds,
 } from "../agent/base/schemas/history.ts";
-import { askHistory, type ClusterHistory } from "../agent/shared/cluster/history.ts";
+import { toReleased } from "../agent/base/schemas/released_keys.ts";
+import { gatherAnywhere } from "../agent/procedures/gather.ts";
 import type { Change } from "../agent/shared/cluster/changes.ts";
+import { askHistory, type ClusterHistory } from "../agent/shared/cluster/history.ts";
 import {
   describeChange,
   downtimeOf,
@@ -18,14 +20,12 @@ import { plural } from "../lib/text.ts";
 import { count, parse, subtract } from "../mysql/gtid.ts";
 import { integerBetween, outputOption, withOutput } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
-import { gatherAnywhere } from "./calls/gather.ts";
 import { command, group } from "./command.ts";
 import { CommandError } from "./exit.ts";
 import { renderSections, wrap } from "./output/blocks.ts";
 import type { Output } from "./output/formats.ts";
 import type { Table } from "./output/table.ts";
 import type { CommandContext } from "./ports.ts";
-import { toReleased } from "../agent/base/schemas/released_keys.ts";
 
 const eventsShown = 20;
 const termMax = Number.MAX_SAFE_INTEGER;

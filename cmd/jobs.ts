@@ -1,18 +1,18 @@
 /** Runs `xenon jobs`, and follows the jobs that other commands submit. */
-import { type AgentCall, callPeer, isUnreachable } from "../agent/base/schemas/calls.ts";
+import { callPeer, isUnreachable } from "../agent/base/schemas/calls.ts";
 import { encodeSubmitParams, type JobPage, type JobSummary } from "../agent/base/schemas/jobs.ts";
-import type { MethodName, Result } from "../agent/base/schemas/methods.ts";
+import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
+import { askJobs, callError, jobsAdvice } from "../agent/procedures/calls.ts";
+import { formatSeconds } from "../agent/shared/cluster/changes.ts";
 import { type CommandLine, integerBetween, withOutput } from "./arguments.ts";
 import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
-import { callError, callLocal, callOrThrow } from "./calls/request.ts";
+import { callLocal } from "./calls/request.ts";
 import { startWhenFree } from "./calls/start_job.ts";
 import { command, group } from "./command.ts";
 import { exitCodes, failure, type Outcome, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
-import { formatSeconds } from "../agent/shared/cluster/changes.ts";
 import { routineKinds } from "../agent/shared/cluster/routine_jobs.ts";
-import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
 
 /** The agent writes the job's journal before it responds. */
 const submitMs = 10_000;
@@ -21,8 +21,6 @@ const pollMs = 250;
 const unreachableMsMax = 30_000;
 
 const numberMax = 1_000_000_000;
-
-const next = "list this node's jobs with xenon jobs";
 
 export const jobsCommand = group({
   name: "jobs",
@@ -41,7 +39,7 @@ export const jobsCommand = group({
           method: "jobs.list",
           params: {},
           deadlineMs,
-          next,
+          next: jobsAdvice,
         });
         return { table: jobsTable(jobs), value: encodeKeys({ jobs }) };
       },
@@ -105,7 +103,7 @@ export async function startJob(
   context: CommandContext,
 ): Promise<number> {
   const params = encodeSubmitParams(kind, request);
-  const call = { method: "jobs.submit", params, deadlineMs: submitMs, next } as const;
+  const call = { method: "jobs.submit", params, deadlineMs: submitMs, next: jobsAdvice } as const;
   const kinds = routineKinds.filter((routine) => routine !== kind);
   return (await startWhenFree(cluster, call, { kinds }, context)).number;
 }
@@ -168,7 +166,7 @@ async function readPage(
     deadlineMs,
   });
   if ("failed" in answer && !isUnreachable(answer.failed)) {
-    throw callError(cluster.local, answer.failed, { next });
+    throw callError(cluster.local, answer.failed, { next: jobsAdvice });
   }
   return "failed" in answer ? null : answer.ok;
 }
@@ -182,14 +180,6 @@ function outcomeOf(job: JobSummary): Outcome {
 function detachedFrom(number: number | null): Outcome {
   const which = number === null ? "" : ` ${number}`;
   return success(`Detached; the job is still running. To reattach: xenon jobs follow${which}\n`);
-}
-
-/** Calls a `jobs.*` method on the local agent. */
-export async function askJobs<M extends MethodName>(
-  cluster: Cluster,
-  call: AgentCall<M>,
-): Promise<Result<M>> {
-  return await callOrThrow(cluster, { ...call, next });
 }
 
 /** The table of `xenon jobs`. */

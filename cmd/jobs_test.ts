@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { type CallResult, errorResult, type RpcRequest } from "../agent/base/schemas/calls.ts";
 import type { JobSummary } from "../agent/base/schemas/jobs.ts";
 import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
+import { askJobs } from "../agent/procedures/calls.ts";
+import { Refusal } from "../agent/shared/cluster/agents.ts";
 import { createFakeEnvironment } from "../tests/fakes/environment.ts";
 import { createFakeScreen } from "../tests/fakes/screen.ts";
-import { CommandError } from "./exit.ts";
-import { askJobs, followJob, progressLine, startJob, submitJob } from "./jobs.ts";
+import { followJob, progressLine, startJob, submitJob } from "./jobs.ts";
 import type { Cluster, Services } from "./ports.ts";
 
 const running: JobSummary = {
@@ -154,6 +155,6 @@ Deno.test("a wrong secret gets its own remedy, whatever the agent's message", as
       ),
       question,
     );
-    await assert.rejects(asked, (error) => error instanceof CommandError && next.test(error.next));
+    await assert.rejects(asked, (error) => error instanceof Refusal && next.test(error.next));
   }
 });

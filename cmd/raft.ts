@@ -1,13 +1,13 @@
 /** `xenon raft`: shows and changes the local agent's role. */
+import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
+import { askLocal } from "../agent/procedures/gather.ts";
 import { parseSpan, withOutput } from "./arguments.ts";
 import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
-import { askLocal } from "./calls/gather.ts";
 import { requestChange, setSwitch } from "./calls/request.ts";
 import { membershipCommand } from "./cluster/change.ts";
 import { command, group } from "./command.ts";
 import type { Output } from "./output/formats.ts";
 import type { Cluster } from "./ports.ts";
-import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
 
 const next = "check each node's message in xenon cluster status";
 

@@ -4,7 +4,7 @@ import { redactingCluster } from "../agent/shared/cluster/redaction.ts";
 import type { StatusResult } from "../agent/shared/cluster/gather.ts";
 import { plural } from "../lib/text.ts";
 import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
-import { gatherAnywhere } from "./calls/gather.ts";
+import { gatherAnywhere } from "../agent/procedures/gather.ts";
 import { command, type Declaration } from "./command.ts";
 import { exitCodes, type Outcome } from "./exit.ts";
 import type { Cluster, CommandContext } from "./ports.ts";

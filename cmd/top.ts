@@ -4,7 +4,7 @@ import { type Change, lastChange } from "../agent/shared/cluster/changes.ts";
 import { describeChange, joinLines, oneLine, statusMessage } from "../agent/shared/cluster/text.ts";
 import type { Gathered, Unanswered } from "../agent/shared/cluster/gather.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
-import { gatherAnywhere } from "./calls/gather.ts";
+import { gatherAnywhere } from "../agent/procedures/gather.ts";
 import { overviewLines } from "./cluster/brief.ts";
 import { command } from "./command.ts";
 import { success } from "./exit.ts";

@@ -2,6 +2,10 @@
 import { callEach, type NodeResult } from "../agent/base/schemas/calls.ts";
 import type { Result } from "../agent/base/schemas/methods.ts";
 import type { WebhookTestResults } from "../agent/base/schemas/node.ts";
+import { callError } from "../agent/procedures/calls.ts";
+import { nodesOf } from "../agent/procedures/gather.ts";
+import { Refusal } from "../agent/shared/cluster/agents.ts";
+import { plural } from "../lib/text.ts";
 import { outputOption, parseNodes } from "./arguments.ts";
 import {
   changeDeadlineMs,
@@ -10,22 +14,19 @@ import {
   queryDeadlineMs,
   readDeadlineMs,
 } from "./calls/connect.ts";
-import { nodesOf } from "./calls/gather.ts";
-import { callError } from "./calls/request.ts";
 import { command, group } from "./command.ts";
 import { checkConfiguration } from "./config/configure.ts";
 import { CommandError, type Outcome, success, withFailure } from "./exit.ts";
 import { findConfig, optionalConfig } from "./lookup.ts";
-import type { Cluster, CommandContext } from "./ports.ts";
 import type { Output } from "./output/formats.ts";
 import { render } from "./output/output.ts";
-import { plural } from "../lib/text.ts";
+import type { Cluster, CommandContext } from "./ports.ts";
 
 interface WebhookTest {
   readonly id: string;
   readonly tried: WebhookTestResults;
   /** Why the agent sent nothing, or null. */
-  readonly failed: CommandError | null;
+  readonly failed: Refusal | null;
 }
 
 export const webhookCommand = group({
@@ -151,7 +152,7 @@ function outputOf(results: readonly WebhookTest[]): Output {
   };
 }
 
-function failureOf(results: readonly WebhookTest[]): CommandError | null {
+function failureOf(results: readonly WebhookTest[]): Refusal | null {
   const nodeErrors = results.flatMap(({ failed }) => failed ?? []);
   const [first] = nodeErrors;
   if (first !== undefined && results.length === 1) return first;

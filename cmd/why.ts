@@ -6,7 +6,7 @@ import { lastChange } from "../agent/shared/cluster/changes.ts";
 import { withLocalNode } from "../agent/shared/cluster/gather.ts";
 import { outputOption, parseNode } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
-import { gatherAnywhere } from "./calls/gather.ts";
+import { gatherAnywhere } from "../agent/procedures/gather.ts";
 import { adoptionHint, askObserved, observedLines, observedTitle } from "./cluster/observed.ts";
 import { command } from "./command.ts";
 import { CommandError, exitCodes } from "./exit.ts";

@@ -3,7 +3,7 @@ import { jobNames } from "../../agent/base/schemas/backup.ts";
 import { createCluster } from "../../agent/shared/cluster/agents.ts";
 import { withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import { startWhenFree } from "../calls/start_job.ts";
 import { command, group } from "../command.ts";
 import type { Outcome } from "../exit.ts";

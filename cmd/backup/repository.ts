@@ -264,9 +264,7 @@ export function listOutput({ location, catalog, damage, status }: Listing): Outp
   };
 }
 
-function stateOf(
-  backup: { readonly damaged?: unknown; readonly excluded?: readonly unknown[] | undefined },
-): string {
+function stateOf(backup: ReturnType<typeof contentsOf>["backups"][number]): string {
   if (backup.damaged) return "DAMAGED";
   return backup.excluded?.length ? "PARTIAL" : "ok";
 }

@@ -10,7 +10,7 @@ import { throughPrograms } from "../../backup/repository/streams.ts";
 import { pollUntil } from "../../lib/clock.ts";
 import { writeAtomically } from "../../lib/files.ts";
 import { changeDeadlineMs, openLocalCluster, queryDeadlineMs, waitMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import { checkConfiguration, requireAll } from "../config/configure.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { followJob } from "../jobs.ts";

@@ -1,5 +1,7 @@
 /** Connects a command to the agents, with this host's config or a token, and sets its timeouts. */
+import { busyHostMs } from "../../agent/procedures/gather.ts";
 import { roundDeadlineMs } from "../../agent/shared/cluster/gather.ts";
+import { splitList } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";
 import { findConfig } from "../lookup.ts";
 import type {
@@ -9,7 +11,6 @@ import type {
   Environment,
   RemoteAccess,
 } from "../ports.ts";
-import { splitList } from "../../lib/text.ts";
 
 export { roundDeadlineMs };
 /** A change waits for other nodes' servers too, not only for agents. */
@@ -17,9 +18,6 @@ const defaultChangeMs = 30_000;
 
 /** A replica may have to catch up. */
 const defaultWorkMs = 600_000;
-
-/** On an overloaded host, the command itself can need seconds for its TLS handshake. */
-export const busyHostMs = 5_000;
 
 /** A server may have to recover before the cluster is healthy again. */
 const defaultWaitMs = 60_000;

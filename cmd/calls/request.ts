@@ -1,13 +1,5 @@
-/** Calls agents for a command, turns failed calls into errors, and formats their reports. */
-import {
-  type AgentCall,
-  type CallDeadline,
-  type CallFailure,
-  callPeer,
-  isUnreachable,
-  type NodeResult,
-} from "../../agent/base/schemas/calls.ts";
-import type { ChangeReport } from "../../agent/base/schemas/release.ts";
+/** Calls the local agent for a command, and formats the reports of agents. */
+import type { CallDeadline } from "../../agent/base/schemas/calls.ts";
 import type {
   Input,
   MethodCall,
@@ -16,27 +8,12 @@ import type {
   ReportingMethod,
   Result,
 } from "../../agent/base/schemas/methods.ts";
-import { CommandError, type Outcome, printLines } from "../exit.ts";
-import type { Cluster, CommandContext } from "../ports.ts";
-import { changeDeadlineMs, openCluster } from "./connect.ts";
+import type { ChangeReport } from "../../agent/base/schemas/release.ts";
+import { callOrThrow, type ErrorWording } from "../../agent/procedures/calls.ts";
 import { oneLine, withoutControls } from "../../agent/shared/cluster/text.ts";
-
-/** How an error response is reported. */
-interface ErrorWording {
-  /** Completes "Cannot ...". Omitted if the agent's own messages state what failed. */
-  readonly action?: string;
-  readonly next: string;
-}
-
-/** Calls one agent, by default the local one. Throws if the call fails. */
-export async function callOrThrow<M extends MethodName>(
-  cluster: Cluster,
-  { node = cluster.local, ...call }: AgentCall<M> & ErrorWording & { readonly node?: string },
-): Promise<Result<M>> {
-  const result = await callPeer(cluster, node, call);
-  if ("ok" in result) return result.ok;
-  throw callError(node, result.failed, call);
-}
+import { type Outcome, printLines } from "../exit.ts";
+import type { CommandContext } from "../ports.ts";
+import { changeDeadlineMs, openCluster } from "./connect.ts";
 
 /** For a command that makes one call: connects, and calls the local agent with the deadline of a change. */
 export async function callLocal<M extends MethodName>(
@@ -57,35 +34,6 @@ export async function requestChange<M extends ReportingMethod>(
   return printReport(await callLocal(context, call));
 }
 
-/** An unreachable agent and a wrong secret have the same remedy in every command. */
-export function callError(
-  node: string,
-  failure: CallFailure,
-  wording?: ErrorWording,
-): CommandError {
-  const { kind, message } = failure;
-  if (isUnreachable(failure)) {
-    return new CommandError(`Cannot reach the agent at "${node}": ${message}`, {
-      next: kind === "timeout" ? lateNext : `start it with systemctl start xenon, or ${elsewhere}`,
-    });
-  }
-  if (kind === "denied" || wording === undefined) {
-    return new CommandError(`The agent at "${node}" refused the request: ${message}`, {
-      next:
-        "check that this command and the agent use the same rpc.secret-file, then read the agent's log",
-    });
-  }
-  const { action, next } = wording;
-  return new CommandError(action === undefined ? message : `Cannot ${action}: ${message}`, {
-    next,
-  });
-}
-
-const elsewhere = "run the command on another member";
-
-const lateNext = "check that its host is reachable and its agent is not frozen or overloaded, " +
-  `allow more time with --timeout, or ${elsewhere}`;
-
 /** A report has one line for each node, and a few more. */
 const linesMax = 100;
 const lineCharactersMax = 1000;
@@ -94,19 +42,6 @@ const lineCharactersMax = 1000;
 export function printReport({ messages }: Report): Outcome {
   const lines = messages.slice(0, linesMax);
   return printLines(lines.map((line) => oneLine(line).slice(0, lineCharactersMax)));
-}
-
-/** "NODE: reason" for each failed call. */
-export function failuresIn(results: readonly NodeResult<unknown>[]): readonly string[] {
-  return results.flatMap((result) =>
-    "failed" in result ? `${result.id}: ${result.failed.message}` : []
-  );
-}
-
-export function valuesIn<T>(
-  results: readonly NodeResult<T>[],
-): readonly (T & { readonly id: string })[] {
-  return results.flatMap((result) => "ok" in result ? [{ ...result.ok, id: result.id }] : []);
 }
 
 /** The changes under each node, then what is left to the operator. */
@@ -124,34 +59,6 @@ export function reportLines(
   const manual = section("manual");
   return [...section("changes"), ...manual.length === 0 ? [] : ["", "Left to do:", ...manual]]
     .map(withoutControls);
-}
-
-/** One step of a change that every member must complete before the next step starts. */
-interface MemberStep<M extends MethodName> {
-  readonly call: AgentCall<M>;
-  /** The start of the error message. */
-  readonly failure: string;
-  /** The command that continues the change. */
-  readonly retry: string;
-}
-
-/** Calls the members one at a time, always in the same order, and stops at the first failure. */
-export async function callEachMember<M extends MethodName>(
-  cluster: Cluster,
-  ids: readonly string[],
-  { call, failure, retry }: MemberStep<M>,
-): Promise<readonly (Result<M> & { readonly id: string })[]> {
-  const answers: NodeResult<Result<M>>[] = [];
-  for (const id of ids.toSorted()) {
-    const answer = await callPeer(cluster, id, call);
-    answers.push({ id, ...answer });
-    if ("ok" in answer) continue;
-    throw new CommandError(`${failure} on ${id}: ${answer.failed.message}`, {
-      next: `the cluster keeps working; every agent must be running and up to date. ` +
-        `Correct the cause, then run ${retry} again`,
-    });
-  }
-  return valuesIn(answers);
 }
 
 /** Turns one of the local agent's background tasks on or off. */

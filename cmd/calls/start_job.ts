@@ -8,7 +8,7 @@ import {
 } from "../../agent/shared/cluster/routine_jobs.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import { callError } from "./request.ts";
+import { callError } from "../../agent/procedures/calls.ts";
 
 const pollMs = 1_000;
 

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { waitUntil } from "../../agent/procedures/gather.ts";
 import { clusterIsHealthy, primaryServesClients } from "../../agent/shared/cluster/conditions.ts";
 import {
   createFakeCluster,
@@ -10,7 +11,6 @@ import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { exitCodes } from "../exit.ts";
 import type { Services } from "../ports.ts";
 import { run } from "../program.ts";
-import { waitUntil } from "./gather.ts";
 
 const [first = "", , leader = ""] = guideNodes;
 const wait = {

@@ -2,7 +2,7 @@
 import { type AccessResult, setAccess } from "../../agent/shared/cluster/access.ts";
 import { outputOption, parseReason } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
-import { gatherForChange } from "../calls/gather.ts";
+import { gatherForChange } from "../../agent/procedures/gather.ts";
 import { command } from "../command.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";

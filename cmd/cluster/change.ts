@@ -6,13 +6,16 @@ import {
   isUnreachable,
   reasonsOf,
 } from "../../agent/base/schemas/calls.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import { callError, callOrThrow } from "../../agent/procedures/calls.ts";
+import { gatherForChange, waitUntil } from "../../agent/procedures/gather.ts";
+import { becomesAsynchronous } from "../../agent/procedures/members.ts";
 import {
   type Condition,
   nodesAreGone,
   nodesAreIdle,
   nodesVote,
 } from "../../agent/shared/cluster/conditions.ts";
+import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
 import {
   type CommandLine,
   type OptionsOf,
@@ -21,17 +24,14 @@ import {
   parseNodes,
 } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, roundDeadlineMs, waitMs } from "../calls/connect.ts";
-import { gatherForChange, waitUntil } from "../calls/gather.ts";
-import { callError, callOrThrow, printReport } from "../calls/request.ts";
+import { printReport } from "../calls/request.ts";
 import { command, type Declaration } from "../command.ts";
+import { requireConfirmation } from "../confirm.ts";
 import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
 import { joinProgressPath, newConfigPath } from "../lookup.ts";
 import type { Cluster, CommandContext, Environment } from "../ports.ts";
-import { GtidProcedure } from "./enable_gtid.ts";
+import { enableGtids } from "./enable_gtid.ts";
 import { warnOfObjects } from "./objects.ts";
-import { quorumOf } from "../../raft/quorum.ts";
-import { requireConfirmation } from "../confirm.ts";
-import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
 
 /** The other membership commands have none of these. */
 type AddOptions = OptionsOf<typeof addOptions>;
@@ -136,7 +136,7 @@ async function runChange(
   const { nodes, dryRun = false } = options;
   const cluster = await openCluster(context);
   if (options.enableGtid) {
-    const stopped = await new GtidProcedure(cluster, options, context).run();
+    const stopped = await enableGtids(cluster, options, context);
     if (stopped !== null) return stopped;
   }
   const request = { ...options, deadlineMs: changeDeadlineMs(context) };
@@ -166,15 +166,6 @@ async function remindOfJoin(
   const progress = await env.readText(joinProgressPath(newConfigPath(context))).catch(() => "");
   if (progress) hosts.push(cluster.local);
   if (hosts.length > 0) env.report(`To finish the setup, repeat xenon join on ${hosts.join(", ")}`);
-}
-
-/** Whether commits would stop waiting for a replica if these members were removed. */
-export function becomesAsynchronous(
-  { voters, witness, quorum }: NodeStatus,
-  removed: readonly string[],
-): boolean {
-  const votes = removed.filter((id) => voters.includes(id) || id === witness).length;
-  return quorum.k > 0 && quorumOf(quorum.n - votes).k === 0;
 }
 
 /** Scripts are not asked, and get the agent's warning afterwards. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { decodeKeys } from "../../agent/base/schemas/released_keys.ts";
 import { errorResult } from "../../agent/base/schemas/calls.ts";
-import type * as v from "valibot";
 import type { failoverInventorySchema } from "../../agent/base/schemas/cluster.ts";
+import { decodeKeys, encodeKeys } from "../../agent/base/schemas/released_keys.ts";
+import { startServers } from "../../agent/procedures/failover/survivors.ts";
 import {
   createFakeCluster,
   type FakeNode,
@@ -12,8 +12,7 @@ import {
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import type { Cluster, Services } from "../ports.ts";
 import { run } from "../program.ts";
-import { startServers } from "./survivors.ts";
-import { encodeKeys } from "../../agent/base/schemas/released_keys.ts";
+import type * as v from "valibot";
 
 type FailoverInventory = v.InferOutput<typeof failoverInventorySchema>;
 
@@ -284,10 +283,11 @@ Deno.test("a server that is still starting is not evicted, unlike one that has e
       mysql: { ...mysql, state: "DEAD" },
       mysqld: { ...mysqld, running },
     });
-    return startServers(createFakeCluster({ [other]: { kind: "up", status } }), {
-      ask: () => Promise.resolve(decodeKeys({ ...lost, stopped: [other] })),
+    return startServers(() => Promise.resolve(decodeKeys({ ...lost, stopped: [other] })), {
+      cluster: createFakeCluster({ [other]: { kind: "up", status } }),
+      clock: createFakeEnvironment(),
       limitMs: 10_000,
-      env: createFakeEnvironment(),
+      notify: () => {},
     });
   };
   await assert.rejects(start("RUNNING"), /runs, but does not respond yet/);

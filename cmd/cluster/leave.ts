@@ -3,8 +3,8 @@
  * mistake. Only the agent's state is reset; the MySQL data is unchanged.
  */
 import { callEach } from "../../agent/base/schemas/calls.ts";
+import { valuesIn } from "../../agent/procedures/calls.ts";
 import { openLocalCluster, readDeadlineMs } from "../calls/connect.ts";
-import { valuesIn } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError, success } from "../exit.ts";

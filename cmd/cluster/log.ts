@@ -1,9 +1,9 @@
 /** `xenon cluster log`: recent log lines of all agents, merged by timestamp. */
 import { callPeer, type NodeResult } from "../../agent/base/schemas/calls.ts";
 import type { LogPage } from "../../agent/base/schemas/node.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import { outputOption, parseTime } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
 import { command } from "../command.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster, Environment } from "../ports.ts";

@@ -10,7 +10,7 @@ import {
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { outputOption, parseReason, parseSpan, parseTime, withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
-import { gatherForChange } from "../calls/gather.ts";
+import { gatherForChange } from "../../agent/procedures/gather.ts";
 import { command } from "../command.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 import type { Output } from "../output/formats.ts";

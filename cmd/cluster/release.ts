@@ -1,44 +1,27 @@
-/**
- * `xenon cluster release`: dissolves the cluster and leaves plain replication.
- *
- * 1. Failovers are paused on every member. Up to here a failure changes nothing.
- * 2. The agents leave the cluster, the primary's first. Each stores the plan.
- * 3. Only then semi-sync is relaxed, because an election would lose asynchronous commits.
- */
-import { callEach, type NodeResult } from "../../agent/base/schemas/calls.ts";
-import type {
-  ChangeReport,
-  Inspection,
-  ReleasePlan,
-  StepParams,
-} from "../../agent/base/schemas/release.ts";
-import type { Input, MethodCall, MethodName } from "../../agent/base/schemas/methods.ts";
-import { askLocal } from "../calls/gather.ts";
+/** `xenon cluster release`: dissolves the cluster and leaves plain replication. */
+import type { ReleasePlan } from "../../agent/base/schemas/release.ts";
+import { releaseCluster, type ReleaseResult } from "../../agent/procedures/release.ts";
+import type { CommandLine } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
-import { failuresIn, reportLines, valuesIn } from "../calls/request.ts";
-import { CommandError, type Outcome, success } from "../exit.ts";
-import type { Cluster, CommandContext } from "../ports.ts";
-import { quorumRefusal } from "../../raft/release.ts";
+import { reportLines } from "../calls/request.ts";
 import { command } from "../command.ts";
-import type { CommandLine, OptionsOf } from "../arguments.ts";
 import { requireConfirmation } from "../confirm.ts";
-
-type MemberInspection = Inspection & { readonly id: string };
-
-/** An interrupted release stays paused until an operator finishes it. */
-const pauseMs = 365 * 86_400_000;
-const pauseReason = 'a release has begun; repeat "xenon cluster release"';
-/** MySQL's limit for a user name, less the suffix. */
-const userCharactersMax = 26;
-const again = "correct that and repeat xenon cluster release; the primary stays writable meanwhile";
+import { success } from "../exit.ts";
+import type { CommandContext } from "../ports.ts";
 
 export const releaseCommand = command({
   name: "release",
   description: "Dissolve the cluster and leave plain replication with the same primary",
   examples: ["xenon cluster release --dry-run", "xenon cluster release"],
   options: releaseOptions,
-  run: async (context, options) =>
-    await new ReleaseRun(await openCluster(context), options, context).run(),
+  async run(context, { dryRun, force, yes }) {
+    const result = await releaseCluster({ dryRun, force, deadlineMs: changeDeadlineMs(context) }, {
+      cluster: await openCluster(context),
+      clock: context.env,
+      confirm: (plan) => yes ? Promise.resolve() : confirmRelease(context, plan),
+    });
+    return success(`${linesOf(result).join("\n").trimEnd()}\n`);
+  },
 });
 
 function releaseOptions(line: CommandLine) {
@@ -47,222 +30,42 @@ function releaseOptions(line: CommandLine) {
     .option("--force", "Finish an interrupted release without unreachable members", false);
 }
 
-type ReleaseOptions = OptionsOf<typeof releaseOptions>;
-
-class ReleaseRun {
-  readonly #cluster: Cluster;
-  readonly #options: ReleaseOptions;
-  readonly #context: CommandContext;
-  readonly #deadlineMs: number;
-
-  constructor(cluster: Cluster, options: ReleaseOptions, context: CommandContext) {
-    this.#cluster = cluster;
-    this.#options = options;
-    this.#context = context;
-    this.#deadlineMs = changeDeadlineMs(context);
-  }
-
-  async run(): Promise<Outcome> {
-    const { local } = this.#cluster;
-    const { pause } = await askLocal(this.#cluster, this.#deadlineMs);
-    const [own] = required(await this.#inspect([local]), "restart it with this version of xenon");
-    const members = own?.member?.members ?? own?.released?.plan.members;
-    if (members === undefined) return success(`${local} is not in a cluster: nothing to release\n`);
-    const replies = await this.#inspect(members);
-    const inspections = valuesIn(replies);
-    const begun = begunPlan(inspections, own?.member?.cluster ?? own?.released?.plan.cluster);
-    if (begun === null || !this.#options.force) {
-      const lost = begun === null ? "xenon cluster remove" : "--force";
-      required(replies, `start or upgrade that agent; if its host is lost, use ${lost}`);
-    }
-    if (inspections.every(({ released }) => released?.finished)) {
-      return success(`Cluster ${begun?.cluster} is already released: nothing was changed\n`);
-    }
-    const plan = begun ?? await this.#plan(inspections);
-    const skipped = failuresIn(replies);
-    if (skipped.length > 0) refuseMinority(inspections, plan);
-    if (this.#options.dryRun) {
-      const head = `Dry run, nothing was changed. The release would leave ${resultOf(plan)}.`;
-      return printed([head, "", ...reportLines(await this.#steps(inspections, plan))]);
-    }
-    if (begun === null) {
-      await this.#confirm(plan);
-      await this.#begin(plan, pause ?? null);
-    }
-    const ids = inspections.map(({ id }) => id);
-    required(await this.#callAll(ids, { method: "release.detach", params: { plan } }), again);
-    const reports = await this.#steps(inspections, plan);
-    required(await this.#callAll(ids, { method: "release.finish", params: { plan } }), again);
-    const result = ids.includes(plan.primary)
-      ? resultOf(plan)
-      : "its primary is lost and no server was changed; choose a new one with xenon cluster add";
-    const head = `Released cluster ${plan.cluster}: ${result}. The agents only observe.`;
-    const lost = skipped.map((failure) => `Not released, keep its agent stopped: ${failure}`);
-    return printed([head, ...lost, "", ...reportLines(reports)]);
-  }
-
-  async #plan(inspections: readonly MemberInspection[]): Promise<ReleasePlan> {
-    const leader = inspections.find(({ id, member }) => member?.leader === id);
-    if (leader === undefined || leader.member === null) {
-      throw new CommandError("Cannot release the cluster: it has no primary", {
-        next: "run xenon why; a release keeps the current primary, so there must be one",
-      });
-    }
-    const { id: primary, source, member: { cluster, term, members } } = leader;
-    refuseAny(blockers(inspections, { cluster, term, members, primary }));
-    const question = { method: "release.probe", params: { primary, source } } as const;
-    const servers = inspections.filter(({ witness }) => !witness);
-    const probes = required(
-      await this.#callAll(servers.map(({ id }) => id), question),
-      "start that server, or remove the node with xenon cluster remove",
-    );
-    refuseAny(probes.flatMap(({ id, blocker }) => blocker === null ? [] : `${id}: ${blocker}`));
-    const { user = "", semiSync } = probes.find(({ id }) => id === primary) ?? {};
-    const usable = probes.every(({ account }) => account === "usable");
-    const absent = probes.every(({ account }) => account === "absent");
-    const acknowledging = probes.filter((probe) =>
-      probe.id !== primary && probe.semiSync.acknowledges
-    );
-    const waitCount = semiSync?.waitCount ?? 0;
-    return {
-      ...{ cluster, term, members, primary, source },
-      // An operator's account with another password is never altered.
-      user: usable || absent ? user : `${user.slice(0, userCharactersMax)}_plain`,
-      createsAccount: !usable,
-      semiSync: waitCount > 0 && acknowledging.length >= waitCount,
-    };
-  }
-
-  async #confirm({ cluster, primary }: ReleasePlan): Promise<void> {
-    if (this.#options.yes) return;
-    await requireConfirmation(this.#context, {
-      question:
-        `Dissolve cluster ${cluster}? ${primary} stays the primary, without automatic failover`,
-      withoutTerminal: "continue",
-      next: "see the changes with --dry-run",
-    });
-  }
-
-  /** Pauses failovers and detaches the primary's agent. If that fails, the former pause is restored. */
-  async #begin(
-    plan: ReleasePlan,
-    before: { readonly number: number; readonly leftMs: number; readonly reason: string } | null,
-  ): Promise<void> {
-    const number = Math.max((before?.number ?? 0) + 1, Math.floor(this.#context.env.date()));
-    const setPause = (params: Input<"raft.pause">) =>
-      this.#callAll(plan.members, { method: "raft.pause", params });
-    try {
-      required(await setPause({ number, forMs: pauseMs, reason: pauseReason }), again);
-      refuseAny(blockers(required(await this.#inspect(plan.members), again), plan));
-      required(
-        await this.#callAll([plan.primary], { method: "release.detach", params: { plan } }),
-        again,
-      );
-    } catch (error) {
-      // Without an answer the primary may have left, and the others must not elect.
-      const [primary] = valuesIn(await this.#inspect([plan.primary]));
-      if (primary?.member) {
-        const { leftMs: forMs = 0, reason = "" } = before?.reason === pauseReason
-          ? {}
-          : before ?? {};
-        await setPause({ number: number + 1, forMs, reason });
-      }
-      throw error;
-    }
-  }
-
-  /** One replica at a time, so that the others acknowledge if the primary keeps semi-sync. */
-  async #steps(inspections: readonly MemberInspection[], plan: ReleasePlan) {
-    const servers = inspections.filter(({ witness }) => !witness).map(({ id }) => id);
-    const replicas = servers.filter((id) => id !== plan.primary);
-    const steps: (readonly [string, StepParams["step"]])[] = !servers.includes(plan.primary)
-      ? []
-      : [
-        [plan.primary, "primary"],
-        ...replicas.map((id) => [id, "replica"] as const),
-        [plan.primary, "cleanup"],
-      ];
-    const { dryRun } = this.#options;
-
-    const reports: (ChangeReport & { readonly id: string })[] = [];
-    for (const [id, step] of steps) {
-      const call = { method: "release.step", params: { plan, step, dryRun } } as const;
-      reports.push(...required(await this.#callAll([id], call), again));
-    }
-    return reports;
-  }
-
-  #inspect(ids: readonly string[]) {
-    return this.#callAll(ids, { method: "release.inspect", params: {} });
-  }
-
-  #callAll<M extends MethodName>(ids: readonly string[], call: MethodCall<M>) {
-    return callEach(this.#cluster, ids, { ...call, deadlineMs: this.#deadlineMs });
-  }
-}
-
-/** The plan of a release that was interrupted; null if none has begun, or the members have elected since. */
-function begunPlan(
-  inspections: readonly MemberInspection[],
-  cluster: string | undefined,
-): ReleasePlan | null {
-  const plan = inspections.find(({ released }) => released?.plan.cluster === cluster)?.released
-    ?.plan;
-  if (plan === undefined) return null;
-  const elected = inspections.some(({ member }) =>
-    member !== null && member.cluster === cluster && member.term > plan.term && member.leader !== ""
-  );
-  return elected ? null : plan;
-}
-
-function blockers(
-  inspections: readonly MemberInspection[],
-  plan: Pick<ReleasePlan, "cluster" | "term" | "members" | "primary">,
-): readonly string[] {
-  const unseen = plan.members.filter((id) =>
-    !inspections.some((inspection) => inspection.id === id)
-  );
-  return [
-    ...unseen.map((id) => `${id}: this node does not know it as a member yet`),
-    ...inspections.filter(({ id }) => plan.members.includes(id)).flatMap(({ id, member }) => {
-      if (member?.cluster !== plan.cluster) return `${id}: it is not in cluster ${plan.cluster}`;
-      if (member.blocker !== null) return `${id}: ${member.blocker}`;
-      const follows = member.term === plan.term && member.leader === plan.primary;
-      return follows ? [] : `${id}: it does not replicate from the primary ${plan.primary}`;
-    }),
-  ];
-}
-
-/** The agents check this too, but only after they have left the cluster. */
-function refuseMinority(inspections: readonly MemberInspection[], plan: ReleasePlan): void {
-  const record = inspections.find(({ released }) =>
-    released?.plan.cluster === plan.cluster && released.voters
-  )?.released;
-  const refusal = quorumRefusal(record ?? { plan }, inspections.map(({ id }) => id));
-  if (refusal === null) return;
-  throw new CommandError(`Cannot release the cluster: ${refusal}`, {
-    next: "start one more of those agents, then repeat the command",
+async function confirmRelease(
+  context: CommandContext,
+  { cluster, primary }: ReleasePlan,
+): Promise<void> {
+  await requireConfirmation(context, {
+    question:
+      `Dissolve cluster ${cluster}? ${primary} stays the primary, without automatic failover`,
+    withoutTerminal: "continue",
+    next: "see the changes with --dry-run",
   });
 }
 
-function required<T>(replies: readonly NodeResult<T>[], next: string) {
-  const failures = failuresIn(replies);
-  if (failures.length === 0) return valuesIn(replies);
-  throw new CommandError(`Cannot release the cluster: ${failures.join("; ")}`, { next });
-}
-
-function refuseAny(reasons: readonly string[]): void {
-  if (reasons.length === 0) return;
-  throw new CommandError(`Cannot release the cluster, nothing was changed: ${reasons.join("; ")}`, {
-    next: "run xenon why, or remove that node with xenon cluster remove",
-  });
+function linesOf(result: ReleaseResult): readonly string[] {
+  switch (result.kind) {
+    case "no_cluster":
+      return [`${result.node} is not in a cluster: nothing to release`];
+    case "already_released":
+      return [`Cluster ${result.cluster} is already released: nothing was changed`];
+    case "planned": {
+      const left = resultOf(result.plan);
+      const head = `Dry run, nothing was changed. The release would leave ${left}.`;
+      return [head, "", ...reportLines(result.reports)];
+    }
+    case "released": {
+      const { plan, reports, skipped } = result;
+      const left = result.isPrimaryLost
+        ? "its primary is lost and no server was changed; choose a new one with xenon cluster add"
+        : resultOf(plan);
+      const head = `Released cluster ${plan.cluster}: ${left}. The agents only observe.`;
+      const lost = skipped.map((failure) => `Not released, keep its agent stopped: ${failure}`);
+      return [head, ...lost, "", ...reportLines(reports)];
+    }
+  }
 }
 
 function resultOf({ primary, semiSync, user }: ReleasePlan): string {
   return `${semiSync ? "semi-sync" : "asynchronous"} replication from the primary ${primary}, ` +
     `with the account ${user} and the configured replication password`;
-}
-
-function printed(lines: readonly string[]): Outcome {
-  return success(`${lines.join("\n").trimEnd()}\n`);
 }

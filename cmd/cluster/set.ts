@@ -5,6 +5,8 @@
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { type AgentCall, callEach, callPeer, isError } from "../../agent/base/schemas/calls.ts";
 import type { MemberVariables } from "../../agent/base/schemas/settings.ts";
+import { callEachMember, failuresIn, valuesIn } from "../../agent/procedures/calls.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import { statusesOf } from "../../agent/shared/cluster/gather.ts";
 import {
   mergeVariables,
@@ -14,8 +16,6 @@ import {
 } from "../../mysql/sql/cluster_variables.ts";
 import { outputOption } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, queryDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
-import { callEachMember, failuresIn, valuesIn } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { CommandError } from "../exit.ts";
 import type { Output } from "../output/formats.ts";

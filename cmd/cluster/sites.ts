@@ -1,22 +1,23 @@
 /** `xenon cluster follow` and `promote`. The primary's agent does the work; see agent/features/sites/. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { featureRefusal } from "../../agent/base/schemas/features.ts";
-import { tokenPattern } from "../../agent/base/schemas/auth.ts";
-import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
-import { statusesOf } from "../../agent/shared/cluster/gather.ts";
 import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
+import { tokenPattern } from "../../agent/base/schemas/auth.ts";
+import { featureRefusal } from "../../agent/base/schemas/features.ts";
+import { askJobs, callOrThrow } from "../../agent/procedures/calls.ts";
+import { gatherWithLeader } from "../../agent/procedures/gather.ts";
+import { statusesOf } from "../../agent/shared/cluster/gather.ts";
+import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
 import { whyNoPassword } from "../../mysql/accounts/replication_account.ts";
 import { sslModes, verifiesServer } from "../../mysql/client/transport.ts";
 import { type CommandLine, type OptionsOf, outputOption, parseNode } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
-import { gatherWithLeader } from "../calls/gather.ts";
-import { callOrThrow, printReport } from "../calls/request.ts";
+import { printReport } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError, exitCodes } from "../exit.ts";
-import { askJobs, followJob } from "../jobs.ts";
-import type { Cluster, CommandContext, Environment } from "../ports.ts";
+import { followJob } from "../jobs.ts";
 import { isForPrograms } from "../output/formats.ts";
+import type { Cluster, CommandContext, Environment } from "../ports.ts";
 
 /** An agent ends every call after 30 s. */
 const callMs = 35_000;

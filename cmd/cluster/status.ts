@@ -1,12 +1,17 @@
 /** The read-only `cluster` commands: status, gtid, mysql, raft and xenon. */
 import { Option } from "@commander-js/extra-typings";
+import { encodeKeys, toReleased } from "../../agent/base/schemas/released_keys.ts";
+import { gather, waitUntil } from "../../agent/procedures/gather.ts";
+import { clientsReachPrimary, healthyAndCaughtUp } from "../../agent/shared/cluster/conditions.ts";
+import { zoneLines } from "../../agent/shared/cluster/explain.ts";
 import {
   type Gathered,
   type StatusResult,
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
-import { clientsReachPrimary, healthyAndCaughtUp } from "../../agent/shared/cluster/conditions.ts";
 import { statusWithConditions } from "../../agent/shared/cluster/member_problems.ts";
+import { zoneLosses } from "../../agent/shared/cluster/prediction.ts";
+import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
 import {
   joinLines,
   oneLine,
@@ -15,10 +20,7 @@ import {
 } from "../../agent/shared/cluster/text.ts";
 import { pauseOf, verdictMessage } from "../../agent/shared/cluster/verdict.ts";
 import { coldLines } from "../../agent/shared/cluster/warm.ts";
-import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
 import { verificationLines } from "../../agent/shared/verify/report.ts";
-import { zoneLines } from "../../agent/shared/cluster/explain.ts";
-import { zoneLosses } from "../../agent/shared/cluster/prediction.ts";
 import {
   type CommandLine,
   jsonArgument,
@@ -28,7 +30,6 @@ import {
   withOutput,
 } from "../arguments.ts";
 import { openCluster, readDeadlineMs, roundDeadlineMs, waitMs } from "../calls/connect.ts";
-import { gather, waitUntil } from "../calls/gather.ts";
 import { command } from "../command.ts";
 import { type Outcome, success, withFailure } from "../exit.ts";
 import type { Output } from "../output/formats.ts";
@@ -48,7 +49,6 @@ import {
   xenonColumns,
 } from "./node_tables.ts";
 import { askObserved, withObserved } from "./observed.ts";
-import { encodeKeys, toReleased } from "../../agent/base/schemas/released_keys.ts";
 
 const defaultWatchMs = 1_000;
 

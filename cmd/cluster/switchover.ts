@@ -1,6 +1,9 @@
 /** `xenon cluster switchover`: confirmation and output. The procedure is in agent/shared/cluster/switchover.ts. */
 import { Option } from "@commander-js/extra-typings";
 import type { SuccessorsAnswer } from "../../agent/base/schemas/cluster.ts";
+import { encodeKeys, toReleased } from "../../agent/base/schemas/released_keys.ts";
+import { callOrThrow } from "../../agent/procedures/calls.ts";
+import { gatherWithLeader } from "../../agent/procedures/gather.ts";
 import {
   askCandidates,
   askTarget,
@@ -14,8 +17,6 @@ import { measureTarget, warmTarget } from "../../agent/shared/cluster/warm.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { outputOption, parseNode, parseTime } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
-import { gatherWithLeader } from "../calls/gather.ts";
-import { callOrThrow } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError, exitCodes } from "../exit.ts";
@@ -23,7 +24,6 @@ import { renderSections } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
-import { encodeKeys, toReleased } from "../../agent/base/schemas/released_keys.ts";
 
 export const switchoverCommand = command({
   name: "switchover",

@@ -3,15 +3,18 @@ import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { callEach } from "../../agent/base/schemas/calls.ts";
 import { featureRefusal } from "../../agent/base/schemas/features.ts";
 import type { VerifyReport, VerifySummary } from "../../agent/base/schemas/verify.ts";
+import { askJobs, valuesIn } from "../../agent/procedures/calls.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import { createCluster } from "../../agent/shared/cluster/agents.ts";
+import type { Gathered } from "../../agent/shared/cluster/gather.ts";
+import { joinLines } from "../../agent/shared/cluster/text.ts";
+import { primaryOf } from "../../agent/shared/verify/members.ts";
+import { onlyCopyAdvice } from "../../agent/shared/verify/only_copy.ts";
 import {
   describeSummary,
   differenceLabels,
   summarizeReport,
 } from "../../agent/shared/verify/report.ts";
-import type { Gathered } from "../../agent/shared/cluster/gather.ts";
-import { onlyCopyAdvice } from "../../agent/shared/verify/only_copy.ts";
-import { primaryOf } from "../../agent/shared/verify/members.ts";
 import {
   type CommandLine,
   type OptionsOf,
@@ -20,15 +23,12 @@ import {
   parseSeconds,
 } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
-import { valuesIn } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
-import { askJobs, cancelJob, followJob, startJob } from "../jobs.ts";
+import { cancelJob, followJob, startJob } from "../jobs.ts";
 import { isForPrograms, type Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import { joinLines } from "../../agent/shared/cluster/text.ts";
 import { verifyObjects, withFindings } from "./objects.ts";
 
 const deadlineMs = 10_000;

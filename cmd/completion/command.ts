@@ -2,7 +2,7 @@
 import { Argument } from "@commander-js/extra-typings";
 import { parseTimeout } from "../arguments.ts";
 import { openCluster } from "../calls/connect.ts";
-import { askLocal } from "../calls/gather.ts";
+import { askLocal } from "../../agent/procedures/gather.ts";
 import { command, type Tree } from "../command.ts";
 import { type Outcome, success } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";

@@ -1,19 +1,22 @@
 /** `xenon config`, and its commands for local files: `check`, `show`, `convert` and `downgrade`. */
-import { countProblems, describeFinding, findingsOf } from "../../agent/base/config/findings.ts";
 import { readConfigText } from "../../agent/base/config/config.ts";
-import { displayName, findSetting } from "../../agent/base/config/config_schema.ts";
 import { downgradeValues } from "../../agent/base/config/config_edit.ts";
+import { withUnit } from "../../agent/base/config/config_key.ts";
+import { displayName, findSetting } from "../../agent/base/config/config_schema.ts";
 import {
   type EffectiveSetting,
   effectiveSettings,
 } from "../../agent/base/config/effective_settings.ts";
 import { hasReplacementCharacters } from "../../agent/base/config/file_text.ts";
-import { withUnit } from "../../agent/base/config/config_key.ts";
+import { countProblems, describeFinding, findingsOf } from "../../agent/base/config/findings.ts";
+import { parseLenientJson } from "../../agent/base/config/lenient_json.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { toReleased } from "../../agent/base/schemas/released_keys.ts";
+import { failuresIn, valuesIn } from "../../agent/procedures/calls.ts";
+import { gather } from "../../agent/procedures/gather.ts";
+import { plural } from "../../lib/text.ts";
 import { type CommandLine, withOutput } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
-import { failuresIn, valuesIn } from "../calls/request.ts";
 import { command, group } from "../command.ts";
 import { CommandError, success, withFailure } from "../exit.ts";
 import { findConfig, invalidConfigError, keepsHooks, readDetailedConfig } from "../lookup.ts";
@@ -22,11 +25,8 @@ import { render } from "../output/output.ts";
 import type { Cluster, Environment, FoundConfig, Services } from "../ports.ts";
 import { convertConfig } from "./convert.ts";
 import { haproxyCommand } from "./haproxy.ts";
-import { parseLenientJson } from "../../agent/base/config/lenient_json.ts";
 import { reloadCommand } from "./reload.ts";
 import { setCommand } from "./set.ts";
-import { toReleased } from "../../agent/base/schemas/released_keys.ts";
-import { plural } from "../../lib/text.ts";
 
 const check = command({
   name: "check",

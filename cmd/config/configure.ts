@@ -1,8 +1,8 @@
 /** Writes settings and secret files on several members. */
 import { callEach, type NodeResult } from "../../agent/base/schemas/calls.ts";
 import type { Input } from "../../agent/base/schemas/methods.ts";
+import { callEachMember, failuresIn, valuesIn } from "../../agent/procedures/calls.ts";
 import { changeDeadlineMs } from "../calls/connect.ts";
-import { callEachMember, failuresIn, valuesIn } from "../calls/request.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";

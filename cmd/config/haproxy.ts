@@ -2,13 +2,13 @@
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { createHash } from "node:crypto";
 import { formatEndpoint, isWildcard, parseEndpoint } from "../../agent/base/config/endpoint.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import type { Gathered } from "../../agent/shared/cluster/gather.ts";
+import { units } from "../../lib/units.ts";
 import { quantityBetween } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
 import { command } from "../command.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
-import { units } from "../../lib/units.ts";
 
 export interface HaproxyOptions {
   /** The addresses that HAProxy listens on, as `[HOST]:PORT`. */

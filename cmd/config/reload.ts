@@ -7,24 +7,25 @@ import {
 } from "../../agent/base/config/setting_changes.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
 import type { Reloaded } from "../../agent/base/schemas/node.ts";
+import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
+import { callError } from "../../agent/procedures/calls.ts";
+import { nodesOf } from "../../agent/procedures/gather.ts";
+import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import { joinLines } from "../../agent/shared/cluster/text.ts";
 import { outputOption, parseNodes } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
-import { nodesOf } from "../calls/gather.ts";
-import { callError } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { CommandError, withFailure } from "../exit.ts";
 import { invalidConfigError } from "../lookup.ts";
 import type { Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster } from "../ports.ts";
-import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
-import { joinLines } from "../../agent/shared/cluster/text.ts";
 
 interface NodeReload {
   readonly id: string;
   /** Null if the call failed. */
   readonly reloaded: Reloaded | null;
-  readonly failed: CommandError | null;
+  readonly failed: Refusal | null;
 }
 
 export const reloadCommand = command({
@@ -106,7 +107,7 @@ function linesOf({ path, findings, changes }: Reloaded): readonly string[] {
   ];
 }
 
-function failureOf(replies: readonly NodeReload[]): CommandError | null {
+function failureOf(replies: readonly NodeReload[]): Refusal | null {
   const failures = replies.flatMap(({ id, failed }) => failed === null ? [] : [{ id, failed }]);
   const [first] = failures;
   if (first === undefined || replies.length === 1) return first?.failed ?? null;

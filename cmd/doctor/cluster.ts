@@ -1,9 +1,11 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
 import { callEach, callPeer } from "../../agent/base/schemas/calls.ts";
 import { type Diagnostics, type Finding, passed } from "../../agent/base/schemas/checks.ts";
+import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
+import { valuesIn } from "../../agent/procedures/calls.ts";
+import { gatherAnywhere } from "../../agent/procedures/gather.ts";
 import { compareDiagnostics, isTiming, type Member } from "../../agent/shared/checks/members.ts";
 import { assessMember, assessWithAdvice } from "../../agent/shared/cluster/assessment.ts";
-import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
 import {
   type ClusterView,
   statusesOf,
@@ -12,14 +14,12 @@ import {
 } from "../../agent/shared/cluster/gather.ts";
 import { startFailures } from "../../agent/shared/cluster/member_problems.ts";
 import { compareObjects, findingsOfMembers } from "../../agent/shared/cluster/objects.ts";
-import { readDeadlineMs } from "../calls/connect.ts";
-import { gatherAnywhere } from "../calls/gather.ts";
-import type { Cluster, CommandContext } from "../ports.ts";
-import type { NodeFinding } from "./show.ts";
-import { valuesIn } from "../calls/request.ts";
-import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
 import { repositoryLines } from "../../agent/shared/cluster/text.ts";
+import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
+import { readDeadlineMs } from "../calls/connect.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import { allowForProxy } from "./proxy.ts";
+import type { NodeFinding } from "./show.ts";
 
 interface LocalHost extends CommandContext {
   /** Null if the configuration is invalid. */

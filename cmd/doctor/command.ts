@@ -2,31 +2,33 @@
  * Runs `xenon doctor`: checks this host (with or without an agent), applies `--fix`, and checks the
  * cluster.
  */
-import { agentPort, formatEndpoint, isLoopback } from "../../agent/base/config/endpoint.ts";
-import type { Config } from "../../agent/base/config/config_shape.ts";
 import {
   describeConfigMessage,
   parseConfig,
   readConfigText,
 } from "../../agent/base/config/config.ts";
+import type { Config } from "../../agent/base/config/config_shape.ts";
+import { agentPort, formatEndpoint, isLoopback } from "../../agent/base/config/endpoint.ts";
 import { findingsOf } from "../../agent/base/config/findings.ts";
-import { checkHost, diagnosticsOf } from "../../agent/shared/checks/host.ts";
+import { renderSettings, type TomlValue } from "../../agent/base/config/toml_text.ts";
 import { type Finding, passed } from "../../agent/base/schemas/checks.ts";
+import { observedFindings } from "../../agent/procedures/observed_findings.ts";
+import { checkHost, diagnosticsOf } from "../../agent/shared/checks/host.ts";
 import type { HostFacts } from "../../agent/shared/checks/host_facts.ts";
 import { lacksStopHook, stopHookPath } from "../../agent/shared/checks/stop_hook.ts";
+import { Refusal } from "../../agent/shared/cluster/agents.ts";
 import { ownFileText } from "../../mysql/server/option_files.ts";
 import { outputOption } from "../arguments.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";
-import { renderSettings, type TomlValue } from "../../agent/base/config/toml_text.ts";
 import { requireConfirmation } from "../confirm.ts";
-import { CommandError, exitCodes } from "../exit.ts";
+import { exitCodes } from "../exit.ts";
 import { lookForConfig } from "../lookup.ts";
 import { render } from "../output/output.ts";
 import type { CommandContext, Doctor, FoundConfig, Services, Setup } from "../ports.ts";
 import { checkCluster, type ClusterFindings, mergeServerFindings, noCluster } from "./cluster.ts";
 import { fixObjects } from "./objects.ts";
-import { isOutsideCluster, localStatus, observedFindings, observedSteps } from "./observed.ts";
+import { isOutsideCluster, localStatus, observedSteps } from "./observed.ts";
 import { allowForProxy, isUnbound } from "./proxy.ts";
 import { needsWork, shownFindings } from "./show.ts";
 
@@ -104,7 +106,7 @@ async function checkMembers(
     return await checkCluster(cluster, { ...context, diagnostics });
   } catch (error) {
     // The host is in no cluster yet, or its own findings report a bad configuration or secret.
-    if (error instanceof CommandError) return noCluster;
+    if (error instanceof Refusal) return noCluster;
     throw error;
   }
 }

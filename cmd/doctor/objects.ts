@@ -1,12 +1,12 @@
 /** The part of `xenon doctor --fix` that creates missing objects on the replicas. */
+import { gatherAnywhere } from "../../agent/procedures/gather.ts";
 import { describeObjects, manualRemedy } from "../../agent/shared/checks/objects.ts";
+import { Refusal } from "../../agent/shared/cluster/agents.ts";
 import { statusesOf } from "../../agent/shared/cluster/gather.ts";
 import { compareObjects, planCopies, runCopies } from "../../agent/shared/cluster/objects.ts";
 import { oneLine } from "../../agent/shared/cluster/text.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
-import { gatherAnywhere } from "../calls/gather.ts";
 import { requireConfirmation } from "../confirm.ts";
-import { CommandError } from "../exit.ts";
 import type { CommandContext, FoundConfig } from "../ports.ts";
 
 const compareMs = 300_000;
@@ -54,7 +54,7 @@ async function isConfirmed(context: CommandContext): Promise<boolean> {
     await requireConfirmation(context, { question, withoutTerminal: "refuse", next });
     return true;
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
+    if (!(error instanceof Refusal)) throw error;
     context.env.report(`No object was created. To create them, ${next}.`);
     return false;
   }
@@ -67,7 +67,7 @@ async function reachCluster(found: FoundConfig, context: CommandContext) {
     const { view, nodes } = await gatherAnywhere(cluster, readDeadlineMs(context));
     return view?.cluster ? { cluster, nodes } : null;
   } catch (error) {
-    if (error instanceof CommandError) return null;
+    if (error instanceof Refusal) return null;
     throw error;
   }
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type Finding, toJson } from "../../agent/base/schemas/checks.ts";
+import { observedFindings } from "../../agent/procedures/observed_findings.ts";
 import { fakeReplication } from "../../tests/fakes/replication.ts";
-import { observedFindings } from "./observed.ts";
 import { needsWork } from "./show.ts";
 
 function setting(about: string): Finding {

@@ -1,13 +1,13 @@
 /** Runs `xenon errant ...`, from any member. */
 import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { collectTopology } from "../../agent/shared/cluster/topology.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import { createCluster } from "../../agent/shared/cluster/agents.ts";
-import type { Gathered } from "../../agent/shared/cluster/gather.ts";
 import { hasWarning, servesClients } from "../../agent/shared/cluster/conditions.ts";
+import type { Gathered } from "../../agent/shared/cluster/gather.ts";
+import { collectTopology } from "../../agent/shared/cluster/topology.ts";
 import { outputOption, parseNode, parseNodes } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
 import { command, group } from "../command.ts";
 import { CommandError } from "../exit.ts";
 import { submitJob } from "../jobs.ts";

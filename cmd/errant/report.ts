@@ -1,11 +1,11 @@
 /** Reads the agents' reports of errant transactions, and formats them. */
-import { intersection, minus } from "../../agent/base/schemas/errant_record.ts";
 import type { Report as ErrantReport } from "../../agent/base/schemas/errant.ts";
+import { intersection, minus } from "../../agent/base/schemas/errant_record.ts";
 import type { MethodCall, MethodName, Result } from "../../agent/base/schemas/methods.ts";
+import { callOrThrow } from "../../agent/procedures/calls.ts";
 import { plural, truncate } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { hasControl } from "../../mysql/sql/quote.ts";
-import { callOrThrow } from "../calls/request.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster } from "../ports.ts";
 

@@ -1,10 +1,14 @@
 /** Runs `xenon init`: writes the configuration for this host. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
-import { fastElectionMsWithVip, standardTiming } from "../../agent/base/config/timing.ts";
 import { agentPort, formatEndpoint, isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
 import { type ListedAddress, sameAddress } from "../../agent/base/config/ip_address.ts";
+import { fastElectionMsWithVip, standardTiming } from "../../agent/base/config/timing.ts";
+import { renderSettings, type TomlValue } from "../../agent/base/config/toml_text.ts";
+import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import { joinLines } from "../../agent/shared/cluster/text.ts";
 import { messageOf } from "../../lib/text.ts";
+import { newPassword } from "../../mysql/accounts/new_password.ts";
 import {
   type CommandLine,
   integerBetween,
@@ -15,18 +19,15 @@ import {
   serverOptions,
 } from "../arguments.ts";
 import { command } from "../command.ts";
-import { renderSettings, type TomlValue } from "../../agent/base/config/toml_text.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
 import { newConfigPath, resolvePath } from "../lookup.ts";
+import type { Output } from "../output/formats.ts";
 import type { CommandContext, Environment, SecretSource, Setup } from "../ports.ts";
 import { planTls } from "../tls/certificates.ts";
 import { tolerateCarrierLoss } from "./carrier.ts";
 import { placeBeside } from "./private_files.ts";
 import { readRestored, restoredPath } from "./restored.ts";
 import { describeServer, loginError } from "./server.ts";
-import type { Output } from "../output/formats.ts";
-import { newPassword } from "../../mysql/accounts/new_password.ts";
-import { joinLines } from "../../agent/shared/cluster/text.ts";
 
 export const initCommand = command({
   name: "init",
@@ -266,7 +267,7 @@ async function prompt<Value>(
       return parse(await setup.ask(question));
     } catch (cause) {
       // Standard input was closed.
-      if (cause instanceof CommandError) throw cause;
+      if (cause instanceof Refusal) throw cause;
       const reason = messageOf(cause).replace(/\.$/, "");
       if (tries === answersMax) {
         throw new CommandError(`Too many invalid answers: ${reason}`, { next });

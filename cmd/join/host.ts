@@ -1,152 +1,166 @@
-/** Gets a configured host ready for a cluster: runs doctor's checks, sets up a new MySQL, and starts the agent. */
-import { checkHost } from "../../agent/shared/checks/host.ts";
-import { describe, type Finding, toJson } from "../../agent/base/schemas/checks.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import { featureRefusal } from "../../agent/base/schemas/features.ts";
-import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
+/** Connects the join procedure to this host, the terminal and the other commands. */
+import type { FoundConfig } from "../../agent/base/config/config.ts";
+import { displayName } from "../../agent/base/config/config_schema.ts";
 import type { Config } from "../../agent/base/config/config_shape.ts";
 import { readNodeReplication } from "../../agent/features/adoption/replication.ts";
-import { changeUnit, readUnit } from "../../mysql/server/server_service.ts";
+import { connectAsAgent } from "../../agent/features/server/database.ts";
+import type {
+  AgentLogin,
+  Host,
+  Joining,
+  JoinLimits,
+  JoinQuestion,
+  LocalSystem,
+  SharedSteps,
+} from "../../agent/procedures/join/ports.ts";
+import type { JoinProgress } from "../../agent/procedures/join/progress.ts";
+import type { Cluster } from "../../agent/shared/cluster/agents.ts";
+import { setUpAdministrator } from "../../mysql/accounts/local_setup.ts";
+import { changeDeadlineMs, waitMs, workDeadlineMs } from "../calls/connect.ts";
+import { applyChange, type ChangeVerb } from "../cluster/change.ts";
+import { requireConfirmation } from "../confirm.ts";
 import { applyFixes } from "../doctor/command.ts";
-import { observedFindings } from "../doctor/observed.ts";
 import { CommandError } from "../exit.ts";
-import { readRestored, restoredPath } from "../init/restored.ts";
-import { compare, parse } from "../../mysql/gtid.ts";
-import { findConfig, readConfig } from "../lookup.ts";
-import type { Cluster, CommandContext, CommonOptions, FoundConfig } from "../ports.ts";
-import { type Gathered, statusesOf } from "../../agent/shared/cluster/gather.ts";
-import { checkNewServer, needsRestart } from "./new_server.ts";
+import { followJob } from "../jobs.ts";
+import { findConfig, readConfig, readDetailedConfig } from "../lookup.ts";
+import type { CommandContext, CommonOptions } from "../ports.ts";
+import { joinObserver } from "./messages.ts";
+import type { JoinRequest } from "./options.ts";
+import { offerVariables } from "./variables.ts";
 
-export interface Host extends CommandContext {
+export interface HostContext extends CommandContext {
   readonly found: FoundConfig;
   readonly settings: Config;
   readonly cluster: Cluster;
 }
 
-/** An agent that does not respond within this time counts as down. */
-export function probeMs({ timeoutMs }: CommonOptions): number {
-  return timeoutMs ?? 10_000;
-}
+const defaultProbeMs = 10_000;
+const statementMs = 10_000;
 
-const agentUnit = { service: "xenon" };
-
-export async function openHost(context: CommandContext): Promise<Host> {
+export async function openHost(context: CommandContext): Promise<HostContext> {
   const found = await findConfig(context.env, context.config);
   const cluster = await context.services.openCluster(found);
   return { ...context, found, settings: readConfig(found), cluster };
 }
 
-/** A server without schemas, a source or replicas can be restarted without harm. */
-function isUnused(server: NodeReplication["server"]): boolean {
-  return server !== null && !server.hasData && server.channels.length + server.readers.length === 0;
+export function joinLimits(options: CommonOptions): JoinLimits {
+  return {
+    probeMs: options.timeoutMs ?? defaultProbeMs,
+    callMs: changeDeadlineMs(options),
+    startMs: waitMs(options),
+  };
 }
 
-export async function agentResponds(host: Host): Promise<boolean> {
-  const { cluster } = host;
-  const call = { method: "node.ping", params: {}, deadlineMs: probeMs(host) } as const;
-  return "ok" in await callPeer(cluster, cluster.local, call);
+export function hostPorts(context: HostContext): Host {
+  return {
+    ...joinObserver(context),
+    cluster: context.cluster,
+    clock: context.env,
+    limits: joinLimits(context),
+    system: localSystem(context),
+  };
 }
 
-export function requireUpgraded({ nodes }: Gathered): void {
-  const refusal = featureRefusal(statusesOf(nodes), "join");
-  if (refusal === null) return;
-  throw new CommandError(`Cannot add a host: ${refusal}`, { next: "see xenon version --all" });
+export function joinPorts(
+  context: HostContext,
+  request: JoinRequest,
+  progress: JoinProgress,
+): Joining {
+  const yes = request.yes === true;
+  return {
+    ...hostPorts(context),
+    request,
+    progress,
+    settings: readDetailedConfig(context.found),
+    login: agentLogin(context),
+    steps: sharedSteps(context, yes),
+    confirm: (question) => yes ? Promise.resolve() : confirm(context, question),
+  };
 }
 
-interface Preparation {
-  /** The operator has given up the server's data, so it may be restarted. */
-  readonly discardData?: boolean | undefined;
-  /** No client has written since a restore, so the server may be restarted. */
-  readonly isRestored?: boolean;
-  /** The `server_id`s of the other hosts. */
-  readonly takenIds?: readonly number[];
-  /** The current MySQL account is about to be replaced by that of the cluster. */
-  readonly replacesLogin?: boolean;
+function localSystem(context: HostContext): LocalSystem {
+  const { services, settings, found } = context;
+  return {
+    async readReplication() {
+      const { replication = readNodeReplication } = await services.openDoctor();
+      return await replication(settings);
+    },
+    readFacts: async () => await (await services.openDoctor()).readHost(settings),
+    checkFiles: () => services.checkFiles(found),
+    async applyFixes(facts, findings) {
+      const doctor = await services.openDoctor();
+      const checked = { facts, findings, configPath: found.path };
+      return await applyFixes(checked, { yes: true }, { ...context, doctor });
+    },
+    execute: async (sql) => await (await services.openDoctor()).execute(settings, sql),
+  };
 }
 
-/** Changes no server that is in use. Throws if doctor finds an error. */
-export async function prepareHost(host: Host, how: Preparation = {}): Promise<void> {
-  const { env, found, settings } = host;
-  const { takenIds = [] } = how;
-  const doctor = await host.services.openDoctor();
-  const node = await (doctor.replication ?? readNodeReplication)(settings);
-  const isNew = node.server !== null &&
-    (isUnused(node.server) || how.discardData === true || how.isRestored === true);
-  let facts = await doctor.readHost(settings);
-  const fixes = isNew ? checkNewServer(facts, takenIds) : [];
-  const checked = { facts, findings: lastForEach(fixes), configPath: found.path };
-  const isChanged = await applyFixes(checked, { yes: true }, { ...host, doctor });
-  if (facts.service !== null && needsRestart(facts, fixes)) {
-    env.report("Restarting MySQL with these settings");
-    await changeUnit({ service: facts.service }, ["restart"]);
-  }
-  if (isNew || isChanged) facts = await doctor.readHost(settings);
-  const findings = isNew
-    ? checkNewServer(facts, takenIds)
-    : observedFindings(checkHost(facts), node);
-  const files = await host.services.checkFiles(found);
-  const errors = [...files.problems];
-  const fixedLater = how.replacesLogin ? ["unit_starts", "password_expiry"] : ["unit_starts"];
-  let next = "correct them, and repeat the command";
-  for (const finding of findings.filter(({ name }) => !fixedLater.includes(name))) {
-    const { severity } = toJson(finding);
-    // Adoption decides which settings a running server may keep.
-    if (severity === "error" && (isNew || finding.name !== "setting")) {
-      errors.push(describe(finding));
-      if (finding.restart) next = "correct them, restart MySQL, and repeat the command";
-    } else if (["error", "warning"].includes(severity)) env.report(`Warning: ${describe(finding)}`);
-  }
-  for (const warning of files.warnings) env.report(`Warning: ${warning}`);
-  if (errors.length === 0) return;
-  throw new CommandError("This host is not ready, for the reasons above", {
-    details: errors.map((error) => `- ${error}`),
-    next,
+function agentLogin({ env, services, settings, found }: HostContext): AgentLogin {
+  return {
+    readPassword: (path) => env.readSecret({ kind: "file", path }, "mysql.passwd-file"),
+    async createAccount(user, password, text) {
+      await using connection = await connectAsAgent(settings, {});
+      const query = (sql: string) => connection.query(sql, { deadlineMs: statementMs });
+      await setUpAdministrator(query, user, password);
+      const trial = await connectAsAgent(readConfig({ ...found, text }), {});
+      await trial.close();
+    },
+    writeConfig: (text) => services.writePrivate(found.path, text, { replace: true }),
+  };
+}
+
+function sharedSteps(context: HostContext, yes: boolean): SharedSteps {
+  const { cluster, format } = context;
+  return {
+    changeMembers: (local, verb, nodes) =>
+      changeAndWait(context, { ...cluster, local }, verb, nodes),
+    async followJob(number) {
+      const deadlineMs = changeDeadlineMs(context);
+      await followJob(cluster, { number, context, deadlineMs, quiet: format !== undefined });
+    },
+    offerVariables: (joined) => offerVariables(context, { joined, yes }),
+  };
+}
+
+async function changeAndWait(
+  context: CommandContext,
+  through: Cluster,
+  verb: ChangeVerb,
+  nodes: readonly string[],
+): Promise<void> {
+  // A new replica may have to apply everything that was written during its copy.
+  const change = {
+    verb,
+    nodes,
+    wait: true,
+    replaced: verb === "remove",
+    limitMs: workDeadlineMs(context),
+  };
+  const { code, stdout, stderr } = await applyChange(through, change, context);
+  context.env.report(stdout.trimEnd());
+  if (code === 0) return;
+  throw new CommandError("This host has not finished joining", {
+    details: [stderr],
+    next: "repeat xenon join",
   });
 }
 
-/** A restored server is set up like a new one. The others can copy its data once it is writable. */
-export async function prepareFirstHost(host: Host): Promise<void> {
-  const { env, found, settings } = host;
-  const restored = await readRestored(env, found.path);
-  if (restored === null) return await prepareHost(host);
-  const { server } = await readNodeReplication(settings);
-  const isRestored = server !== null && server.channels.length + server.readers.length === 0 &&
-    compare(parse(server.gtidExecuted), parse(restored.gtids)) === "equal" && server.readOnly;
-  await prepareHost(host, { isRestored });
-  if (isRestored) {
-    const doctor = await host.services.openDoctor();
-    await doctor.execute(settings, [
-      "/*!80011 RESET PERSIST IF EXISTS super_read_only */",
-      "SET GLOBAL read_only = OFF",
-    ]);
-    env.report(
-      "The restored server accepts writes. They are archived once the cluster has started",
-    );
-  }
-  await Deno.remove(restoredPath(found.path));
-}
-
-/** One automatic fix for each variable. */
-function lastForEach(findings: readonly Finding[]): readonly Finding[] {
-  return [
-    ...new Map(
-      findings.filter((finding) => finding.autoFix).map((finding) => [finding.about, finding]),
-    ).values(),
-  ];
-}
-
-/** Starts the agent, now and at every boot. Returns whether that changed anything. */
-export async function enableAgent(host: Host): Promise<boolean> {
-  const unit = await readUnit(agentUnit).catch(() => null);
-  // An agent that runs outside the unit was started in another way, which is the operator's choice.
-  if (unit?.active === "active" ? unit.enabled : await agentResponds(host)) return false;
-  await changeUnit(agentUnit, ["enable", "--now"]).catch((cause) => {
-    throw new CommandError("Cannot start the agent", {
-      cause,
-      next:
-        "read journalctl -u xenon, or start xenon agent without systemd; then repeat the command",
+function confirm(context: HostContext, question: JoinQuestion): Promise<void> {
+  if (question.kind === "adopt") {
+    return requireConfirmation(context, {
+      question: "Adopt these servers?",
+      withoutTerminal: "refuse",
+      declined: "the agents only observe",
+      next: "to adopt the servers, run xenon join --yes",
     });
+  }
+  const { path } = context.found;
+  const names = question.keys.map(displayName).join(", ");
+  return requireConfirmation(context, {
+    question: `${path} has the cluster's ${names}. May the agent run that on this host?`,
+    withoutTerminal: "refuse",
+    declined: `the agent would run the cluster's ${names}`,
+    next: `review ${path}, install the programs that it names, and run xenon join --yes`,
   });
-  host.env.report("Started the agent, and enabled it at boot");
-  return true;
 }

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
+import { prepareHost } from "../../agent/procedures/join/host.ts";
+import { checkNewServer, needsRestart } from "../../agent/procedures/join/new_server.ts";
 import type { HostFacts, OptionFiles } from "../../agent/shared/checks/host_facts.ts";
+import { Refusal } from "../../agent/shared/cluster/agents.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { hostWith, loginWith, placeWith, serverWith } from "../../tests/fakes/host_facts.ts";
 import { fakeReplication } from "../../tests/fakes/replication.ts";
-import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";
-import { type Host, prepareHost } from "./host.ts";
-import { checkNewServer, needsRestart } from "./new_server.ts";
+import { type HostContext, hostPorts } from "./host.ts";
 
 /** Returns all that `prepareHost` prints on a fake host, including its error. */
 async function prepare(facts: HostFacts, { hasData = false, takenIds = [] as number[] } = {}) {
@@ -29,9 +30,9 @@ async function prepare(facts: HostFacts, { hasData = false, takenIds = [] as num
       openDoctor: () => Promise.resolve(doctor),
       checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
     },
-  } as unknown as Host;
-  await prepareHost(host, { takenIds }).catch((error) => {
-    if (!(error instanceof CommandError)) throw error;
+  } as unknown as HostContext;
+  await prepareHost(hostPorts(host), { takenIds }).catch((error) => {
+    if (!(error instanceof Refusal)) throw error;
     lines.push(...error.details, error.message);
   });
   return lines.join("\n");

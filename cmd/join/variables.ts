@@ -1,8 +1,8 @@
 /** The last step of `xenon join`: offers the primary's values of the variables that change results. */
+import { Refusal } from "../../agent/shared/cluster/agents.ts";
 import { formatVariables, resultVariables } from "../../mysql/sql/cluster_variables.ts";
 import { readClusterVariables, setVariables } from "../cluster/set.ts";
 import { requireConfirmation } from "../confirm.ts";
-import { CommandError } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";
 
 /** Returns whether it changed anything. `yes` covers only the hosts that have just joined. */
@@ -38,7 +38,7 @@ export async function offerVariables(
     return true;
   } catch (error) {
     // The host is a member in any case, and its status keeps warning.
-    if (!(error instanceof CommandError)) throw error;
+    if (!(error instanceof Refusal)) throw error;
     context.env.report(`Warning: ${warning}`);
     return false;
   }

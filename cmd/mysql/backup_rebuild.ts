@@ -1,14 +1,15 @@
 /** The commands of `xenon mysql` that copy data. They run as jobs of the agent, and survive a lost terminal. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import { askJobs } from "../../agent/procedures/calls.ts";
+import { askLocal } from "../../agent/procedures/gather.ts";
 import { findExtraObjects } from "../../agent/shared/cluster/objects.ts";
 import { copyChoices } from "../../backup/physical/copy_method.ts";
 import { parseNode } from "../arguments.ts";
 import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
-import { askLocal } from "../calls/gather.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
-import { askJobs, cancelJob, submitJob } from "../jobs.ts";
+import { cancelJob, submitJob } from "../jobs.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 
 export const copyCommands = [

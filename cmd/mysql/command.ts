@@ -1,18 +1,18 @@
 /** `xenon mysql`, and its read-only commands. */
 import { readersWarning } from "../../agent/base/schemas/node.ts";
+import { encodeKeys } from "../../agent/base/schemas/released_keys.ts";
+import { callOrThrow } from "../../agent/procedures/calls.ts";
+import { askLocal } from "../../agent/procedures/gather.ts";
 import { withOutput } from "../arguments.ts";
 import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
-import { askLocal } from "../calls/gather.ts";
-import { callOrThrow } from "../calls/request.ts";
 import { mysqlStatusJson } from "../cluster/node_tables.ts";
 import { command, group, section } from "../command.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster } from "../ports.ts";
 import { copyCommands } from "./backup_rebuild.ts";
+import { rotateCommand } from "./rotate.ts";
 import { serverCommands } from "./server.ts";
 import { userCommands } from "./users.ts";
-import { rotateCommand } from "./rotate.ts";
-import { encodeKeys } from "../../agent/base/schemas/released_keys.ts";
 
 export const mysqlCommand = group({
   name: "mysql",

@@ -3,14 +3,14 @@ import { Argument } from "@commander-js/extra-typings";
 import { featureRefusal } from "../../agent/base/schemas/features.ts";
 import type { Input } from "../../agent/base/schemas/methods.ts";
 import { rotatedAccounts } from "../../agent/base/schemas/settings.ts";
+import { callEachMember, failuresIn } from "../../agent/procedures/calls.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import { primaryServesClients } from "../../agent/shared/cluster/conditions.ts";
 import { statusesOf } from "../../agent/shared/cluster/gather.ts";
+import { newPassword } from "../../mysql/accounts/new_password.ts";
 import { changeDeadlineMs, openCluster, queryDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
-import { callEachMember, failuresIn } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { CommandError, success } from "../exit.ts";
-import { newPassword } from "../../mysql/accounts/new_password.ts";
 
 export const rotateCommand = command({
   name: "rotate",

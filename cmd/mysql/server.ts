@@ -2,9 +2,10 @@
 import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 import type { Input, Result } from "../../agent/base/schemas/methods.ts";
 import { restartKinds } from "../../agent/base/schemas/restart.ts";
+import { callError, callOrThrow } from "../../agent/procedures/calls.ts";
 import { type CommandLine, integerBetween, parseReason, spanUpTo } from "../arguments.ts";
 import { openCluster } from "../calls/connect.ts";
-import { callError, callOrThrow, printReport, requestChange, setSwitch } from "../calls/request.ts";
+import { printReport, requestChange, setSwitch } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { submitJob } from "../jobs.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { type CallResult, errorResult, type RpcRequest } from "../../agent/base/schemas/calls.ts";
+import { Refusal } from "../../agent/shared/cluster/agents.ts";
 import { contextOf, runLine } from "../../tests/fakes/commands.ts";
-import { CommandError, exitCodes } from "../exit.ts";
+import { exitCodes } from "../exit.ts";
 import type { Cluster } from "../ports.ts";
 import { startOrStopServer } from "./server.ts";
 
@@ -53,7 +54,7 @@ Deno.test("a start that fails shows the error log's lines above the reason", asy
     page("failed", "mysqld ended; the last lines are:\n[ERROR] a\n[ERROR] b"),
   );
   await assert.rejects(startOrStopServer(contextOf(cluster), "start", {}), (error) => {
-    assert.ok(error instanceof CommandError);
+    assert.ok(error instanceof Refusal);
     assert.equal(
       error.message,
       "Cannot start mysqld: mysqld ended; the last lines are shown above",

@@ -10,7 +10,7 @@ import {
 import { nameRule } from "../../backup/restore/table_names.ts";
 import type { Backup } from "../../backup/repository/catalog.ts";
 import { openLocalCluster, queryDeadlineMs, readDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import type { CommandContext } from "../ports.ts";
 import type { RestoreOptions } from "./options.ts";
 

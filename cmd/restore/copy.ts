@@ -1,24 +1,24 @@
 /** Runs `xenon restore --copy`. The agent's MySQL account may be local, so it uses a temporary one. */
+import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import { callOrThrow } from "../../agent/procedures/calls.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import { statusesOf } from "../../agent/shared/cluster/gather.ts";
-import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
-import { temporaryName } from "../../backup/table_import/plan.ts";
-import { importTables } from "../../backup/table_import/import_tables.ts";
 import { clientFileOf, connectToRestored } from "../../backup/restore/replay_server.ts";
 import { lockRestoreDirectory, readState, workName } from "../../backup/restore/restore_state.ts";
+import { importTables } from "../../backup/table_import/import_tables.ts";
+import { temporaryName } from "../../backup/table_import/plan.ts";
 import { messageOf, quoteShell } from "../../lib/text.ts";
+import { newPassword } from "../../mysql/accounts/new_password.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { quoteAccount } from "../../mysql/sql/quote.ts";
 import { TableReader } from "../../mysql/verify/table_reader.ts";
 import { changeDeadlineMs, openLocalCluster, queryDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
-import { callOrThrow } from "../calls/request.ts";
 import { CommandError } from "../exit.ts";
 import { findConfig, readConfig } from "../lookup.ts";
 import type { Cluster, CommandContext, Screen } from "../ports.ts";
 import type { RestoreOptions } from "./options.ts";
-import { newPassword } from "../../mysql/accounts/new_password.ts";
 
 interface Copying extends CommandContext {
   /** Of a finished restore. */

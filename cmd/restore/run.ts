@@ -1,19 +1,24 @@
 /** Runs `xenon restore` in this process. Only `--copy` needs an agent or changes a member. */
 import { resolve } from "node:path";
 import { type Config, workDirectoryOf } from "../../agent/base/config/config_shape.ts";
-import { advance, type Meter, shown } from "../../agent/shared/backup/job_meter.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
 import { temporaryServerMemoryBytes } from "../../agent/features/backup/worker_tasks.ts";
 import { readServerLocation } from "../../agent/features/server/server.ts";
+import { advance, type Meter, shown } from "../../agent/shared/backup/job_meter.ts";
+import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import { withoutControls } from "../../agent/shared/cluster/text.ts";
+import { realDirectories } from "../../backup/files/real_directories.ts";
+import { DamagedPages } from "../../backup/physical/copy_method.ts";
+import { DamagedObject } from "../../backup/repository/records.ts";
+import { Repository } from "../../backup/repository/repository.ts";
+import type { RepositorySettings } from "../../backup/repository/settings.ts";
 import {
   type Plan,
   type PlanRequest,
   planRestore,
   type ShownTransaction,
 } from "../../backup/restore/plan.ts";
-import { DamagedPages } from "../../backup/physical/copy_method.ts";
 import { ReplayFailure } from "../../backup/restore/replay.ts";
-import { readState, removeRestore, workName } from "../../backup/restore/restore_state.ts";
-import { realDirectories } from "../../backup/files/real_directories.ts";
 import {
   checkHost,
   describeRequest,
@@ -21,30 +26,26 @@ import {
   type RestoreHost,
   resumable,
 } from "../../backup/restore/restore_checks.ts";
+import { readState, removeRestore, workName } from "../../backup/restore/restore_state.ts";
 import { type RestoreReporter, runRestore } from "../../backup/restore/run_restore.ts";
-import { DamagedObject } from "../../backup/repository/records.ts";
-import { Repository } from "../../backup/repository/repository.ts";
-import type { RepositorySettings } from "../../backup/repository/settings.ts";
+import { formatTime, type Target } from "../../backup/restore/target.ts";
 import { messageOf, plural, quoteShell } from "../../lib/text.ts";
 import { emptySet, formatLine, parse } from "../../mysql/gtid.ts";
 import { readStartVariables } from "../../mysql/server/server_location.ts";
-import { readRestored } from "../init/restored.ts";
-import { newConfigPath, optionalConfig } from "../lookup.ts";
 import { settingsFor } from "../backup/repository_options.ts";
 import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
 import { CommandError, type Outcome, printLines, success } from "../exit.ts";
+import { readRestored } from "../init/restored.ts";
 import { formatBytes, progressLine } from "../jobs.ts";
+import { newConfigPath, optionalConfig } from "../lookup.ts";
 import type { CommandContext, Environment, Screen } from "../ports.ts";
+import { onSignals, stopSignals } from "../real/terminal.ts";
 import { resolveWhen } from "../when.ts";
 import { checkCopy } from "./check_copy.ts";
 import { copyToPrimary } from "./copy.ts";
-import { prepareInit } from "./prepare_init.ts";
 import type { RestoreOptions } from "./options.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import { formatTime, type Target } from "../../backup/restore/target.ts";
-import { withoutControls } from "../../agent/shared/cluster/text.ts";
-import { onSignals, stopSignals } from "../real/terminal.ts";
+import { prepareInit } from "./prepare_init.ts";
 
 const defaultWorkDirectory = "/var/lib/xenon-work";
 /** The leader learns of a commit by polling. */
@@ -144,8 +145,8 @@ async function dryRun(
 }
 
 /** The error of a check that precedes the download. */
-function refusal(error: unknown): CommandError {
-  if (error instanceof CommandError) return error;
+function refusal(error: unknown): Refusal {
+  if (error instanceof Refusal) return error;
   return new CommandError(messageOf(error), { next: "correct that, and repeat the command" });
 }
 
@@ -190,7 +191,7 @@ async function restoreInto(
     });
   } catch (error) {
     // Those of `checkCopy` have their own advice.
-    if (error instanceof CommandError) throw error;
+    if (error instanceof Refusal) throw error;
     const state = await readState(`${directory}/${workName}`).catch(() => null);
     const next = adviceAfter(error, directory, state?.phase === "replaying" ? state.request : null);
     throw new CommandError(messageOf(signal.aborted ? signal.reason : error), { next });

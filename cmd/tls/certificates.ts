@@ -1,12 +1,12 @@
 /** Writes the CA and the certificates, for `xenon tls` and `xenon init`. */
 import { tlsFileNames } from "../../agent/base/schemas/tls.ts";
+import { callEachMember } from "../../agent/procedures/calls.ts";
+import { gather } from "../../agent/procedures/gather.ts";
 import { messageOf } from "../../lib/text.ts";
-import { CommandError } from "../exit.ts";
-import type { CommandContext, Setup } from "../ports.ts";
 import { changeDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../calls/gather.ts";
-import { callEachMember } from "../calls/request.ts";
+import { CommandError } from "../exit.ts";
 import { findConfig } from "../lookup.ts";
+import type { CommandContext, Setup } from "../ports.ts";
 
 export const AUTHORITY_DAYS = 3_650;
 

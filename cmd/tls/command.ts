@@ -3,10 +3,11 @@ import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
 import { callEach } from "../../agent/base/schemas/calls.ts";
 import { TLS_DIRECTORY, type TlsMode } from "../../agent/base/schemas/tls.ts";
+import { callEachMember } from "../../agent/procedures/calls.ts";
+import { nodesOf } from "../../agent/procedures/gather.ts";
+import { units } from "../../lib/units.ts";
 import { quantityBetween, withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
-import { nodesOf } from "../calls/gather.ts";
-import { callEachMember } from "../calls/request.ts";
 import { command, group } from "../command.ts";
 import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
 import { render } from "../output/output.ts";
@@ -18,7 +19,6 @@ import {
   writeAuthority,
   writeCertificate,
 } from "./certificates.ts";
-import { units } from "../../lib/units.ts";
 
 const days = quantityBetween(1, 36_500, units.days);
 

@@ -1,7 +1,5 @@
 import assert from "node:assert/strict";
-import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
-import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
-import { createFakeScreen } from "../../tests/fakes/screen.ts";
+import type { NodeReplication } from "../../base/schemas/replication.ts";
 import { copyData, needsCopy } from "./data.ts";
 
 const [theirs, ours] = ["1", "2"].map((digit) => `${digit.repeat(8)}-0000-0000-0000-000000000000`);
@@ -49,8 +47,8 @@ Deno.test("a copy that starts in the second of its request counts, also for a re
     if (method === "jobs.submit") jobs.push(job);
     return Promise.resolve({ ok: { number: 1, jobs, job, from: 0, lines: [] } });
   };
-  const services = { openScreen: () => Promise.resolve(createFakeScreen()) };
-  const host = { cluster: { local: "a:1", call }, env: createFakeEnvironment(), services };
+  const steps = { followJob: () => Promise.resolve() };
+  const host = { cluster: { local: "a:1", call }, limits: { callMs: 1_000 }, steps };
   const members = { nodes: [], view: { id: "b:1" } };
   const copy = { after: Date.parse(startedAt) + 500, force: false };
   await copyData(host as never, members as never, copy);

@@ -1,6 +1,9 @@
-/** Collects the cluster's status for a command, once or until a condition holds (`--wait`). */
-import { isUnreachable } from "../../agent/base/schemas/calls.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+/** Collects the cluster's status, once or until a condition holds. */
+import { pollUntil } from "../../lib/clock.ts";
+import { isUnreachable } from "../base/schemas/calls.ts";
+import type { NodeStatus } from "../base/schemas/status.ts";
+import { type Cluster, Refusal } from "../shared/cluster/agents.ts";
+import type { Condition } from "../shared/cluster/conditions.ts";
 import {
   askStatus,
   type ClusterView,
@@ -9,13 +12,12 @@ import {
   type MissingNode,
   newestOf,
   roundDeadlineMs,
-} from "../../agent/shared/cluster/gather.ts";
-import type { Condition } from "../../agent/shared/cluster/conditions.ts";
-import { CommandError } from "../exit.ts";
-import type { Cluster, Environment } from "../ports.ts";
-import { busyHostMs } from "./connect.ts";
-import { callError } from "./request.ts";
-import { pollUntil } from "../../lib/clock.ts";
+} from "../shared/cluster/gather.ts";
+import { callError } from "./calls.ts";
+import type { ProcedureClock } from "./ports.ts";
+
+/** On an overloaded host, the command itself can need seconds for its TLS handshake. */
+export const busyHostMs = 5_000;
 
 /**
  * If no member responds within the default deadline, not even the local one, this host may be
@@ -88,7 +90,7 @@ export async function askLocal(cluster: Cluster, deadlineMs: number): Promise<No
   throw missingLocal(cluster.local, local);
 }
 
-function missingLocal(endpoint: string, local: MissingNode | undefined): CommandError {
+function missingLocal(endpoint: string, local: MissingNode | undefined): Refusal {
   return callError(endpoint, local?.failed ?? { kind: "unreachable", message: "" });
 }
 
@@ -105,7 +107,7 @@ export interface Wait {
 /** The last status and, after a timeout, the error. */
 export interface Waited {
   readonly gathered: Gathered | null;
-  readonly failed: CommandError | null;
+  readonly failed: Refusal | null;
   readonly tookMs: number;
 }
 
@@ -117,14 +119,14 @@ const deadlineMsMin = 100;
 export async function waitUntil(
   cluster: Cluster,
   { condition, wanted, limitMs, deadlineMs }: Wait,
-  env: Pick<Environment, "now" | "sleep">,
+  clock: Pick<ProcedureClock, "now" | "sleep">,
 ): Promise<Waited> {
-  const startedAt = env.now();
+  const startedAt = clock.now();
   let gathered: Gathered | null = null;
   let missing: string | null = null;
   // No round begins after the limit.
   const holds = await pollUntil(
-    env,
+    clock,
     { everyMs: pauseMs, limitMs: limitMs - pauseMs },
     async (waitedMs) => {
       const roundMs = Math.max(deadlineMsMin, Math.min(deadlineMs, limitMs - waitedMs));
@@ -136,15 +138,15 @@ export async function waitUntil(
       return missing === null;
     },
   );
-  const tookMs = env.now() - startedAt;
+  const tookMs = clock.now() - startedAt;
   if (holds) return { gathered, failed: null, tookMs };
   const seconds = Math.round(limitMs / 100) / 10;
   const message = `Timed out after ${seconds} s waiting for ${wanted}: ${missing}`;
   const next = "run xenon why, or wait longer with --timeout SECONDS";
-  return { gathered, failed: new CommandError(message, { next }), tookMs };
+  return { gathered, failed: new Refusal(message, { next }), tookMs };
 }
 
 function reasonOf(error: unknown): string {
-  if (error instanceof CommandError) return error.message;
+  if (error instanceof Refusal) return error.message;
   throw error;
 }

@@ -1,21 +1,19 @@
 /** Decides whether a joining server keeps its data or gets a copy, and runs that copy. */
-import { callEach } from "../../agent/base/schemas/calls.ts";
-import { encodeSubmitParams } from "../../agent/base/schemas/jobs.ts";
-import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
-import { candidateOf } from "../../agent/shared/cluster/donor_candidate.ts";
-import type { Gathered } from "../../agent/shared/cluster/gather.ts";
-import { topologyOf } from "../../agent/shared/cluster/topology.ts";
-import { chooseDonor } from "../../backup/physical/donor.ts";
-import { contains, parse } from "../../mysql/gtid.ts";
-import { changeDeadlineMs } from "../calls/connect.ts";
-import { valuesIn } from "../calls/request.ts";
-import { CommandError } from "../exit.ts";
-import { askJobs, followJob } from "../jobs.ts";
-import type { Host } from "./host.ts";
+import { chooseDonor } from "../../../backup/physical/donor.ts";
+import { contains, parse } from "../../../mysql/gtid.ts";
+import { callEach } from "../../base/schemas/calls.ts";
+import { encodeSubmitParams } from "../../base/schemas/jobs.ts";
+import type { NodeReplication } from "../../base/schemas/replication.ts";
+import { Refusal } from "../../shared/cluster/agents.ts";
+import { candidateOf } from "../../shared/cluster/donor_candidate.ts";
+import type { Gathered } from "../../shared/cluster/gather.ts";
+import { topologyOf } from "../../shared/cluster/topology.ts";
+import { askJobs, valuesIn } from "../calls.ts";
+import type { Host, Joining } from "./ports.ts";
 
 /** Omits the nodes that do not respond. */
 export async function readServers(host: Host, ids: readonly string[]) {
-  const deadlineMs = changeDeadlineMs(host);
+  const deadlineMs = host.limits.callMs;
   const call = { method: "node.replication", params: {}, deadlineMs } as const;
   return valuesIn(await callEach(host.cluster, ids, call));
 }
@@ -29,13 +27,13 @@ export function needsCopy(own: NodeReplication, source: NodeReplication, discard
   const { server } = own;
   if (server === null) return false;
   if (discard && server.readers.length > 0) {
-    throw new CommandError("Cannot discard the data of this server, because it has replicas", {
+    throw new Refusal("Cannot discard the data of this server, because it has replicas", {
       next: "check that this is the right host; to keep the data, omit --discard-data",
     });
   }
   if (discard || isEmptyServer(own) && !isEmptyServer(source)) {
     if (source.server?.gtidMode === "ON") return true;
-    throw new CommandError(
+    throw new Refusal(
       `${source.id} does not use GTIDs, so a copy would miss its later writes`,
       {
         next:
@@ -50,19 +48,23 @@ export function needsCopy(own: NodeReplication, source: NodeReplication, discard
   const known = contains(parse(source.server?.gtidExecuted ?? ""), parse(server.gtidExecuted));
   if (known && server.gtidExecuted !== "") return false;
   const what = server.hasData ? "data" : `transactions (${server.gtidExecuted})`;
-  throw new CommandError(`MySQL on this host has ${what} that did not come from ${source.id}`, {
+  throw new Refusal(`MySQL on this host has ${what} that did not come from ${source.id}`, {
     next: "the data is unchanged; to replace it, run xenon join --discard-data",
   });
 }
 
 /** Starts a rebuild, or follows the one that an interrupted command has started. */
-export async function copyData(host: Host, members: Gathered, { after, force }: {
-  /** A rebuild that started after this time belongs to this join. */
-  readonly after: number;
-  readonly force: boolean;
-}) {
-  const { cluster, format } = host;
-  const deadlineMs = changeDeadlineMs(host);
+export async function copyData(
+  host: Pick<Joining, "cluster" | "limits" | "steps">,
+  members: Gathered,
+  { after, force }: {
+    /** A rebuild that started after this time belongs to this join. */
+    readonly after: number;
+    readonly force: boolean;
+  },
+) {
+  const { cluster, steps } = host;
+  const deadlineMs = host.limits.callMs;
   // A job's start time has whole seconds.
   const since = after - after % 1_000;
   const list = async () =>
@@ -76,11 +78,11 @@ export async function copyData(host: Host, members: Gathered, { after, force }: 
   const { number } = earlier?.state === "running"
     ? earlier
     : await askJobs(cluster, { method: "jobs.submit", params, deadlineMs });
-  await followJob(cluster, { number, context: host, deadlineMs, quiet: format !== undefined });
+  await steps.followJob(number);
   const job = (await list()).find((candidate) => candidate.number === number);
   if (job?.state === "done") return;
   const state = job?.state === "running" ? "is still running" : `failed: ${job?.message}`;
-  throw new CommandError(`This host has not joined yet, because the copy of the data ${state}`, {
+  throw new Refusal(`This host has not joined yet, because the copy of the data ${state}`, {
     next: `see xenon jobs follow ${number}, and repeat xenon join`,
   });
 }

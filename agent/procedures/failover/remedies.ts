@@ -1,10 +1,11 @@
 /** What ends the outage when `cluster failover` is refused. */
-import type { FailoverInventory } from "../../agent/base/schemas/cluster.ts";
-import { assessMember } from "../../agent/shared/cluster/assessment.ts";
-import { canStand, isCrashing, mayAcceptWrites } from "../../agent/shared/cluster/conditions.ts";
-import { type ClusterView, statusesOf } from "../../agent/shared/cluster/gather.ts";
-import { listed } from "../../agent/shared/cluster/text.ts";
-import { remediesByReason } from "../../agent/shared/cluster/member_problems.ts";
+import type { FailoverInventory } from "../../base/schemas/cluster.ts";
+import { assessMember } from "../../shared/cluster/assessment.ts";
+import { canStand, isCrashing, mayAcceptWrites } from "../../shared/cluster/conditions.ts";
+import { type ClusterView, type Gathered, statusesOf } from "../../shared/cluster/gather.ts";
+import { remediesByReason } from "../../shared/cluster/member_problems.ts";
+import { listed, oneLine } from "../../shared/cluster/text.ts";
+import type { LeaderState } from "./plan.ts";
 
 /** A member without an agent can always be evicted. */
 function giveUp(nodes: string, to: string): string {
@@ -72,4 +73,23 @@ export function failoverRemedy(
     ? `promote that node instead: ${forced(node)}`
     : `${repair(cluster, node, reason)}, and retry`;
   return `${lossless}; or, ${giveUp(node, to)}`;
+}
+
+/** What to do instead of a failover while there is a leader. */
+export function insteadOfFailover(state: LeaderState, cluster: Gathered, to: string): string {
+  const { view } = cluster;
+  switch (state) {
+    case "paused_without_majority":
+      return "failovers are paused; run xenon cluster resume first";
+    case "unacknowledged":
+      if (mayAcceptWrites(cluster)) return primaryMayRun;
+      return `to continue without the unreachable members: xenon cluster failover --to ${view.id}`;
+    case "promoting":
+      return `its promotion is still in progress: ${oneLine(view.message)}`;
+    case "not_writable":
+      return repair(cluster, view.id);
+    case "serving":
+      if (view.id === to) return "check xenon cluster status";
+      return `switch over without data loss: xenon cluster switchover --to ${to}`;
+  }
 }

@@ -1,9 +1,9 @@
 /** Decides what `init` and `join` change on a server that is not in use. Pure. */
-import type { Finding } from "../../agent/base/schemas/checks.ts";
-import type { HostFacts } from "../../agent/shared/checks/host_facts.ts";
-import { checkHost } from "../../agent/shared/checks/host.ts";
-import { isSameValue, remedyFor } from "../../agent/shared/checks/variables.ts";
-import { sha256 } from "../../agent/base/credentials/hashes.ts";
+import type { Finding } from "../../base/schemas/checks.ts";
+import type { HostFacts } from "../../shared/checks/host_facts.ts";
+import { checkHost } from "../../shared/checks/host.ts";
+import { isSameValue, remedyFor } from "../../shared/checks/variables.ts";
+import { sha256 } from "../../base/credentials/hashes.ts";
 
 /** doctor's findings, with a check against the `server_id`s of the other hosts. */
 export function checkNewServer(facts: HostFacts, takenIds: readonly number[]): readonly Finding[] {

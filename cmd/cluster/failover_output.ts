@@ -1,0 +1,227 @@
+/** What `xenon cluster failover` prints: progress, obstacles, the plan and the result. */
+import type { FailoverInventory } from "../../agent/base/schemas/cluster.ts";
+import {
+  type FailoverObstacle,
+  type FailoverSurvey,
+  isLedBy,
+} from "../../agent/procedures/failover/plan.ts";
+import type { FailoverEvent } from "../../agent/procedures/failover/ports.ts";
+import {
+  failoverRemedy,
+  insteadOfFailover,
+  primaryMayRun,
+} from "../../agent/procedures/failover/remedies.ts";
+import { seconds } from "../../agent/shared/cluster/changes.ts";
+import { mayAcceptWrites } from "../../agent/shared/cluster/conditions.ts";
+import { type Line, listed, oneLine, type Section } from "../../agent/shared/cluster/text.ts";
+import { CommandError } from "../exit.ts";
+import { renderSections } from "../output/blocks.ts";
+import type { Output } from "../output/formats.ts";
+
+export function describeFailoverEvent(event: FailoverEvent): string {
+  switch (event.kind) {
+    case "starting_server":
+      return `Starting MySQL on ${event.node} to read its GTID set`;
+    case "server_not_started":
+      return `Warning: MySQL on ${event.node} has not started`;
+    case "fetching":
+      return `Reading the logs of ${listed(event.sources, "and")}`;
+    case "fetched":
+      return event.message;
+    case "fetch_failed":
+      return `Warning: ${event.message}`;
+    case "awaiting_election":
+      return `Waiting for the next election: ${oneLine(event.message)}`;
+    case "awaiting_writes":
+      return `Waiting for a writable primary: ${oneLine(event.message)}`;
+    case "awaiting_reelection":
+      return `Waiting for ${event.node}: MySQL restarts if commits were waiting`;
+  }
+}
+
+export function obstacleError(obstacle: FailoverObstacle, to: string): CommandError {
+  const unchanged = (reason: string, next: string) =>
+    new CommandError(`Nothing was changed: ${reason}`, { next });
+  switch (obstacle.kind) {
+    case "led": {
+      const { state, gathered } = obstacle;
+      return unchanged(
+        `${gathered.view.id} is the primary`,
+        insteadOfFailover(state, gathered, to),
+      );
+    }
+    case "election_possible":
+      return unchanged(
+        `the reachable members can elect ${listed(obstacle.electable, "or")} without data loss`,
+        `xenon cluster failover --to ${obstacle.electable[0]}`,
+      );
+    case "data_loss":
+      return dataLossError(obstacle.survey, to);
+    case "refused":
+      return unchanged(
+        `cannot force a failover to ${to}: ${oneLine(obstacle.message)}`,
+        failoverRemedy(obstacle.survey.inventory, to, obstacle.survey.gathered),
+      );
+  }
+}
+
+function dataLossError({ inventory, gathered }: FailoverSurvey, to: string): CommandError {
+  const needed = isLedBy(gathered, to) ? "acknowledgement" : "election";
+  const { silent, refused } = inventory;
+  const nodeList = listed(silent.map(({ id }) => id), "and");
+  const verb = silent.length === 1 ? "is" : "are";
+  const reason = silent.length === 0
+    ? "the reachable members cannot elect it"
+    : `no ${needed} is possible without ${nodeList}, which ${verb} unavailable`;
+  const message = `Cannot promote ${to} without risking data loss: ${reason}`;
+  const details = [...possibleLoss(inventory, to), ...unreachableLines(inventory)].map((
+    { node, message },
+  ) => `${node}: ${message}`);
+  const back = silent.length === 0 ? "run xenon why" : "bring those members back";
+  const forced = `${back}; to accept the risk: xenon cluster failover --to ${to} --allow-data-loss`;
+  const possible = mayAcceptWrites(gathered) ? primaryMayRun : forced;
+  const next = refused === null ? possible : failoverRemedy(inventory, to, gathered);
+  return new CommandError(message, { details, next });
+}
+
+/** What is known about the transactions that the new primary may lack. */
+function possibleLoss(inventory: FailoverInventory, to: string): readonly Line[] {
+  const { held, lost } = inventory;
+  const gone = lost === ""
+    ? []
+    : [{ node: to, message: `lacks ${oneLine(lost)}, which clients may have seen committed` }];
+  const fetched = (inventory.fetch?.from ?? []).map((node) => ({
+    node,
+    message: `${to} first fetches what it lacks from this member's logs; that is lost only if ` +
+      "they cannot be read or applied",
+  }));
+  return [
+    lastPrimaryLine(inventory, to),
+    { node: to, message: `has ${oneLine(held) || "no transactions"}` },
+    ...gone,
+    ...fetched,
+  ];
+}
+
+function lastPrimaryLine({ lastLeader, silentMs }: FailoverInventory, to: string): Line {
+  const ago = silentMs === null ? "" : `, last contact ${seconds(silentMs)} ago`;
+  if (lastLeader === null) return { node: to, message: `does not know the last primary${ago}` };
+  const { id, term } = lastLeader;
+  const message = id === to
+    ? `was the last primary (term ${term}); it can lack only transactions ` +
+      "that other nodes committed since"
+    : `was the last primary (term ${term}${ago}); its transactions that ` +
+      `${to} did not receive will be lost`;
+  return { node: id, message };
+}
+
+function unreachableLines({ silent }: FailoverInventory): readonly Line[] {
+  return silent.map(({ id, because }) => ({ node: id, message: oneLine(because) }));
+}
+
+function sectionsOf(inventory: FailoverInventory, to: string): readonly Section[] {
+  const { members, n, q, k } = inventory.next;
+  const waits = k === 0
+    ? "commits will not wait for a replica (ASYNC), so another failure can lose more data"
+    : "";
+  const after = [`members: ${members.join(", ")}; n=${n}, q=${q}, k=${k}`, waits];
+  const partitionWarning =
+    "An unreachable host may only be partitioned. A primary there could still accept writes, " +
+    "which would be lost too: power these hosts off first";
+  return [
+    { title: "Possible data loss", lines: possibleLoss(inventory, to) },
+    {
+      title: "Members to evict",
+      lines: [
+        ...unreachableLines(inventory),
+        ...(inventory.stopped ?? []).map((node) => ({
+          node,
+          message: "stays a member if its MySQL can be started",
+        })),
+        { node: "", message: partitionWarning },
+      ],
+    },
+    {
+      title: "Resulting cluster",
+      lines: after.filter((line) => line !== "").map((message) => ({
+        node: "",
+        message,
+      })),
+    },
+  ];
+}
+
+function without({ silent }: FailoverInventory): string {
+  return silent.length === 0 ? "" : ` without ${listed(silent.map(({ id }) => id), "and")}`;
+}
+
+export function evictionText(
+  inventory: FailoverInventory,
+  to: string,
+  columns: number | null,
+): string {
+  return renderSections(
+    `${to} would become the primary${without(inventory)}`,
+    sectionsOf(inventory, to),
+    columns,
+  );
+}
+
+export function plannedEviction(
+  inventory: FailoverInventory,
+  to: string,
+  columns: number | null,
+): Output {
+  const evicted = without(inventory);
+  const message = `Dry run: ${to} would become the primary${evicted}. Nothing was changed`;
+  return {
+    ...outputOf(message, { to, inventory, done: false }),
+    text: renderSections(message, sectionsOf(inventory, to), columns),
+  };
+}
+
+export function evictionOutput(inventory: FailoverInventory, to: string): Output {
+  const { n, q, k } = inventory.next;
+  const evicted = without(inventory);
+  const message =
+    `Forced failover complete: ${to} is the primary${evicted} (n=${n}, q=${q}, k=${k})`;
+  const output = outputOf(message, { to, inventory, done: true });
+  const later =
+    "An evicted host that returns stays read-only; its status shows how to add it again";
+  const lost = inventory.lost === "" ? "" : `Given up: ${oneLine(inventory.lost)}\n`;
+  return {
+    ...output,
+    text: `${message}\n${lost}${inventory.silent.length === 0 ? "" : `${later}\n`}`,
+  };
+}
+
+export function electionOutput(
+  to: string,
+  isDone: boolean,
+  sources: readonly string[] = [],
+): Output {
+  const first = sources.length === 0
+    ? ""
+    : `fetch what it lacks from ${listed(sources, "and")}, and `;
+  const message = isDone
+    ? `Failover complete: ${to} is the primary. No data was lost.`
+    : `Dry run: ${to} would ${first}be elected without data loss. Nothing was changed`;
+  return outputOf(message, { to, inventory: null, done: isDone });
+}
+
+/** `inventory` is null if no member has to be evicted. */
+function outputOf(message: string, { to, inventory, done }: {
+  readonly to: string;
+  readonly inventory: FailoverInventory | null;
+  readonly done: boolean;
+}): Output {
+  const { silent = [], lastLeader = null, silentMs = null, held = null, lost = null, next = null } =
+    inventory ?? {};
+  const known = { lastLeader, silentMs, held, lost, next };
+  const ids = silent.map(({ id }) => id);
+  return {
+    text: `${message}\n`,
+    table: { header: ["Leader", "Without", "Sentence"], rows: [[to, ids.join(","), message]] },
+    value: { to, done, lossless: inventory === null, without: ids, ...known },
+  };
+}

@@ -1,0 +1,62 @@
+/** What `xenon join` and `xenon init --invite` print. */
+import { describe } from "../../agent/base/schemas/checks.ts";
+import type { JoinEvent } from "../../agent/procedures/join/events.ts";
+import type { JoinResult } from "../../agent/procedures/join/join.ts";
+import type { Observer } from "../../agent/procedures/ports.ts";
+import { unknownToBalancers } from "../../agent/shared/checks/balancers.ts";
+import { oneLine } from "../../agent/shared/cluster/text.ts";
+import type { Output } from "../output/formats.ts";
+import type { CommandContext } from "../ports.ts";
+
+function describeJoinEvent(event: JoinEvent): readonly string[] {
+  switch (event.kind) {
+    case "configured": {
+      const { path, node, issuer } = event;
+      return [`Wrote ${path} for ${node}, with the settings and secrets of ${issuer}`];
+    }
+    case "login_differs":
+      return [
+        `Warning: the cluster uses the account "${event.shared}", and a copy of the data replaces ` +
+        `this server's accounts: make sure that "${event.own}" exists on the primary too`,
+      ];
+    case "account_created":
+      return [`Set up ${event.account} in MySQL with the password that the cluster uses`];
+    case "login_replaced":
+      return [`The agent uses that account instead of "${event.previous}"`];
+    case "restarting_server":
+      return ["Restarting MySQL with these settings"];
+    case "restored_server_writable":
+      return ["The restored server accepts writes. They are archived once the cluster has started"];
+    case "agent_started":
+      return ["Started the agent, and enabled it at boot"];
+    case "finding":
+      return [`Warning: ${describe(event.finding)}`];
+    case "file_warning":
+      return [`Warning: ${event.message}`];
+    case "adoption_planned":
+      return event.report;
+    case "replaced":
+      return [`Replaced ${event.node}`];
+    case "unit_changed":
+      return [`On ${event.node}, only the agent starts MySQL from now on`];
+    case "unknown_to_balancers":
+      return [`Warning: ${oneLine(describe(unknownToBalancers(event.node, event.balancers)))}`];
+  }
+}
+
+export function joinObserver({ env }: CommandContext): Observer<JoinEvent> {
+  return { notify: (event) => describeJoinEvent(event).forEach((line) => env.report(line)) };
+}
+
+export function joinOutput({ node, changed, waitingFor }: JoinResult): Output {
+  const state = waitingFor.length > 0 ? "waiting" : "member";
+  const text = state === "waiting"
+    ? `${node} is ready. The cluster starts when xenon join has run on ${waitingFor.join(", ")}\n` +
+      "To change that list, repeat xenon init --invite on the first host, and then xenon join"
+    : `${node} is a member${changed ? "" : " already; nothing was changed"}`;
+  return {
+    text: `${text}\n`,
+    table: { header: ["Node", "State", "Changed"], rows: [[node, state, String(changed)]] },
+    value: { changed, node, state, waitingFor },
+  };
+}
