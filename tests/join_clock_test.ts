@@ -7,7 +7,7 @@ import { jsonReply } from "../agent/transport/http/route.ts";
 import { serveHttp } from "../agent/transport/http/server.ts";
 import { createAuthority, issueCertificate } from "../agent/transport/tls/authority.ts";
 import { explain } from "../cmd/exit.ts";
-import { redeem } from "../cmd/join/configure.ts";
+import { redeem } from "../agent/procedures/join/configure.ts";
 
 async function errorOf(certificateDays: number, aheadHours: number): Promise<string> {
   const ca = await createAuthority(1);

@@ -29,6 +29,7 @@ export const agentDirectories: readonly string[] = Object.entries({
   base: "schemas config . host state credentials",
   transport: "http rpc tls",
   shared: "checks cluster verify backup join api",
+  procedures: ". failover join",
   features: `. log server hooks vip watch history webhooks publish status clients rewind errant
     adoption checks failover purge accounts maintenance members jobs copies rebuild release backup verify
     restart metrics
@@ -55,7 +56,7 @@ export const backupDirectories: readonly string[] = [
 ];
 
 /**
- * The only files above agent/shared/ that cmd/ may import. They run the agent, or work on this host
+ * The only files above agent/procedures/ that cmd/ may import. They run the agent, or work on this host
  * without one, and are loaded through `import()` so that they do not slow down the other commands.
  */
 export const agentEntryPoints: readonly string[] = [
@@ -160,6 +161,10 @@ export const impureFiles: readonly string[] = [
   "agent/features/warm/service.ts",
   "agent/features/webhooks/post.ts",
   "agent/features/webhooks/signature.ts",
+  "agent/procedures/join/configure.ts",
+  "agent/procedures/join/host.ts",
+  "agent/procedures/join/invite.ts",
+  "agent/procedures/join/join.ts",
   "agent/shared/api/client.ts",
   "agent/shared/checks/certificates.ts",
   "agent/shared/join/exchange.ts",
@@ -240,10 +245,8 @@ export const impureFiles: readonly string[] = [
   "cmd/demo/live_view.ts",
   "cmd/demo/run.ts",
   "cmd/join/configure.ts",
-  "cmd/join/data.ts",
   "cmd/join/host.ts",
   "cmd/join/invite.ts",
-  "cmd/join/membership.ts",
   "cmd/join/progress.ts",
   "cmd/join/run.ts",
   "cmd/real/",

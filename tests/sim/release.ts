@@ -1,5 +1,5 @@
 /**
- * "cluster release --force", in the order of cmd/cluster/release.ts. Once the primary's agent has left,
+ * "cluster release --force", in the order of agent/procedures/release.ts. Once the primary's agent has left,
  * only the agents' checks apply, because the command may be of an older version.
  */
 import { voters } from "../../raft/quorum.ts";
