@@ -231,7 +231,8 @@ export class Cluster<Node extends ClusterNode = ClusterNode> implements AsyncDis
     } = {},
   ): Workload {
     const { ledger, account, nodes } = this;
-    const locator = endpoint ? new FixedLocator(endpoint) : new Locator(nodes.map(({ id }) => id));
+    const agents = nodes.map(({ id }) => id);
+    const locator = endpoint ? new FixedLocator(endpoint) : new Locator(agents, options.everyMs);
     const defaults = { ledger, account, writers: 2, locator, ownsLocator: true };
     const { plainSessions = false } = this.#options;
     const workload = new Workload({ ...defaults, plainSessions, ...options });

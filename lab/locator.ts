@@ -3,7 +3,8 @@
  * the latest responses. A dead or frozen agent never blocks a caller.
  */
 import { parseEndpoint } from "../agent/base/config/endpoint.ts";
-import { getPage } from "./get_page.ts";
+import { createHttpTransport, type HttpTransport } from "../agent/transport/http/transport.ts";
+import { getPageOver } from "./get_page.ts";
 
 /** Where writes should go now. */
 export interface Target {
@@ -24,8 +25,8 @@ export interface Claim {
 
 const askMs = 200;
 const calmMs = 100;
-/** Poll interval while writes fail. */
-const hungryMs = 10;
+/** The shortest poll interval while writes fail. */
+const hungryMsMin = 10;
 
 /** Polls until stopped. */
 export class Locator implements AsyncDisposable {
@@ -33,11 +34,15 @@ export class Locator implements AsyncDisposable {
   readonly #claims = new Map<string, Claim>();
   readonly #sleepers = new Set<() => void>();
   readonly #ended = new AbortController();
+  readonly #transport = createHttpTransport();
+  readonly #hungryMs: number;
   #loops: Promise<void>[] = [];
   #hungry = false;
 
-  constructor(agents: readonly string[]) {
+  /** Writers that try only every `writeEveryMs` gain nothing from more frequent polls. */
+  constructor(agents: readonly string[], writeEveryMs = 0) {
     this.#agents = agents;
+    this.#hungryMs = Math.min(calmMs, Math.max(hungryMsMin, writeEveryMs));
   }
 
   start(): void {
@@ -65,14 +70,15 @@ export class Locator implements AsyncDisposable {
     this.#ended.abort();
     for (const wake of [...this.#sleepers]) wake();
     await Promise.all(this.#loops);
+    this.#transport.close();
   }
 
   async #follow(agent: string): Promise<void> {
     while (!this.#ended.signal.aborted) {
-      const claim = await ask(agent, this.#ended.signal);
+      const claim = await ask(this.#transport, agent, this.#ended.signal);
       if (claim === null) this.#claims.delete(agent);
       else this.#claims.set(agent, claim);
-      await this.#sleep(this.#hungry ? hungryMs : calmMs);
+      await this.#sleep(this.#hungry ? this.#hungryMs : calmMs);
     }
   }
 
@@ -122,10 +128,14 @@ export function bestClaim(claims: readonly Claim[]): Claim | null {
   return sorted[0] ?? null;
 }
 
-async function ask(agent: string, ended: AbortSignal): Promise<Claim | null> {
+async function ask(
+  transport: HttpTransport,
+  agent: string,
+  ended: AbortSignal,
+): Promise<Claim | null> {
   try {
     const signal = AbortSignal.any([AbortSignal.timeout(askMs), ended]);
-    const { ok, value } = await getPage(`http://${agent}/leader`, signal);
+    const { ok, value } = await getPageOver(transport, `http://${agent}/leader`, signal);
     if (!ok) return null;
     const { leader, mysql, term } = value as Readonly<Record<string, unknown>>;
     if (typeof leader !== "string" || typeof mysql !== "string") return null;
