@@ -18,7 +18,6 @@ import {
 } from "../../lab/sites.ts";
 import { tlsDirectory } from "../../lab/tls.ts";
 import { tableName } from "../../../lab/workload.ts";
-import { pause } from "../../../lib/real_clock.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { expectCommand, waitForWriteOn } from "./steps.ts";
@@ -39,7 +38,7 @@ const follows = { output: /read-only standby of/ };
 const steps: Readonly<Record<string, Step>> = {
   "both primaries are killed in turn": killPrimaries,
   "the upstream rewinds a transaction that the standby has received": rewindUpstream,
-  "the link breaks for a minute": breakLink,
+  "the link breaks until the standby reports a failure": breakLink,
   "the sites switch and switch back": switchTwice,
   "an interrupted switch is repeated, also on both sites at once": interruptSwitch,
   "after a forced promotion, an old site without extra transactions follows": forceWithoutLoss,
@@ -108,7 +107,8 @@ async function rewindUpstream({ east, west, network }: Sites): Promise<Cluster> 
 async function breakLink(sites: Sites): Promise<Cluster> {
   const { east, west, network } = sites;
   await partition(sites);
-  await pause(60_000);
+  const leader = await waitForLeader(west);
+  await leader.waitForStatus(({ upstream }) => upstream?.channel?.state === "failed");
   await waitForWriteOn(east, east);
   await expectCommand(west, promote, { code: 1, output: /interrupted[^]*--force/ });
   await network.heal();
