@@ -27,7 +27,8 @@ export interface Stage {
 }
 
 const calmMsDefault = 500;
-const patientEveryMs = 20;
+/** This writer logs in for each write, which costs more than the write. */
+const patientEveryMsMin = 20;
 const superviseEveryMs = 1_000;
 /** Log lines from shortly before the downtime may explain it. */
 const beforeMs = 300;
@@ -108,7 +109,7 @@ async function watch(
     endpoint,
     writers: 1,
     patient: true,
-    everyMs: patientEveryMs,
+    everyMs: Math.max(everyMs, patientEveryMsMin),
   });
   await using heavy = new HeavyLoad({ locator: workload.locator, account: cluster.account });
   if (mixed) heavy.start();

@@ -159,7 +159,7 @@ Deno.test("two sites rotate their own passwords", async () => {
   const source = await upstream.waitForPrimary();
   await source.sql(...standbyAccountSql);
   await (await waitForLeader(standby)).xenonOk(...await followArguments(standby, upstream));
-  const workload = upstream.startWorkload({ timeoutMs: 30_000 });
+  const workload = upstream.startWorkload({ timeoutMs: 30_000, everyMs: 20 });
   const leader = await waitForLeader(standby);
   for (const node of [leader, source]) {
     for (const account of accounts) await node.xenonOk("mysql", "rotate", account);

@@ -50,7 +50,7 @@ async function powerCuts(test: Deno.TestContext, cluster: NamespaceCluster): Pro
 /** The disk of both the data and the agent's state fills up. */
 async function fullDisk(_: Deno.TestContext, cluster: NamespaceCluster): Promise<void> {
   const { primary: full, replica } = await cluster.roles();
-  const workload = cluster.startWorkload();
+  const workload = cluster.startWorkload({ everyMs: 20 });
   await workload.waitForWrites();
   const { term } = await full.waitForStatus(() => true);
   await full.disk!.fill();

@@ -19,7 +19,7 @@ import { skippable } from "../../programs.ts";
 import { whyNotNow } from "../support/thorough.ts";
 
 const faultMs = 3_000;
-const writeEveryMs = 20;
+const writeEveryMs = 50;
 
 const another = { hosts: 3, expect: { leader: "another", writes: "return" } } as const;
 const faults: readonly Fault[] = [
