@@ -11,11 +11,10 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { skippable } from "../../programs.ts";
-import { TemporaryDirectory } from "../support/lab.ts";
 import {
+  releasedProgram,
   type ReleasedVersion,
   releasedVersions,
-  unpackRelease,
   whyReleaseMissing,
 } from "../support/releases.ts";
 import { createApiClient } from "../../../agent/shared/api/client.ts";
@@ -34,8 +33,7 @@ for (const version of releasedVersions) {
 }
 
 async function upgrade(test: Deno.TestContext, version: ReleasedVersion): Promise<void> {
-  using directory = new TemporaryDirectory();
-  const old = await unpackRelease(version, directory.path);
+  const old = await releasedProgram(version);
   // Version 0.1.0 does not raise its CPU priority, so it misses short timeouts while an agent starts.
   await using cluster = await startCluster({
     program: old,

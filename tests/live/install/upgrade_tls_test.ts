@@ -13,7 +13,7 @@ import { run } from "../../../lib/process.ts";
 import type { ApiClient } from "../../../mod.ts";
 import { skippable } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { unpackRelease, whyReleaseMissing } from "../support/releases.ts";
+import { releasedProgram, unpackRelease, whyReleaseMissing } from "../support/releases.ts";
 
 Deno.test({
   ...skippable(
@@ -22,7 +22,8 @@ Deno.test({
   ),
   async fn(test) {
     using directory = new TemporaryDirectory();
-    const old = await unpackRelease("0.3.0", directory.path);
+    const old = await releasedProgram("0.3.0");
+    await unpackRelease("0.3.0", directory.path);
     const library: typeof import("../../../mod.ts") = await import(`${directory.path}/mod.ts`);
     await using cluster = await startCluster({
       program: old,

@@ -5,7 +5,7 @@ import { listedRanges } from "../../../backup/restore/ranges.ts";
 import { readCatalog, verifyObjects } from "../../../backup/repository/catalog_reader.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
-import { cacheDirectory, findMysqld, fromSource, program } from "../../lab/checkout.ts";
+import { cacheDirectory, findMysqld, program } from "../../lab/checkout.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { tableChecksums } from "../../../lab/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
@@ -13,7 +13,7 @@ import { run } from "../../../lib/process.ts";
 import { count } from "../../../mysql/gtid.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { unpackRelease, whyReleaseMissing } from "../support/releases.ts";
+import { releasedProgram, unpackRelease, whyReleaseMissing } from "../support/releases.ts";
 import { switchOverTo } from "../support/switchover.ts";
 import {
   createTable,
@@ -115,10 +115,8 @@ Deno.test({
 });
 
 async function mixAgents(t: Deno.TestContext): Promise<void> {
-  using sources = new TemporaryDirectory();
   using repository = new TemporaryDirectory();
-  await unpackRelease("0.3.0", `${sources.path}/old`);
-  const old = fromSource(`${sources.path}/old/main.ts`);
+  const old = await releasedProgram("0.3.0");
   const edit = (config: string) => config + repositorySection(repository.path);
   await using cluster = await startCluster({ edit, timing: "guide", bootstrap: false });
   const [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];

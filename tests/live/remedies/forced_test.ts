@@ -6,7 +6,7 @@ import { tableChecksums } from "../../../lab/safety.ts";
 import { withKeyringComponent } from "../backup/keyring_component.ts";
 import { shell } from "../recovery/repository_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { unpackRelease } from "../support/releases.ts";
+import { releasedProgram } from "../support/releases.ts";
 import { testWithSeries } from "../support/series.ts";
 import {
   breakApplier,
@@ -115,8 +115,8 @@ const steps: Steps = {
     await readmit(scene, [scene.primary, scene.other]);
   },
   async "agents of 0.4.0"(scene) {
-    const { cluster, primary, replica, other, write } = scene;
-    const program = await unpackRelease("0.4.0", `${cluster.directory}/old`);
+    const { primary, replica, other, write } = scene;
+    const program = await releasedProgram("0.4.0");
     await restartAgent(other, program);
     replica.agentProgram = program;
     await strandLastWrite(scene);
@@ -173,7 +173,7 @@ await testWithSeries(
     await runSteps(test, cluster, {
       "FILE repositories": (scene) => forceWithoutFetch(scene).then(() => replace(scene)),
       async "a source of 0.4.0"(scene) {
-        await restartAgent(scene.other, await unpackRelease("0.4.0", `${cluster.directory}/old`));
+        await restartAgent(scene.other, await releasedProgram("0.4.0"));
         await forceWithoutFetch(scene);
         await replace(scene);
       },

@@ -7,8 +7,7 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { configureTls, tlsDirectory } from "../../lab/tls.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { TemporaryDirectory } from "../support/lab.ts";
-import { unpackRelease } from "../support/releases.ts";
+import { releasedProgram } from "../support/releases.ts";
 import { testWithSeries } from "../support/series.ts";
 import { advised, editConfig, repaired, restartAgent, restartServer, runCommand } from "./steps.ts";
 
@@ -67,8 +66,7 @@ await testWithSeries(
   "the advice completes upgrades",
   { series: ["8.4"] },
   async (test, [mysqld = ""]) => {
-    using directory = new TemporaryDirectory();
-    const old = await unpackRelease("0.1.0", directory.path);
+    const old = await releasedProgram("0.1.0");
     await using cluster = await startCluster({
       mysqld,
       size: 2,

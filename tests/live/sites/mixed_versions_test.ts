@@ -21,7 +21,7 @@ import {
   untilBackups,
 } from "../recovery/repository_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { unpackRelease, whyReleaseMissing } from "../support/releases.ts";
+import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
 import { expectCommand, runSteps, waitForWriteOn } from "./steps.ts";
 
 interface Sites {
@@ -34,11 +34,10 @@ interface Sites {
 Deno.test({
   ...skippable("standbys and repositories work with 0.4.0", await whyReleaseMissing("0.4.0")),
   async fn(test) {
-    using sources = new TemporaryDirectory();
     using repository = new TemporaryDirectory();
     await using old = await startCluster({
       size: 1,
-      program: await unpackRelease("0.4.0", sources.path),
+      program: await releasedProgram("0.4.0"),
       prepare: requireTls("prefer"),
       edit: (config) => config + repositorySection(repository.path),
     });

@@ -1,6 +1,6 @@
-/** The released versions of xenon, unpacked from this checkout's history. */
-import assert from "node:assert/strict";
-import { describeResult, run, succeeded } from "../../../lib/process.ts";
+/** The released versions of xenon, from this checkout's history. */
+import { run, succeeded } from "../../../lib/process.ts";
+import { programOfCommit, unpackCommit } from "../../lab/commits.ts";
 
 /** Installations of these releases must keep working with every later version. */
 const releases = {
@@ -24,20 +24,12 @@ export async function whyReleaseMissing(version: ReleasedVersion): Promise<strin
   return known ? null : `this checkout lacks the commit of ${version}; run: git fetch --unshallow`;
 }
 
-/** Returns the command that runs the sources with this checkout's runtime. */
-export async function unpackRelease(
-  version: ReleasedVersion,
-  directory: string,
-): Promise<readonly string[]> {
-  Deno.mkdirSync(directory, { recursive: true });
-  const archive = `${directory}/released.tar`;
-  const commands = [
-    ["git", "-C", root, "archive", "--format=tar", `--output=${archive}`, releases[version]],
-    ["tar", "-xf", archive, "-C", directory],
-  ];
-  for (const command of commands) {
-    const result = await run(command, { deadlineMs: gitMs });
-    assert.ok(succeeded(result), describeResult(result));
-  }
-  return [Deno.execPath(), "run", "--quiet", "-A", `${directory}/main.ts`];
+/** The command that runs the executable of a release, without arguments. */
+export function releasedProgram(version: ReleasedVersion): Promise<readonly string[]> {
+  return programOfCommit(releases[version]);
+}
+
+/** Unpacks the sources, for a test that imports their modules. */
+export function unpackRelease(version: ReleasedVersion, directory: string): Promise<void> {
+  return unpackCommit(releases[version], directory);
 }
