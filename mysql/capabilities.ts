@@ -157,8 +157,11 @@ export function has(version: Version, capability: Capability): boolean {
   return isFrom(version, from) && (until === undefined || !isFrom(version, until));
 }
 
+const releaseNumbers: Partial<Record<Release, readonly number[]>> = {};
+
 function isFrom(version: Version, release: Release): boolean {
-  const [major = 0, minor = 0, patch = 0] = release.split(".").map(Number);
+  releaseNumbers[release] ??= release.split(".").map(Number);
+  const [major = 0, minor = 0, patch = 0] = releaseNumbers[release];
   return atLeast(version, major, minor, patch);
 }
 

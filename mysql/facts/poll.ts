@@ -1,4 +1,5 @@
 /** The SQL of a poll, and the validation and decoding of its rows into `ServerFacts`. */
+import { cacheLast } from "../../lib/cache_last.ts";
 import {
   type Dialect,
   dialectOf,
@@ -33,7 +34,7 @@ import { parse } from "../gtid.ts";
 import { polledNames } from "../variables/corrections.ts";
 import { allPrivileges } from "../accounts/privileges.ts";
 
-type FactQueries = Readonly<Record<keyof FactRows, string>>;
+export type FactQueries = Readonly<Record<keyof FactRows, string>>;
 
 /** The queries are read-only, and none fails if a plugin is missing. */
 export function factQueries(dialect: Dialect): FactQueries {
@@ -167,7 +168,7 @@ export type FactRows = Readonly<
 export function readFacts(rows: FactRows): ServerFacts {
   const settings = rowsOf(rows.settings)[0];
   if (settings === undefined) throw new SyntaxError("Cannot read facts: no row of settings");
-  const version = versionOf(settings);
+  const version = versionOf(text(settings, "version"), text(settings, "version_comment", ""));
   const names = new Map(
     rowsOf(rows.semiSync).map((row) => [text(row, "name").toLowerCase(), text(row, "value")]),
   );
@@ -232,14 +233,14 @@ export function serverStatusOf(settings: Row, binaryLog: Row | undefined): Serve
   };
 }
 
-/** version_comment can also reveal an unsupported server. */
-function versionOf(settings: Row): Version {
-  const version = text(settings, "version");
-  return {
-    ...requireVersion(`${version} ${text(settings, "version_comment", "")}`),
-    text: version,
-  };
-}
+/**
+ * version_comment can also reveal an unsupported server. Consecutive polls get the same object, so
+ * that what is derived from it can be cached too.
+ */
+const versionOf = cacheLast((version: string, comment: string): Version => ({
+  ...requireVersion(`${version} ${comment}`),
+  text: version,
+}));
 
 function gtidsOf(settings: Row, channel: Row | undefined) {
   const sets = {

@@ -3,10 +3,11 @@
 import type { BinaryLogEnd } from "../binary_log/position.ts";
 import type { Connection, QueryOptions, Row } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
-import { type Dialect, dialectOf, upstreamChannel } from "../sql/dialect.ts";
+import { dialectOf, upstreamChannel } from "../sql/dialect.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { applierHasFailed, type ServerFacts } from "./facts.ts";
 import {
+  type FactQueries,
   factQueries,
   namedSemiSyncQuery,
   ownedOf,
@@ -22,7 +23,7 @@ import { endOf } from "../../lib/real_clock.ts";
 /** How long the first poll that finds the receiver stopped waits to learn the cause. */
 const detectionMs = 100;
 /** A connection's server version never changes. */
-const dialects = new WeakMap<Connection, Dialect>();
+const pollQueries = new WeakMap<Connection, FactQueries>();
 /** The by-name semi-sync query, once both plugins were seen. */
 const namedQueries = new WeakMap<Connection, string>();
 
@@ -40,9 +41,8 @@ export async function pollServer(
   deadlineMs: number,
 ): Promise<ServerFacts> {
   const query: Query = (sql) => connection.query(sql, { deadlineMs });
-  const dialect = dialects.get(connection) ?? dialectOf(await readVersion(query));
-  dialects.set(connection, dialect);
-  const queries = factQueries(dialect);
+  const queries = pollQueries.get(connection) ?? factQueries(dialectOf(await readVersion(query)));
+  pollQueries.set(connection, queries);
   const mark = sessions?.threads?.mark ?? 0;
   // The connection runs them back to back.
   const rest = Promise.all([
@@ -55,7 +55,7 @@ export async function pollServer(
     log.rows(queries.binaryLog, rest),
   ]);
   const read = readFacts({ settings, semiSync, replication, binaryLog });
-  const named = namedSemiSyncQuery(read);
+  const named = namedQueries.get(connection) ?? namedSemiSyncQuery(read);
   if (named !== null) namedQueries.set(connection, named);
   const corrected = sessions?.killedAppliers.withoutKillError(read) ?? read;
   const detection = sessions?.threads?.detectKill(corrected, (sql) => sessions.diagnose(sql));

@@ -2,6 +2,7 @@
  * Serializes changes to one server and reads its facts. All changes go through one queue, abandoned
  * statements are killed before the next change, and facts count as stale once a change has run.
  */
+import { cacheLast } from "../../lib/cache_last.ts";
 import { missingPrivileges } from "../accounts/privileges.ts";
 import { BinaryLogEnd } from "../binary_log/position.ts";
 import { killOrphanedSessions } from "../client/orphaned_sessions.ts";
@@ -28,6 +29,7 @@ export class Executor {
   readonly sessions: Sessions;
   /** The queue's change counter at the time each set of facts was read. */
   readonly #readAt = new WeakMap<ServerFacts, number>();
+  readonly #missingPrivileges = cacheLast(missingPrivileges);
   #lastFacts: ServerFacts | null = null;
 
   constructor(settings: DatabaseSettings, sessions: Sessions) {
@@ -98,7 +100,7 @@ export class Executor {
       : read;
     const facts = {
       ...current,
-      privileges: missingPrivileges(this.sessions.grants, current.version),
+      privileges: this.#missingPrivileges(this.sessions.grants, current.version),
     };
     this.#readAt.set(facts, readAt);
     this.#lastFacts = facts;

@@ -3,6 +3,7 @@
  * directory.
  */
 
+import { cacheLast } from "../../lib/cache_last.ts";
 import { isEnding, mayBecomeServer, parseProcessStat, type ProcessStat } from "./process_stat.ts";
 import type { ProcessUse } from "./process_use.ts";
 import { findStart } from "./server_location.ts";
@@ -89,6 +90,7 @@ export function readUse(pid: number): ProcessUse {
 export class ProcessCheck {
   #file: { readonly pid: number; readonly stat: Deno.FsFile } | null = null;
   readonly #text = new Uint8Array(4_096);
+  readonly #parse = cacheLast(parseProcessStat);
 
   /** Undefined if the process no longer exists. */
   read(pid: number): ProcessStat | undefined {
@@ -97,7 +99,7 @@ export class ProcessCheck {
       this.#file ??= { pid, stat: Deno.openSync(statPath(pid)) };
       this.#file.stat.seekSync(0, Deno.SeekMode.Start);
       const length = this.#file.stat.readSync(this.#text) ?? 0;
-      return parseProcessStat(decoder.decode(this.#text.subarray(0, length)));
+      return this.#parse(decoder.decode(this.#text.subarray(0, length)));
     } catch {
       // The process is gone. The open file never refers to a later process with the same pid.
       this.#close();

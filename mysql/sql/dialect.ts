@@ -6,6 +6,7 @@
  * Manual: https://dev.mysql.com/doc/refman/9.7/en/sql-replication-statements.html
  */
 
+import { cacheLast } from "../../lib/cache_last.ts";
 import { has } from "../capabilities.ts";
 import { quoteString } from "./quote.ts";
 import type { Version } from "../version.ts";
@@ -120,12 +121,21 @@ export function dialectOf(
   names?: SemiSyncNames,
   replicaNames = names,
 ): Dialect {
+  const defaultNames = has(version, "variables with replica and source") ? "source" : "master";
+  return cachedDialect(version, names ?? defaultNames, replicaNames ?? defaultNames);
+}
+
+const cachedDialect = cacheLast(buildDialect);
+
+function buildDialect(
+  version: Version,
+  semiSyncNames: SemiSyncNames,
+  replicaNames: SemiSyncNames,
+): Dialect {
   const hasReplicaKeyword = has(version, "SHOW REPLICA STATUS");
   const newNames = has(version, "variables with replica and source");
   const hasBinaryLogKeyword = has(version, "SHOW BINARY LOG STATUS");
   const replica = hasReplicaKeyword ? "REPLICA" : "SLAVE";
-  const defaultNames = newNames ? "source" : "master";
-  const semiSyncNames = names ?? defaultNames;
   return {
     version,
     showReplicaStatus: `SHOW ${replica} STATUS`,
@@ -142,7 +152,7 @@ export function dialectOf(
     persistReadOnly: persistReadOnly(version),
     semiSyncNames,
     semiSyncSource: semiSyncSourceNames(semiSyncNames),
-    semiSyncReplica: semiSyncReplicaNames(replicaNames ?? defaultNames),
+    semiSyncReplica: semiSyncReplicaNames(replicaNames),
     column: (name) =>
       hasReplicaKeyword ? name : name.replace("Source", "Master").replace("Replica_", "Slave_"),
     variables: {

@@ -1,4 +1,5 @@
 /** The variables that each poll reads, and the statements that correct those that the agent enforces. */
+import { cacheLast } from "../../lib/cache_last.ts";
 import { has } from "../capabilities.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { type Statement, statement } from "../plans/plan.ts";
@@ -10,10 +11,10 @@ import { assess, type Assessed, entries, entryOf, problemWith } from "./table.ts
 const polled = entries.filter(([, entry]) => entry.polled !== undefined);
 
 /** The names for `ServerFacts.variables`. */
-export function polledNames(version: Version): readonly string[] {
-  return polled.filter(([, { polled = true }]) => polled === true || has(version, polled))
-    .map(([name]) => name);
-}
+export const polledNames = cacheLast((version: Version): readonly string[] =>
+  polled.filter(([, { polled = true }]) => polled === true || has(version, polled))
+    .map(([name]) => name)
+);
 
 /** Every variable of the table that a poll has read. */
 export function polledValues(facts: ServerFacts): ReadonlyMap<string, string> {
@@ -36,11 +37,15 @@ export function polledValues(facts: ServerFacts): ReadonlyMap<string, string> {
 }
 
 const unsafeByPoll = new WeakMap<ServerFacts, readonly Assessed[]>();
+/** Takes the names and values as JSON, so that they are assessed again only if one has changed. */
+const unsafeAmong = cacheLast((values: string) =>
+  assess(new Map(JSON.parse(values))).filter(({ problem }) => problem !== null)
+);
 
 /** The polled variables with an unsafe value. Several parts of the agent ask after each poll. */
 export function unsafeVariables(facts: ServerFacts): readonly Assessed[] {
   const unsafe = unsafeByPoll.get(facts) ??
-    assess(polledValues(facts)).filter(({ problem }) => problem !== null);
+    unsafeAmong(JSON.stringify([...polledValues(facts)]));
   unsafeByPoll.set(facts, unsafe);
   return unsafe;
 }

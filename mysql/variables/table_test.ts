@@ -7,7 +7,7 @@ import {
 } from "../client/session_settings.ts";
 import { whyIneligible } from "../eligibility.ts";
 import { parseSysvars } from "../sql/sysvars.ts";
-import { corrections, polledValues } from "./corrections.ts";
+import { corrections, polledValues, unsafeVariables } from "./corrections.ts";
 import { managed } from "./entry.ts";
 import { canonicalName, entries, entryOf, namesWhere, problemWith } from "./table.ts";
 
@@ -96,4 +96,14 @@ Deno.test("only a variable that the agent sets is refused as managed by xenon", 
     (unshared === managed.unshared || (reserved && unshared === undefined)) && kind !== "enforced"
   );
   assert.deepEqual(mislabeled, []);
+});
+
+Deno.test("polls share one assessment until a variable changes", () => {
+  const poll = (action: string) =>
+    unsafeVariables(followerWith({ variables: { binlog_error_action: action } }));
+  const isUnsafe = (action: string) =>
+    poll(action).some(({ name }) => name === "binlog_error_action");
+  assert.equal(poll("ABORT_SERVER"), poll("ABORT_SERVER"));
+  assert.equal(isUnsafe("IGNORE_ERROR"), true);
+  assert.equal(isUnsafe("ABORT_SERVER"), false);
 });
