@@ -68,3 +68,11 @@ export class Periodic implements Disposable {
     this.#schedule(this.#runAgain ? 0 : nextMs ?? this.#intervalMs());
   }
 }
+
+/**
+ * The delay until the clock next shows a multiple of `intervalMs`, which is at most that interval.
+ * Tasks that use it share their wake-ups, which cost more than a short run.
+ */
+export function alignedDelayMs(clock: Pick<Clock, "now">, intervalMs: number): number {
+  return intervalMs - clock.now() % intervalMs;
+}

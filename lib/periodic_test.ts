@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { FakeClock } from "../tests/fakes/clock.ts";
 import { wait } from "./clock.ts";
-import { Periodic } from "./periodic.ts";
+import { alignedDelayMs, Periodic } from "./periodic.ts";
 
 Deno.test("a run can choose the next delay, and an error does not end the task", async () => {
   const clock = new FakeClock();
@@ -44,4 +44,10 @@ Deno.test("runNow() never overlaps runs, and does nothing before start or after 
   await clock.advance(1_000);
   task.runNow();
   assert.equal(runs, 3);
+});
+
+Deno.test("aligned tasks run together, and never later than their interval", () => {
+  const dueAt = (now: number, intervalMs: number) =>
+    now + alignedDelayMs({ now: () => now }, intervalMs);
+  assert.deepEqual([dueAt(800, 200), dueAt(803.5, 200), dueAt(7, 1_000)], [1_000, 1_000, 1_000]);
 });

@@ -1,5 +1,5 @@
 /** Schedules the periodic health checks that need I/O: logins, other members, locks and certificates. */
-import { Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
+import { alignedDelayMs, Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
 import { type Certificates, checkCertificates } from "../../shared/checks/server.ts";
 import { isLeading } from "../../../raft/state.ts";
 import { answering } from "../../../raft/describe.ts";
@@ -37,8 +37,11 @@ export class HealthProbes {
   constructor(options: Options) {
     const { protocol, clock, certificates, date, reportFindings, seed, state, administration } =
       options;
-    const add = (intervalMs: number, run: PeriodicOptions["run"], spreadMs = seed % firstMs) =>
-      this.#tasks.push([new Periodic({ clock, run, intervalMs }), firstMs + spreadMs]);
+    const add = (
+      intervalMs: PeriodicOptions["intervalMs"],
+      run: PeriodicOptions["run"],
+      spreadMs = seed % firstMs,
+    ) => this.#tasks.push([new Periodic({ clock, run, intervalMs }), firstMs + spreadMs]);
     const logins = new LoginProbes(options);
     const members = new MemberProbes(options);
     add(5_000, () => members.run((findings) => reportFindings("members", findings)));
@@ -61,8 +64,12 @@ export class HealthProbes {
       reportFindings("locks", () => isCurrent() ? findings : []);
     }, 0);
     add(1_000, () => binaryLogs.run(), -firstMs);
-    add(1_000, async () => reportFindings("promotion", await options.checkPromotion()), -firstMs);
-    add(500, async () => {
+    add(
+      () => alignedDelayMs(clock, 1_000),
+      async () => reportFindings("promotion", await options.checkPromotion()),
+      -firstMs,
+    );
+    add(() => alignedDelayMs(clock, 500), async () => {
       if (locksOutReplica(options)) await administration.makeRoom();
     }, 0);
     add(30_000, async () => {

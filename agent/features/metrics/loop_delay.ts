@@ -1,6 +1,6 @@
 /** Measures the event loop delay as the lateness of a periodic timer. */
 import type { Clock } from "../../base/ports.ts";
-import { Periodic } from "../../../lib/periodic.ts";
+import { alignedDelayMs, Periodic } from "../../../lib/periodic.ts";
 import { Histogram, type Metric } from "../../transport/http/exposition.ts";
 
 const everyMs = 200;
@@ -33,9 +33,11 @@ export class LoopDelay implements Disposable {
     this.#task.stop();
   }
 
-  #sample(): void {
+  #sample(): number {
     const now = this.#clock.now();
     this.#delays.observe(Math.max(0, now - this.#dueAt) / 1_000);
-    this.#dueAt = now + everyMs;
+    const delayMs = alignedDelayMs(this.#clock, everyMs);
+    this.#dueAt = now + delayMs;
+    return delayMs;
   }
 }

@@ -24,7 +24,7 @@ import {
 import type { Cooldown } from "./cooldown.ts";
 import { gone, noData, noSpace, restartDelayed } from "./poll_failure.ts";
 import type { FailedPoll } from "../../../mysql/database_types.ts";
-import { Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
+import { alignedDelayMs, Periodic, type PeriodicOptions } from "../../../lib/periodic.ts";
 import { SourceReach } from "./source_reach.ts";
 import {
   type CatchUpMemory,
@@ -103,13 +103,14 @@ export class Watch {
       options.log.write("error", `Cannot monitor the server: ${messageOf(error)}`, {});
     const task = (run: PeriodicOptions["run"], intervalMs: PeriodicOptions["intervalMs"]) =>
       new Periodic({ clock: options.clock, run, intervalMs, onError });
+    const aligned = (intervalMs: number) => alignedDelayMs(options.clock, intervalMs);
     this.#tasks = {
       find: task(() => this.#findProcess(), null),
       poll: task(() => this.#poll(), Math.min(options.config.raft.heartbeatMs, pollEveryMsMax)),
-      data: task(() => this.#checkData(), dataEveryMs),
+      data: task(() => this.#checkData(), () => aligned(dataEveryMs)),
       process: task(
         () => this.#checkProcess(),
-        () => options.following() ? replicaCheckEveryMs : processCheckEveryMs,
+        () => options.following() ? aligned(replicaCheckEveryMs) : processCheckEveryMs,
       ),
     };
   }
@@ -210,24 +211,38 @@ export class Watch {
   }
 
   #moment(): Moment {
-    const { clock, config, cooldown, state } = this.#options;
-    const { hungMs, busyMs, diskTimeoutMs, stoppedMs } = config.mysql;
-    const node = state();
+    const { cooldown } = this.#options;
     return {
-      ...{ at: clock.now(), hungMs, busyMs, diskTimeoutMs, stoppedMs, paused: node.paused },
+      ...this.#momentWithoutCooldown(),
       // It searches the history, and most observations do not need it.
       get patienceMs() {
         return cooldown()?.patienceMs ?? 0;
       },
+    };
+  }
+
+  /** Enough for the frequent process checks, because a cooldown extends only the timeout of polls. */
+  #momentWithoutCooldown(): Moment {
+    const { clock, config, state } = this.#options;
+    const { hungMs, busyMs, diskTimeoutMs, stoppedMs } = config.mysql;
+    const node = state();
+    return {
+      at: clock.now(),
+      hungMs,
+      busyMs,
+      diskTimeoutMs,
+      stoppedMs,
+      paused: node.paused,
+      patienceMs: 0,
       isRecorded: sameRun(node.durable.incarnation, incarnationOf(this.#identity)),
       isPrimary: this.#view.writable && isLeading(node),
     };
   }
 
   /** Advances the failure detection, and reports each new verdict. */
-  #see(observation: Observation): void {
+  #see(observation: Observation, now = this.#moment()): void {
     const before = this.#detection;
-    const { verdict, busy } = this.#detection = detect(before, observation, this.#moment());
+    const { verdict, busy } = this.#detection = detect(before, observation, now);
     if (verdict === before.verdict && busy === before.busy) return;
     if (busy) this.#view = { ...this.#view, busy };
     if (verdict.reason !== null) {
@@ -266,14 +281,15 @@ export class Watch {
   #checkProcess(): void {
     if (this.#stopped) return;
     const { clock, server } = this.#options;
-    this.#see({ kind: "awake" });
+    const now = this.#momentWithoutCooldown();
+    this.#see({ kind: "awake" }, now);
     if (this.#identity === null) {
       if (clock.now() - this.#searchedAt >= searchEveryMs) this.#tasks.find.runNow();
       return;
     }
     const life = server.checkProcess(this.#identity);
     if (life === "dead") this.#died();
-    else this.#see({ kind: "process", stopped: life === "stopped" });
+    else this.#see({ kind: "process", stopped: life === "stopped" }, now);
   }
 
   #died(): void {
