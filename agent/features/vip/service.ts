@@ -1,4 +1,5 @@
 /** Connects the virtual IP to the node: its lease follows the leadership. */
+import { IpBatch } from "./ip_batch.ts";
 import { VipLease } from "./lease.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
@@ -86,6 +87,7 @@ function createVipLease(
   if (config.vip === null || config.raft.witness) return null;
   return new VipLease({
     vip: config.vip,
+    batch: resources.use(new IpBatch(clock)),
     kernelRelease: Deno.osRelease(),
     sockets: resources.use(openSocketTable(config.vip.address)),
     share: (connections) => {
