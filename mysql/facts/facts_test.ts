@@ -258,3 +258,11 @@ Deno.test("factQueries() asks only for variables that the version has", () => {
   assert.match(after.settings, /@@GLOBAL\.skip_replica_start AS skip_replica_start/);
   assert.equal(after.binaryLog, "SHOW BINARY LOG STATUS");
 });
+
+Deno.test("polls share their dialect until the server restarts with another version", () => {
+  const dialectAt = (version: string) =>
+    dialectOfFacts(readFacts({ ...rows, settings: [{ ...settings, version }] }));
+  assert.equal(dialectAt("8.0.36"), dialectAt("8.0.36"));
+  assert.equal(dialectAt("8.0.36").showBinaryLogStatus, "SHOW MASTER STATUS");
+  assert.equal(dialectAt("8.4.0").showBinaryLogStatus, "SHOW BINARY LOG STATUS");
+});
