@@ -7,7 +7,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   "archive-requests": ["archive_requests.ts", "Objects and S3 requests of a long archive"],
   crashes: ["crashes.ts", "Downtime of repeated crashes of the primary"],
   disturbances: ["disturbances/main.ts", "Short outages beside Group Replication; needs root"],
-  idle: ["idle.ts", "CPU and memory of idle agents"],
+  idle: ["idle.ts", "CPU and memory of agents, and their cost to writes; needs root and sysbench"],
   jobs: ["jobs.ts", "Time and memory of rebuilds, backups and other jobs on large data"],
   objects: ["objects.ts", "The comparison of accounts and definitions with 30,000 tables"],
   production: ["production/main.ts", "Faults at production size; needs root"],

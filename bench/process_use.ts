@@ -21,18 +21,38 @@ export interface Use {
 const tickMs = 10;
 
 /** Throws when the process is gone. */
-export function readMeter(pid: number): Meter {
-  const { ownMs, endedMs } = processorIn(Deno.readTextFileSync(`/proc/${pid}/stat`));
+export function readMeter(pid: number, proc = "/proc"): Meter {
+  const { ownMs, endedMs } = processorIn(Deno.readTextFileSync(`${proc}/${pid}/stat`));
   const wakeUps = new Map<string, number>();
-  for (const { name } of Deno.readDirSync(`/proc/${pid}/task`)) {
-    const status = readTextOrNull(`/proc/${pid}/task/${name}/status`);
+  for (const { name } of Deno.readDirSync(`${proc}/${pid}/task`)) {
+    const status = readTextOrNull(`${proc}/${pid}/task/${name}/status`);
     if (status !== null) wakeUps.set(name, numberIn(status, "voluntary_ctxt_switches"));
   }
   return {
     at: performance.now(),
     processorMs: ownMs + endedMs,
     wakeUps,
-    residentMb: residentMbIn(Deno.readTextFileSync(`/proc/${pid}/status`)),
+    residentMb: residentMbIn(Deno.readTextFileSync(`${proc}/${pid}/status`)),
+  };
+}
+
+/** The sum of a process and all below it. Memory that they share is counted for each. */
+export function readTreeMeter(root: number, proc = "/proc"): Meter {
+  const children = descendantsOf(root, proc).slice(1);
+  const meters = [readMeter(root, proc)];
+  for (const { pid } of children) {
+    try {
+      meters.push(readMeter(pid, proc));
+    } catch {
+      // It has exited, which adds its CPU time to that of its parent.
+    }
+  }
+  return {
+    at: performance.now(),
+    processorMs: meters.reduce((sum, { processorMs }) => sum + processorMs, 0),
+    wakeUps: new Map(meters.flatMap(({ wakeUps }) => [...wakeUps])),
+    // A zombie reports no memory.
+    residentMb: meters.reduce((sum, { residentMb }) => sum + (residentMb || 0), 0),
   };
 }
 
@@ -70,10 +90,10 @@ export function useOf(meters: readonly Meter[]): Use {
 }
 
 /** A process, followed by all below it. */
-export function descendantsOf(root: number) {
-  const all = [...Deno.readDirSync("/proc")].filter(({ name }) => /^\d+$/.test(name)).map(
+export function descendantsOf(root: number, proc = "/proc") {
+  const all = [...Deno.readDirSync(proc)].filter(({ name }) => /^\d+$/.test(name)).map(
     (entry) => {
-      const stat = readTextOrNull(`/proc/${entry.name}/stat`) ?? "";
+      const stat = readTextOrNull(`${proc}/${entry.name}/stat`) ?? "";
       const [, name = "", parent] = /\((.*)\) \S (\d+)/.exec(stat) ?? [];
       return { pid: Number(entry.name), parent: Number(parent), name, stat };
     },
@@ -82,7 +102,7 @@ export function descendantsOf(root: number) {
   for (const { pid } of found) found.push(...all.filter(({ parent }) => parent === pid));
   return found.map(({ pid, name, stat }) => {
     const { ownMs, endedMs } = processorIn(stat);
-    const peakMb = numberIn(readTextOrNull(`/proc/${pid}/status`) ?? "", "VmHWM") / 1_024 || 0;
+    const peakMb = numberIn(readTextOrNull(`${proc}/${pid}/status`) ?? "", "VmHWM") / 1_024 || 0;
     return { pid, name, processorMs: ownMs + endedMs, peakMb };
   });
 }

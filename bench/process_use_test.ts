@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Meter, readMeter, useOf } from "./process_use.ts";
+import { type Meter, readMeter, readTreeMeter, useOf } from "./process_use.ts";
 
 const meter = (at: number, meter: Partial<Meter>): Meter => {
   return { at, processorMs: 0, wakeUps: new Map(), residentMb: 80, ...meter };
@@ -23,4 +23,9 @@ Deno.test("readMeter() reads the current process", () => {
   assert.ok(processorMs > 0);
   assert.ok([...wakeUps.values()].some((count) => count > 0));
   assert.ok(residentMb > 10 && residentMb < 10_000);
+});
+
+Deno.test("readTreeMeter() includes a running child", async () => {
+  await using child = new Deno.Command("sleep", { args: ["600"] }).spawn();
+  assert.ok(readTreeMeter(Deno.pid).wakeUps.has(String(child.pid)));
 });

@@ -10,33 +10,24 @@
  */
 import { parseArgs } from "node:util";
 import { FixedLocator } from "../lab/locator.ts";
-import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
+import { loopbackCluster } from "../lab/cluster.ts";
 import { cacheDirectory, findMysqld } from "../tests/lab/checkout.ts";
 import { Ledger, longestGap, median } from "../lab/ledger.ts";
 import { connectAsRoot } from "../lab/sandbox.ts";
 import { requireTls } from "../tests/lab/tls.ts";
-import { type Account, Workload } from "../lab/workload.ts";
-import { describeResult, run, succeeded } from "../lib/process.ts";
-import type { Connection } from "../mysql/client/client.ts";
+import { Workload } from "../lab/workload.ts";
 import { GroupLab } from "./group_replication.ts";
 import { conditions, medianAndMax, nextWrite, print, table } from "./measure.ts";
-
-const deadlineMs = 180_000;
-/** The sandbox's small defaults would make this a benchmark of page flushing. */
-const memoryLines = ["innodb_buffer_pool_size=512M", "innodb_redo_log_capacity=512M"];
-
-interface Server {
-  /** `host:port` */
-  readonly mysql: string;
-  root(deadlineMs: number): Promise<Connection>;
-}
-
-interface System {
-  readonly name: string;
-  readonly primary: Server;
-  readonly servers: readonly Server[];
-  readonly account: Account;
-}
+import {
+  deadlineMs,
+  memoryLines,
+  prepare,
+  replicated,
+  type Server,
+  type System,
+  writeRate,
+  xenonSystem,
+} from "./write_load.ts";
 
 if (import.meta.main) await main(Deno.args);
 
@@ -66,10 +57,8 @@ async function main(args: readonly string[]): Promise<void> {
   for (const system of systems) await prepare(system);
   const runs = Number(values.runs);
   const ledger = new Ledger();
-  const rates = await compare(systems, runs, async (system) => {
-    const load = [`--threads=${values.threads}`, `--time=${values.seconds}`, "run"];
-    return Number(/transactions:.*\(([\d.]+) per sec/.exec(await sysbench(system, load))?.[1]);
-  });
+  const load = { threads: Number(values.threads), seconds: Number(values.seconds) };
+  const rates = await compare(systems, runs, (system) => writeRate(system, load));
   const rows = [[`sysbench, ${values.threads} threads, transactions/s`, ...rates]];
   const megabytes = Number(values.megabytes);
   if (megabytes > 0) {
@@ -78,11 +67,6 @@ async function main(args: readonly string[]): Promise<void> {
   }
   print(await conditions(mysqld, `${runs} runs`));
   print(table(["Median (maximum)", ...systems.map(({ name }) => name), "Ratio"], rows));
-}
-
-async function xenonSystem(cluster: Cluster): Promise<System> {
-  const primary = await cluster.waitForPrimary({ deadlineMs });
-  return { name: "xenon", primary, servers: cluster.nodes, account: cluster.account };
 }
 
 async function groupSystem(group: GroupLab): Promise<System> {
@@ -118,29 +102,6 @@ async function compare(
   return [medianAndMax(ours), medianAndMax(theirs), (median(ours) / median(theirs)).toFixed(2)];
 }
 
-async function prepare(system: System): Promise<void> {
-  await using root = await system.primary.root(deadlineMs);
-  const statements = [
-    "CREATE DATABASE sbtest",
-    "CREATE TABLE sbtest.large (id INT AUTO_INCREMENT PRIMARY KEY, body VARBINARY(1000))",
-    `GRANT ALL ON sbtest.* TO ${system.account.user}`,
-  ];
-  for (const sql of statements) await root.query(sql, { deadlineMs });
-  await sysbench(system, ["prepare"]);
-  await replicated(system);
-}
-
-async function sysbench({ primary, account }: System, args: readonly string[]): Promise<string> {
-  const [host, port] = primary.mysql.split(":");
-  const login = [`--mysql-host=${host}`, `--mysql-port=${port}`, `--mysql-user=${account.user}`];
-  const result = await run(["sysbench", "oltp_write_only", "--tables=4", ...login, ...args], {
-    deadlineMs,
-    env: { MYSQL_PWD: account.password },
-  });
-  if (!succeeded(result)) throw new Error(`${describeResult(result)}\n${result.stdoutTail}`);
-  return result.stdoutTail;
-}
-
 /** The longest interval between two small commits, until every replica has applied the large one. */
 async function stallMs(system: System, ledger: Ledger, megabytes: number): Promise<number> {
   const { primary, account } = system;
@@ -162,14 +123,4 @@ async function stallMs(system: System, ledger: Ledger, megabytes: number): Promi
   );
   await replicated(system);
   return longestGap(ledger.acknowledged, { fromAt, untilAt: await nextWrite(ledger) }).ms;
-}
-
-async function replicated({ primary, servers }: System): Promise<void> {
-  await using source = await primary.root(deadlineMs);
-  const [row] = await source.query("SELECT @@GLOBAL.gtid_executed AS executed", { deadlineMs });
-  for (const server of servers) {
-    await using root = await server.root(deadlineMs);
-    const values = [String(row?.["executed"])];
-    await root.query("SELECT WAIT_FOR_EXECUTED_GTID_SET(?)", { deadlineMs, values });
-  }
 }

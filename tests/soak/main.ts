@@ -18,11 +18,12 @@ import { messageOf } from "../../lib/text.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { type DebianHost, whyNoDebianHosts } from "../live/install/debian_hosts.ts";
 import { clientFileIn } from "../live/recovery/repository_steps.ts";
+import { readTreeMeter } from "../../bench/process_use.ts";
 import { whyMissing } from "../programs.ts";
 import { agentOf, Deployment } from "./deployment.ts";
 import { events, powerFailure, replacement, shuffledEvents, type SoakEvent } from "./events.ts";
 import { jobMs, largeTable } from "./heavy_load.ts";
-import { describeUse, memoryOverTime, type Sample, usesOf } from "./resource_use.ts";
+import { describeUse, memoryOverTime, type Sample, useByRole, usesOf } from "./resource_use.ts";
 
 const recoveryMs = 180_000;
 const waitUntilHealthy = `xenon status --wait --timeout ${recoveryMs / 1_000}`;
@@ -241,9 +242,11 @@ async function sampleAgent(host: DebianHost): Promise<Sample> {
   return {
     id: host.name,
     invocation: await property("InvocationID"),
+    role: (await agentOf(host).status())?.role ?? null,
     at: performance.now(),
     statusText: read("status"),
     statText: read("stat"),
+    withChildren: readTreeMeter(pid, host.systemd.path("/proc")),
   };
 }
 
@@ -258,6 +261,7 @@ function report({ started, kills, failures, samples }: Run): void {
     if (!started.includes(name)) print(`NOT RUN: ${name}`);
   }
   for (const line of [...memoryOverTime(samples), ...usesOf(samples).map(describeUse)]) print(line);
+  for (const line of useByRole(samples)) print(line);
 }
 
 async function checkWrites({ target }: Deployment, results: Results): Promise<void> {

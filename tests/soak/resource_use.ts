@@ -1,5 +1,5 @@
 /** Computes the agents' resource use over time from samples of /proc. No I/O. */
-import { processorIn, residentMbIn } from "../../bench/process_use.ts";
+import { type Meter, processorIn, residentMbIn } from "../../bench/process_use.ts";
 import { median } from "../../lab/ledger.ts";
 
 /** One sample of an agent process; see proc_pid_status(5) and proc_pid_stat(5). */
@@ -11,6 +11,9 @@ export interface Sample {
   readonly at: number;
   readonly statusText: string;
   readonly statText: string;
+  /** Null if the agent did not respond. */
+  readonly role: string | null;
+  readonly withChildren: Pick<Meter, "processorMs" | "residentMb">;
 }
 
 /** The resource use of one agent process. */
@@ -54,6 +57,23 @@ export function memoryOverTime(samples: readonly Sample[]): readonly string[] {
       return `${id} ${megabytes.toFixed(0)} MB`;
     });
     return `Agent memory from minute ${minute}: ${sizes.join(", ")}`;
+  });
+}
+
+/** One line for each role, from the intervals that a process both began and ended in that role. */
+export function useByRole(samples: readonly Sample[]): readonly string[] {
+  const intervals = samples.flatMap(({ invocation, role, at, withChildren }, index) => {
+    const before = samples.slice(0, index).findLast((other) => other.invocation === invocation);
+    if (role === null || before?.role !== role) return [];
+    const processorMs = withChildren.processorMs - before.withChildren.processorMs;
+    return [{ role, ms: at - before.at, processorMs, residentMb: withChildren.residentMb }];
+  });
+  return [...Map.groupBy(intervals, ({ role }) => role)].map(([role, own]) => {
+    const total = (part: "ms" | "processorMs") => own.reduce((sum, one) => sum + one[part], 0);
+    const minutes = (total("ms") / 60_000).toFixed(1);
+    const percent = (100 * total("processorMs") / total("ms")).toFixed(1);
+    const megabytes = median(own.map(({ residentMb }) => residentMb)).toFixed(0);
+    return `${role} with child processes: ${minutes} minutes, ${percent} % of a core, ${megabytes} MB`;
   });
 }
 
