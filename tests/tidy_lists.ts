@@ -154,7 +154,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/vip/link.ts",
   "agent/features/vip/listeners.ts",
   "agent/features/vip/service.ts",
-  "agent/features/vip/socket_table.ts",
+  "agent/features/vip/tcp_counters.ts",
   "agent/features/vip/tickles.ts",
   "agent/features/warm/local_pool.ts",
   "agent/features/warm/primary.ts",

@@ -20,8 +20,8 @@ export class VipTestHost {
   readonly leadership = new AbortController();
   confirmedAt: number;
   paused = false;
-  /** While this is null, ss(8) lists the connections. */
-  socketTable: ClientConnection[] | null = null;
+  /** While this is null, the connections are listed in every round. */
+  tcpCounters: string | null = null;
   readonly address: VipLease;
 
   constructor(clock = new FakeClock()) {
@@ -30,7 +30,7 @@ export class VipTestHost {
     this.confirmedAt = clock.now();
     this.address = new VipLease({
       vip,
-      sockets: { read: () => this.socketTable },
+      tcpCounters: () => this.tcpCounters,
       share: (connections) => this.shared.push(connections),
       tickle: (_, connections) => this.tickled.push(...connections),
       clock: this.clock,

@@ -13,7 +13,6 @@ import { clearCommand, unclosedCommand } from "./client_reset_commands.ts";
 import { type ClientConnection, connectionsMax } from "../../base/schemas/node.ts";
 import { parseConnections } from "./vip_commands.ts";
 import type { Context } from "../context.ts";
-import type { SocketTable } from "./socket_table.ts";
 import { type ClientState, sendTickles } from "./tickles.ts";
 
 export interface ClientTrackerOptions extends Pick<Context, "clock" | "log"> {
@@ -22,8 +21,8 @@ export interface ClientTrackerOptions extends Pick<Context, "clock" | "log"> {
   readonly holds: () => boolean;
   /** Sends the list to the other members in the background. */
   readonly share: (connections: ClientConnection[]) => void;
-  /** If it is absent or fails, ss(8) lists the connections. */
-  readonly sockets?: Pick<SocketTable, "read"> | undefined;
+  /** Changes when this host accepts or closes a connection; null if that is unknown. */
+  readonly tcpCounters?: () => string | null;
   /** As printed by `uname -r`. Without it, the kernel is assumed to be old. */
   readonly kernelRelease?: string;
   /** Replaced in tests. */
@@ -63,6 +62,7 @@ export class ClientTracker implements Disposable {
   #postponedUntil = -Infinity;
   #cancelRound = () => {};
   #clearing: { readonly abort: AbortController; readonly ended: Promise<void> } | null = null;
+  #listed: { readonly counters: string; readonly connections: ClientConnection[] } | null = null;
   #listAt = -Infinity;
   #listLength = 0;
   #warned = false;
@@ -178,7 +178,7 @@ export class ClientTracker implements Disposable {
     }
     await this.#ticklePending();
     const due = !holds() || clock.now() >= this.#listAt;
-    const connections = this.#tracking && due ? await this.#list() : null;
+    const connections = this.#tracking && due ? await this.#listIfChanged() : null;
     if (connections !== null && this.#tracking) {
       if (holds()) this.#share(connections);
       else this.#addPending(connections);
@@ -235,11 +235,20 @@ export class ClientTracker implements Disposable {
     }
   }
 
+  /** Null on failure. The counters are read first, so that no connection is missed. */
+  async #listIfChanged(): Promise<ClientConnection[] | null> {
+    const counters = this.#options.tcpCounters?.() ?? null;
+    if (this.#options.holds() && this.#listed?.counters === counters) {
+      return this.#listed.connections;
+    }
+    const connections = await this.#list();
+    this.#listed = counters === null || connections === null ? null : { counters, connections };
+    return connections;
+  }
+
   /** Null on failure. */
   async #list(): Promise<ClientConnection[] | null> {
-    const { vip, sockets, runCommand } = this.#options;
-    const connections = sockets?.read();
-    if (connections) return connections;
+    const { vip, runCommand } = this.#options;
     const result = await runCommand(unclosedCommand(vip), { deadlineMs: listMs, termMs: 0 });
     return succeeded(result) ? parseConnections(result.stdoutTail) : null;
   }

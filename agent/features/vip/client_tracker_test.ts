@@ -165,16 +165,14 @@ Deno.test("an agent that exits after a switchover first tickles and destroys a l
   assert.equal(host.kernel.count("--kill state established"), 1);
 });
 
-Deno.test("the holder starts ss only if it cannot read the socket table", async () => {
+Deno.test("the holder starts ss only after the host's connections have changed", async () => {
   const host = new VipTestHost();
-  host.socketTable = [];
+  host.tcpCounters = "4 4";
   await host.taken();
   await host.lead(60_000);
-  host.socketTable = [connection];
+  assert.equal(host.kernel.count("--tcp"), 1);
+  host.kernel.connectedUntil = Infinity;
+  host.tcpCounters = "5 5";
   await host.lead(600);
   assert.deepEqual(host.shared.at(-1), [connection]);
-  assert.equal(host.kernel.count("--tcp"), 0);
-  host.socketTable = null;
-  await host.lead(600);
-  assert.deepEqual(host.shared.at(-1), []);
 });

@@ -38,7 +38,7 @@ import type { Context } from "../context.ts";
 
 export interface VipLeaseOptions
   extends
-    Pick<ClientTrackerOptions, "share" | "sockets" | "kernelRelease" | "tickle">,
+    Pick<ClientTrackerOptions, "share" | "tcpCounters" | "kernelRelease" | "tickle">,
     Pick<Context, "clock" | "log"> {
   readonly vip: VipConfig;
   /** The leader's lease (`raft.leaseMs`), as opposed to the address's. */

@@ -13,7 +13,7 @@ import { messageOf } from "../../../lib/text.ts";
 import { type Link, openLink } from "./link.ts";
 import { readListeners } from "./listeners.ts";
 import type { VipProbes } from "./reachability.ts";
-import { SocketTable } from "./socket_table.ts";
+import { readTcpCounters } from "./tcp_counters.ts";
 
 const sshPort = 22;
 
@@ -71,15 +71,6 @@ function createProbes(
   };
 }
 
-function openSocketTable(address: string): SocketTable | undefined {
-  try {
-    return new SocketTable(address);
-  } catch {
-    // Without libc, ss(8) lists the connections.
-    return undefined;
-  }
-}
-
 function createVipLease(
   { config, protocol, clock, log, peers, node }: AgentContext,
   resources: AsyncDisposableStack,
@@ -89,7 +80,7 @@ function createVipLease(
     vip: config.vip,
     batch: resources.use(new IpBatch(clock)),
     kernelRelease: Deno.osRelease(),
-    sockets: resources.use(openSocketTable(config.vip.address)),
+    tcpCounters: readTcpCounters,
     share: (connections) => {
       const call = { params: { connections }, deadlineMs: config.raft.electionMs };
       for (const { id } of node()?.state.durable.membership?.members ?? []) {

@@ -1,13 +1,14 @@
+/** The order in which a switchover resets and closes the idle connections of a large pool. */
 import assert from "node:assert/strict";
-import { wait } from "../../../lib/clock.ts";
-import type { Connection } from "../../../mysql/client/client.ts";
-import type { Sessions } from "../../../mysql/client/sessions.ts";
-import type { DatabaseSettings, Drain } from "../../../mysql/database_types.ts";
-import { ReplicaMaintenance } from "../../../mysql/operations/replica_maintenance.ts";
-import { FrozenTime } from "../../../tests/fakes/frozen_time.ts";
-import { VipTestHost } from "../../../tests/fakes/vip_host.ts";
-import { drainAndDemote } from "./drain.ts";
-import { Traffic } from "./traffic.ts";
+import { wait } from "../lib/clock.ts";
+import type { Connection } from "../mysql/client/client.ts";
+import type { Sessions } from "../mysql/client/sessions.ts";
+import type { DatabaseSettings, Drain } from "../mysql/database_types.ts";
+import { ReplicaMaintenance } from "../mysql/operations/replica_maintenance.ts";
+import { FrozenTime } from "./fakes/frozen_time.ts";
+import { VipTestHost } from "./fakes/vip_host.ts";
+import { drainAndDemote } from "../agent/features/clients/drain.ts";
+import { Traffic } from "../agent/features/clients/traffic.ts";
 
 const idle = { Id: 7, User: "app", Host: "192.0.2.77:50000", Command: "Sleep", Info: "" };
 const scope = { signal: new AbortController().signal, isElectedProcess: () => true };
