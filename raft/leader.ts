@@ -479,7 +479,9 @@ function becomePrimary(config: Config, state: Leader, at: Millis): Step {
   return [after, [
     ...heartbeats(config, next, at),
     { kind: "log", message },
-    ...answers,
-    persistingInBackground(durable),
+    // During a pause, a restarted agent must resume every promotion that was reported as complete.
+    ...state.paused
+      ? [persisting(durable), ...answers]
+      : [...answers, persistingInBackground(durable)],
   ]];
 }
