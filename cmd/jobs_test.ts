@@ -73,13 +73,13 @@ Deno.test("submitJob() shows every line once, and the progress between them", as
 });
 
 /** An agent whose job has ended after `polls` lists. It refuses the first `refusals` submissions. */
-function busyAgent(kind: string, { polls = 3, refusals = 1 } = {}): Cluster {
+function busyAgent(kind: string, { polls = 3, refusals = 1, job = running } = {}): Cluster {
   return {
     local: "a:1",
     call(_endpoint, { method }) {
       if (method === "jobs.list") {
         const state = polls-- > 0 ? "running" : "done";
-        return Promise.resolve({ ok: { jobs: [encodeKeys({ ...running, kind, state })] } });
+        return Promise.resolve({ ok: { jobs: [encodeKeys({ ...job, kind, state })] } });
       }
       const refuses = refusals-- > 0 || polls > 0;
       return Promise.resolve(refuses ? errorResult("refused", "Not now") : { ok: { number: 8 } });
@@ -93,6 +93,12 @@ Deno.test("startJob() waits for a drill, also one that ends right after the refu
   for (const polls of [3, 0]) {
     assert.equal(await startJob(busyAgent("restore-drill", { polls }), backup, stage().context), 8);
   }
+});
+
+Deno.test("startJob() does not try again because of a job that ended long ago", async () => {
+  const job = { ...running, endedAt: "1960-01-01T00:00:00+00:00" };
+  const agent = busyAgent("restore-drill", { polls: 0, job });
+  await assert.rejects(startJob(agent, backup, stage().context), /Not now/);
 });
 
 Deno.test("startJob() starts nothing after Ctrl-C", async () => {

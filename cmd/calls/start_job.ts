@@ -11,6 +11,8 @@ import type { Cluster, CommandContext } from "../ports.ts";
 import { callError } from "../../agent/procedures/calls.ts";
 
 const pollMs = 1_000;
+/** Allows for a slow call, and for a difference between the clocks of two hosts. */
+const recentMs = 60_000;
 
 /** The jobs to wait for. */
 interface Blockers {
@@ -33,11 +35,18 @@ export async function startWhenFree<M extends "jobs.submit" | "backup.start">(
     const jobs = isError(answer.failed, "refused")
       ? await blockingJobs.find(await nodes?.() ?? [cluster.local])
       : [];
-    if (jobs.length === 0) throw callError(cluster.local, answer.failed, call);
+    if (jobs.every((job) => endedLongBefore(job, context.env.date()))) {
+      throw callError(cluster.local, answer.failed, call);
+    }
     for (const job of jobs) {
       if (job.state === "running") await waitForEnd(cluster, job, context);
     }
   }
+}
+
+/** Such a job did not cause the refusal, and a second attempt would count as a second failure. */
+function endedLongBefore({ endedAt }: MemberJob, date: number): boolean {
+  return endedAt !== null && Date.parse(endedAt) < date - recentMs;
 }
 
 /** Also returns if the job's agent stops responding. */
