@@ -160,7 +160,7 @@ async function restart(cluster: Cluster): Promise<void> {
   await cluster.waitHealthy();
   await set(primary, "--reset", name);
   assert.match(await primary.xenonOk("cluster", "restart", "--pending", "--yes"), /No member/);
-  assert.deepEqual(await valuesOf(name, cluster.nodes), ["100", "100", "100"]);
+  assert.deepEqual(await valuesOf(name, cluster.nodes), ["1000", "1000", "1000"]);
   assert.deepEqual(await valuesOf("performance_schema", cluster.nodes), ["1", "1", "1"]);
   for (const node of cluster.nodes) await node.waitForStatus(({ troubles }) => !troubles.length);
 }
@@ -212,6 +212,6 @@ async function resetUnusable(cluster: Cluster): Promise<void> {
   await set(primary, "--reset", name);
   await primary.xenonOk("cluster", "restart", "--pending", "--yes");
   await cluster.waitHealthy();
-  assert.deepEqual(await valuesOf(name, cluster.nodes), ["100", "100", "100"]);
+  assert.deepEqual(await valuesOf(name, cluster.nodes), ["1000", "1000", "1000"]);
   await set(primary, "--reset", "net_retry_count");
 }
