@@ -556,6 +556,14 @@ import * as v33 from "valibot";
 // backup/physical/clone/offer.ts
 import * as v from "valibot";
 
+// mysql/version.ts
+function atLeast(version, ...wanted) {
+  const [major, minor, patch] = wanted;
+  if (version.major !== major) return version.major > major;
+  if (version.minor !== minor) return version.minor > minor;
+  return version.patch >= patch;
+}
+
 // mysql/capabilities.ts
 var notes = (release) => `Release Notes ${release}`;
 var first = "5.7.9";
@@ -812,6 +820,16 @@ var spans = {
   }
 };
 var capabilities = Object.keys(spans);
+function has(version, capability) {
+  const { from, until } = spans[capability];
+  return isFrom(version, from) && (until === void 0 || !isFrom(version, until));
+}
+var releaseNumbers = {};
+function isFrom(version, release) {
+  releaseNumbers[release] ??= release.split(".").map(Number);
+  const [major = 0, minor = 0, patch = 0] = releaseNumbers[release];
+  return atLeast(version, major, minor, patch);
+}
 
 // backup/physical/clone/offer.ts
 var name = v.pipe(v.string(), v.maxLength(1e3));
@@ -5205,6 +5223,99 @@ var connectionsParams = v30.object({
 
 // agent/base/schemas/objects.ts
 import * as v31 from "valibot";
+
+// lib/cache_last.ts
+function cacheLast(compute) {
+  let last;
+  return (...args) => {
+    if (last?.args.length !== args.length || last.args.some((value2, at) => value2 !== args[at])) {
+      last = {
+        args,
+        result: compute(...args)
+      };
+    }
+    return last.result;
+  };
+}
+
+// mysql/sql/dialect.ts
+var cachedDialect = cacheLast(buildDialect);
+function buildDialect(version, semiSyncNames, replicaNames) {
+  const hasReplicaKeyword = has(version, "SHOW REPLICA STATUS");
+  const newNames = has(version, "variables with replica and source");
+  const hasBinaryLogKeyword = has(version, "SHOW BINARY LOG STATUS");
+  const replica = hasReplicaKeyword ? "REPLICA" : "SLAVE";
+  return {
+    version,
+    showReplicaStatus: `SHOW ${replica} STATUS`,
+    showBinaryLogStatus: hasBinaryLogKeyword ? "SHOW BINARY LOG STATUS" : "SHOW MASTER STATUS",
+    stopReceiver: `STOP ${replica} IO_THREAD FOR CHANNEL ''`,
+    startReceiver: `START ${replica} IO_THREAD FOR CHANNEL ''`,
+    startApplier: `START ${replica} SQL_THREAD FOR CHANNEL ''`,
+    stopApplier: `STOP ${replica} SQL_THREAD FOR CHANNEL ''`,
+    stopReplica: `STOP ${replica} FOR CHANNEL ''`,
+    startReplica: `START ${replica} FOR CHANNEL ''`,
+    resetReplica: `RESET ${replica} FOR CHANNEL ''`,
+    resetReplicaAll: `RESET ${replica} ALL FOR CHANNEL ''`,
+    resetBinaryLogs: hasBinaryLogKeyword ? "RESET BINARY LOGS AND GTIDS" : "RESET MASTER",
+    persistReadOnly: persistReadOnly(version),
+    semiSyncNames,
+    semiSyncSource: semiSyncSourceNames(semiSyncNames),
+    semiSyncReplica: semiSyncReplicaNames(replicaNames),
+    column: (name5) => hasReplicaKeyword ? name5 : name5.replace("Source", "Master").replace("Replica_", "Slave_"),
+    variables: {
+      logReplicaUpdates: newNames ? "log_replica_updates" : "log_slave_updates",
+      skipReplicaStart: skipReplicaStart(version),
+      replicaNetTimeout: newNames ? "replica_net_timeout" : "slave_net_timeout"
+    },
+    hasFilterTables: has(version, "replication filter tables")
+  };
+}
+function persistReadOnly(version) {
+  if (!has(version, "SET PERSIST")) return [];
+  const skip = skipReplicaStart(version);
+  if (skip === void 0) return [
+    "SET PERSIST super_read_only = ON"
+  ];
+  return [
+    `SET PERSIST_ONLY ${skip} = ON`,
+    "SET PERSIST_ONLY super_read_only = ON",
+    // MySQL applies persisted variables in the order of their wall-clock timestamps, and a later
+    // read_only = OFF turns super_read_only off too.
+    "RESET PERSIST IF EXISTS read_only"
+  ];
+}
+function skipReplicaStart(version) {
+  if (has(version, "variables with replica and source")) return "skip_replica_start";
+  return has(version, "the variable skip_slave_start") ? "skip_slave_start" : void 0;
+}
+function semiSyncSourceNames(names5) {
+  const other = names5 === "source" ? "replica" : "slave";
+  return {
+    plugin: `rpl_semi_sync_${names5}`,
+    library: `semisync_${names5}.so`,
+    enabled: `rpl_semi_sync_${names5}_enabled`,
+    timeout: `rpl_semi_sync_${names5}_timeout`,
+    waitCount: `rpl_semi_sync_${names5}_wait_for_${other}_count`,
+    waitNoReplica: `rpl_semi_sync_${names5}_wait_no_${other}`,
+    waitPoint: `rpl_semi_sync_${names5}_wait_point`,
+    status: `Rpl_semi_sync_${names5}_status`,
+    clients: `Rpl_semi_sync_${names5}_clients`,
+    waitSessions: `Rpl_semi_sync_${names5}_wait_sessions`,
+    noTimes: `Rpl_semi_sync_${names5}_no_times`,
+    noTx: `Rpl_semi_sync_${names5}_no_tx`,
+    netWaits: `Rpl_semi_sync_${names5}_net_waits`
+  };
+}
+function semiSyncReplicaNames(names5) {
+  const role2 = names5 === "source" ? "replica" : "slave";
+  return {
+    plugin: `rpl_semi_sync_${role2}`,
+    library: `semisync_${role2}.so`,
+    enabled: `rpl_semi_sync_${role2}_enabled`,
+    status: `Rpl_semi_sync_${role2}_status`
+  };
+}
 
 // mysql/plans/statements.ts
 var superReadOnlyOff = statement("SET GLOBAL super_read_only = OFF", "turn super_read_only off, keeping read_only on", {
