@@ -4,7 +4,7 @@ import { readTcpCounters } from "./tcp_counters.ts";
 Deno.test("a new connection changes the counters", async () => {
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const before = readTcpCounters();
-  using _client = await Deno.connect(listener.addr);
+  using _client = await Deno.connect({ port: listener.addr.port });
   using _accepted = await listener.accept();
   assert.notEqual(readTcpCounters(), before);
 });
