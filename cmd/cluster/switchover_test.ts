@@ -113,17 +113,20 @@ Deno.test("cluster switchover promotes the best candidate, from any member", asy
   assert.equal(stdout, `Switchover complete: ${first} is the primary.\n`);
 });
 
-Deno.test("cluster switchover waits for the leader to learn that a replica is eligible", async () => {
-  const refused = { sentence: "MySQL is starting", reasons: [{ name: "successor_unfit" }] };
-  const starting = [{ ...able(first), refused }, behind];
-  for (const words of ["--yes", `--yes --to ${first}`]) {
-    const { code, asked } = await switchover(words, { outdated: [starting, starting] });
-    assert.deepEqual([code, asked], [0, [first]]);
-  }
-  const { code, stderr, asked } = await switchover("--yes", { successors: starting });
-  assert.deepEqual([code, asked], [1, []]);
-  assert.match(stderr, /MySQL is starting/);
-});
+for (const reason of ["unfit", "unconnected", "list_outdated", "login_failed", "silent"]) {
+  const name = `successor_${reason}`;
+  Deno.test(`cluster switchover waits for the leader to learn the end of ${name}`, async () => {
+    const refused = { sentence: "MySQL is starting", reasons: [{ name }] };
+    const starting = [{ ...able(first), refused }, behind];
+    for (const words of ["--yes", `--yes --to ${first}`]) {
+      const { code, asked } = await switchover(words, { outdated: [starting, starting] });
+      assert.deepEqual([code, asked], [0, [first]]);
+    }
+    const { code, stderr, asked } = await switchover("--yes", { successors: starting });
+    assert.deepEqual([code, asked], [1, []]);
+    assert.match(stderr, /MySQL is starting/);
+  });
+}
 
 Deno.test("cluster switchover --dry-run names every reason and changes nothing", async () => {
   const { stdout, asked } = await switchover("--dry-run");

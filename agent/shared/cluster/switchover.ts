@@ -4,6 +4,7 @@
  */
 import { seconds } from "./changes.ts";
 import type { SuccessorsAnswer } from "../../base/schemas/cluster.ts";
+import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Cluster, Refusal } from "./agents.ts";
 import { hasServingPrimary, hasWarning } from "./conditions.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs, statusesOf } from "./gather.ts";
@@ -79,14 +80,33 @@ async function askCurrentCandidates(
 ): Promise<Candidates> {
   const statuses = statusesOf(gathered.nodes);
   const isOutdated = ({ id, refused }: Candidates["successors"][number]) =>
-    id === (target ?? id) && refused?.reasons[0]?.name === "successor_unfit" &&
-    statuses.some((status) => status.id === id && status.ineligible === null);
+    id === (target ?? id) &&
+    statuses.some((status) => status.id === id && hasEnded(refused?.reasons[0]?.name, status));
   const polling = { everyMs: pollMs, limitMs: heartbeatWaitMs };
   const current = await pollUntil(timing, polling, async () => {
     const answer = await askCandidates(cluster, gathered);
     return !answer.successors.some(isOutdated) && answer;
   });
   return current ?? await askCandidates(cluster, gathered);
+}
+
+/** The leader knows these reasons from heartbeats, which are older than the member's own status. */
+function hasEnded(reason: string | undefined, status: NodeStatus): boolean {
+  switch (reason) {
+    case "successor_unfit":
+      return status.ineligible === null;
+    case "successor_unconnected":
+      return status.mysql.receiverRunning;
+    case "successor_login_failed":
+      return !hasWarning(status, "agent_login_failed");
+    case "successor_without_clients":
+      return status.clients?.reachable !== false;
+    case "successor_list_outdated":
+    case "successor_silent":
+      return Boolean(status.leader);
+    default:
+      return false;
+  }
 }
 
 /** Changes nothing. */
