@@ -17,8 +17,9 @@ export const slowLoginAdvice =
 /** An account change that need not wait holds its lock for milliseconds. */
 const lockedSecondsMin = 3;
 
+const loginId = `IF(STATE = 'login' AND TIME <= ${lookupMsMax / 1_000}, ID, NULL)`;
 const loginsQuery = "SELECT " +
-  `COUNT(IF(STATE = 'login' AND TIME <= ${lookupMsMax / 1_000}, 1, NULL)) AS pending, ` +
+  `IFNULL(MIN(${loginId}), 0) AS oldest, IFNULL(MAX(${loginId}), 0) AS newest, ` +
   `COUNT(IF(STATE = 'Waiting for acl cache lock' AND TIME >= ${lockedSecondsMin}, 1, NULL)) ` +
   "AS locked, GROUP_CONCAT(DISTINCT IF(STATE LIKE 'Sending%', USER, NULL)) AS readers " +
   "FROM information_schema.PROCESSLIST " +
@@ -34,14 +35,22 @@ export interface PendingLogins {
   readonly sendsBinlog?: true;
 }
 
+interface Counts {
+  /** The highest ID of a connection that is logging in, or 0. */
+  readonly newest: number;
+  readonly slow: boolean;
+  readonly locked: number;
+  readonly sending: boolean;
+}
+
+const noCounts: Counts = { newest: 0, slow: false, locked: 0, sending: false };
+
 /** Counts the logins in the background, and only while commits wait and none completes. */
 export class PendingLoginCheck {
   readonly #query: Query;
   readonly #isMember: (user: string) => boolean;
   /** The counts since commits began to wait at this GTID set. */
-  #stall:
-    | { readonly executed: string; pending: number; locked: number; sending?: boolean }
-    | null = null;
+  #stall: { readonly executed: string; counts: Counts } | null = null;
   #reading: Promise<void> | null = null;
 
   constructor(
@@ -59,20 +68,33 @@ export class PendingLoginCheck {
     const { waitSessions, clients, waitForCount } = semiSyncSource;
     const stall = this.#stall;
     if (waitSessions === 0 || stall?.executed !== executed) {
-      this.#stall = waitSessions === 0 ? null : { executed, pending: 0, locked: 0 };
+      this.#stall = waitSessions === 0 ? null : { executed, counts: noCounts };
       return { replicasLoggingIn: false, deadlocked: false };
     }
-    this.#reading ??= this.#query(loginsQuery).then(([row = {}]) => {
-      stall.pending = integer(row, "pending");
-      stall.locked = integer(row, "locked");
-      stall.sending = text(row, "readers", "").split(",").some(this.#isMember);
-    }).catch(() => void Object.assign(stall, { pending: 0, locked: 0, sending: false })).finally(
-      () => this.#reading = null,
-    );
+    this.#reading ??= this.#read(stall.counts).catch(() => noCounts).then((counts) => {
+      stall.counts = counts;
+      this.#reading = null;
+    });
+    const { slow, locked, sending } = stall.counts;
     return {
-      replicasLoggingIn: stall.pending > 0,
-      deadlocked: stall.locked > 0 && clients < waitForCount,
-      ...stall.sending && { sendsBinlog: true },
+      replicasLoggingIn: slow,
+      deadlocked: locked > 0 && clients < waitForCount,
+      ...sending && { sendsBinlog: true },
+    };
+  }
+
+  /**
+   * A login is slow if it began before the previous query. Clients and failing receivers log in all
+   * the time, and must not delay the resignation of a leader without replicas.
+   */
+  async #read(previous: Counts): Promise<Counts> {
+    const [row = {}] = await this.#query(loginsQuery);
+    const oldest = integer(row, "oldest");
+    return {
+      newest: integer(row, "newest"),
+      slow: oldest > 0 && oldest <= previous.newest,
+      locked: integer(row, "locked"),
+      sending: text(row, "readers", "").split(",").some(this.#isMember),
     };
   }
 }

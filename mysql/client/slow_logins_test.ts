@@ -27,9 +27,36 @@ Deno.test("logins are counted in the background, and only while no commit comple
   const isDeadlocked = (executed: string) => check.next({ executed, semiSyncSource }).deadlocked;
   assert.deepEqual([["a", "b", "c"].some(isDeadlocked), queries], [false, 0]);
   assert.deepEqual([["c", "c"].some(isDeadlocked), queries], [false, 1]);
-  reply.resolve([{ pending: 0, locked: 1, readers: null }]);
+  reply.resolve([{ oldest: 0, newest: 0, locked: 1, readers: null }]);
   await settle();
   assert.deepEqual(["c", "d", "d"].map(isDeadlocked), [true, false, false]);
+});
+
+/** Whether a slow login is reported after each of these lists of connections that are logging in. */
+async function slowLoginsIn(lists: readonly (readonly number[])[]): Promise<readonly boolean[]> {
+  const rows = lists.map((ids) => ({ oldest: ids[0] ?? 0, newest: ids.at(-1) ?? 0 }));
+  const query = () => Promise.resolve([{ ...rows.shift(), locked: 0, readers: null }]);
+  const check = new PendingLoginCheck(query, () => false);
+  const semiSyncSource = { ...followerWith({}).semiSyncSource, waitSessions: 1 };
+  const poll = async () => {
+    const { replicasLoggingIn } = check.next({ executed: "a", semiSyncSource });
+    await settle();
+    return replicasLoggingIn;
+  };
+  // The first poll notices the waiting commit, and the second starts the first query.
+  await poll();
+  await poll();
+  const results = [];
+  for (const _ of lists) results.push(await poll());
+  return results;
+}
+
+Deno.test("logins that complete quickly do not explain waiting commits", async () => {
+  assert.deepEqual(await slowLoginsIn([[7], [8, 9], [], [12]]), [false, false, false, false]);
+});
+
+Deno.test("a login that two queries have found is slow, also among quick ones", async () => {
+  assert.deepEqual(await slowLoginsIn([[6, 7], [7, 8], [7], [9]]), [false, true, true, false]);
 });
 
 Deno.test("other receiver errors are not attributed to DNS", () => {
