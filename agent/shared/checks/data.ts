@@ -50,7 +50,11 @@ export function* checkData(config: Config, state: State, purged: string): Iterab
 }
 
 function* checkReplicas(config: Config, state: Leader): Iterable<Finding> {
-  const replicas = answering(config, state);
+  const replicas = answering(config, state).filter((id) => {
+    // An agent knows no GTID set until its server has responded once.
+    const { serverDown, position } = state.replies[id] ?? {};
+    return !serverDown || position !== EMPTY_POSITION;
+  });
   const voters = replicas.filter((id) => {
     // An older agent does not report which errant transactions it excludes from its position.
     const { errant = true, errantSet } = state.replies[id] ?? {};

@@ -10,17 +10,19 @@ const dump = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-40";
 const ours = "0b5f0000-0000-4000-8000-000000000001:1-9";
 
 Deno.test("the leader names replicas that need purged transactions", () => {
-  const members = ["a", "b", "c"].map((id) => ({ id, member: id, kind: "voter" }));
+  const members = ["a", "b", "c", "d"].map((id) => ({ id, member: id, kind: "voter" }));
   const state = {
     role: "leader",
     stage: "leading",
     durable: { membership: { cluster: "c", epoch: 1, members } },
     server: { purged: dump },
     heartbeatAt: 1_050,
-    acks: { b: 1_000, c: 1_000 },
+    acks: { b: 1_000, c: 1_000, d: 1_000 },
     replies: {
       b: { position: ours, errant: false },
       c: { position: `${dump},${ours}`, errant: false },
+      // Its host has rebooted, and its server is still starting.
+      d: { position: "", errant: false, serverDown: true },
     },
   } as unknown as State;
   const [found, ...more] = checkData(config, state, dump);
