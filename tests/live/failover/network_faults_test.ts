@@ -54,6 +54,10 @@ async function closedPort(test: Deno.TestContext, cluster: NamespaceCluster): Pr
   });
 
   await test.step("a switchover to it is refused", async () => {
+    // The rebooted member must report it too, which takes three of its periodic login probes.
+    await primary.waitForStatus(({ troubles }) =>
+      troubles.some(({ name }) => name === "replica_login_failed")
+    );
     await advised(cluster, closed, "server_unreachable");
     const refused = await other.xenon(["cluster", "switchover", "--to", closed.id, "--dry-run"]);
     assert.ok(!succeeded(refused));

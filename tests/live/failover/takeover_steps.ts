@@ -85,6 +85,7 @@ export async function failedApplier(test: Deno.TestContext, cluster: Cluster): P
     const expected = await tableChecksums(a);
     await a.kill();
     await b.startAgent();
+    // Writes return only after it has fetched and applied these 120 MB.
     assert.equal(await cluster.waitForPrimary(), b);
     await assertHas(b, expected);
     assert.match(b.log(), new RegExp(`Fetched .* from the logs of ${c.id}`));
@@ -146,6 +147,7 @@ export async function serverCannotStart(cluster: Cluster): Promise<void> {
   await readmit(c, b);
 }
 
+/** Most of the time goes to four crashes of MySQL, two for each warning, and to two rebuilds. */
 export async function damagedPage(cluster: Cluster): Promise<void> {
   const { a, b, c } = await startShop(cluster);
   const crashes = ({ troubles }: { troubles: readonly { name: string; sentence: string }[] }) =>

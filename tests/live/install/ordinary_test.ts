@@ -41,6 +41,7 @@ const faults: readonly Fault[] = [
     healed: "the host boots: /run is empty, units start",
     lasts: "a while",
     make: ({ leader }) => leader.losePower(),
+    // The unit starts mysqld without a rewind, so the recovery may include a rebuild.
     heal: ({ leader }) => leader.returnPower(),
   },
 ];

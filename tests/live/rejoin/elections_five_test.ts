@@ -31,6 +31,7 @@ async function purgedWinner(cluster: Cluster): Promise<void> {
   await Promise.all(behind.map((node) => node.startAgent()));
   await cluster.waitFor(async () => (await short.status())?.role === "LEADER", "it wins");
   await long.startAgent();
+  // The winner first gives its replicas four election timeouts to connect.
   assert.equal(await cluster.waitForPrimary(), long);
   assertSafe(await countRows(long) === rows, "acknowledged rows were lost");
   await write(long, 5);
