@@ -1,7 +1,8 @@
 #!/bin/sh
 # Runs xenon on the Deno runtime that ships with it. XENON_HOME selects the cache directory.
-# With V8's default heap sizing, an agent grows to about 190 MB.
-v8_flags=--max-old-space-size=96,--max-semi-space-size=1,--optimize-for-size
+# With V8's default heap sizing, an agent grows to about 190 MB. A smaller young generation is collected
+# several times a second, and waking helper threads costs more than such a collection.
+v8_flags=--max-old-space-size=96,--min-semi-space-size=4,--max-semi-space-size=4,--single-threaded-gc
 options="--quiet --no-config --no-lock --no-remote --no-npm"
 
 die() {

@@ -53,5 +53,5 @@ DENO_DIR=$cache/code-$(id -u)
 export XENON_SELF="$self" DENO_DIR DENO_NO_UPDATE_CHECK=1 DENO_NO_PROMPT=1
 unset RUST_BACKTRACE
 exec "$runtime" run --quiet --config "$place/deno.json" --node-modules-dir=manual --no-lock --cached-only \
-  --v8-flags=--max-old-space-size=96,--max-semi-space-size=1,--optimize-for-size \
+  --v8-flags=--max-old-space-size=96,--min-semi-space-size=4,--max-semi-space-size=4,--single-threaded-gc \
   -A "$place/main.ts" "$@"

@@ -13,7 +13,7 @@ import { formatQuantity } from "../../../lib/units.ts";
 const kept = /"""[\s\S]*?"""|'''[\s\S]*?'''|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|#[^\n]*/.source;
 
 /** A string in curly quotes (its content is the group), and Unicode spaces. */
-export const curlyQuoted = /[“”„‟]([^“”„‟"\n]*)[“”„‟]/.source;
+export const curlyQuoted = /[\u201c-\u201f]([^\u201c-\u201f"\n]*)[\u201c-\u201f]/.source;
 export const unicodeSpace = /[\u00a0\u2000-\u200b\u202f\u205f\u3000\ufeff]/.source;
 
 const typeset = new RegExp(
@@ -112,7 +112,7 @@ export function explainSyntax(
 function adviseOn(line: string): string {
   const [, name = "", sign = "", value = ""] = /^\s*([\w-]+)\s*([=:]?)\s*(.*?)\s*$/.exec(line) ??
     [];
-  if (/[“”„‟‘’‚‛]/.test(line)) return 'use straight quotes (") instead of curly ones';
+  if (/[\u2018-\u201f]/.test(line)) return 'use straight quotes (") instead of curly ones';
   if (sectionNames.includes(name)) return `write [${name}] on a line of its own`;
   const keys = settings.filter((setting) => setting.name === name || setting.alias === name);
   if (keys.length === 0) return "";
