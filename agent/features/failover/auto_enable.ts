@@ -1,7 +1,7 @@
 /** Re-enables a node when `raft disable --for` expires, even after an agent restart. */
 import type { OperatorAnswer } from "../../transport/rpc/requests.ts";
 import type { Context } from "../context.ts";
-import { Periodic } from "../../../lib/periodic.ts";
+import { alignedDelayMs, Periodic } from "../../../lib/periodic.ts";
 
 export interface AutoEnableOptions extends Pick<Context, "clock" | "date" | "log" | "store"> {
   readonly enable: () => Promise<OperatorAnswer>;
@@ -16,7 +16,8 @@ export class AutoEnable {
     const { clock, log } = this.#options = options;
     const onError = (error: unknown) =>
       log.write("error", `Cannot re-enable this node: ${error}`, {});
-    new Periodic({ clock, run: () => this.#check(), onError, intervalMs: checkEveryMs }).start();
+    const intervalMs = () => alignedDelayMs(clock, checkEveryMs);
+    new Periodic({ clock, run: () => this.#check(), onError, intervalMs }).start();
   }
 
   /**

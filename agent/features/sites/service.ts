@@ -1,7 +1,7 @@
 /** The methods, the job and the background task of `cluster follow` and `cluster promote`. */
 import { randomBytes } from "node:crypto";
 import * as v from "valibot";
-import { Periodic } from "../../../lib/periodic.ts";
+import { alignedDelayMs, Periodic } from "../../../lib/periodic.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { WorkQueue } from "../../../mysql/operations/work_queue.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
@@ -41,7 +41,7 @@ export function openSites(context: SiteContext, jobs: () => Jobs, resources: Asy
   resources.use(
     new Periodic({
       clock,
-      intervalMs: formerEveryMs,
+      intervalMs: () => alignedDelayMs(clock, formerEveryMs),
       run: () => demoteFormer(context).then(() => report([])),
       onError(error) {
         const cause = messageOf(error);

@@ -1,5 +1,5 @@
 /** Connects buffer pool warming to the agent's calls, timers and status. */
-import { Periodic } from "../../../lib/periodic.ts";
+import { alignedDelayMs, Periodic } from "../../../lib/periodic.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
 import type { AgentContext } from "../context.ts";
@@ -7,7 +7,7 @@ import { LocalPool } from "./local_pool.ts";
 import { PrimaryLists } from "./primary.ts";
 import { ReplicaWarming } from "./replica.ts";
 
-const intervalMs = 1_000;
+const checkEveryMs = 1_000;
 
 export function openWarming(context: AgentContext, resources: AsyncDisposableStack) {
   const { clock, log } = context;
@@ -26,6 +26,7 @@ export function openWarming(context: AgentContext, resources: AsyncDisposableSta
   };
   const onError = (error: unknown) =>
     log.write("debug", `Cannot check the buffer pool: ${messageOf(error)}`, {});
+  const intervalMs = () => alignedDelayMs(clock, checkEveryMs);
   resources.use(new Periodic({ clock, run, onError, intervalMs })).start();
   const methods = serve({
     "warm.pages": (params) => refusing(() => lists.read(params)),
