@@ -32,7 +32,7 @@ const pureLibraries = new Set([
 ]);
 /** What a pure file may take from node:crypto: hashes and ciphers, and never random numbers. */
 const pureCrypto =
-  /^\s*import\s*\{\s*((createHash|createHmac|createCipheriv|createDecipheriv|hkdfSync|timingSafeEqual),?\s*)+\}\s*from "node:crypto"/m;
+  /^\s*import\s*\{\s*((createHash|createHmac|createSecretKey|hash|createCipheriv|createDecipheriv|hkdfSync|timingSafeEqual),?\s*)+\}\s*from "node:crypto"/m;
 const switchedOff = /Deno\.test\.(only|ignore)|\b(only|ignore): true/;
 
 const files = listFiles(root);

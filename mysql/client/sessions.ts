@@ -201,7 +201,7 @@ export class Sessions implements AsyncDisposable {
   warm(): void {
     for (const name of names) {
       // The next caller that needs the connection gets the error.
-      this.get(name).catch(() => {});
+      if (this.openNow(name) === undefined) this.get(name).catch(() => {});
     }
   }
 

@@ -1,13 +1,17 @@
 /** SHA-256 and HMAC-SHA-256 as hexadecimal digits, and the comparison of signatures. */
 import { Buffer } from "node:buffer";
-import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { createHmac, createSecretKey, hash, timingSafeEqual } from "node:crypto";
+import { cacheLast } from "../../../lib/cache_last.ts";
+
+/** Every heartbeat is signed with the same key. */
+const importKey = cacheLast((key: string) => createSecretKey(Buffer.from(key)));
 
 export function sha256(data: Uint8Array | string): string {
-  return createHash("sha256").update(data).digest("hex");
+  return hash("sha256", data, "hex");
 }
 
 export function hmacSha256(key: string, text: string): string {
-  return createHmac("sha256", key).update(text).digest("hex");
+  return createHmac("sha256", importKey(key)).update(text).digest("hex");
 }
 
 /** Compares in constant time. An empty signature matches nothing. */

@@ -48,12 +48,13 @@ const nested = new Set(["message", "vote", "bootstrap", "founding"]);
 
 function translate(value: unknown, names: ReadonlyMap<string, string>): unknown {
   if (!isRecord(value)) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([key, field]) => {
-      if (key === "kind") return [key, names.get(String(field)) ?? field];
-      return [names.get(key) ?? key, nested.has(key) ? translate(field, names) : field];
-    }),
-  );
+  const translated: Record<string, unknown> = {};
+  for (const key in value) {
+    const field = value[key];
+    if (key === "kind") translated[key] = names.get(String(field)) ?? field;
+    else translated[names.get(key) ?? key] = nested.has(key) ? translate(field, names) : field;
+  }
+  return translated;
 }
 
 const text = v.pipe(v.string(), v.maxLength(RPC_TEXT_CHARACTERS_MAX));

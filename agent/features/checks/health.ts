@@ -50,7 +50,7 @@ export class Health {
   #replication = new ReplicationChecks();
   readonly #durations = new Durations<"installing" | "lacking">();
   #diskAt = -Infinity;
-  readonly #bySource = new Map<string, () => readonly Finding[]>();
+  readonly #bySource = new Map<string, Findings>();
   /** When each message was last true, oldest first. */
   readonly #logged = new Map<string, number>();
 
@@ -60,10 +60,17 @@ export class Health {
 
   /** Each message includes its fix. MySQL's own error replaces a comparison with the same result. */
   get warnings(): readonly Finding[] {
-    const own = new Set(this.#bySource.get("server")?.().map(({ name }) => name));
-    return [...this.#bySource].flatMap(([source, findings]) =>
-      findings().filter(({ name }) => source !== "members" || !own.has(name))
-    );
+    const warnings: Finding[] = [];
+    this.#bySource.forEach((findings, source) => {
+      for (const finding of current(findings)) {
+        if (source !== "members" || !this.#serverReports(finding)) warnings.push(withFix(finding));
+      }
+    });
+    return warnings;
+  }
+
+  #serverReports({ name }: Finding): boolean {
+    return current(this.#bySource.get("server") ?? []).some((own) => own.name === name);
   }
 
   /** The name that heartbeat replies carry. Those on which the leader acts come first. */
@@ -118,12 +125,9 @@ export class Health {
 
   /** Replaces the earlier findings of this source, and logs the new ones. */
   found(source: string, findings: Findings): void {
-    const warnings = () =>
-      (typeof findings === "function" ? findings() : findings)
-        .map((finding) => ({ ...finding, message: describe(finding), fix: null }));
-    this.#bySource.set(source, warnings);
+    this.#bySource.set(source, findings);
     const { clock, log } = this.#options;
-    for (const { name, message, countsAt } of warnings()) {
+    for (const { name, message, countsAt } of current(findings).map(withFix)) {
       const last = this.#logged.get(message) ?? -Infinity;
       this.#logged.delete(message);
       this.#logged.set(message, clock.now());
@@ -134,6 +138,15 @@ export class Health {
       if (this.#logged.size > loggedMax) this.#logged.delete(oldest);
     }
   }
+}
+
+function current(findings: Findings): readonly Finding[] {
+  return typeof findings === "function" ? findings() : findings;
+}
+
+/** Moves the fix into the message. */
+function withFix(finding: Finding): Finding {
+  return { ...finding, message: describe(finding), fix: null };
 }
 
 /** A receiver that is stopped because of an operator's hold is not a fault; status shows the hold. */

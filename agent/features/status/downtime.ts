@@ -243,6 +243,8 @@ class ApplyRate {
 
   /** How long it takes to apply the backlog. Only periods with a backlog show the apply rate. */
   applyingMs(): Millis {
+    const last = this.#samples.at(-1);
+    if (last === undefined || last.position === last.applied) return 0;
     let done = 0;
     let ms = 0;
     for (const [index, next] of this.#samples.entries()) {
@@ -251,8 +253,7 @@ class ApplyRate {
       done += next.applied - before.applied;
       ms += next.at - before.at;
     }
-    const last = this.#samples.at(-1);
-    return last === undefined ? 0 : timeFor(last.position - last.applied, { done, ms });
+    return timeFor(last.position - last.applied, { done, ms });
   }
 }
 
