@@ -5,6 +5,7 @@ import {
   NotHttpError,
   RPC_ANSWER_BYTES_MAX,
   RPC_CALL_BYTES_MAX,
+  cacheLast,
   createApiClient,
   createHttpTransport,
   decodeAnswer,
@@ -62,12 +63,13 @@ var BODY_BYTES_MAX = 64 * 1024;
 
 // agent/base/credentials/hashes.ts
 import { Buffer } from "node:buffer";
-import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { createHmac, createSecretKey, hash, timingSafeEqual } from "node:crypto";
+var importKey = cacheLast((key) => createSecretKey(Buffer.from(key)));
 function sha256(data) {
-  return createHash("sha256").update(data).digest("hex");
+  return hash("sha256", data, "hex");
 }
 function hmacSha256(key, text) {
-  return createHmac("sha256", key).update(text).digest("hex");
+  return createHmac("sha256", importKey(key)).update(text).digest("hex");
 }
 function sameSignature(left, right) {
   const a = Buffer.from(left);

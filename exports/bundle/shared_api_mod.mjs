@@ -7089,6 +7089,7 @@ export {
   decodeAnswer,
   encodeKeys,
   decodeNodeStatus,
+  cacheLast,
   parseEndpoint,
   isLoopback,
   ApiError,
