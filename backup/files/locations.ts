@@ -122,10 +122,22 @@ export function pathProblem(path: string, role: DataLocation["role"] = "data"): 
 const serverFiles =
   /^(ibdata\d+|mysql\.ibd|(mysqld-)?auto\.cnf|#innodb_(redo|temp)|#ib_\d+_\d+\.dblwr|#clone|ib_logfile\d+|undo_?\d+)$/;
 
+/** A replica that is still running creates these again after its data was deleted. */
+const recreatedFiles =
+  /^(master\.info|(worker-)?relay-log\.info(\.\d+)?|.*relay.*\.(\d{6,}|index)|ib_buffer_pool)$/;
+const logFiles = /\.(\d{6,}|index)$/;
+
+/** Binary logs alone do not count, because they may be a backup. */
+function wasEmptiedWhileRunning(names: readonly string[]): boolean {
+  const others = names.filter((name) => !recreatedFiles.test(name));
+  return others.length < names.length && others.every((name) => logFiles.test(name));
+}
+
 /** A message if a data directory is not empty and contains no MySQL files. */
 export function contentProblem(directory: string, names: readonly string[]): string | null {
   const entries = names.filter((name) => !name.startsWith(ownPrefix) && name !== "lost+found");
   if (entries.length === 0 || entries.some((name) => serverFiles.test(name))) return null;
+  if (wasEmptiedWhileRunning(entries)) return null;
   const shown = entries.slice(0, 5).join(", ");
   return `The data directory ${JSON.stringify(directory)} contains files, but no MySQL data ` +
     `(${shown}): empty it, or correct datadir in the option file`;

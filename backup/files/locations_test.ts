@@ -84,3 +84,12 @@ Deno.test("contentProblem() accepts only a MySQL data directory or an empty one"
   assert.equal(contentProblem(data, ["#clone", "#ib_16384_0.dblwr"]), null, "a half made copy");
   assert.match(contentProblem("/home/ann", ["letters", "photos"]) ?? "", /no MySQL data/);
 });
+
+Deno.test("contentProblem() accepts what a running replica writes after its data was deleted", () => {
+  const relayLogs = ["db1-relay-bin.000001", "db1-relay-bin.index"];
+  const binaryLogs = ["binlog.000007", "binlog.index"];
+  assert.equal(contentProblem(data, [...relayLogs, "master.info", "relay-log.info"]), null);
+  assert.equal(contentProblem(data, [...binaryLogs, "ib_buffer_pool"]), null);
+  assert.match(contentProblem(data, [...relayLogs, "letters"]) ?? "", /no MySQL data/);
+  assert.match(contentProblem("/backup/logs", binaryLogs) ?? "", /no MySQL data/);
+});
