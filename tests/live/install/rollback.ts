@@ -1,4 +1,4 @@
-/** Runs the rollback commands of docs/upgrade.md, exactly as printed, on a host with systemd. */
+/** Runs the rollback commands of docs/reference/upgrade.md, as printed, on a host with systemd. */
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
@@ -51,7 +51,7 @@ export async function upgradeAgain(host: SystemdHost, packagePath: string): Prom
 }
 
 function documentedCommands(version: string): { readonly build: string; readonly install: string } {
-  const [build, install, ...more] = codeBlocks("upgrade.md", `Roll back to ${version}`);
+  const [build, install, ...more] = codeBlocks("reference/upgrade.md", `Roll back to ${version}`);
   assert.ok(build && install && more.length === 0, `the rollback to ${version} needs two blocks`);
   return { build, install };
 }
