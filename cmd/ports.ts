@@ -169,7 +169,7 @@ export interface Setup {
   /** The local mysqld that listens on this socket or port, or null. */
   findServer(location: MysqlLocation): Promise<FoundServer | null>;
   /** The socket that a stopped server will use, according to its option files. */
-  configuredSocket?(defaultsFile: string | undefined): Promise<string | null>;
+  configuredSocket?(defaultsFile?: string, mysqld?: string): Promise<string | null>;
   /** Tests a login without changing anything. */
   tryLogin(location: MysqlLocation, account: MysqlLogin): Promise<LoginResult>;
 }

@@ -344,3 +344,12 @@ Deno.test("init writes the socket of a stopped server, and what a restore has le
   assert.doesNotMatch(written["/etc/xenon/xenon.toml"]!, /publish/);
   assert.match(written["/etc/xenon/xenon.toml"]!, /admin = "xenon_admin".*socket = "\/s"/s);
 });
+
+Deno.test("init takes a stopped server's socket from the option file that is named", async () => {
+  for (const server of ["--mysql-port 3307", "--mysqld /opt/mysql/bin/mysqld"]) {
+    const named = await init(`${flags} ${server} --defaults-file /srv/my.cnf`, { socket: "/s" });
+    assert.match(named.written["/etc/xenon/xenon.toml"]!, /socket = "\/s"/);
+    const unnamed = await init(`${flags} ${server}`, { socket: "/s" });
+    assert.doesNotMatch(unnamed.written["/etc/xenon/xenon.toml"]!, /socket = "\/s"/);
+  }
+});

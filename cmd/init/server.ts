@@ -39,9 +39,10 @@ export async function describeServer(request: ServerOptions, ports: Ports): Prom
   const running = found?.service ?? null;
   const service = request.service ?? (request.invite ? running : await confirmUnit(running, setup));
   // Another port may belong to a server with other option files.
-  const isUsual = found === null && request.mysqld === undefined && port === 3306;
+  const isUsual = request.mysqld === undefined && port === 3306;
+  const readsOptions = found === null && (isUsual || request.defaultsFile !== undefined);
   const socket = mysqlSocket ?? found?.socket ??
-    (isUsual && await setup.configuredSocket?.(request.defaultsFile) || null);
+    (readsOptions && await setup.configuredSocket?.(request.defaultsFile, request.mysqld) || null);
   const login = await tryLogin(request, { socket, port }, ports);
   const settings = Object.entries({
     "mysql.admin": request.mysqlAdmin ?? defaultAdmin,

@@ -64,9 +64,12 @@ async function findServer(location: MysqlLocation): Promise<FoundServer | null> 
 }
 
 /** Over TCP, MySQL rejects an account with auth_socket, such as Debian's root. */
-async function configuredSocket(defaultsFile: string | undefined): Promise<string | null> {
+async function configuredSocket(
+  defaultsFile?: string,
+  mysqld = packagedProgram,
+): Promise<string | null> {
   const args = defaultsFile === undefined ? [] : [`--defaults-file=${defaultsFile}`];
-  const variables = await readStartVariables({ mysqld: packagedProgram, args }).catch(() => null);
+  const variables = await readStartVariables({ mysqld, args }).catch(() => null);
   return variables?.get("socket") || null;
 }
 
