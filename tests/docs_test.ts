@@ -55,7 +55,7 @@ Deno.test("every command, setting, check and alert is documented", () => {
   const required: readonly (readonly [string, readonly string[]])[] = [
     ["docs/cli.md", captures(help, /^\$ xenon help (?:.* )?([a-z-]+)$/gm)],
     ["docs/configuration.md", captures(read("config.example.toml"), /^#?([a-z-]+) = /gm)],
-    ["docs/troubleshooting.md", Object.keys(checks)],
+    ["docs/reference/troubleshooting.md", Object.keys(checks)],
     ["docs/monitoring.md", captures(read("packaging/prometheus/xenon.rules.yml"), /alert: (\w+)/g)],
   ];
   const missing = required.flatMap(([page, wanted]) => {

@@ -11,10 +11,11 @@ Deno.test("the manual lists every metric, and the alerts use only existing ones"
   );
   const had = new Set(sources.flatMap((path) => namesIn(path)));
   assert.ok(had.size > 20);
-  const manual = namesIn("docs/monitoring.md");
+  const manual = namesIn("docs/reference/monitoring.md");
   assert.deepEqual([...had].filter((name) => !manual.includes(name)), []);
   const others = [
     "docs/monitoring.md",
+    "docs/reference/monitoring.md",
     `${directory}/xenon.rules.yml`,
     `${directory}/xenon.rules.test.yml`,
   ]
