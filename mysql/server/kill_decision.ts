@@ -1,5 +1,5 @@
 /**
- * Decides every SIGKILL of the managed mysqld; docs/failover.md lists the reasons. A kill costs a
+ * Decides every SIGKILL of the managed mysqld; docs/reference/failover.md lists the reasons. A kill costs a
  * crash recovery and the buffer pool, so a server that can do no harm is waited for. Pure.
  */
 import type { UnfinishedFence } from "../database_types.ts";

@@ -55,11 +55,11 @@ export const integration: readonly string[] = [
   "recovery/recovery",
   "rejoin/errant_adopted",
   "rejoin/rewind",
-  "remedies/doctor",
-  "replication/holds",
+  "remedies/sites",
+  "replication/external_readers",
   "security/agent_locked_out",
   "security/security",
-  "sites/standby",
+  "sites/switch_limits",
   "support/safety",
 ].map(livePath);
 
