@@ -67,8 +67,6 @@ export interface RunOptions {
   readonly signal?: AbortSignal;
   /** Receives the pid, which with `ownSession` is also the process group ID. */
   readonly onStart?: (pid: number) => void;
-  /** Receives standard output as it is written. */
-  readonly onStdout?: (chunk: Uint8Array) => void;
   /** Receives standard error as it is written. */
   readonly onStderr?: (chunk: Uint8Array) => void;
 }
@@ -111,7 +109,7 @@ export async function run(
   }
   if (options.ownSession === true) resetPriority(child.pid);
   options.onStart?.(child.pid);
-  const out = new Tail(options.stdoutBytesMax ?? stdoutBytesMaxDefault, options.onStdout);
+  const out = new Tail(options.stdoutBytesMax ?? stdoutBytesMaxDefault);
   const err = new Tail(options.stderrBytesMax ?? stderrBytesMaxDefault, options.onStderr);
   const pipes = [collect(child.stdout, out), collect(child.stderr, err)];
   let exited = false;

@@ -148,7 +148,6 @@ export const impureFiles: readonly string[] = [
   "agent/features/vip/client_reset.ts",
   "agent/features/vip/client_tracker.ts",
   "agent/features/vip/conflict_probe.ts",
-  "agent/features/vip/ip_batch.ts",
   "agent/features/vip/kernel_address.ts",
   "agent/features/vip/lease.ts",
   "agent/features/vip/link.ts",

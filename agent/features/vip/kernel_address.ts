@@ -3,7 +3,6 @@ import { describeResult, type ProcessResult, run, succeeded } from "../../../lib
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import {
   addCommand,
-  addWords,
   type Command,
   type Instruction,
   listCommand,
@@ -14,7 +13,6 @@ import {
 } from "./vip_commands.ts";
 import { isOn, type ListedAddress, sameAddress } from "../../base/config/ip_address.ts";
 import { fixOf, whyFailed } from "./announcer.ts";
-import type { IpBatch } from "./ip_batch.ts";
 
 /** ip(8) normally takes a few milliseconds. */
 const commandMs = 1_000;
@@ -23,19 +21,18 @@ const removeTriesMax = 3;
 export class KernelAddress {
   readonly #vip: VipConfig;
   readonly #run: typeof run;
-  readonly #batch: IpBatch | undefined;
 
-  constructor(vip: VipConfig, runCommand: typeof run, batch?: IpBatch) {
+  constructor(vip: VipConfig, runCommand: typeof run) {
     this.#vip = vip;
     this.#run = runCommand;
-    this.#batch = batch;
   }
 
-  /** Adds the address or renews its lease. */
+  /**
+   * Adds the address or renews its lease. Each call starts a process: a long-running `ip -batch` cannot
+   * confirm a command, because iproute2 7.3 buffers its output.
+   */
   add(leaseMs: number, signal: AbortSignal): Promise<ProcessResult> {
-    const vip = { ...this.#vip, leaseMs };
-    if (this.#batch === undefined) return this.#instruct(addCommand(vip), signal);
-    return this.#batch.run(addWords(vip), { deadlineMs: commandMs, signal });
+    return this.#instruct(addCommand({ ...this.#vip, leaseMs }), signal);
   }
 
   /** Adds the address without a lease, or removes its lease. */

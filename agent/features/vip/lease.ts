@@ -21,7 +21,6 @@ import {
   waitBeforeAddMs,
 } from "./vip.ts";
 import { atMost, pollUntil, waitUnless } from "../../../lib/clock.ts";
-import type { IpBatch } from "./ip_batch.ts";
 import { KernelAddress } from "./kernel_address.ts";
 import { ClientReset } from "./client_reset.ts";
 import { ClientTracker, type ClientTrackerOptions } from "./client_tracker.ts";
@@ -47,8 +46,6 @@ export interface VipLeaseOptions
   readonly confirmedAt: () => number;
   /** Whether this node is the leader during a pause. */
   readonly paused: () => boolean;
-  /** Adds and renews the address. Without it, each renewal starts a process. */
-  readonly batch?: IpBatch;
   /** Replaced in tests. */
   readonly runCommand?: typeof run;
   readonly kernel?: Kernel;
@@ -101,7 +98,7 @@ export class VipLease implements VirtualIp {
     this.#options = options;
     this.#lifeMs = options.vip.leaseMs;
     this.#run = options.runCommand ?? run;
-    this.#kernel = new KernelAddress(options.vip, this.#run, options.batch);
+    this.#kernel = new KernelAddress(options.vip, this.#run);
     this.#announcer = new VipAnnouncer({ ...options, runCommand: this.#run });
     this.#clients = new ClientReset({ ...options, runCommand: this.#run });
     const holds = () => this.holds();

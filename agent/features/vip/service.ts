@@ -1,5 +1,4 @@
 /** Connects the virtual IP to the node: its lease follows the leadership. */
-import { IpBatch } from "./ip_batch.ts";
 import { VipLease } from "./lease.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import { serve } from "../../transport/rpc/serve.ts";
@@ -78,7 +77,6 @@ function createVipLease(
   if (config.vip === null || config.raft.witness) return null;
   return new VipLease({
     vip: config.vip,
-    batch: resources.use(new IpBatch(clock)),
     kernelRelease: Deno.osRelease(),
     tcpCounters: readTcpCounters,
     share: (connections) => {

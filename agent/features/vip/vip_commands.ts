@@ -38,16 +38,11 @@ export function addCommand(vip: VipConfig): Instruction {
   const [first = [], ...more] = commands;
   const ip = ["ip", family(vip.address)];
   if (more.length === 0) return { command: [...ip, ...first] };
-  return { command: [...ip, "-batch", "-"], stdin: batchInput(commands) };
+  const stdin = commands.map((words) => `${words.join(" ")}\n`).join("");
+  return { command: [...ip, "-batch", "-"], stdin };
 }
 
-/** The standard input of `ip -batch`. */
-export function batchInput(commands: readonly Command[]): string {
-  return commands.map((words) => `${words.join(" ")}\n`).join("");
-}
-
-/** The commands of `addCommand`, without the program and its options. */
-export function addWords(vip: VipConfig): readonly Command[] {
+function addWords(vip: VipConfig): readonly Command[] {
   const { address, prefix, leaseMs, interface: name } = vip;
   const seconds = leaseMs === Infinity ? "forever" : String(Math.ceil(leaseMs / 1000));
   const target = ["addr", "replace", `${address}/${withPrefix(vip).prefix}`, "dev", name];

@@ -8,7 +8,6 @@
  */
 import { raisePriority } from "../../../agent/base/host/priority.ts";
 import { createClock } from "../../../lib/real_clock.ts";
-import { IpBatch } from "../../../agent/features/vip/ip_batch.ts";
 import { VipLease } from "../../../agent/features/vip/lease.ts";
 
 /** The heartbeat interval of a simulated quorum that always responds. */
@@ -25,7 +24,6 @@ async function hold(words: readonly string[]): Promise<void> {
   const vip = { address, prefix: Number(prefix), interface: name, leaseMs: Number(leaseMs) };
   const virtual = new VipLease({
     vip,
-    batch: new IpBatch(clock),
     share: (connections) => report(JSON.stringify(connections)),
     clock,
     log: { write: (_level, message) => report(message) },
