@@ -50,7 +50,8 @@ async function powerCuts(test: Deno.TestContext, cluster: NamespaceCluster): Pro
 /** The disk of both the data and the agent's state fills up. */
 async function fullDisk(_: Deno.TestContext, cluster: NamespaceCluster): Promise<void> {
   const { primary: full, replica } = await cluster.roles();
-  const workload = cluster.startWorkload({ everyMs: 20 });
+  // Unpaced, so that the binary log takes any block that becomes free before the state file does.
+  const workload = cluster.startWorkload();
   await workload.waitForWrites();
   const { term } = await full.waitForStatus(() => true);
   await full.disk!.fill();
