@@ -128,10 +128,13 @@ export class Starter {
       this.postpone();
       return "its package is being upgraded, and it starts after that";
     }
+    // The rewind needs space too, for the transactions that it saves.
+    const fullBefore = await noSpace(server);
+    if (fullBefore !== null) return fullBefore;
     const blocker = await startBlocker(requested);
     if (blocker !== null) return this.#report.down(blocker);
-    const full = await noSpace(server);
-    if (full !== null) return full;
+    const fullAfter = await noSpace(server);
+    if (fullAfter !== null) return fullAfter;
     // An operator or a job may have taken control during the checks above.
     if (!requested && !this.#wanted) return;
     const { controlReason } = this.#options.jobs();

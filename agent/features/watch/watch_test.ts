@@ -40,6 +40,19 @@ Deno.test("a server whose disk is full is not started before there is space", as
   stage.watch.stop();
 });
 
+Deno.test("no rewind is attempted while the disk is full", async () => {
+  const stage = new Stage();
+  stage.runs = false;
+  stage.fullDirectory = "/db/data";
+  stage.beforeStart = () => void stage.done.push("rewind");
+  stage.watch.start();
+  await stage.clock.advance(5_000);
+  stage.fullDirectory = null;
+  await stage.clock.advance(1_000);
+  assert.deepEqual(stage.done, ["rewind", "start"]);
+  stage.watch.stop();
+});
+
 Deno.test("a server that systemd started on a full disk is reported as waiting for space", async () => {
   const stage = new Stage();
   stage.look = { kind: "seen", facts: followerFacts };

@@ -50,13 +50,14 @@ async function powerCuts(test: Deno.TestContext, cluster: NamespaceCluster): Pro
 /** The disk of both the data and the agent's state fills up. */
 async function fullDisk(_: Deno.TestContext, cluster: NamespaceCluster): Promise<void> {
   const { primary: full, replica } = await cluster.roles();
-  // Unpaced, so that the binary log takes any block that becomes free before the state file does.
-  const workload = cluster.startWorkload();
+  const workload = cluster.startWorkload({ everyMs: 20 });
   await workload.waitForWrites();
   const { term } = await full.waitForStatus(() => true);
   await full.disk!.fill();
   const primary = await cluster.waitForPrimary({ except: full });
   await workload.waitForWrites();
+  // The agent may have freed space meanwhile, by purging binary logs or killing mysqld.
+  await full.disk!.fill();
   await assertNamed(full, replica);
   assert.equal(await full.host.has(cluster.vip), false);
 
