@@ -280,7 +280,7 @@ Deno.test(
     await uploadBackup(repository, { ...upload, path: `${path}/in`, facts }, control);
     await downloadBackup(repository, { ...upload, into: `${path}/out` });
     await shell(
-      `cd ${path}; cat repository/backups/*/data.tar.zst.* | zstd -d | tar -x -C stock && diff -r in out && diff -r in stock`,
+      `cd ${path}; cat repository/backups/*/data.tar.zst.* | zstd -d | tar -xi -C stock && diff -r in out && diff -r in stock`,
       "",
     );
     const backup = `${path}/out`;

@@ -24,7 +24,7 @@ export async function shell(
     deadlineMs: patienceMs,
     env: { PATH, ...env },
   });
-  assert.ok(succeeded(result), `${script}\n${result.stderrTail}`);
+  assert.ok(succeeded(result), `${script}\n${result.stdoutTail}${result.stderrTail}`);
   return result.stdoutTail;
 }
 
