@@ -11,7 +11,8 @@ Deno.test(
     await using hosts = await DebianHosts.open(3);
     await Promise.all(hosts.all.map((host) => host.must("dpkg -i xenon_*.deb")));
     const steps = {
-      "other data stays until it is discarded, and a killed join continues": inviteAndJoin,
+      "other data stays until it is discarded, and a killed join continues": (members: Hosts) =>
+        inviteAndJoin(members, hosts.network.virtual.four),
       "a repeated command does only what is missing": repeat,
       "a host is replaced at its address without the CA key, and commits stay semi-sync": replace,
       "a witness joins a cluster without TLS": addWitness,
@@ -27,12 +28,12 @@ Deno.test(
 );
 
 /** The first server has data and an account with a password for the agent. */
-async function inviteAndJoin([first, second, third]: Hosts): Promise<void> {
+async function inviteAndJoin([first, second, third]: Hosts, vip: string): Promise<void> {
   await first.must(`(umask 077; echo of-the-agent >password)
     mysql -e "CREATE USER ha@localhost IDENTIFIED BY 'of-the-agent';
       GRANT ALL ON *.* TO ha@localhost WITH GRANT OPTION"`);
   const tokens = await first.must(`xenon init --invite ${second.address},${third.address} \\
-      --mysql-admin ha --mysql-passwd-file password
+      --vip ${vip}/24 --mysql-admin ha --mysql-passwd-file password
     mysql -e "CREATE DATABASE shop; CREATE TABLE shop.t (id SERIAL)"
     xenon invite ${first.address}:1 --for 1s >&2
     systemctl restart xenon`);
@@ -56,6 +57,8 @@ async function inviteAndJoin([first, second, third]: Hosts): Promise<void> {
   assert.match(await third.must("xenon join --yes"), /is a member/);
   assert.equal(JSON.parse(await third.must("xenon jobs list -o json --timeout 60")).jobs.length, 1);
   await third.must("xenon doctor --timeout 60 >&2");
+  // These hosts have a newer iproute2 than those of the other virtual IP tests.
+  await third.must(`xenon status --wait --timeout 60; bash -c ': </dev/tcp/${vip}/3306'`);
 }
 
 async function repeat([first, second, third]: Hosts): Promise<void> {
