@@ -24,7 +24,7 @@ export async function openVip(
   { readonly vip: VirtualIp; readonly vipMethods: RpcMethods; readonly vipProbes: VipProbes | null }
 > {
   const { self, store, date, node } = context;
-  const lease = createVipLease(context, resources);
+  const lease = createVipLease(context);
   const tracker = resources.use(lease?.tracker);
   const vip = lease ?? noVirtualIp;
   const { durable } = store.current;
@@ -72,7 +72,6 @@ function createProbes(
 
 function createVipLease(
   { config, protocol, clock, log, peers, node }: AgentContext,
-  resources: AsyncDisposableStack,
 ): VipLease | null {
   if (config.vip === null || config.raft.witness) return null;
   return new VipLease({
