@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { tableChecksums } from "../../../lab/safety.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
+import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
 import { frozenDisk } from "./frozen_disk_steps.ts";
@@ -85,18 +86,37 @@ async function fullDisk(_: Deno.TestContext, cluster: NamespaceCluster): Promise
   // Such a member does not prevent a forced failover.
   const last = cluster.nodes.find((node) => node !== full && node !== primary)!;
   const checksums = await tableChecksums(primary);
-  await full.disk!.fill();
+  await using _filling = keepFull(full);
+  await waitUntilUnwritable(full);
   await primary.losePower();
-  await assertNamed(full, last);
   const { cluster: id } = await last.waitForStatus(({ leader }) => leader === "");
+  await assertNamed(full, last);
   await last.xenonOk("cluster", "failover", "--to", last.id, "--allow-data-loss", "--cluster", id!);
   assert.deepEqual(await tableChecksums(await cluster.waitForPrimary()), checksums);
 }
 
-async function assertNamed(full: ClusterNode, asked: ClusterNode): Promise<void> {
+/** A host with a running server frees a few blocks now and then, which is enough for a vote. */
+function keepFull({ disk }: NamespaceNode): AsyncDisposable {
+  let stopped = false;
+  const filling = (async () => {
+    while (!stopped) await disk!.fill();
+  })();
+  return {
+    [Symbol.asyncDispose]() {
+      stopped = true;
+      return filling;
+    },
+  };
+}
+
+async function waitUntilUnwritable(full: ClusterNode): Promise<void> {
   await full.waitForStatus(({ troubles }) =>
     troubles.some(({ name }) => name === "state_unwritable")
   );
+}
+
+async function assertNamed(full: ClusterNode, asked: ClusterNode): Promise<void> {
+  await waitUntilUnwritable(full);
   const { stdoutTail } = await asked.xenon(["why"]);
   assert.ok(stdoutTail.includes(`"${full.stateDirectory}": No space left on device`), stdoutTail);
   assert.doesNotMatch(stdoutTail, /start (the|its) agent|3\/3/i);
