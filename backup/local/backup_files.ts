@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { text as readText } from "node:stream/consumers";
 import * as v from "valibot";
-import { linesOf } from "../../lib/lines.ts";
+import { linesOf, textChunksOf } from "../../lib/lines.ts";
 import { plural } from "../../lib/text.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { bytesOf, walk } from "../files/trees.ts";
@@ -80,7 +80,7 @@ export async function beginManifest(backup: string, facts: BackupFacts) {
 /** Reads a manifest up to its list of files. */
 export async function readManifestHead(backup: string): Promise<ManifestHead> {
   let text = "";
-  for await (const chunk of createReadStream(`${backup}/${manifestName}`, "utf8")) {
+  for await (const chunk of textChunksOf(`${backup}/${manifestName}`)) {
     const end = (text += chunk).indexOf(filesKey);
     if (end >= 0) return decodeManifest(`${text.slice(0, end)}${filesKey}]}`);
   }
