@@ -110,8 +110,8 @@ function checkStored(jobs: readonly Job[], suite: Suite, context: Context): numb
 }
 
 async function runAll(jobs: readonly Job[], lanes: number, context: Context): Promise<Report[]> {
-  const last = jobs.filter(({ name }) => exclusive.includes(name));
-  const waiting = jobs.filter((job) => !last.includes(job));
+  const alone = jobs.filter(({ name }) => exclusive.includes(name));
+  const waiting = jobs.filter((job) => !alone.includes(job));
   const reports: Report[] = [];
   const [firstPort = allPorts.first, ports = allPorts.count] =
     Deno.env.get(portsVariable)?.split("+").map(Number) ?? [];
@@ -132,8 +132,8 @@ async function runAll(jobs: readonly Job[], lanes: number, context: Context): Pr
       `== ${reports.length}/${jobs.length} ${failed ? "FAILED" : "ok"} ${job.name}: ${counts}`,
     );
   };
+  await schedule(alone, 1, run);
   await schedule(waiting, lanes, run);
-  await schedule(last, 1, run);
   clearInterval(progress);
   return reports;
 }

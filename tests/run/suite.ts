@@ -79,7 +79,7 @@ export const rootless: readonly string[] = [
 export const heavy: readonly string[] = ["failover/load", "failover/slow_server"].map(livePath);
 
 /**
- * Files that run last and alone. The upgrade tests run released versions, which fail over or time out
+ * Files that run first and alone. The upgrade tests run released versions, which fail over or time out
  * when other clusters delay them for a second or two. The flood takes a core, and times health checks.
  */
 export const exclusive: readonly string[] = [
