@@ -45,7 +45,7 @@ export interface SendResult {
 type Side = "source" | "sink";
 
 const progressEveryMs = 250;
-/** How long the receiver may keep running after the sender has failed. */
+/** How long the other program may keep running after the sender has failed. */
 const lingerMs = 5_000;
 /** xtrabackup releases its locks and closes its sessions after its last byte. */
 const tidyMs = 60_000;
@@ -133,10 +133,10 @@ class Pipeline {
     this.#endGroup(side);
     const failed = !succeeded(result);
     this.#first ??= side;
-    // Stop at once if the receiver fails. If the sender fails, let the receiver drain the pipe.
-    if (side === "sink" && failed) this.#stop.abort();
-    else if (side === "sink") this.#stopIn(tidyMs);
+    // Stop at once if the receiver is at fault. If the sender is, let both exit by themselves.
+    if (side === "sink" && failed && !isInputTruncated(result)) this.#stop.abort();
     else if (failed) this.#stopIn(lingerMs);
+    else if (side === "sink") this.#stopIn(tidyMs);
     return result;
   }
 
@@ -240,10 +240,15 @@ export function whyNotSent(
   // Both ends of a broken pipe exit almost together, so the observed order may be wrong. An ssh
   // error is never the sender's fault.
   const sshError = explainSsh(ends.sink.stderrTail, target, identity);
-  const isSinkFirst = ends.sink.ended.how === "signal" ||
-    ends.first === "sink" && !ends.source.stderrTail.includes("[FATAL]");
+  const isSourceAtFault = ends.source.stderrTail.includes("[FATAL]") || isInputTruncated(ends.sink);
+  const isSinkFirst = ends.sink.ended.how === "signal" || ends.first === "sink" && !isSourceAtFault;
   const blamed = sink !== null && (sshError !== null || isSinkFirst) ? sink : source;
   return ends.stopped ?? blamed ?? sink;
+}
+
+/** Whether xbstream's input ended within a chunk, because the sender had closed the pipe. */
+function isInputTruncated(sink: ProcessResult): boolean {
+  return sink.stderrTail.includes("xb_stream_read_chunk(): my_read() failed");
 }
 
 function sourceFault(result: ProcessResult): string | null {

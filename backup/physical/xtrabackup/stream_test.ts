@@ -35,6 +35,14 @@ Deno.test("sendCopy() stops the sender if the receiver fails, and reports the re
   assert.ok(result.durationMs < 30_000);
 });
 
+Deno.test("sendCopy() reports a failed sender that exits after the receiver of its truncated stream", async () => {
+  const sink = ["sh", "-c", "cat; echo 'xb_stream_read_chunk(): my_read() failed.' >&2; exit 1"];
+  const killed = await send("exec >&-; sleep 0.3; kill -KILL $$", sink);
+  assert.match(killed.reason ?? "", /^xtrabackup was terminated by SIGKILL/);
+  const failed = await send("exec >&-; sleep 0.3; echo 'cannot read a.ibd' >&2; exit 1", sink);
+  assert.match(failed.reason ?? "", /^xtrabackup exited with code 1.*cannot read a\.ibd/);
+});
+
 const good: ProcessEnd = { how: "exit", code: 0 };
 const failed: ProcessEnd = { how: "exit", code: 1 };
 const brokenPipe: ProcessEnd = { how: "signal", signal: "SIGPIPE" };
