@@ -185,6 +185,7 @@ export const impureFiles: readonly string[] = [
   "backup/archive/pieces.ts",
   "backup/archive/statement_index.ts",
   "backup/archive/statements.ts",
+  "backup/archive/transaction_events.ts",
   "backup/physical/clone/clone.ts",
   "backup/physical/clone/scratch_server.ts",
   "backup/files/real_directories.ts",

@@ -1,4 +1,4 @@
-/** Searches the archived binary logs for transactions by table, text and time. */
+/** Searches the archived binary logs for transactions by table, text, time and row count. */
 import { contains, emptySet, type GtidSet, subtract, union } from "../../mysql/gtid.ts";
 import {
   isReadable,
@@ -10,18 +10,37 @@ import {
 import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { gtidOf, holds } from "../../mysql/binary_log/log_file.ts";
+import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
 import { type OpenPiece, openPieces, piecesOf } from "./pieces.ts";
 import { indexedStatements } from "./statement_index.ts";
-import { type Statement, statementsOf, summarizeStatements, touchesTable } from "./statements.ts";
+import {
+  type CountedStatement,
+  type Statement,
+  statementsOf,
+  summarizeStatements,
+  totalRows,
+  touchesTable,
+} from "./statements.ts";
 
 export interface Search {
   readonly table: string | null;
   /** Case-insensitive. */
   readonly text: string | null;
+  /** Counted in `table`, if that is given. An unknown count matches too. */
+  readonly minRows?: number | undefined;
   readonly since: number;
   readonly until: number;
   readonly limit: number;
-  readonly progress?: (bytesDone: number, bytesTotal: number) => void;
+  readonly progress?: (bytesDone: number, bytesTotal: number, matches: number) => void;
+}
+
+/** Of the whole transaction. A row that it changed twice counts twice. */
+export interface RowCounts {
+  readonly inserted: number;
+  readonly updated: number;
+  readonly deleted: number;
+  /** False if it may have changed further rows, which the binary log does not list. */
+  readonly complete: boolean;
 }
 
 export interface Match {
@@ -29,14 +48,24 @@ export interface Match {
   readonly at: number;
   readonly history: number;
   readonly statement: string;
+  readonly rows: RowCounts;
+  /** The number of tables with row events. */
+  readonly tables: number;
+  /** Whether it changed only rows, and the binary log has their old and new values. */
+  readonly reversible: boolean;
 }
 
 export interface Found {
   /** The last `limit` matches, oldest first. */
   readonly matches: readonly Match[];
+  /** Whether there are or may be earlier matches. */
+  readonly limited: boolean;
   /** Why parts of the archive were not searched. */
   readonly damage: readonly string[];
 }
+
+/** How far the search continues at its limit, to learn whether these are all matches. */
+const lookAheadBytes = 2 ** 26;
 
 /** The search runs backwards, because mistakes are usually recent. */
 export async function findTransactions(
@@ -56,11 +85,15 @@ export async function findTransactions(
     repository.assertKeysFor(segments);
   }
   const candidates = segments.filter(inTime).filter((segment) => {
-    const statements = indexedStatements(repository, segment);
-    return statements === null || matching(statements, search) !== null;
+    const statements = indexedStatements(repository, segment)
+      ?.filter(({ rowsMax }) => hasEnoughRows(rowsMax, search));
+    if (statements === undefined) return true;
+    return (statements.length > 0 || hasEnoughRows(0, search)) &&
+      matching(statements, search) !== null;
   });
   const bytesTotal = totalBytes(candidates);
   let bytesDone = 0;
+  let bytesAhead = 0;
   for (const segment of candidates.toReversed()) {
     if (!isReadable(segment, recipients)) {
       const problem = `the key file lacks ${keysNeeded([segment])[0]}`;
@@ -72,21 +105,23 @@ export async function findTransactions(
       const unseen = subtract(segment.gtids, searched);
       const pieces = await Array.fromAsync(piecesOf(repository, [segment], unseen));
       for await (const opened of openPieces(repository, pieces.filter(inTime).reverse())) {
+        if (matches.length === search.limit) bytesAhead += opened.piece.bytes;
         matches = [...await matchesIn(opened, segment.history, search), ...matches];
-        if (matches.length >= search.limit) {
-          return { matches: matches.slice(-search.limit), damage };
+        if (matches.length > search.limit || bytesAhead > lookAheadBytes) {
+          return { matches: matches.slice(-search.limit), limited: true, damage };
         }
         searched = union(searched, opened.piece.gtids);
-        search.progress?.(bytesDone += opened.piece.bytes, bytesTotal);
+        search.progress?.(bytesDone += opened.piece.bytes, bytesTotal, matches.length);
       }
     } catch (error) {
       if (!(error instanceof DamagedObject)) throw error;
       damage.push(error.message);
     }
   }
-  return { matches, damage };
+  return { matches, limited: false, damage };
 }
 
+/** Keeps one match more than the limit, which shows that there are earlier ones. */
 async function matchesIn(
   { piece, file }: OpenPiece,
   history: number,
@@ -96,24 +131,55 @@ async function matchesIn(
   for (const transaction of file.transactions()) {
     const { at } = transaction;
     if (at < search.since || at > search.until || !holds(piece.gtids, transaction)) continue;
-    const statements = matching(await statementsOf(file, transaction), search);
-    if (statements === null) continue;
+    const all = await statementsOf(file, transaction);
+    // Comparing names costs more than this.
+    if (!hasEnoughRows(totalRows(all), search)) continue;
+    const statements = matching(all, search);
+    if (statements === null || !hasEnoughRows(totalRows(ofTable(all, search)), search)) continue;
     found.push({
       gtid: gtidOf(transaction),
       at,
       history,
       statement: summarizeStatements(statements),
+      ...changesOf(all),
     });
-    if (found.length > search.limit) found.shift();
+    if (found.length > search.limit + 1) found.shift();
   }
   return found;
 }
 
+function changesOf(
+  all: readonly CountedStatement[],
+): Pick<Match, "rows" | "tables" | "reversible"> {
+  const ofRows = all.filter(({ verb }) => verb !== null);
+  const count = (wanted: RowVerb) =>
+    ofRows.filter(({ verb }) => verb === wanted).reduce((sum, { rows }) => sum + (rows ?? 0), 0);
+  return {
+    rows: {
+      inserted: count("INSERT"),
+      updated: count("UPDATE"),
+      deleted: count("DELETE"),
+      complete: totalRows(all) !== null,
+    },
+    tables: new Set(ofRows.map(({ database, table }) => `${database}\0${table}`)).size,
+    reversible: ofRows.length > 0 && all.every(({ reversible }) => reversible),
+  };
+}
+
+function hasEnoughRows(rows: number | null, { minRows = 0 }: Search): boolean {
+  return rows === null || rows >= minRows;
+}
+
+function ofTable<T extends Statement>(all: readonly T[], { table }: Search): readonly T[] {
+  return table === null ? all : all.filter((statement) => touchesTable(statement, table));
+}
+
 /** The statements to show; null if the transaction does not match. */
-function matching(all: readonly Statement[], { table, text }: Search): readonly Statement[] | null {
-  const ofTable = table === null ? all : all.filter((statement) => touchesTable(statement, table));
-  if (text === null) return table !== null && ofTable.length === 0 ? null : ofTable;
+function matching(all: readonly Statement[], search: Search): readonly Statement[] | null {
+  const { table, text } = search;
+  const candidates = ofTable(all, search);
+  if (text === null) return table !== null && candidates.length === 0 ? null : candidates;
   const normal = (sql: string) => sql.replace(/[`"]/g, "").replace(/\s+/g, " ").toLowerCase();
-  const found = ofTable.filter((statement) => normal(statement.text).includes(normal(text)));
+  const found = candidates.filter((statement) => normal(statement.text).includes(normal(text)));
   return found.length === 0 ? null : found;
 }

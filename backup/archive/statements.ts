@@ -1,16 +1,20 @@
-/** Extracts the statements and changed tables of a transaction, for searching and for showing it. */
-import { Buffer } from "node:buffer";
-import { zstdDecompressSync } from "node:zlib";
+/** Extracts the statements, changed tables and row counts of a transaction, for searching and for showing it. */
 import {
-  dataViewOf,
   eventType,
-  headerBytes,
-  readHeader,
+  type QueryEvent,
   readQuery,
   withoutPasswords,
 } from "../../mysql/binary_log/events.ts";
-import { decompress } from "../repository/streams.ts";
 import type { LogFile, Transaction } from "../../mysql/binary_log/log_file.ts";
+import {
+  readTableMap,
+  RowCounter,
+  type RowVerb,
+  rowVerbOf,
+  tableIdOf,
+  type TableMap,
+} from "../../mysql/binary_log/row_events.ts";
+import { type EventPart, visitEvents } from "./transaction_events.ts";
 
 export interface Statement {
   /** The SQL text, or a summary such as "DELETE rows in shop.orders" for row events. */
@@ -21,124 +25,112 @@ export interface Statement {
   readonly database: string;
 }
 
+export interface CountedStatement extends Statement {
+  /** Null for SQL. */
+  readonly verb: RowVerb | null;
+  /** Null if it may have changed rows that the binary log does not list. */
+  readonly rows: number | null;
+  /** Whether the binary log has the old and new values of all that it changed. */
+  readonly reversible: boolean;
+}
+
 /** The server logs these with password hashes. */
 const accountStatement = /^\s*(CREATE USER|ALTER USER|GRANT)\b.*\bIDENTIFIED\b/is;
-const rowVerbs: Readonly<Record<number, string>> = {
-  23: "INSERT",
-  24: "UPDATE",
-  25: "DELETE",
-  30: "INSERT",
-  31: "UPDATE",
-  32: "DELETE",
-  39: "UPDATE",
-};
-const textBytesMax = 2 ** 16;
+/** The server writes these itself, so their spelling is fixed. */
+const controlStatement = /^(SAVEPOINT|ROLLBACK|XA)\b/;
+const comments = /\/\*(?!!).*?\*\/|(?:#|--\s)[^\n]*/gs;
+const removesRows =
+  /^(truncate|drop (tables?|database|schema)|alter .* ((drop|truncate|exchange) partition|discard))\b/;
+const unknownTable: TableMap = { database: "", table: "", columns: null };
 const statementsMax = 1_000;
-/** A larger payload is decompressed as a stream, which costs more for each transaction. */
-const smallPayloadBytes = 2 ** 20;
-const checksumBytes = 4;
 const utf8 = new TextDecoder();
 
 export async function statementsOf(
   file: LogFile,
-  { start, end }: Transaction,
-): Promise<readonly Statement[]> {
+  transaction: Transaction,
+): Promise<readonly CountedStatement[]> {
   const collector = new Collector();
-  const trailer = file.hasChecksums ? checksumBytes : 0;
-  for (const event of file.events(start, end)) {
-    const length = event.end - event.start - headerBytes - trailer;
-    const body = file.body(event, Math.min(length, textBytesMax));
-    if (event.type !== eventType.payload) {
-      collector.add(event.type, body);
-      continue;
-    }
-    // With binlog_transaction_compression, one event holds the others as a zstd frame without checksums.
-    const { offset, compressed, bytes } = readPayloadHeader(body);
-    const frame = file.copy(event.start + headerBytes + offset, event.end - trailer);
-    if (!compressed) await collector.addEvents(frame);
-    else if (bytes <= smallPayloadBytes) {
-      await collector.addEvents([zstdDecompressSync(Buffer.concat([...frame]))]);
-    } else await collector.addEvents(decompress(ReadableStream.from(frame)));
-  }
+  await visitEvents(file, transaction, (part) => collector.add(part));
   return collector.statements;
 }
 
-class Collector {
-  readonly #found = new Map<string, Statement>();
-  readonly #tables = new Map<string, { readonly database: string; readonly table: string }>();
+/** Null if the rows of any statement are unknown. */
+export function totalRows(statements: readonly CountedStatement[]): number | null {
+  return statements.reduce((sum: number | null, { rows }) => addRows(sum, rows), 0);
+}
 
-  get statements(): readonly Statement[] {
+function addRows(a: number | null, b: number | null): number | null {
+  return a === null || b === null ? null : a + b;
+}
+
+class Collector {
+  readonly #found = new Map<string, CountedStatement>();
+  readonly #tables = new Map<number, TableMap>();
+  /** DDL is logged without BEGIN. */
+  #begun = false;
+  /** These two belong to the current row event. */
+  #table = unknownTable;
+  #counter: RowCounter | null = null;
+
+  get statements(): readonly CountedStatement[] {
     return [...this.#found.values()];
   }
 
-  add(type: number, body: Uint8Array): void {
-    const verb = rowVerbs[type];
-    if (verb !== undefined) {
-      const { database = "", table = "" } = this.#tables.get(tableId(body)) ?? {};
-      this.#keep({ text: `${verb} rows in ${database}.${table}`, table, database });
-    } else if (type === eventType.tableMap) {
-      const databaseEnd = 9 + body[8]!;
-      const database = utf8.decode(body.subarray(9, databaseEnd));
-      const name = body.subarray(databaseEnd + 2, databaseEnd + 2 + body[databaseEnd + 1]!);
-      this.#tables.set(tableId(body), { database, table: utf8.decode(name) });
+  add(part: EventPart): number | null {
+    const { type, bytes } = part;
+    const verb = rowVerbOf(type);
+    if (verb !== undefined) return this.#addRows(verb, part);
+    if (type === eventType.tableMap) {
+      this.#tables.set(tableIdOf(bytes), readTableMap(bytes));
     } else if (type === eventType.rowsQuery) {
-      this.#keep({ text: utf8.decode(body.subarray(1)), table: null, database: "" });
-    } else if (type === eventType.query) {
-      const { text, database } = readQuery(body);
-      if (text === "BEGIN" || text === "COMMIT") return;
+      const text = utf8.decode(bytes.subarray(1));
+      this.#keepSql({ text, database: "", rows: 0, reversible: true });
+    } else if (type === eventType.query || type === eventType.loadQuery) {
+      this.#addQuery(readQuery(bytes, type));
+    }
+    return null;
+  }
+
+  #addRows(verb: RowVerb, { type, bytes, offset, bodyBytes }: EventPart): number | null {
+    if (offset === 0) {
+      this.#table = this.#tables.get(tableIdOf(bytes)) ?? unknownTable;
+      const { columns } = this.#table;
+      this.#counter = columns && new RowCounter(type, columns, bytes, bodyBytes);
+    }
+    const next = this.#counter?.read(bytes, offset) ?? null;
+    if (next !== null) return next;
+    const { database, table } = this.#table;
+    const text = `${verb} rows in ${database}.${table}`;
+    const earlier = this.#found.get(text) ?? { rows: 0, reversible: true };
+    const rows = addRows(earlier.rows, this.#counter?.rows ?? null);
+    const reversible = earlier.reversible && this.#counter?.hasFullImages === true;
+    this.#found.set(text, { text, table, database, verb, rows, reversible });
+    return null;
+  }
+
+  #addQuery({ text, database }: QueryEvent): void {
+    this.#begun ||= text === "BEGIN" || text.startsWith("XA START");
+    if (text === "BEGIN" || text === "COMMIT") return;
+    this.#keepSql({
       // No hash may reach the index. Other statements stay searchable in full.
-      const indexed = accountStatement.test(text) ? withoutPasswords(text) : text;
-      this.#keep({ text: indexed, table: null, database });
-    }
+      text: accountStatement.test(text) ? withoutPasswords(text) : text,
+      database,
+      rows: this.#mayChangeRows(text) ? null : 0,
+      reversible: text.startsWith("SAVEPOINT"),
+    });
   }
 
-  /** Keeps only the start of one event in memory. */
-  async addEvents(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
-    let pending: Uint8Array = new Uint8Array();
-    let skip = 0;
-    for await (const chunk of chunks) {
-      pending = Buffer.concat([pending, chunk.subarray(skip)]);
-      skip = Math.max(0, skip - chunk.length);
-      while (pending.length >= headerBytes) {
-        const { type, bytes } = readHeader(dataViewOf(pending));
-        const needed = Math.min(bytes, textBytesMax);
-        if (pending.length < needed) break;
-        this.add(type, pending.subarray(headerBytes, needed));
-        skip = Math.max(0, bytes - pending.length);
-        pending = pending.subarray(Math.max(headerBytes, bytes));
-      }
-    }
+  #mayChangeRows(sql: string): boolean {
+    if (!this.#begun) return removesRows.test(withoutQuotes(sql.replace(comments, " ")));
+    // The rows of CREATE TABLE ... SELECT follow as row events.
+    return !controlStatement.test(sql) && !sql.startsWith("CREATE TABLE");
   }
 
-  #keep(statement: Statement): void {
-    // Row summaries are bounded by the number of tables.
-    if (statement.table === null && this.#found.size >= statementsMax) return;
-    this.#found.set(statement.text, statement);
+  /** Row summaries need no such limit, because they are bounded by the number of tables. */
+  #keepSql(statement: Omit<CountedStatement, "table" | "verb">): void {
+    if (this.#found.size >= statementsMax) return;
+    this.#found.set(statement.text, { ...statement, table: null, verb: null });
   }
-}
-
-const payloadFields = { end: 0, compression: 2, uncompressedSize: 3 } as const;
-const zstd = 0;
-
-/** A list of type, length and value. A value of several bytes starts with a byte that repeats its length. */
-function readPayloadHeader(body: Uint8Array) {
-  const fields = new Map<number, number>();
-  let offset = 0;
-  while (offset < body.length && body[offset] !== payloadFields.end) {
-    const end = offset + 2 + body[offset + 1]!;
-    const value = body.subarray(Math.min(offset + 3, end - 1), end);
-    fields.set(body[offset]!, value.reduceRight((sum, byte) => sum * 256 + byte, 0));
-    offset = end;
-  }
-  return {
-    offset: offset + 1,
-    compressed: fields.get(payloadFields.compression) === zstd,
-    bytes: fields.get(payloadFields.uncompressedSize) ?? Infinity,
-  };
-}
-
-function tableId(body: Uint8Array): string {
-  return body.subarray(0, 6).join();
 }
 
 /** One line that is safe to print in a terminal. */

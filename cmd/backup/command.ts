@@ -39,8 +39,11 @@ export const backupCommand = group({
     }),
     command({
       name: "find",
-      description: "Find archived transactions, and print their GTID and time",
-      examples: ["xenon backup find --table shop.orders --text drop --since 2h"],
+      description: "Find archived transactions, and print their GTID, time and row counts",
+      examples: [
+        "xenon backup find --table shop.orders --text drop --since 2h",
+        "xenon backup find --table shop.customers --min-rows 1000",
+      ],
       options: findOptions,
       run: async (context, options) =>
         (await context.services.loadRepository()).find(context, options),

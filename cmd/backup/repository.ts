@@ -3,7 +3,7 @@ import { callPeer } from "../../agent/base/schemas/calls.ts";
 import type { RepositoryStatus } from "../../agent/base/schemas/backup.ts";
 import { contentsOf } from "../../agent/shared/backup/overview.ts";
 import { describeReason } from "../../backup/archive/choose_history.ts";
-import { findTransactions, type Found } from "../../backup/archive/find.ts";
+import { findTransactions } from "../../backup/archive/find.ts";
 import { formatTime } from "../../backup/restore/target.ts";
 import {
   type Catalog,
@@ -30,6 +30,7 @@ import type { Output } from "../output/formats.ts";
 import { markerKey } from "../../backup/repository/store.ts";
 import type { CommandContext, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
+import { findOutput } from "./find_output.ts";
 import { type FindOptions, type RepositoryFlags, settingsFor } from "./repository_options.ts";
 import { optionalConfig } from "../lookup.ts";
 import { applierErrorsOf } from "../../backup/restore/ranges.ts";
@@ -66,7 +67,7 @@ export async function find(context: CommandContext, options: FindOptions): Promi
     a.history - b.history || (a.name < b.name ? -1 : 1)
   );
   const found = await findTransactions(repository, segments, searchOf(options, context));
-  return findOutput(found, options.limit);
+  return findOutput(found, catalog, context.env.date());
 }
 
 function reportMarker({ env }: CommandContext, { markerProblem }: Repository): void {
@@ -79,18 +80,22 @@ async function checkedCatalog(repository: Repository) {
   return { catalog: withDamage(listed, damage), damage };
 }
 
-function searchOf({ table, text, since, until, limit }: FindOptions, { env }: CommandContext) {
+function searchOf(options: FindOptions, { env }: CommandContext) {
+  const { table, text, minRows, since, until, limit } = options;
   const now = env.date();
   let reportedAt = now;
-  const progress = (bytesDone: number, bytesTotal: number) => {
+  const progress = (bytesDone: number, bytesTotal: number, matches: number) => {
     if (env.date() - reportedAt < progressEveryMs) return;
     reportedAt = env.date();
-    env.report(`Searched ${formatBytes(bytesDone)} of up to ${formatBytes(bytesTotal)}`);
+    const searched = `${formatBytes(bytesDone)} of up to ${formatBytes(bytesTotal)}`;
+    const found = plural(matches, "match", "matches");
+    env.report(`Searched ${searched}: ${found} so far. --since shortens the search`);
   };
   return {
     progress,
     table: table ?? null,
     text: text ?? null,
+    minRows,
     limit,
     since: since === undefined ? 0 : resolveWhen(since, now),
     until: until === undefined ? Infinity : resolveWhen(until, now),
@@ -284,34 +289,4 @@ function statusLines(
     running !== null && `Running: ${running.kind} on ${running.node} (job ${running.job})`,
     nextBackupAt !== null && `Next backup: ${formatTime(nextBackupAt)}`,
   ].filter((line) => line !== false);
-}
-
-function findOutput({ matches, damage }: Found, limit: number): Output {
-  const found = matches.map(({ at, gtid, history, statement }) => ({
-    time: formatTime(at),
-    gtid,
-    history,
-    statement,
-  }));
-  const last = found.at(-1);
-  return {
-    table: {
-      header: ["Time", "GTID", "History", "Statement"],
-      rows: found.map((
-        { time, gtid, history, statement },
-      ) => [time, gtid, String(history), statement]),
-    },
-    // A GTID must stay on one line so that it can be copied.
-    text: last === undefined
-      ? "No archived transaction matches. The last few seconds may not be archived yet.\n"
-      : found.map(({ time, gtid, statement }) => `${time.padEnd(27)}  ${gtid}  ${statement}\n`)
-        .join("") +
-        `To restore the state before the last one: xenon restore --before ${last.gtid}\n`,
-    notes: [
-      ...damage.map((message) => `part of the archive was not searched: ${message}`),
-      ...found.length < limit ? [] : ["there may be earlier matches: use --until or --limit"],
-    ],
-    complete: damage.length === 0,
-    value: { transactions: found },
-  };
 }

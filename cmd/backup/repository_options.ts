@@ -54,6 +54,11 @@ function withAccessOptions<Args extends unknown[], Options extends OptionValues>
 export function findOptions(line: CommandLine) {
   const own = line.option("--table <name>", "Transactions that change TABLE or DATABASE.TABLE")
     .option("--text <text>", "Statements that contain this text")
+    .option(
+      "--min-rows <count>",
+      "Transactions that change at least this many rows, or an unknown number",
+      integerBetween(0, 1e12),
+    )
     .option("--since <time>", 'A time with a zone, or an age such as "2h"', parseTimeOrAge)
     .option("--until <time>", 'A time with a zone, or an age such as "10m"', parseTimeOrAge)
     .option("--limit <count>", "Maximum number of matches", integerBetween(1, 100_000), 20)

@@ -16,6 +16,8 @@ export const eventType = {
   rotate: 4,
   formatDescription: 15,
   xid: 16,
+  /** LOAD DATA in statement format. */
+  loadQuery: 18,
   tableMap: 19,
   /** The original SQL, which the server logs with binlog_rows_query_log_events = ON. */
   rowsQuery: 29,
@@ -187,6 +189,7 @@ const ddlXidCode = 17;
 /** This count means that the changed databases were too many to list. */
 const tooManyDatabases = 254;
 const queryFixedBytes = 13;
+const loadQueryFixedBytes = 26;
 
 /** The default collations of common client character sets, and all those of latin1. */
 const encodings: Readonly<Record<string, readonly number[]>> = {
@@ -208,11 +211,12 @@ const decoders = new Map(
 );
 
 /** `body` starts after the header. If it is truncated, so is the text. */
-export function readQuery(body: Uint8Array): QueryEvent {
+export function readQuery(body: Uint8Array, type: number = eventType.query): QueryEvent {
   const view = dataViewOf(body);
-  const statusEnd = queryFixedBytes + view.getUint16(11, true);
+  const statusStart = type === eventType.loadQuery ? loadQueryFixedBytes : queryFixedBytes;
+  const statusEnd = statusStart + view.getUint16(11, true);
   const databaseEnd = statusEnd + view.getUint8(8);
-  const status = body.subarray(queryFixedBytes, statusEnd);
+  const status = body.subarray(statusStart, statusEnd);
   const [low = 0, high = 0] = statusVariable(status, characterSetsCode) ?? [];
   return {
     text: (decoders.get(low + 256 * high) ?? utf8).decode(body.subarray(databaseEnd + 1)),

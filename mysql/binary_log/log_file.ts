@@ -140,9 +140,10 @@ export class LogFile implements Disposable {
     return this.#view.getUint32(offset + 5, true);
   }
 
-  /** The event without its header, cut at `limit` bytes. Valid until the next read. */
-  body({ start, end }: LogEvent, limit = Infinity): Uint8Array {
-    return this.#bytes(start + headerBytes, Math.min(limit, end - start - headerBytes));
+  /** The event without its header, from `offset` on and cut at `limit` bytes. Valid until the next read. */
+  body({ start, end }: LogEvent, limit = Infinity, offset = 0): Uint8Array {
+    const from = start + headerBytes + offset;
+    return this.#bytes(from, Math.min(limit, end - from));
   }
 
   *copy(start: number, end: number): Generator<Uint8Array> {

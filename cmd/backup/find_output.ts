@@ -1,0 +1,112 @@
+/** The output of `xenon backup find`. */
+import { joinLines } from "../../agent/shared/cluster/text.ts";
+import type { Found, Match } from "../../backup/archive/find.ts";
+import { type Catalog, gapsOf, lineageOf } from "../../backup/repository/catalog.ts";
+import { formatTime } from "../../backup/restore/target.ts";
+import { formatLine } from "../../mysql/gtid.ts";
+import { formatDuration } from "../../raft/reason_messages.ts";
+import type { Output } from "../output/formats.ts";
+
+const changes = ["inserted", "updated", "deleted"] as const;
+/** In a longer list, the matches that have the same counts and statement share a line. */
+const fullListMax = 50;
+const groupSizeMin = 5;
+
+export function findOutput(found: Found, catalog: Catalog, now: number): Output {
+  const { matches, limited, damage } = found;
+  const history = catalog.histories.at(-1);
+  const gaps = history === undefined ? "" : formatLine(gapsOf(lineageOf(catalog, history)));
+  const endsAt = catalog.segments.reduce((latest, { lastAt }) => Math.max(latest, lastAt), 0);
+  const transactions = matches.map(({ at, gtid, history, statement, rows }) => ({
+    time: formatTime(at),
+    gtid,
+    history,
+    statement,
+    rows,
+  }));
+  return {
+    table: {
+      header: ["Time", "GTID", "History", "Statement", "Inserted", "Updated", "Deleted"],
+      rows: transactions.map(({ time, gtid, history, statement, rows }) => [
+        time,
+        gtid,
+        String(history),
+        statement,
+        ...changes.map((change) => rows.complete ? String(rows[change]) : "unknown"),
+      ]),
+    },
+    // A GTID must stay on one line so that it can be copied.
+    text: joinLines([
+      ...matches.length === 0 ? ["No archived transaction matches."] : [...listOf(matches), ""],
+      describeEnd(endsAt, now),
+      ...hintsFor(found, history?.number),
+    ]),
+    notes: [
+      ...damage.map((message) => `part of the archive was not searched: ${message}`),
+      ...gaps === "" ? [] : [`the archive lacks these transactions: ${gaps}`],
+      ...limited ? ["there may be earlier matches: use --min-rows, --until or --limit"] : [],
+    ],
+    complete: damage.length === 0,
+    value: { transactions, limited, archivedUntil: endsAt === 0 ? null : formatTime(endsAt) },
+  };
+}
+
+function listOf(matches: readonly Match[]): readonly string[] {
+  const alike = Map.groupBy(matches, (match) => `${describeRows(match)}  ${match.statement}`);
+  const groups = [...alike].filter(([, { length }]) =>
+    matches.length > fullListMax && length >= groupSizeMin
+  );
+  const grouped = new Set(groups.flatMap(([, group]) => group));
+  const single = matches.filter((match) => !grouped.has(match));
+  const gtidWidth = widest(single.map(({ gtid }) => gtid));
+  const rowsWidth = widest(single.map(describeRows));
+  return [
+    ...groups.map(([text, { length }]) => `${length} transactions, each with: ${text}`),
+    ...groups.length === 0 ? [] : ["To list each of these, add -o tsv."],
+    ...single.map((match) =>
+      [
+        formatTime(match.at).padEnd(27),
+        match.gtid.padEnd(gtidWidth),
+        describeRows(match).padStart(rowsWidth),
+        match.statement,
+      ].join("  ")
+    ),
+  ];
+}
+
+function widest(texts: readonly string[]): number {
+  return texts.reduce((width, { length }) => Math.max(width, length), 0);
+}
+
+function describeRows({ rows, tables }: Match): string {
+  const counts = changes.filter((change) => rows[change] > 0)
+    .map((change) => `${rows[change]} ${change}`).join(", ");
+  if (counts === "") return rows.complete ? "no rows" : "rows unknown";
+  const known = tables > 1 ? `${counts} in ${tables} tables` : counts;
+  return rows.complete ? known : `${known}, other rows unknown`;
+}
+
+function describeEnd(endsAt: number, now: number): string {
+  if (endsAt === 0) return "The archive has no transactions yet.";
+  const age = formatDuration(Math.max(0, Math.round(now - endsAt)));
+  return `The archive ends at ${
+    formatTime(endsAt)
+  } (${age} ago). Later commits are not archived yet.`;
+}
+
+/** Only a single match is named, because the last of several is rarely the mistake. */
+function hintsFor({ matches, limited }: Found, history: number | undefined): readonly string[] {
+  const [first] = matches;
+  if (first === undefined) return [];
+  const isSingle = matches.length === 1 && !limited;
+  const gtid = isSingle ? first.gtid : "GTID";
+  // The cluster may have abandoned the transactions of an earlier history.
+  const canUndo = matches.some((match) => match.reversible && match.history === history);
+  return [
+    ...isSingle
+      ? []
+      : ["Choose a transaction, or narrow the search with --min-rows, --table or --text."],
+    ...canUndo ? [`To reverse its changes: xenon undo ${gtid}`] : [],
+    `To restore the state before it: xenon restore --before ${gtid}`,
+  ];
+}
