@@ -89,9 +89,8 @@ function describeRows({ rows, tables }: Match): string {
 function describeEnd(endsAt: number, now: number): string {
   if (endsAt === 0) return "The archive has no transactions yet.";
   const age = formatDuration(Math.max(0, Math.round(now - endsAt)));
-  return `The archive ends at ${
-    formatTime(endsAt)
-  } (${age} ago). Later commits are not archived yet.`;
+  const time = formatTime(endsAt);
+  return `The archive ends at ${time} (${age} ago). Later commits are not archived yet.`;
 }
 
 /** Only a single match is named, because the last of several is rarely the mistake. */

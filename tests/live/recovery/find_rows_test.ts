@@ -1,0 +1,172 @@
+/** The row counts of `backup find`, for every column type and binary log format of each MySQL series. */
+import assert from "node:assert/strict";
+import { deflateRawSync } from "node:zlib";
+import { findTransactions, type Match, type Search } from "../../../backup/archive/find.ts";
+import { indexedStatements } from "../../../backup/archive/statement_index.ts";
+import { piecesPerSegment, type Segment } from "../../../backup/repository/catalog.ts";
+import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
+import type { Repository } from "../../../backup/repository/repository.ts";
+import { quoteString } from "../../../mysql/sql/quote.ts";
+import type { ArchivedServer } from "../../lab/archived_server.ts";
+import { findMysqld } from "../../lab/checkout.ts";
+import { sequence } from "../../lab/profile/full_binlog.ts";
+import { testWithSeries } from "../support/series.ts";
+import { RecoveryLab } from "./recovery_lab.ts";
+import { find } from "./synthetic_archive.ts";
+
+interface Site {
+  readonly server: ArchivedServer;
+  readonly repository: Repository;
+}
+
+const upTo = (last: number) => Array.from({ length: last + 1 }, (_, index) => index);
+const members = (count: number) => upTo(count - 1).map((index) => `'m${index}'`);
+const withFractions = (type: string) => upTo(6).map((digits) => `${type}(${digits})`);
+
+/** Each value with the types that accept it. */
+const typesByValue: Readonly<Record<string, readonly string[]>> = {
+  "1": [
+    ...["TINYINT", "SMALLINT", "MEDIUMINT", "INT", "BIGINT", "FLOAT", "DOUBLE", "YEAR"],
+    ...[1, 7, 8, 9, 64].map((bits) => `BIT(${bits})`),
+    ...upTo(30).map((scale) => `DECIMAL(${2 * scale + 1},${scale})`),
+    ...[2, 300].map((count) => `ENUM(${members(count)})`),
+    ...[8, 9, 17, 25, 33, 64].map((count) => `SET(${members(count)})`),
+    // More than 250 columns change the encoding of their number.
+    ...Array(170).fill("TINYINT"),
+  ],
+  "'2020-01-02'": ["DATE", ...withFractions("DATETIME"), ...withFractions("TIMESTAMP")],
+  "'01:02:03'": withFractions("TIME"),
+  "''": ["CHAR(0)", "VARCHAR(0)"],
+  "REPEAT('x', n % 50)": [
+    ...[63, 64, 128, 255].map((length) => `CHAR(${length}) CHARSET utf8mb4`),
+    ...["BINARY(255)", "VARBINARY(255)", "VARBINARY(256)"],
+    ...["TINYTEXT", "BLOB", "MEDIUMTEXT", "LONGBLOB"],
+  ],
+  "POINT(n, 1)": ["GEOMETRY"],
+  "JSON_ARRAY(n)": Array(9).fill("JSON"),
+};
+
+/** Runs the statements in one session, and returns the last transaction as the search finds it. */
+async function commit({ server, repository }: Site, ...statements: string[]): Promise<Match> {
+  await server.sql("USE shop", ...statements);
+  await server.archive(repository);
+  return (await find(repository, { limit: 1 })).matches[0]!;
+}
+
+async function countEveryType(site: Site): Promise<void> {
+  const { major } = site.server.sandbox.version;
+  const types = { ...typesByValue, ...major >= 9 && { "TO_VECTOR('[1,2]')": ["VECTOR(4)"] } };
+  const columns = Object.entries(types).flatMap(([value, list]) =>
+    list.map((type) => ({ type, value }))
+  );
+  await commit(
+    site,
+    `CREATE TABLE every (id INT PRIMARY KEY, large LONGBLOB, doc JSON,
+      ${columns.map(({ type }, at) => `c${at} ${type} NULL`)}, twice INT AS (id * 2)
+      /*!80017 , KEY ((id + 1)), KEY ((CAST(doc->'$.list' AS UNSIGNED ARRAY))) */)`,
+  );
+  const changes = [
+    `INSERT INTO every (id, large, doc, ${columns.map((_, at) => `c${at}`)})
+      SELECT n, REPEAT('x', IF(n = 2, 1100000, n)),
+        JSON_OBJECT('a', 1, 'list', JSON_ARRAY(n), 'text', REPEAT('x', 200)),
+        ${columns.map(({ value }, at) => `IF((n + ${at}) % 7, ${value}, NULL)`)}
+      FROM ${sequence(2)}`,
+    "SAVEPOINT here",
+    "UPDATE every SET doc = JSON_SET(doc, '$.a', IF(id % 3, 2, REPEAT('y', 99))) WHERE id < 40",
+    "UPDATE every SET c0 = 5 WHERE id < 3",
+    "DELETE FROM every",
+  ];
+  const partialJson = "binlog_row_value_options = PARTIAL_JSON";
+  const formats = major < 8 ? [] : [partialJson, "binlog_transaction_compression = ON"];
+  for (const image of ["FULL", "MINIMAL", "NOBLOB"]) {
+    for (const format of ["binlog_rows_query_log_events = ON", ...formats]) {
+      const setting = `SET binlog_row_image = ${quoteString(image)}, ${format}`;
+      const { rows, reversible } = await commit(site, setting, "BEGIN", ...changes, "COMMIT");
+      assert.deepEqual(rows, { inserted: 100, updated: 43, deleted: 100, complete: true }, setting);
+      assert.equal(reversible, image === "FULL" && format !== partialJson, setting);
+    }
+  }
+}
+
+async function showUnknownCounts(site: Site): Promise<void> {
+  const asStatement = "SET binlog_format = STATEMENT";
+  const file = `${site.server.sandbox.directory}/rows.txt`;
+  await Deno.writeTextFile(file, "5\n");
+  const xa = (sql: string) => ["XA START 'x'", sql, "XA END 'x'", "XA COMMIT 'x' ONE PHASE"];
+  const cases: readonly (readonly [isShown: boolean, ...statements: string[]])[] = [
+    [false, "CREATE TABLE t (a INT PRIMARY KEY DEFAULT 0) PARTITION BY HASH (a) PARTITIONS 2"],
+    [false, "INSERT INTO t VALUES (1), (2)"],
+    [false, ...xa("UPDATE t SET a = a + 11")],
+    [true, asStatement, "/* job */ UPDATE t SET a = a + 10"],
+    [true, asStatement, ...xa("DELETE FROM t")],
+    [true, asStatement, `LOAD DATA INFILE ${quoteString(file)} INTO TABLE t`],
+    [false, "ALTER TABLE t ADD b INT"],
+    [true, "ALTER TABLE t TRUNCATE PARTITION p0"],
+    [true, "/* job */ -- nightly\n truncate t"],
+    [true, "DROP TABLE t"],
+  ];
+  for (const [isShown, ...statements] of cases) {
+    const { gtid, rows, reversible } = await commit(site, ...statements);
+    const { matches } = await find(site.repository, { table: "shop.t", minRows: 3 });
+    assert.equal(matches.at(-1)?.gtid === gtid, isShown, statements.join());
+    assert.equal(rows.complete, !isShown, statements.join());
+    assert.ok(rows.complete || !reversible);
+  }
+}
+
+async function filterByRows(site: Site): Promise<void> {
+  const { repository } = site;
+  await commit(site, ...["a", "b"].map((name) => `CREATE TABLE ${name} (id INT PRIMARY KEY)`));
+  const large = [`INSERT INTO a SELECT n FROM ${sequence(3)}`, "INSERT INTO b VALUES (1)"];
+  const { gtid } = await commit(site, "BEGIN", ...large, "COMMIT");
+  for (const id of upTo(piecesPerSegment)) await commit(site, `INSERT INTO a VALUES (-1 - ${id})`);
+  const indexed = (await readCatalog(repository)).segments.filter(({ statements }) => statements);
+  const search = async (segments: readonly Segment[], more: Partial<Search>) => {
+    let hasRead = false;
+    const usual = { table: "shop.a", text: null, since: 0, until: Infinity, limit: 1 };
+    const progress = () => void (hasRead = true);
+    const found = await findTransactions(repository, segments, { ...usual, progress, ...more });
+    return { gtids: found.matches.map(({ gtid }) => gtid), limited: found.limited, hasRead };
+  };
+  const ofRelease060 = indexed.map((segment) => {
+    const keys = ["text", "table", "database"];
+    const index = JSON.stringify(indexedStatements(repository, segment), keys);
+    return { ...segment, statements: [deflateRawSync(index).toBase64()] };
+  });
+  for (const segments of [indexed, ofRelease060]) {
+    assert.deepEqual(await search(segments, { minRows: 1_000 }), {
+      gtids: [gtid],
+      limited: false,
+      hasRead: true,
+    });
+    assert.deepEqual((await search(segments, { minRows: 1_001 })).gtids, []);
+    assert.deepEqual((await search(segments, { minRows: 1_001, table: null })).gtids, [gtid]);
+    assert.equal((await search(segments, { minRows: 1_002 })).hasRead, segments !== indexed);
+    assert.equal((await search(segments, { minRows: 1 })).limited, true);
+  }
+}
+
+async function countRows(t: Deno.TestContext, mysqld: string): Promise<void> {
+  await using lab = new RecoveryLab(mysqld);
+  const server = await lab.server();
+  await server.sql("CREATE DATABASE shop");
+  const steps = {
+    "every column type is counted in every format": countEveryType,
+    "a transaction with unknown counts passes the filter": showUnknownCounts,
+    "the filter skips segments by their index, and reads those of 0.6.0": filterByRows,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    const repository = await lab.repository();
+    await server.archive(repository);
+    await t.step(name, () => step({ server, repository }));
+  }
+}
+
+Deno.test("rows are counted", async (t) => await countRows(t, await findMysqld()));
+for (const series of ["5.7", "8.0", "8.4"] as const) {
+  await testWithSeries(
+    `MySQL ${series}: rows are counted`,
+    { series: [series] },
+    (t, [mysqld]) => countRows(t, mysqld!),
+  );
+}
