@@ -48,7 +48,6 @@ export async function readIdentity(
   connection: Connection,
   { source, number }: Gtid,
 ): Promise<CommitIdentity | null> {
-  const query = (sql: string) => connection.query(sql, { deadlineMs: limits.silenceMs });
   let found: CommitIdentity | null = null;
   const isLast = (event: Uint8Array) => {
     const view = dataViewOf(event);
@@ -67,13 +66,10 @@ export async function readIdentity(
     return true;
   };
   try {
-    for (const name of ["master", "source"]) {
-      await query(`SET @${name}_binlog_checksum = 'CRC32', @${name}_heartbeat_period = 1000000000`);
-    }
-    const [row = {}] = await query("SELECT @@GLOBAL.gtid_executed AS executed");
+    const executed = await prepareDump(connection);
     const wanted = fromInterval(source, { first: number, last: number });
     await connection.readDump(
-      dumpRequest(subtract(parse(text(row, "executed")), wanted)),
+      dumpRequest(subtract(executed, wanted)),
       isLast,
       limits,
     );
@@ -86,8 +82,18 @@ export async function readIdentity(
   }
 }
 
+/** Makes the session accept checksums and heartbeats. Returns the executed GTIDs. */
+export async function prepareDump(connection: Connection): Promise<GtidSet> {
+  const query = (sql: string) => connection.query(sql, { deadlineMs: limits.silenceMs });
+  for (const name of ["master", "source"]) {
+    await query(`SET @${name}_binlog_checksum = 'CRC32', @${name}_heartbeat_period = 1000000000`);
+  }
+  const [row = {}] = await query("SELECT @@GLOBAL.gtid_executed AS executed");
+  return parse(text(row, "executed"));
+}
+
 /** Requests everything except `excluded`. With server ID 0, it displaces no replica. */
-function dumpRequest({ sources }: GtidSet): Uint8Array {
+export function dumpRequest({ sources }: GtidSet): Uint8Array {
   const long = (value: bigint) => new Uint8Array(BigUint64Array.of(value).buffer);
   const tagged = sources.keys().some((source) => source.includes(":"));
   const size = BigInt(sources.size);

@@ -27,6 +27,12 @@ export interface QueryOptions {
   readonly infoBytesMax?: number;
 }
 
+export interface DumpOptions extends QueryOptions {
+  readonly silenceMs: number;
+  /** A longer event is cut, and ends the dump. */
+  readonly eventBytesMax?: number;
+}
+
 export type Value = string | number | bigint | boolean | null | Uint8Array;
 
 /**
@@ -190,7 +196,7 @@ export class Connection implements AsyncDisposable {
   async readDump(
     request: Uint8Array,
     isLast: (event: Uint8Array) => boolean,
-    { deadlineMs, silenceMs }: QueryOptions & { readonly silenceMs: number },
+    { deadlineMs, silenceMs, eventBytesMax = 2 ** 20 }: DumpOptions,
   ): Promise<void> {
     const { stream } = this.#wire as WireConnection & { readonly stream: Socket };
     const name = "COM_BINLOG_DUMP_GTID";
@@ -198,7 +204,7 @@ export class Connection implements AsyncDisposable {
     await this.#command(
       name,
       { deadlineMs },
-      (done) => sendDump(stream, request, isLast, done),
+      (done) => sendDump(stream, request, { isLast, eventBytesMax }, done),
     );
   }
 

@@ -360,37 +360,53 @@ export function sendUnreadDump(
   }).write(packet);
 }
 
-/** A longer event is cut, and ends the dump. */
-const eventBytesMax = 1 << 20;
+/** A packet of this size is continued by the next one. */
+const fullPacketBytes = 4 + 0xffffff;
+
+interface DumpReader {
+  readonly isLast: (event: Uint8Array) => boolean;
+  readonly eventBytesMax: number;
+}
 
 /** Takes the stream of an idle connection from the driver. */
 export function sendDump(
   stream: Duplex,
   request: Uint8Array,
-  isLast: (event: Uint8Array) => boolean,
+  { isLast, eventBytesMax }: DumpReader,
   done: (error: QueryError | null) => void,
 ): void {
   const packet = Buffer.concat([Buffer.alloc(4), request]);
   packet.writeUIntLE(request.length, 0, 3);
-  let rest = Buffer.alloc(0);
+  const chunks: Buffer[] = [];
+  const continued: Buffer[] = [];
+  let missingBytes = 0;
   const end = (error: QueryError | null) => {
     stream.removeAllListeners("data");
     done(error);
   };
   stream.removeAllListeners("data").on("data", (chunk: Buffer) => {
-    for (rest = Buffer.concat([rest, chunk]); rest.length > 4;) {
+    chunks.push(chunk);
+    missingBytes -= chunk.length;
+    if (missingBytes > 0) return;
+    let rest = Buffer.concat(chunks.splice(0));
+    while (rest.length >= 4) {
       const bytes = Math.min(4 + rest.readUIntLE(0, 3), eventBytesMax);
-      if (rest.length < bytes) return;
+      missingBytes = bytes - rest.length;
+      if (missingBytes > 0) break;
+      continued.push(rest.subarray(continued.length === 0 ? 0 : 4, bytes));
+      rest = rest.subarray(bytes);
+      if (bytes === fullPacketBytes) continue;
+      const reply = continued.length === 1 ? continued.pop()! : Buffer.concat(continued.splice(0));
       try {
-        if (rest[4] === errorPacket) return end(errorOf(rest.subarray(0, bytes)));
-        if (rest[4] !== 0 || isLast(rest.subarray(5, bytes)) || bytes === eventBytesMax) {
+        if (reply[4] === errorPacket) return end(errorOf(reply));
+        if (reply[4] !== 0 || isLast(reply.subarray(5)) || bytes === eventBytesMax) {
           return end(null);
         }
       } catch (error) {
         return end(error as QueryError);
       }
-      rest = rest.subarray(bytes);
     }
+    chunks.push(rest);
   }).write(packet);
 }
 
