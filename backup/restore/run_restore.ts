@@ -167,8 +167,8 @@ function layoutOf({ directory, owner }: Run, locations?: readonly DataLocation[]
 }
 
 /** The account that MySQL runs as on this host. */
-async function ownerFor(
-  { directory, result, host: { variables } }: RestoreOptions,
+export async function ownerFor(
+  { directory, result, host: { variables } }: Pick<RestoreOptions, "directory" | "result" | "host">,
 ): Promise<Owner> {
   const paths = [...result === "datadir" ? [directory] : [], variables.get("datadir") ?? ""];
   for (const path of Deno.uid() === 0 ? paths : []) {

@@ -258,8 +258,8 @@ async function stop(directory: string): Promise<Outcome> {
   });
 }
 
-async function hostFor(
-  { mysqld }: RestoreOptions,
+export async function hostFor(
+  { mysqld }: Pick<RestoreOptions, "mysqld">,
   config: Config | null,
   env: Environment,
 ): Promise<RestoreHost> {
