@@ -11,6 +11,7 @@ import type { FindOptions, RepositoryFlags, SetupOptions } from "./backup/reposi
 import type { Outcome } from "./exit.ts";
 import type { Output, OutputFormat } from "./output/formats.ts";
 import type { RestoreOptions } from "./restore/options.ts";
+import type { UndoFlags } from "./undo/options.ts";
 import type { InviteRequest, JoinRequest } from "./join/options.ts";
 
 export type { Cluster, FileFindings, FoundConfig, KnownMembers };
@@ -68,6 +69,7 @@ export interface Services {
   /** Loads the code that opens the backup repository, which would slow down other commands. */
   loadRepository(): Promise<RepositoryCommands>;
   loadRestore(): Promise<RestoreCommand>;
+  loadUndo(): Promise<UndoCommand>;
   loadJoin(): Promise<JoinCommands>;
 }
 
@@ -87,6 +89,10 @@ export interface RepositoryCommands {
 
 export interface RestoreCommand {
   restore(context: CommandContext, options: RestoreOptions): Promise<Outcome>;
+}
+
+export interface UndoCommand {
+  undo(context: CommandContext, flags: UndoFlags, gtid: string): Promise<Output>;
 }
 
 export interface JoinCommands {

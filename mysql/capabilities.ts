@@ -104,6 +104,10 @@ const spans = {
   },
   "mysqld-auto.cnf format 2": { from: "8.0.30", source: "sql/persisted_variable.cc" },
   "recovery of schema directories": { from: "9.1.0", source: notes("9.1.0") },
+  "cascades in the binary log": {
+    from: "9.6.0",
+    source: "the row event flag USE_SQL_FOREIGN_KEY_F",
+  },
   "GTIDs in the undo log": { from: "8.0.17", source: "storage/innobase/clone/clone0repl.cc" },
 
   // Tables.

@@ -47,6 +47,7 @@ async function printed(
       openPages: () => Promise.resolve(createFakePages(1)),
       runDemo: () => Promise.resolve(1),
       loadRepository: () => Promise.reject(new Error("no repository")),
+      loadUndo: () => Promise.reject(new Error("no repository")),
       loadRestore: () => Promise.reject(new Error("no repository")),
       loadJoin: () => Promise.reject(new Error("no repository")),
       readOwnCa: () => Promise.resolve(null),

@@ -36,6 +36,8 @@ const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "backup/table_import/expressions.ts": "expressions in the data dictionary",
   "backup/table_import/histograms.ts": "histograms",
   "backup/table_import/json.ts": "the function JSON_TABLE",
+  "backup/undo/dependencies.ts": "expressions in the data dictionary",
+  "backup/undo/report.ts": "expressions in the data dictionary",
   "mysql/operations/clone_donor.ts": "the plugin clone",
   "mysql/operations/upstream.ts": "the applier's current transaction",
 };

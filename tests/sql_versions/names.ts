@@ -84,6 +84,10 @@ export const everywhere: ReadonlySet<string> = new Set([
     algorithm collate collation collation_name column column_default column_name column_type default
     default_collation_name extra false generation_expression index_name inplace ordinal_position
     seq_in_index statistics uncommitted json_type constraint_name xenon_number xenon_value`),
+  // xenon undo.
+  ...list(`
+    auto_increment bool create_time delay_key_write dynamic force int is_nullable key myisam primary
+    row_format unique_constraint_catalog unsigned image is_old new_image number old_image other t`),
 ]);
 
 /** mysqld options that are not variables. */
@@ -140,6 +144,7 @@ export const limited: Readonly<Record<string, Capability>> = {
   buckets: "histograms",
   json_table: "the function JSON_TABLE",
   json_merge_preserve: "the function JSON_TABLE",
+  no_merge: "the data dictionary",
   ordinality: "the function JSON_TABLE",
   log_status: "the table log_status",
   keyring_component_status: "the table keyring_component_status",
