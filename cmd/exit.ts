@@ -9,7 +9,7 @@ export const exitCodes = {
   ok: 0,
   failed: 1,
   usage: 2,
-  /** Output was printed, but some nodes did not respond. */
+  /** Output was printed, but some nodes did not respond, or an undo has left conflicts. */
   partial: 3,
 } as const;
 

@@ -36,6 +36,7 @@ import { perfCommand } from "./perf.ts";
 import type { CommandContext } from "./ports.ts";
 import { raftCommand } from "./raft.ts";
 import { reportCommand } from "./report.ts";
+import { undoCommand } from "./undo/command.ts";
 import { restoreCommand } from "./restore/command.ts";
 import { secretCommand } from "./secret.ts";
 import { tlsCommand } from "./tls/command.ts";
@@ -143,6 +144,7 @@ const commands: readonly Declaration[] = [
     mysqlCommand,
     backupCommand,
     restoreCommand,
+    undoCommand,
     errantCommand,
     jobsCommand,
     reportCommand(run),

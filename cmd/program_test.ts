@@ -126,6 +126,7 @@ function servicesOf(cluster = createFakeCluster({})) {
     openScreen: () => Promise.resolve(createFakeScreen()),
     openPages: () => Promise.resolve(createFakePages(1)),
     loadRepository: () => Promise.reject(new Error("no repository")),
+    loadUndo: () => Promise.reject(new Error("no repository")),
     loadRestore: () => Promise.reject(new Error("no repository")),
     loadJoin: () => Promise.reject(new Error("no repository")),
     readOwnCa: () => Promise.resolve(null),

@@ -61,6 +61,8 @@ export interface ExactDefinition {
   readonly hasDictionary: boolean;
 }
 
+/** Finds a generated column, CHECK constraint or functional index in a masked definition. */
+export const expressionStart = /GENERATED ALWAYS AS \(| CHECK \(|KEY [`_]+ .*[(,]\(/;
 const probe = "xenon_copy_values";
 const list = /\(/;
 const typeList = /^\s*[`_]+ \w+\(/;
@@ -69,11 +71,7 @@ export async function readDefinition(
   server: TableReader,
   name: TableName,
 ): Promise<ExactDefinition> {
-  const rows = await server.query(
-    "SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type, COLLATION_NAME AS collation, EXTRA AS extra, " +
-      "COLUMN_DEFAULT AS fallback, GENERATION_EXPRESSION AS expression " +
-      `FROM information_schema.COLUMNS WHERE ${isTable(name)} ORDER BY ORDINAL_POSITION`,
-  );
+  const rows = await readColumnRows(server, name);
   const show = async () =>
     (await readBytes(server, `SHOW CREATE TABLE ${quoteTable(name)}`))["Create Table"]!;
   const inUtc = await show();
@@ -103,7 +101,7 @@ export async function readDefinition(
     nullDefaults: items.filter((item) => masked(item).includes(" DEFAULT NULL")).map(nameOf),
     foreignKeys: splitDefinition(fromBytes(created), name.schema).foreignKeys,
     indexes: await readIndexes(server, name, { exact, printed: items, rows }),
-    computes: /GENERATED ALWAYS AS \(| CHECK \(|KEY [`_]+ .*[(,]\(/.test(masked(created)),
+    computes: expressionStart.test(masked(created)),
     computedIndexes: items.slice(rows.length).filter((item) => isComputedIndex(item, rows)).map(
       nameOf,
     ),
@@ -134,7 +132,27 @@ function isComputedIndex(item: string, columns: readonly Row[]): boolean {
   );
 }
 
-function columnOf(row: Row): DefinedColumn {
+export function readColumnRows(server: TableReader, name: TableName): Promise<readonly Row[]> {
+  return server.query(
+    "SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type, COLLATION_NAME AS collation, EXTRA AS extra, " +
+      "COLUMN_DEFAULT AS fallback, GENERATION_EXPRESSION AS expression, IS_NULLABLE AS nullable " +
+      `FROM information_schema.COLUMNS WHERE ${isTable(name)} ORDER BY ORDINAL_POSITION`,
+  );
+}
+
+/** The bytes of a column's type, with the exact members of an ENUM or SET. */
+export async function readExactType(
+  server: TableReader,
+  table: TableName,
+  column: { readonly row: Row; readonly rows: readonly Row[] },
+): Promise<string> {
+  const type = toBytes(text(column.row, "type"));
+  if (!/^(enum|set)\(/.test(type)) return type;
+  const { members } = await readStoredValues(server, table, column);
+  return members === null ? type : changeList(type, list, () => members);
+}
+
+export function columnOf(row: Row): DefinedColumn {
   return {
     name: quoteIdentifier(text(row, "name")),
     type: text(row, "type"),

@@ -31,7 +31,14 @@ import {
   temporaryNames,
 } from "./plan.ts";
 import { importRows, verifyRows } from "./rows.ts";
-import { computingSettings, prepareSessions, runDdl, withSettings, writeMs } from "./session.ts";
+import {
+  computingSettings,
+  preparePrimary,
+  prepareSource,
+  runDdl,
+  withSettings,
+  writeMs,
+} from "./session.ts";
 import type { ForeignKey } from "./sql.ts";
 
 export type { ImportOptions };
@@ -44,7 +51,8 @@ interface Importing extends ImportOptions {
 /** Returns one line for each table and object. */
 export async function importTables(options: ImportOptions): Promise<readonly string[]> {
   const { source, primary } = options;
-  await prepareSessions(source, primary);
+  await prepareSource(source);
+  await preparePrimary(primary);
   const [lock = {}] = await primary.query(
     "SELECT GET_LOCK('xenon_copy', 5) AS granted, IS_USED_LOCK('xenon_copy') AS id",
   );
@@ -81,8 +89,9 @@ export async function importTables(options: ImportOptions): Promise<readonly str
   }
 }
 
+const temporary = `REGEXP ${quoteString(temporaryNames.source)}`;
+
 async function dropLeftovers(primary: TableReader): Promise<void> {
-  const temporary = `REGEXP ${quoteString(temporaryNames.source)}`;
   const tables = await primary.query(
     `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES WHERE TABLE_NAME ${temporary}`,
     writeMs,
@@ -93,8 +102,14 @@ async function dropLeftovers(primary: TableReader): Promise<void> {
       `DROP TABLE ${quoteTable({ schema: text(row, "db"), name: text(row, "name") })}`,
     );
   }
+  await dropLeftoverAccounts(primary);
+}
+
+/** Those of earlier commands that lost their connection. */
+export async function dropLeftoverAccounts(primary: TableReader): Promise<void> {
   const accounts = await primary.query(
-    `SELECT User AS user FROM mysql.user WHERE User ${temporary} AND CONCAT(User, '@%') <> CURRENT_USER()`,
+    `SELECT User AS user FROM mysql.user WHERE User ${temporary} AND CONCAT(User, '@%') <> CURRENT_USER() ` +
+      "AND CAST(User AS BINARY) NOT IN (SELECT CAST(USER AS BINARY) FROM information_schema.PROCESSLIST WHERE USER IS NOT NULL)",
   );
   for (const row of accounts) {
     await primary.query(`DROP USER IF EXISTS ${quoteAccount(text(row, "user"), "%")}`);

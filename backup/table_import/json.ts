@@ -14,6 +14,11 @@ function describeValues(column: string, condition: string): string {
     `WHERE JSON_TYPE(xenon_value) NOT IN ('OBJECT', 'ARRAY', 'STRING', 'BOOLEAN', 'NULL') AND ${condition})`;
 }
 
+/** Lists the types of the values in a document that its text does not show. */
+export function jsonTypes(column: string): string {
+  return describeValues(column, "TRUE");
+}
+
 const reparsed = (value: string) => `CAST(CAST(${value} AS CHAR) AS JSON)`;
 
 /** Selects the text of a document, a line break, and the values that the text does not reproduce. */
@@ -27,7 +32,7 @@ export function selectJson(column: string): string {
 /** A checksum of what the text of a document does not show. Without JSON_TABLE, its size stands for the types. */
 export function typesChecksum(column: string, hasJsonTable: boolean): string {
   const types = hasJsonTable
-    ? describeValues(column, "TRUE")
+    ? jsonTypes(column)
     : `${column} = ${reparsed(column)} /*!50722 , JSON_STORAGE_SIZE(${column}) */`;
   return `IFNULL(SUM(CRC32(CONCAT_WS(',', CRC32(${column}), ${types}))), 0)`;
 }

@@ -24,27 +24,37 @@ const checkMs = 24 * 3_600_000;
 const scaled = /^(float|double)\(.*\)/;
 
 export async function importRows(options: ImportOptions, planned: PlannedTable): Promise<void> {
-  const { source, primary, progress, jsonAsText } = options;
+  const { primary, progress } = options;
   const { table } = planned;
-  const readsTypes = !jsonAsText && has(source.version, "the function JSON_TABLE");
   const stored = planned.columns.filter(({ isGenerated }) => !isGenerated);
+  await using inserter = await prepareInsert(primary, planned, stored);
+  let rows = 0;
+  for await (const batch of readLiterals(options, table, stored)) {
+    rows += batch.length;
+    await inserter.insert(batch.join());
+    await progress(`Copying ${tableLabel(table)}: ${plural(rows, "row")}`);
+  }
+}
+
+/**
+ * Yields the rows of the source's table as lists for INSERT. Large values are in variables of the
+ * primary's session, which the next batch replaces.
+ */
+export async function* readLiterals(
+  { source, primary, jsonAsText }: Pick<ImportOptions, "source" | "primary" | "jsonAsText">,
+  table: TableName,
+  stored: readonly Pick<DefinedColumn, "name" | "type">[],
+): AsyncGenerator<readonly string[]> {
+  const readsTypes = !jsonAsText && has(source.version, "the function JSON_TABLE");
   const columns = stored.map(({ name, type }) => ({
     ...importedValue(name, type),
     ...type === "json" && readsTypes && { select: selectJson(name) },
     isJson: type === "json",
   }));
-  await using inserter = await prepareInsert(primary, planned, stored);
   const values = columns.map(({ select }) => select).join() || 1;
   const select = `SELECT ${values} FROM ${quoteTable(table)}`;
   const batch: string[] = [];
-  let rows = 0;
   let bytes = 0;
-  const flush = async () => {
-    rows += batch.length;
-    bytes = 0;
-    if (batch.length > 0) await inserter.insert(batch.splice(0).join());
-    await progress(`Copying ${tableLabel(table)}: ${plural(rows, "row")}`);
-  };
   for await (const row of source.connection.streamBytes(select)) {
     const values: string[] = [];
     let rowBytes = 0;
@@ -64,9 +74,11 @@ export async function importRows(options: ImportOptions, planned: PlannedTable):
     }
     batch.push(`(${values.join()})`);
     bytes += Math.max(rowBytes, batch.at(-1)!.length);
-    if (bytes > batchBytes || batch.length === batchRows) await flush();
+    if (bytes <= batchBytes && batch.length < batchRows) continue;
+    bytes = 0;
+    yield batch.splice(0);
   }
-  await flush();
+  if (batch.length > 0) yield batch;
 }
 
 /**

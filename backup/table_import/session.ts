@@ -43,17 +43,23 @@ const computingVariables = [
 ];
 const computingModes = /NO_UNSIGNED_SUBTRACTION|PAD_CHAR_TO_FULL_LENGTH|TIME_TRUNCATE_FRACTIONAL/g;
 
-export async function prepareSessions(source: TableReader, primary: TableReader): Promise<void> {
-  const common = [
-    defaultCollation,
-    lenientMode,
-    ...computingVariables.map((name) => ({ name, value: "DEFAULT" })),
-    wholeLists,
-    { name: "information_schema_stats_expiry", value: "0", since: 80003 },
-  ];
-  // The source's result waits for the primary and its replicas.
-  await source.query(setSession([...common, { name: "net_write_timeout", value: "86400" }]));
-  await primary.query(setSession([...common, ...tableCreationSettings]));
+const commonSettings = [
+  defaultCollation,
+  lenientMode,
+  ...computingVariables.map((name) => ({ name, value: "DEFAULT" })),
+  wholeLists,
+  { name: "information_schema_stats_expiry", value: "0", since: 80003 },
+];
+
+/** The source's result waits for the primary and its replicas. */
+export async function prepareSource(source: TableReader): Promise<void> {
+  await source.query(
+    setSession([...commonSettings, { name: "net_write_timeout", value: "86400" }]),
+  );
+}
+
+export async function preparePrimary(primary: TableReader): Promise<void> {
+  await primary.query(setSession([...commonSettings, ...tableCreationSettings]));
 }
 
 /** The statements with which a session computes like the server's clients, but accepts the restored values. */

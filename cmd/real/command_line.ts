@@ -49,6 +49,7 @@ export async function runCommandLine(args: readonly string[], version: string): 
       loadRepository: () => import("../backup/repository.ts"),
       loadJoin: () => import("../join/run.ts"),
       loadRestore: () => import("../restore/run.ts"),
+      loadUndo: () => import("../undo/run.ts"),
       runDemo: async (options, env) => await (await import("../demo/run.ts")).runDemo(options, env),
     },
   });

@@ -60,7 +60,7 @@ export function restoreOptions(line: CommandLine) {
 
 export type RestoreOptions = OptionsOf<typeof restoreOptions>;
 
-function parseGtid(argument: string): string {
+export function parseGtid(argument: string): string {
   const gtid = parseSingleGtid(argument);
   if (gtid !== null) return gtid;
   throw new InvalidArgumentError("Expected one GTID as UUID:NUMBER; xenon backup find prints it.");

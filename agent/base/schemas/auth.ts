@@ -88,6 +88,15 @@ export const auditEntrySchema = v.object({
 
 export type AuditEntry = Readonly<v.InferOutput<typeof auditEntrySchema>>;
 
+/** What `xenon undo` writes to the audit log. The numbers count rows. */
+export const undoRecordParams = v.object({
+  gtid: v.string(),
+  phase: v.picklist(["started", "stopped", "finished"]),
+  pending: v.number(),
+  restored: v.number(),
+  conflicts: v.number(),
+});
+
 export const auditEntriesMax = 1_000;
 
 export const auditParams = v.object({

@@ -239,6 +239,7 @@ export const methods = {
     v.object({ url: v.string(), role: v.picklist(auth.tokenRoles), minutes: v.number() }),
   ),
   "audit.read": inspect(auth.auditParams, auth.auditPageSchema),
+  "undo.record": admin(auth.undoRecordParams, none),
 
   "adoption.step": admin(adoption.stepSchema, adoption.stepResultSchema),
   "gtid.violations": read(none, adoption.violationsSchema),

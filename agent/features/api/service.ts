@@ -55,6 +55,8 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
     ...tokens.methods(),
     ...serve({
       "audit.read": async (query) => ({ entries: await audit.read(query) }),
+      // Its only effect is the audit entry of the call.
+      "undo.record": () => ({}),
       "node.variables": () => readComparedVariables(config),
       "mysql.errorLog": () => readRedactedLog(parts.mysqlServer.errorLog),
       "node.vip": () => ({ held: vip.holds() }),

@@ -1,0 +1,93 @@
+/** Divides the pending changes of an undo into transactions, and commits those. */
+import { DatabaseError } from "../../mysql/client/client_error.ts";
+import { tableLabel } from "../../mysql/verify/table.ts";
+import { writeMs } from "../table_import/session.ts";
+import { tableOf } from "./changes.ts";
+import { inspect } from "./inspect.ts";
+import { markerStatements } from "./markers.ts";
+import { halves } from "./order.ts";
+import type { Plan } from "./plan.ts";
+import { UndoRefusal } from "./refusal.ts";
+import type { ConflictReason } from "./states.ts";
+import { readFingerprint } from "./tables.ts";
+import { ForeignKeyViolation, writeRows } from "./write.ts";
+
+const batchRows = 1_000;
+const batchBytes = 4 * 2 ** 20;
+/** Each waits for one second. */
+const lockAttempts = 60;
+/** ER_LOCK_WAIT_TIMEOUT, ER_LOCK_DEADLOCK and ER_LOCK_NOWAIT. */
+const lockErrors = [1205, 1213, 3572];
+const conflictErrors: Readonly<Record<number, ConflictReason>> = {
+  1062: "duplicate", // ER_DUP_ENTRY
+  1526: "rejected", // ER_NO_PARTITION_FOR_GIVEN_VALUE
+  1690: "rejected", // ER_DATA_OUT_OF_RANGE, in a generated column
+  3819: "rejected", // ER_CHECK_CONSTRAINT_VIOLATED
+};
+
+/** `percent` is the share of the changes that precede the batch. */
+export function* pendingBatches({ order, states, tables }: Plan) {
+  let batch = { changes: [] as number[], percent: 0 };
+  let bytes = 0;
+  for (let at = 0; at < order.changes.length; at++) {
+    const change = order.changes[at]!;
+    if (states.of(change) !== "pending") continue;
+    const isFull = batch.changes.length >= batchRows || bytes >= batchBytes;
+    if (isFull && order.groups[change] !== order.groups[batch.changes.at(-1)!]) {
+      yield batch;
+      batch = { changes: [], percent: Math.floor(100 * at / order.changes.length) };
+      bytes = 0;
+    }
+    const { first, sizes, oldImages, newImages } = tableOf(tables, change);
+    bytes += sizes.at(oldImages.at(change - first)) + sizes.at(newImages.at(change - first));
+    batch.changes.push(change);
+  }
+  if (batch.changes.length > 0) yield batch;
+}
+
+/**
+ * A batch that fails is divided until the cause is one group. Only that waits for a client's row lock,
+ * because InnoDB would end a deadlock by rolling back the smaller transaction: the client's.
+ */
+export async function restoreBatch(plan: Plan, batch: readonly number[]): Promise<void> {
+  const { primary, states, order, tables } = plan;
+  const pending = () => batch.filter((change) => states.of(change) === "pending");
+  const parts = halves(batch, order);
+  for (let attempt = 1; pending().length > 0; attempt++) {
+    try {
+      await commitChanges(plan, pending(), parts === null);
+    } catch (error) {
+      if (primary.connection.usable) await primary.query("ROLLBACK", writeMs);
+      const errno = error instanceof DatabaseError ? error.errno : 0;
+      const reason = error instanceof ForeignKeyViolation ? error.obstacle : conflictErrors[errno];
+      if (reason === undefined && !lockErrors.includes(errno)) throw error;
+      if (parts !== null) {
+        for (const part of parts) await restoreBatch(plan, part);
+      } else if (reason !== undefined) {
+        for (const change of pending()) states.set(change, reason);
+      } else if (attempt === lockAttempts) {
+        const label = tableLabel(tableOf(tables, batch[0]!));
+        throw new Error(`another session holds a lock that a row of ${label} needs`);
+      }
+    }
+  }
+}
+
+async function commitChanges(plan: Plan, changes: readonly number[], waits: boolean) {
+  const { gtid, primary, states, tables, fingerprints } = plan;
+  await primary.query("START TRANSACTION");
+  const findings = await inspect(
+    plan,
+    changes,
+    waits ? "FOR UPDATE OF t" : "FOR UPDATE OF t NOWAIT",
+  );
+  // From here on, the transaction's metadata locks keep DDL out.
+  for (const table of new Set(changes.map((change) => tableOf(tables, change)))) {
+    if (await readFingerprint(primary, table) === fingerprints[tables.indexOf(table)]) continue;
+    throw new UndoRefusal("ddl", `DDL has changed ${tableLabel(table)} during the undo`);
+  }
+  await writeRows(plan, findings, waits);
+  for (const sql of markerStatements(gtid, [...findings.keys()])) await primary.query(sql);
+  await primary.query("COMMIT", writeMs);
+  for (const change of findings.keys()) states.set(change, "restored");
+}

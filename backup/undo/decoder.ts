@@ -1,0 +1,129 @@
+/** The temporary server that turns row images into rows. */
+import type { Buffer } from "node:buffer";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import { versionOf } from "../../mysql/server/server.ts";
+import { tableLabel } from "../../mysql/verify/table.ts";
+import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import { realDirectories } from "../files/real_directories.ts";
+import type { RestoreHost } from "../restore/restore_checks.ts";
+import { runDdlBytes } from "../table_import/session.ts";
+import { isolateServer } from "../temporary/isolation.ts";
+import { runServer, TemporaryServer } from "../temporary/server.ts";
+import { imageSchema } from "./images.ts";
+import { UndoRefusal } from "./refusal.ts";
+import { longMs, numberColumn } from "./sql.ts";
+import type { Table } from "./tables.ts";
+import type { WorkDirectory } from "./work_files.ts";
+
+const startMs = 300_000;
+const emptyServerBytes = 128 * 2 ** 20;
+/** The errors for an event whose column types differ from those of its table. */
+const conversionErrors = [1677, 13146];
+
+/** The BINLOG statements of a transaction, one in each file. */
+export class StatementFiles {
+  readonly #directory: string;
+  #count = 0;
+  #bytes = 0;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  add(statement: Buffer): void {
+    this.#bytes += statement.length;
+    Deno.writeFileSync(this.#path(this.#count++), statement, { createNew: true, mode: 0o600 });
+  }
+
+  /** Deletes each file after its statement. */
+  async runOn(decoder: TableReader, progress: (line: string) => void): Promise<void> {
+    for (let index = 0; index < this.#count; index++) {
+      progress(`Decoding the rows: ${Math.floor(100 * index / this.#count)}%`);
+      await decoder.query(await Deno.readTextFile(this.#path(index)), longMs);
+      await Deno.remove(this.#path(index));
+    }
+  }
+
+  #path(index: number): string {
+    return `${this.#directory}/statement-${index}`;
+  }
+}
+
+/** Its root account has no password, and only the directory's owner can reach its socket. */
+export async function startDecoder(
+  { host, signal }: { readonly host: RestoreHost; readonly signal: AbortSignal },
+  { path, owner }: WorkDirectory,
+  rowBytes: number,
+): Promise<TemporaryServer> {
+  const neededBytes = emptyServerBytes + rowBytes;
+  if (await realDirectories.freeBytes(path) < neededBytes) {
+    const megabytes = Math.ceil(neededBytes / 2 ** 20);
+    throw new Error(`${path} needs ${megabytes} MB of free space: name another place with --dir`);
+  }
+  const place = { workDirectory: path, owner };
+  const isolation = await isolateServer(host.variables, { ...place, sharesKeys: false });
+  const options = [
+    ...isolation.options,
+    `--tmpdir=${path}`,
+    "--performance-schema=OFF",
+    "--gtid-mode=OFF",
+    "--innodb-flush-method=nosync",
+    "--innodb-doublewrite=OFF",
+    "--loose-innodb-redo-log-capacity=16M",
+    "--max-allowed-packet=1G",
+    "--temptable-max-ram=64M",
+    "--join-buffer-size=32M",
+  ];
+  const server = {
+    ...place,
+    mysqld: host.mysqld,
+    dataDirectory: `${path}/data`,
+    memoryBytes: 64 * 2 ** 20,
+    signal,
+  };
+  await runServer({ ...server, options: [...options, "--initialize-insecure"] }, {
+    deadlineMs: startMs,
+    failure: "Cannot initialize the temporary MySQL server",
+  });
+  return await TemporaryServer.start({
+    ...server,
+    options,
+    version: await versionOf(host.mysqld),
+    account: { user: "root", password: "" },
+    deadlineMs: startMs,
+  });
+}
+
+/** MyISAM numbers the images without gaps. */
+export async function decodeImages(
+  decoder: TableReader,
+  tables: readonly Table[],
+  statements: StatementFiles,
+  progress: (line: string) => void,
+): Promise<void> {
+  await decoder.query(`CREATE DATABASE ${imageSchema}`);
+  for (const { images, columns } of tables) {
+    await runDdlBytes(
+      decoder,
+      `CREATE TABLE ${quoteTable(images)} (${columns.map(({ definition }) => definition)}, ` +
+        `${numberColumn} INT UNSIGNED AUTO_INCREMENT PRIMARY KEY) ` +
+        "ENGINE=MyISAM ROW_FORMAT=DYNAMIC DELAY_KEY_WRITE=1",
+    );
+  }
+  await statements.runOn(decoder, progress).catch((error) => {
+    if (!(error instanceof DatabaseError && conversionErrors.includes(error.errno))) throw error;
+    throw new UndoRefusal("ddl", "a column has another type than in the binary log");
+  });
+  for (const table of tables) {
+    const [row = {}] = await decoder.query(
+      `SELECT COUNT(*) AS count, MAX(${numberColumn}) AS last FROM ${quoteTable(table.images)}`,
+    );
+    if ([row.count, row.last].every((count) => Number(count) === table.roles.length - 1)) continue;
+    throw new UndoRefusal("value", `MySQL did not decode all rows of ${tableLabel(table)}`);
+  }
+}

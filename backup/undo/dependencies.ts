@@ -1,0 +1,137 @@
+/** Finds the changes that need each other because of unique keys and foreign keys, on the decoder. */
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import { tableLabel } from "../../mysql/verify/table.ts";
+import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import { type ChangedTable, isOldImage, kindOf } from "./changes.ts";
+import { Dependencies, type Obstacle } from "./order.ts";
+import { UndoRefusal } from "./refusal.ts";
+import { numberColumn, same } from "./sql.ts";
+import type { States } from "./states.ts";
+import { type Column, columnsNamed } from "./tables.ts";
+
+/** The values of a key that the transaction took from rows ("old"), or gave to rows ("new"). */
+interface KeyValues {
+  readonly table: ChangedTable;
+  readonly columns: readonly Column[];
+  /** The expressions to compare, unless they are the columns. */
+  readonly parts?: readonly string[];
+  readonly side: "old" | "new";
+}
+
+const insertedRowsMax = 10_000;
+
+export async function findDependencies(
+  matcher: KeyMatcher,
+  tables: readonly ChangedTable[],
+  changes: number,
+): Promise<Dependencies> {
+  const dependencies = new Dependencies(changes);
+  const add = async (obstacle: Obstacle, waiting: KeyValues, needed: KeyValues) => {
+    for await (const [one, change] of matcher.matches(waiting, needed)) {
+      if (one !== change || obstacle !== "duplicate") dependencies.add(one, { change, obstacle });
+    }
+  };
+  for (const table of tables) {
+    for (const key of table.uniqueKeys) {
+      await add("duplicate", { table, ...key, side: "old" }, { table, ...key, side: "new" });
+    }
+    for (const { columns, other, otherColumns } of table.children) {
+      const oldParent = { table, columns, side: "old" } as const;
+      const newParent = { table, columns, side: "new" } as const;
+      for await (const [from, to] of matcher.matches(oldParent, newParent)) {
+        if (from === to) continue;
+        throw new UndoRefusal(
+          "movedKey",
+          `it moved a key from one row of ${tableLabel(table)} to another, ` +
+            `so rows of ${tableLabel(other)} could get the wrong parent`,
+          [other],
+        );
+      }
+      const changed = tables.find((one) => quoteTable(one) === quoteTable(other));
+      if (changed === undefined) continue;
+      const child = { table: changed, columns: columnsNamed(changed.columns, otherColumns) };
+      await add("parent", { ...child, side: "old" }, oldParent);
+      await add("children", newParent, { ...child, side: "new" });
+    }
+  }
+  return dependencies;
+}
+
+/**
+ * If an earlier run has restored a row under the new key of another change, the row of that change
+ * was gone. The restored one must not be taken for it.
+ */
+export async function markDisplaced(
+  matcher: KeyMatcher,
+  table: ChangedTable,
+  states: States,
+): Promise<void> {
+  const key = { table, ...table.key };
+  const pairs = matcher.matches({ ...key, side: "old" }, { ...key, side: "new" });
+  for await (const [one, other] of pairs) {
+    if (states.of(one) !== "alreadyRestored" || states.of(other) !== "pending") continue;
+    states.set(other, kindOf(table, other) === "inserted" ? "alreadyRestored" : "missing");
+  }
+}
+
+export class KeyMatcher {
+  readonly #decoder: TableReader;
+  readonly #paired = new Set<ChangedTable>();
+
+  constructor(decoder: TableReader) {
+    this.#decoder = decoder;
+  }
+
+  /** Yields the pairs of changes with equal values. */
+  async *matches(one: KeyValues, other: KeyValues): AsyncGenerator<readonly [number, number]> {
+    if (!mayExist(one) || !mayExist(other)) return;
+    const equal = (one.parts ?? one.columns).map((_, at) => `a.part${at} = b.part${at}`);
+    const sql = "SELECT /*+ NO_MERGE(a, b) */ a.image, b.image " +
+      `FROM (${await this.#select(one)}) AS a ` +
+      `JOIN (${await this.#select(other)}) AS b ON ${equal.join(" AND ")}`;
+    for await (const [a, b] of this.#decoder.connection.streamBytes(sql)) {
+      yield [one.table.changeOf[Number(a)]!, other.table.changeOf[Number(b)]!];
+    }
+  }
+
+  async #select({ table, columns, parts, side }: KeyValues): Promise<string> {
+    const images = quoteTable(table.images);
+    const values = (parts ?? columns.map(({ name }) => name)).map((sql, at) =>
+      `${sql} AS part${at}`
+    );
+    const select = `SELECT ${numberColumn} AS image, ${values} FROM`;
+    if (table.counts[side === "old" ? "deleted" : "inserted"] === table.oldImages.length) {
+      return `${select} ${images}`;
+    }
+    return `${select} (SELECT i.* FROM ${images} AS i ` +
+      `STRAIGHT_JOIN ${await this.#pairsOf(table)} AS p ON p.image = i.${numberColumn} ` +
+      `LEFT JOIN ${images} AS j ON j.${numberColumn} = p.other ` +
+      `WHERE p.is_old = ${side === "old"} ` +
+      `AND (p.other = 0 OR NOT ${same(columns, "i", "j")})) AS changed`;
+  }
+
+  /** A table that leads from each image to the other one of its change. */
+  async #pairsOf(table: ChangedTable): Promise<string> {
+    const { images, changeOf, first, oldImages, newImages } = table;
+    const pairs = quoteTable({ ...images, name: `${images.name}_pairs` });
+    if (this.#paired.has(table)) return pairs;
+    this.#paired.add(table);
+    await this.#decoder.query(
+      `CREATE TABLE ${pairs} (image INT UNSIGNED PRIMARY KEY, is_old BOOL, other INT UNSIGNED) ENGINE=MyISAM`,
+    );
+    for (let start = 1; start < changeOf.length; start += insertedRowsMax) {
+      const rows = [...changeOf.subarray(start, start + insertedRowsMax)].flatMap((change, at) => {
+        if (change === -1) return [];
+        const isOld = isOldImage(table, start + at);
+        return `(${start + at},${isOld},${(isOld ? newImages : oldImages).at(change - first)})`;
+      });
+      if (rows.length > 0) await this.#decoder.query(`INSERT INTO ${pairs} VALUES ${rows}`);
+    }
+    return pairs;
+  }
+}
+
+function mayExist({ table, columns, side }: KeyValues): boolean {
+  return table.verbs.has(side === "old" ? "DELETE" : "INSERT") ||
+    columns.some(({ isUpdated }) => isUpdated);
+}

@@ -1,0 +1,54 @@
+/** The errors of an undo. None contains a row value. Pure. */
+import { DatabaseError, detailsOf } from "../../mysql/client/client_error.ts";
+import type { TableName } from "../../mysql/verify/table.ts";
+
+export type RefusalReason =
+  | "version"
+  | "readOnly"
+  | "running"
+  | "unknown"
+  | "gap"
+  | "empty"
+  | "statement"
+  | "xa"
+  | "partialImage"
+  | "size"
+  | "ddl"
+  | "system"
+  | "engine"
+  | "key"
+  | "trigger"
+  | "cascade"
+  | "movedKey"
+  | "value";
+
+/** The transaction cannot be undone exactly. */
+export class UndoRefusal extends Error {
+  readonly reason: RefusalReason;
+  /** The tables to restore instead. */
+  readonly tables: readonly TableName[];
+
+  /** `message` completes "Cannot undo GTID: ". */
+  constructor(reason: RefusalReason, message: string, tables: readonly TableName[] = []) {
+    super(message);
+    this.reason = reason;
+    this.tables = tables;
+  }
+
+  withTables(more: readonly TableName[]): UndoRefusal {
+    const all = [...more, ...this.tables].map(({ schema, name }) => ({ schema, name }));
+    const distinct = new Map(all.map((table) => [JSON.stringify(table), table]));
+    return new UndoRefusal(this.reason, this.message, [...distinct.values()]);
+  }
+}
+
+/** The error of a statement quotes it, and MySQL's message may quote a row. */
+export function withoutValues(error: unknown): unknown {
+  const isOwn = error instanceof DatabaseError;
+  const { kind, code, errno } = isOwn ? error : detailsOf(error);
+  if (!isOwn && errno === 0) return error;
+  const message = errno === 0
+    ? `the connection to MySQL failed (${code})`
+    : `a statement failed with MySQL error ${errno} (${code})`;
+  return new DatabaseError(message, { kind, code, errno });
+}

@@ -1,0 +1,171 @@
+/** The counts of an undo, and the row values for its samples and its file of conflicts. */
+import { Buffer } from "node:buffer";
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import type { TableName } from "../../mysql/verify/table.ts";
+import { type ChangeKind, changesOf, kindOf } from "./changes.ts";
+import type { Plan } from "./plan.ts";
+import { numberColumn, same } from "./sql.ts";
+import type { StagedTable } from "./staging.ts";
+import { type ConflictReason, isConflict } from "./states.ts";
+import type { Column } from "./tables.ts";
+import { writeAll } from "./work_files.ts";
+
+export interface TableCounts extends TableName, Readonly<Record<ChangeKind, number>> {
+  /** The rows that can be restored, and have not been yet. */
+  readonly pending: number;
+  readonly restored: number;
+  readonly alreadyRestored: number;
+  readonly conflicts: number;
+  readonly reasons: Readonly<Partial<Record<ConflictReason, number>>>;
+}
+
+export interface SampleValue {
+  readonly column: string;
+  readonly isKey: boolean;
+  readonly isChanged: boolean;
+  /** The beginning of the value. */
+  readonly before: string | null;
+  readonly after: string | null;
+}
+
+export interface Sample extends TableName {
+  readonly kind: ChangeKind;
+  readonly conflict: ConflictReason | null;
+  readonly values: readonly SampleValue[];
+}
+
+const samplesMax = 3;
+const sampleCharacters = 100;
+const readChangesMax = 1_000;
+const partBytes = 2 ** 18;
+
+export function countChanges({ tables, states }: Plan): readonly TableCounts[] {
+  return tables.map((table) => {
+    const totals = { pending: 0, restored: 0, alreadyRestored: 0, conflicts: 0 };
+    const reasons: Partial<Record<ConflictReason, number>> = {};
+    for (const change of changesOf(table)) {
+      const state = states.of(change);
+      totals[isConflict(state) ? "conflicts" : state]++;
+      if (isConflict(state)) reasons[state] = (reasons[state] ?? 0) + 1;
+    }
+    return { schema: table.schema, name: table.name, ...table.counts, ...totals, reasons };
+  });
+}
+
+/** A few pending changes and conflicts of each table. */
+export async function* readSamples({ tables, states, decoder }: Plan): AsyncGenerator<Sample> {
+  for (const table of tables) {
+    const changes = [
+      ...changesOf(table).filter((change) => states.of(change) === "pending").take(samplesMax),
+      ...changesOf(table).filter((change) => isConflict(states.of(change))).take(samplesMax),
+    ];
+    if (changes.length === 0) continue;
+    const columns = [...new Set([...table.key.columns, ...table.compared])];
+    const selected = columns.flatMap((column) => [
+      ...["o", "n"].map((alias) => `LEFT(${readable(column, alias)}, ${sampleCharacters})`),
+      same([column], "o", "n"),
+    ]);
+    const rows = decoder.connection.streamBytes(imagesQuery(table, changes, selected));
+    for await (const [change, ...row] of rows) {
+      const state = states.of(Number(change));
+      yield {
+        schema: table.schema,
+        name: table.name,
+        kind: kindOf(table, Number(change)),
+        conflict: isConflict(state) ? state : null,
+        values: columns.map((column, at) => ({
+          column: column.label,
+          isKey: table.key.columns.includes(column),
+          isChanged: String(row[3 * at + 2]) === "0",
+          before: row[3 * at]?.toString() ?? null,
+          after: row[3 * at + 1]?.toString() ?? null,
+        })),
+      };
+    }
+  }
+}
+
+/** One line of JSON for each conflict, with the whole row before and after the transaction. */
+export async function writeConflicts({ tables, states, decoder }: Plan, file: Deno.FsFile) {
+  let buffered = "";
+  const write = (text: string) => {
+    buffered += text;
+    if (buffered.length < partBytes) return;
+    writeAll(file, Buffer.from(buffered));
+    buffered = "";
+  };
+  for (const table of tables) {
+    const columns = table.columns.filter(({ isVirtual }) => !isVirtual);
+    const selected = ["o", "n"].flatMap((alias) => columns.map((one) => readable(one, alias)));
+    for (const changes of inLists(changesOf(table).filter((one) => isConflict(states.of(one))))) {
+      const rows = decoder.connection.streamBytes(imagesQuery(table, changes, selected));
+      for await (const [number, ...row] of rows) {
+        const change = kindOf(table, Number(number));
+        const reason = states.of(Number(number));
+        const head = JSON.stringify({ schema: table.schema, table: table.name, change, reason });
+        write(`${head.slice(0, -1)},"before":`);
+        writeRow(write, columns, change === "inserted" ? null : row);
+        write(',"after":');
+        writeRow(write, columns, change === "deleted" ? null : row.slice(columns.length));
+        write("}\n");
+      }
+    }
+  }
+  writeAll(file, Buffer.from(buffered));
+  await file.sync();
+}
+
+/** Writes a value in parts, because it may not fit the heap. */
+function writeRow(
+  write: (text: string) => void,
+  columns: readonly Column[],
+  row: readonly (Buffer | null)[] | null,
+): void {
+  if (row === null) return write("null");
+  const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+  for (const [at, { label }] of columns.entries()) {
+    const value = row[at] ?? null;
+    write(`${at === 0 ? "{" : ","}${JSON.stringify(label)}:${value === null ? "null" : '"'}`);
+    if (value === null) continue;
+    for (let start = 0; start < value.length; start += partBytes) {
+      const end = start + partBytes;
+      const part = utf8.decode(value.subarray(start, end), { stream: end < value.length });
+      write(JSON.stringify(part).slice(1, -1));
+    }
+    write('"');
+  }
+  write("}");
+}
+
+function* inLists(changes: Iterable<number>): Generator<readonly number[]> {
+  const list: number[] = [];
+  for (const change of changes) {
+    if (list.push(change) === readChangesMax) yield list.splice(0);
+  }
+  if (list.length > 0) yield list;
+}
+
+/** The value as UTF-8 text. */
+function readable({ name, type, collation }: Column, alias: string): string {
+  const value = `${alias}.${name}`;
+  if (/^(float|double)/.test(type)) return `${value} * 1e0`;
+  const isText = collation !== "" && collation !== "binary" ||
+    /^((tiny|small|medium|big)?int|decimal|date|time|year|json)/.test(type);
+  return isText ? `CONVERT(${value} USING utf8mb4)` : `CONCAT('0x', HEX(CAST(${value} AS BINARY)))`;
+}
+
+/** Selects the number of each change, and then these expressions. */
+function imagesQuery(
+  { images, first, oldImages, newImages }: StagedTable,
+  changes: readonly number[],
+  selected: readonly string[],
+): string {
+  const list = changes.map((one) => [one, oldImages.at(one - first), newImages.at(one - first)]);
+  return `SELECT c.number, ${selected.map((sql) => `CAST(${sql} AS BINARY)`)} ` +
+    `FROM JSON_TABLE('${JSON.stringify(list)}', '$[*]' COLUMNS ` +
+    "(number INT PATH '$[0]', old_image INT PATH '$[1]', new_image INT PATH '$[2]')) AS c " +
+    `LEFT JOIN ${quoteTable(images)} AS o FORCE INDEX (PRIMARY) ` +
+    `ON o.${numberColumn} = c.old_image ` +
+    `LEFT JOIN ${quoteTable(images)} AS n FORCE INDEX (PRIMARY) ` +
+    `ON n.${numberColumn} = c.new_image`;
+}

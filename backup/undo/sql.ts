@@ -1,0 +1,72 @@
+/**
+ * Parts of the statements of an undo. They use these aliases: `t` is the row on the primary, `o` has its
+ * old values from before the transaction, and `n` its new ones from after it. Pure.
+ */
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import { jsonTypes } from "../table_import/json.ts";
+import { importedValue } from "../table_import/sql.ts";
+import { rangesOf } from "./markers.ts";
+import type { Column, Reference, Table } from "./tables.ts";
+
+/** The column that numbers the images on the decoder, and the changes on the primary. */
+export const numberColumn = "xenon_undo_number";
+/** For a statement whose time grows with the transaction. */
+export const longMs = 24 * 3_600_000;
+
+/** Expressions that are equal only for identical values, whatever the collation and time zone. */
+export function exactForms({ name, type }: Column, alias: string): readonly string[] {
+  const value = `${alias}.${name}`;
+  if (type.startsWith("timestamp")) return [`UNIX_TIMESTAMP(${value})`];
+  if (hasExactOrder(type)) return [value];
+  // CAST yields NULL for a value that exceeds max_allowed_packet.
+  const forms = [importedValue(value, type).select, `(${value} <=> NULL)`];
+  return type === "json" ? [...forms, jsonTypes(value)] : forms;
+}
+
+export function hasExactOrder(type: string): boolean {
+  return /^((tiny|small|medium|big)?int|decimal|date|time|year)/.test(type);
+}
+
+/** Whether two rows have the same bytes in these columns. */
+export function same(columns: readonly Column[], one: string, other: string): string {
+  const conditions = columns.flatMap((column) => {
+    const others = exactForms(column, other);
+    return exactForms(column, one).map((form, index) => `${form} <=> ${others[index]}`);
+  });
+  return `(${conditions.join(" AND ") || "TRUE"})`;
+}
+
+/** Whether an index takes the values as equal. An hour of local time can occur twice. */
+export function equal(columns: readonly Column[], one: string, other: string): string {
+  const stamps = columns.filter(({ type }) => type.startsWith("timestamp"));
+  const conditions = columns.map(({ name }) => `${one}.${name} = ${other}.${name}`);
+  return `(${conditions.join(" AND ")} AND ${same(stamps, one, other)})`;
+}
+
+export function references(
+  { columns, otherColumns }: Reference,
+  own: string,
+  other: string,
+): string {
+  return columns.map(({ name }, at) => `${other}.${otherColumns[at]} = ${own}.${name}`).join(
+    " AND ",
+  );
+}
+
+export function hasNoNull(columns: readonly Column[], alias: string): string {
+  return columns.map(({ name }) => `${alias}.${name} IS NOT NULL`).join(" AND ");
+}
+
+/** Follows JOIN. A scan would lock rows that the transaction has not changed. */
+export function rowWithKey(table: Table, keyOf: string, alias = "t"): string {
+  const { name, columns } = table.key;
+  return `${quoteTable(table)} AS ${alias} FORCE INDEX (${name}) ` +
+    `ON ${equal(columns, alias, keyOf)}`;
+}
+
+export function hasNumber(alias: string, numbers: readonly number[]): string {
+  const [range, ...more] = rangesOf(numbers);
+  const column = `${alias}.${numberColumn}`;
+  if (range === undefined || more.length > 0) return `${column} IN (${numbers})`;
+  return `${column} BETWEEN ${range.first} AND ${range.last}`;
+}

@@ -1,0 +1,117 @@
+/**
+ * Copies the old and new values from the decoder into temporary tables of the session on the primary.
+ * Those are not logged, and end with the session.
+ */
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import { tableLabel } from "../../mysql/verify/table.ts";
+import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import { readLiterals } from "../table_import/rows.ts";
+import { runDdlBytes, writeMs } from "../table_import/session.ts";
+import { toBytes } from "../table_import/sql.ts";
+import { type ChangedTable, isOldImage } from "./changes.ts";
+import { UndoRefusal } from "./refusal.ts";
+import { exactForms, longMs, numberColumn } from "./sql.ts";
+import type { Column, Table } from "./tables.ts";
+
+export interface StagedTable extends ChangedTable {
+  /** The columns that the undo may set back. */
+  readonly compared: readonly Column[];
+  /** The quoted names of the temporary tables, whose key is the number of the change. */
+  readonly oldRows: string;
+  readonly newRows: string;
+  /** For whole rows between their deletion and their insertion. */
+  readonly movedRows: string;
+}
+
+export interface Servers {
+  readonly decoder: TableReader;
+  readonly primary: TableReader;
+}
+
+/** The keys of which the transaction may have changed a column. Their columns are staged. */
+export function affected<Key extends { readonly columns: readonly Column[] }>(
+  table: Table,
+  keys: readonly Key[],
+): readonly Key[] {
+  return keys.filter(({ columns }) => columns.some((column) => mayDiffer(table, column)));
+}
+
+function mayDiffer({ verbs }: Table, { isUpdated }: Column): boolean {
+  return isUpdated || verbs.has("INSERT") || verbs.has("DELETE");
+}
+
+export function writableColumns({ columns }: Table): readonly Column[] {
+  return columns.filter(({ isGenerated }) => !isGenerated);
+}
+
+export async function stageTable(
+  servers: Servers,
+  table: ChangedTable,
+  progress: (line: string) => void,
+): Promise<StagedTable> {
+  const { decoder, primary } = servers;
+  const compared = writableColumns(table).filter((column) => mayDiffer(table, column));
+  const plainKeys = table.uniqueKeys.filter(({ isPlain }) => isPlain);
+  const keys = [table.key, ...affected(table, [...plainKeys, ...table.parents, ...table.children])];
+  const columns = [...new Set([...compared, ...keys.flatMap(({ columns }) => columns)])];
+  const create = async (suffix: string, columns: readonly Column[]) => {
+    const name = quoteTable({ ...table, name: `xenon_undo_${table.images.name}_${suffix}` });
+    await runDdlBytes(
+      primary,
+      `CREATE TEMPORARY TABLE ${toBytes(name)} (${numberColumn} INT UNSIGNED PRIMARY KEY, ` +
+        `${columns.map(({ definition }) => definition)}) ENGINE=InnoDB ROW_FORMAT=DYNAMIC`,
+    );
+    return name;
+  };
+  const staged = {
+    ...table,
+    compared,
+    oldRows: await create("old", columns),
+    newRows: await create("new", columns),
+    movedRows: await create("moved", writableColumns(table)),
+  };
+  const read = [{ name: numberColumn, type: "int" }, ...columns];
+  for await (const batch of readLiterals({ source: decoder, primary }, table.images, read)) {
+    const percent = Math.floor(100 * imageOf(batch[0]!) / table.roles.length);
+    progress(`Sending the values of ${tableLabel(table)} to the primary: ${percent}%`);
+    await insertImages(primary, staged, batch);
+  }
+  await verifyValues(servers, staged, columns);
+  return staged;
+}
+
+/** The literals of a row start with its number, as in ('17', ...). */
+function imageOf(row: string): number {
+  return parseInt(row.slice(2, 13));
+}
+
+async function insertImages(primary: TableReader, table: StagedTable, batch: readonly string[]) {
+  const targetOf = (row: string) => isOldImage(table, imageOf(row)) ? table.oldRows : table.newRows;
+  for (const [target, rows] of Map.groupBy(batch, targetOf)) {
+    const numbered = rows.map((row) =>
+      `(${table.changeOf[imageOf(row)]}${row.slice(row.indexOf(","))}`
+    );
+    await primary.query(`INSERT INTO ${target} VALUES ${numbered}`, writeMs);
+  }
+}
+
+async function verifyValues(
+  { decoder, primary }: Servers,
+  table: StagedTable,
+  columns: readonly Column[],
+): Promise<void> {
+  const values = columns.flatMap((column) => exactForms(column, "i"))
+    .map((form) => `IFNULL(CRC32(${form}), 1)`);
+  const checksum = async (server: TableReader, name: string) => {
+    const sum = `IFNULL(SUM(CRC32(CONCAT_WS(',', ${values}))), 0)`;
+    const [row = {}] = await server.query(`SELECT ${sum} AS sum FROM ${name} AS i`, longMs);
+    return BigInt(String(row.sum));
+  };
+  const [expected, ofOld, ofNew] = await Promise.all([
+    checksum(decoder, quoteTable(table.images)),
+    checksum(primary, table.oldRows),
+    checksum(primary, table.newRows),
+  ]);
+  if (expected === ofOld + ofNew) return;
+  throw new UndoRefusal("value", `a value of ${tableLabel(table)} cannot be reproduced exactly`);
+}

@@ -1,0 +1,221 @@
+/** Reads the columns, keys and triggers that the tables of a transaction have on the primary. */
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import { systemSchemas } from "../../mysql/facts/tables.ts";
+import { quoteIdentifier, quoteString } from "../../mysql/sql/quote.ts";
+import { type Row, text } from "../../mysql/sql/rows.ts";
+import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
+import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import { isTable } from "../restore/table_names.ts";
+import {
+  columnOf,
+  type DefinedColumn,
+  expressionStart,
+  readColumnRows,
+  readExactType,
+} from "../table_import/definition.ts";
+import { masked, nameOf, splitAtList, splitDefinition, toBytes } from "../table_import/sql.ts";
+import type { LoggedTable } from "./images.ts";
+import { UndoRefusal } from "./refusal.ts";
+
+export interface Column extends DefinedColumn {
+  /** Without quotes. */
+  readonly label: string;
+  /** The bytes that define a nullable column for the same values. */
+  readonly definition: string;
+  readonly isVirtual: boolean;
+  readonly isNullable: boolean;
+  /** It has ON UPDATE CURRENT_TIMESTAMP. */
+  readonly isAutomatic: boolean;
+  /** An update of the transaction has changed it. */
+  readonly isUpdated: boolean;
+}
+
+export interface UniqueKey {
+  /** Quoted. */
+  readonly name: string;
+  /** Those that its parts use. */
+  readonly columns: readonly Column[];
+  /** An expression for each part. */
+  readonly parts: readonly string[];
+  /** It consists of stored columns, or of their prefixes. */
+  readonly isPlain: boolean;
+}
+
+/** A foreign key, as one of its two tables sees it. */
+export interface Reference {
+  readonly columns: readonly Column[];
+  readonly other: TableName;
+  /** Quoted. */
+  readonly otherColumns: readonly string[];
+  readonly actions: string;
+}
+
+export interface Table extends LoggedTable {
+  readonly columns: readonly Column[];
+  /** Identifies a row. */
+  readonly key: UniqueKey;
+  readonly uniqueKeys: readonly UniqueKey[];
+  readonly parents: readonly Reference[];
+  readonly children: readonly Reference[];
+  /** A generated column, functional index or CHECK constraint uses a TIMESTAMP column. */
+  readonly needsLocalTime: boolean;
+  readonly triggers: readonly { readonly name: string; readonly event: string }[];
+}
+
+export async function readTable(primary: TableReader, logged: LoggedTable): Promise<Table> {
+  const label = tableLabel(logged);
+  if (systemSchemas.includes(logged.schema)) {
+    throw new UndoRefusal("system", `${label} is one of MySQL's own tables`);
+  }
+  const described = await primary.describe(logged);
+  if (described === null) throw new UndoRefusal("ddl", `${label} no longer exists`);
+  if (described.engine !== "InnoDB") {
+    throw new UndoRefusal("engine", `${label} uses ${described.engine} instead of InnoDB`);
+  }
+  const columns = await readColumns(primary, logged);
+  const created = await showCreate(primary, logged);
+  const uniqueKeys = uniqueKeysOf(created, columns);
+  const key = uniqueKeys.find(({ isPlain, columns }) =>
+    isPlain && !columns.some(({ isNullable }) => isNullable)
+  );
+  if (key === undefined) {
+    const keys = "neither a primary key nor a unique key of NOT NULL columns";
+    throw new UndoRefusal("key", `${label} has ${keys}`);
+  }
+  const parents = splitDefinition(created, logged.schema).foreignKeys.map((foreign) => ({
+    columns: columnsNamed(columns, foreign.columns),
+    other: foreign.parent,
+    otherColumns: foreign.parentColumns,
+    actions: foreign.actions,
+  }));
+  const children = await readChildren(primary, logged, columns);
+  const triggers = await readTriggers(primary, logged);
+  const needsLocalTime = splitAtList(created, /\(/)!.items.some((item) =>
+    expressionStart.test(masked(item)) &&
+    columns.some(({ name, type }) => type.startsWith("timestamp") && item.includes(name))
+  );
+  return { ...logged, columns, key, uniqueKeys, parents, children, triggers, needsLocalTime };
+}
+
+/** Changes with any DDL that affects `readTable`. It depends on the session's time zone. */
+export async function readFingerprint(primary: TableReader, table: TableName): Promise<string> {
+  const [listed] = await primary.query(
+    `SELECT CREATE_TIME FROM information_schema.TABLES WHERE ${isTable(table)}`,
+  );
+  if (listed === undefined) return "";
+  return JSON.stringify([
+    listed,
+    (await showCreate(primary, table)).replace(/ AUTO_INCREMENT=\d+/g, ""),
+    await listChildren(primary, table),
+    await readTriggers(primary, table),
+  ]);
+}
+
+/** `names` are quoted. */
+export function columnsNamed(
+  columns: readonly Column[],
+  names: readonly string[],
+): readonly Column[] {
+  return names.map((wanted) =>
+    columns.find(({ name }) => name.toLowerCase() === wanted.toLowerCase())!
+  );
+}
+
+async function showCreate(primary: TableReader, table: TableName): Promise<string> {
+  const [row = {}] = await primary.query(`SHOW CREATE TABLE ${quoteTable(table)}`);
+  return text(row, "Create Table", "");
+}
+
+async function readColumns(primary: TableReader, table: LoggedTable): Promise<readonly Column[]> {
+  const rows = await readColumnRows(primary, table);
+  const columns: Column[] = [];
+  for (const [index, row] of rows.entries()) {
+    const column = columnOf(row);
+    // MySQL would round the values of FLOAT(M,D) again.
+    const type = (await readExactType(primary, table, { row, rows }))
+      .replace(/^(float|double)\(.*\)/, "$1");
+    const collate = column.collation && `COLLATE ${quoteIdentifier(column.collation)}`;
+    columns.push({
+      ...column,
+      label: text(row, "name"),
+      definition: `${toBytes(column.name)} ${type} ${collate} NULL`,
+      isVirtual: text(row, "extra", "").includes("VIRTUAL"),
+      isNullable: text(row, "nullable") === "YES",
+      isAutomatic: text(row, "extra", "").includes("on update"),
+      isUpdated: table.updated[index] ?? false,
+    });
+  }
+  return columns;
+}
+
+/** The primary key comes first. A multi-valued index has no expression to compare, and is left out. */
+function uniqueKeysOf(created: string, columns: readonly Column[]): readonly UniqueKey[] {
+  const isUnique = (item: string) => /^\s*(PRIMARY|UNIQUE) KEY (?!.* array\))/.test(masked(item));
+  return splitAtList(created, /\(/)!.items.filter(isUnique).map((item) => {
+    const parts = splitAtList(item, /\(/)!.items.map((part) => part.replace(/ DESC$/, ""));
+    const names: readonly string[] = parts.join().match(/(?:`[^`]*`)+/g) ?? [];
+    const used = columns.filter(({ name }) => names.includes(name));
+    return {
+      name: quoteIdentifier(/^\s*PRIMARY/.test(item) ? "PRIMARY" : nameOf(toBytes(item))),
+      columns: used,
+      parts: parts.map((part) => part.replace(/^(`.*`)\((\d+)\)$/s, "LEFT($1, $2)")),
+      isPlain: parts.every((part) => part.startsWith("`")) && !used.some((one) => one.isVirtual),
+    };
+  });
+}
+
+function listChildren(primary: TableReader, { schema, name }: TableName): Promise<readonly Row[]> {
+  return primary.query(
+    "SELECT CONSTRAINT_SCHEMA AS db, TABLE_NAME AS child, CONSTRAINT_NAME AS name " +
+      "FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE UNIQUE_CONSTRAINT_CATALOG = 'def' " +
+      `AND UNIQUE_CONSTRAINT_SCHEMA = ${quoteString(schema)} ` +
+      `AND REFERENCED_TABLE_NAME = ${quoteString(name)} ORDER BY 1, 2, 3`,
+  );
+}
+
+async function readChildren(
+  primary: TableReader,
+  table: TableName,
+  columns: readonly Column[],
+): Promise<readonly Reference[]> {
+  const children: Reference[] = [];
+  for (const row of await listChildren(primary, table)) {
+    const other = { schema: text(row, "db"), name: text(row, "child") };
+    const { foreignKeys } = splitDefinition(await showCreate(primary, other), other.schema);
+    const foreign = foreignKeys.find(({ name }) => name === text(row, "name"));
+    if (foreign === undefined) {
+      throw new UndoRefusal("ddl", `a foreign key of ${tableLabel(other)} is being changed`);
+    }
+    children.push({
+      columns: columnsNamed(columns, foreign.parentColumns),
+      other,
+      otherColumns: foreign.columns,
+      actions: foreign.actions,
+    });
+  }
+  return children;
+}
+
+/** These tables, and all that reference them directly or indirectly. */
+export async function withDescendants(
+  primary: TableReader,
+  tables: readonly TableName[],
+): Promise<readonly TableName[]> {
+  const found = new Map(tables.map((table) => [quoteTable(table), table]));
+  for (const table of found.values()) {
+    for (const row of await listChildren(primary, table)) {
+      const child = { schema: text(row, "db"), name: text(row, "child") };
+      found.set(quoteTable(child), child);
+    }
+  }
+  return [...found.values()];
+}
+
+async function readTriggers(primary: TableReader, { schema, name }: TableName) {
+  const rows = await primary.query(
+    "SELECT TRIGGER_NAME AS name, EVENT_MANIPULATION AS event FROM information_schema.TRIGGERS " +
+      `WHERE EVENT_OBJECT_SCHEMA = ${quoteString(schema)} ` +
+      `AND EVENT_OBJECT_TABLE = ${quoteString(name)} ORDER BY 1`,
+  );
+  return rows.map((row) => ({ name: text(row, "name"), event: text(row, "event") }));
+}

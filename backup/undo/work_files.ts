@@ -1,0 +1,48 @@
+/** The private files of an undo, which hold row values. */
+import { makeOpenDirectory } from "../../lib/files.ts";
+import { realDirectories } from "../files/real_directories.ts";
+import type { Owner } from "../files/directories.ts";
+import type { RestoreHost } from "../restore/restore_checks.ts";
+import { lockRestoreDirectory } from "../restore/restore_state.ts";
+import { ownerFor } from "../restore/run_restore.ts";
+import { killServerIn } from "../temporary/server.ts";
+
+export interface WorkDirectory {
+  readonly path: string;
+  readonly owner: Owner;
+}
+
+/** Removes what a killed run has left in `directory`. */
+export async function openWorkDirectory(
+  directory: string,
+  host: RestoreHost,
+  resources: AsyncDisposableStack,
+): Promise<WorkDirectory> {
+  makeOpenDirectory(directory);
+  resources.use(await lockRestoreDirectory(directory));
+  const path = `${await Deno.realPath(directory)}/.xenon-undo`;
+  const remove = async () => {
+    await killServerIn(path);
+    await realDirectories.removeTree(path);
+  };
+  await remove();
+  resources.defer(remove);
+  const owner = await ownerFor({ directory, host, result: "server" });
+  await realDirectories.make(path, owner);
+  await Deno.chmod(path, 0o700);
+  return { path, owner };
+}
+
+export function createPrivateFile(path: string): Deno.FsFile {
+  return Deno.openSync(path, { write: true, createNew: true, mode: 0o600 });
+}
+
+/** Throws unless a file of this name can be created. */
+export function checkNewFile(path: string): void {
+  createPrivateFile(path).close();
+  Deno.removeSync(path);
+}
+
+export function writeAll(file: Deno.FsFile, bytes: Uint8Array): void {
+  for (let done = 0; done < bytes.length;) done += file.writeSync(bytes.subarray(done));
+}

@@ -1,0 +1,156 @@
+/**
+ * Sets the locked rows of a batch back, and reads them again. The session has foreign_key_checks = OFF,
+ * so that nothing cascades. Locking reads check the foreign keys after the writes instead.
+ */
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import { tableLabel } from "../../mysql/verify/table.ts";
+import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import { writeMs } from "../table_import/session.ts";
+import { type Finding, stagedRows } from "./inspect.ts";
+import type { Obstacle } from "./order.ts";
+import type { Plan } from "./plan.ts";
+import { equal, hasNoNull, hasNumber, numberColumn, references, rowWithKey, same } from "./sql.ts";
+import { affected, writableColumns } from "./staging.ts";
+import type { Reference } from "./tables.ts";
+
+/** Changes that one statement can undo. */
+interface Step extends Finding {
+  readonly numbers: readonly number[];
+  /** Updated rows that are deleted and inserted, because they exchange unique values. */
+  readonly moves: boolean;
+}
+
+export class ForeignKeyViolation extends Error {
+  constructor(readonly obstacle: Obstacle) {
+    super("A restored row would violate a foreign key");
+  }
+}
+
+/** Runs in an open transaction, which the caller must roll back after an error. */
+export async function writeRows(
+  plan: Plan,
+  findings: ReadonlyMap<number, Finding>,
+  waitsForLocks: boolean,
+): Promise<void> {
+  const { primary, order } = plan;
+  const stepsOf = (changes: Iterable<number>): readonly Step[] =>
+    [...Map.groupBy(changes, (change) => findings.get(change)!)].flatMap(([finding, equal]) => {
+      const isMoved = (change: number) => finding.kind === "updated" && order.vacates[change] === 1;
+      return [...Map.groupBy(equal, isMoved)].map(([moves, numbers]) => ({
+        ...finding,
+        moves,
+        numbers,
+      }));
+    });
+  const levels = Map.groupBy(findings.keys(), (change) => order.levels[change]!);
+  for (const [, changes] of [...levels].sort(([one], [other]) => one - other)) {
+    const steps = stepsOf(changes);
+    for (const step of steps) {
+      if (step.moves) await primary.query(saveStatement(step), writeMs);
+      if (step.moves || step.kind === "inserted") await deleteRows(primary, step);
+    }
+    for (const step of steps.filter(({ kind }) => kind !== "inserted")) {
+      if (step.moves || step.kind === "deleted") {
+        await primary.query(insertStatement(step), writeMs);
+      } else await updateRows(plan, step);
+    }
+  }
+  for (const step of stepsOf(findings.keys())) {
+    if (step.kind !== "inserted") await readBack(primary, step);
+    await checkForeignKeys(primary, step, waitsForLocks ? "" : "NOWAIT");
+  }
+}
+
+/** Joins the staged values with the rows as the transaction left them. */
+function currentRows({ table, kind }: Step): string {
+  return `${stagedRows(table, kind)} STRAIGHT_JOIN ${rowWithKey(table, "n")}`;
+}
+
+function saveStatement(step: Step): string {
+  const { table, columns, numbers } = step;
+  const values = writableColumns(table).map((column) =>
+    `${columns.includes(column) ? "o" : "t"}.${column.name}`
+  );
+  return `INSERT INTO ${table.movedRows} SELECT n.${numberColumn}, ${values} ` +
+    `FROM ${currentRows(step)} WHERE ${hasNumber("n", numbers)}`;
+}
+
+async function deleteRows(primary: TableReader, step: Step): Promise<void> {
+  const rows = `${currentRows(step)} WHERE ${hasNumber("n", step.numbers)}`;
+  await primary.query(`DELETE t FROM ${rows}`, writeMs);
+  if (await countRows(primary, rows) > 0) throw unexpectedRows(step);
+}
+
+function insertStatement({ table, moves, numbers }: Step): string {
+  const names = writableColumns(table).map(({ name }) => name);
+  return `INSERT INTO ${quoteTable(table)} (${names}) SELECT ${names} ` +
+    `FROM ${moves ? table.movedRows : table.oldRows} AS o WHERE ${hasNumber("o", numbers)}`;
+}
+
+async function updateRows({ primary, settings }: Plan, step: Step): Promise<void> {
+  const { table, columns, numbers } = step;
+  const kept = table.columns.filter((column) => column.isAutomatic && !columns.includes(column));
+  const assignments = [
+    ...columns.map(({ name }) => `t.${name} = o.${name}`),
+    ...kept.map(({ name }) => `t.${name} = t.${name}`),
+  ];
+  const sql = `UPDATE ${currentRows(step)} SET ${assignments} WHERE ${hasNumber("n", numbers)}`;
+  // Unlike INSERT, an UPDATE with a join validates dates, and converts a TIMESTAMP to local time and back.
+  const converts = [...columns, ...kept].some(({ type }) => /^(date|timestamp)/.test(type));
+  if (converts) {
+    const zone = table.needsLocalTime ? "DEFAULT" : "'+00:00'";
+    await primary.query(
+      `SET SESSION time_zone = ${zone}, sql_mode = CONCAT(@@sql_mode, ',ALLOW_INVALID_DATES')`,
+    );
+  }
+  try {
+    await primary.query(sql, writeMs);
+  } finally {
+    if (converts && primary.connection.usable) await primary.query(settings);
+  }
+}
+
+/** Before the commit, because clients may change the rows as soon as the locks are released. */
+async function readBack(primary: TableReader, step: Step): Promise<void> {
+  const { table, kind, moves, numbers } = step;
+  const columns = moves || kind === "deleted" ? writableColumns(table) : step.columns;
+  const moved = `STRAIGHT_JOIN ${table.movedRows} AS m ON m.${numberColumn} = o.${numberColumn}`;
+  const rows = `${stagedRows(table, "deleted")} STRAIGHT_JOIN ${rowWithKey(table, "o")} ` +
+    `${moves ? moved : ""} WHERE ${hasNumber("o", numbers)} ` +
+    `AND IF(${same(columns, "t", moves ? "m" : "o")}, TRUE, FALSE)`;
+  if (await countRows(primary, rows) !== numbers.length) throw unexpectedRows(step);
+}
+
+/** A client that adds a child or deletes a parent from now on waits for the commit, and InnoDB checks it. */
+async function checkForeignKeys(primary: TableReader, step: Step, wait: string): Promise<void> {
+  const { table, kind, numbers } = step;
+  const staged = stagedRows(table, kind);
+  const isChanged = ({ columns }: Reference) =>
+    kind === "updated" ? `NOT ${same(columns, "o", "n")}` : "TRUE";
+  for (const key of kind === "inserted" ? [] : affected(table, table.parents)) {
+    const orphans = `${staged} STRAIGHT_JOIN ${rowWithKey(table, "o")} ` +
+      `LEFT JOIN ${quoteTable(key.other)} AS r ON ${references(key, "t", "r")} ` +
+      `WHERE ${hasNumber("o", numbers)} AND ${isChanged(key)} AND ${hasNoNull(key.columns, "t")} ` +
+      `AND r.${key.otherColumns[0]} <=> NULL FOR SHARE OF r ${wait}`;
+    if (await countRows(primary, orphans) > 0) throw new ForeignKeyViolation("parent");
+  }
+  for (const key of kind === "deleted" ? [] : affected(table, table.children)) {
+    const orphans =
+      `${staged} STRAIGHT_JOIN ${quoteTable(key.other)} AS r ON ${references(key, "n", "r")} ` +
+      `LEFT JOIN ${quoteTable(table)} AS t ON ${equal(key.columns, "t", "n")} ` +
+      `WHERE ${hasNumber("n", numbers)} AND ${isChanged(key)} ` +
+      `AND t.${key.columns[0]!.name} <=> NULL FOR SHARE OF r, t ${wait}`;
+    if (await countRows(primary, orphans) > 0) throw new ForeignKeyViolation("children");
+  }
+}
+
+async function countRows(primary: TableReader, from: string): Promise<number> {
+  const [row = {}] = await primary.query(`SELECT COUNT(*) AS count FROM ${from}`, writeMs);
+  return Number(row.count);
+}
+
+function unexpectedRows({ table }: Step): Error {
+  return new Error(
+    `rows of ${tableLabel(table)} were read back with other values, so their batch was rolled back`,
+  );
+}

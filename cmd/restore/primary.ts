@@ -1,0 +1,124 @@
+/**
+ * Lets `restore --copy` and `undo` write to the primary. The agent's MySQL account may be local, so they
+ * use a temporary one.
+ */
+import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
+import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import { callOrThrow } from "../../agent/procedures/calls.ts";
+import { gather } from "../../agent/procedures/gather.ts";
+import { statusesOf } from "../../agent/shared/cluster/gather.ts";
+import { temporaryName } from "../../backup/table_import/plan.ts";
+import { newPassword } from "../../mysql/accounts/new_password.ts";
+import { Connection } from "../../mysql/client/client.ts";
+import { quoteAccount } from "../../mysql/sql/quote.ts";
+import { findConfig, readConfig } from "../lookup.ts";
+import { isDelayed } from "../../agent/shared/cluster/conditions.ts";
+import { changeDeadlineMs, queryDeadlineMs } from "../calls/connect.ts";
+import { CommandError } from "../exit.ts";
+import type { Cluster, CommandContext, Screen } from "../ports.ts";
+
+export interface Writing extends CommandContext {
+  readonly screen: Pick<Screen, "line" | "progress">;
+  readonly signal: AbortSignal;
+}
+
+/** Selects the replicas to wait for, from those whose applier runs. */
+type LagRule = (replicas: readonly NodeStatus[]) => readonly NodeStatus[];
+
+const lagSecondsMax = 2;
+const lagCheckMs = 1_000;
+
+/** The account is locked after these logins, in case this process cannot drop it. */
+export async function connectToPrimary(
+  context: Writing,
+  cluster: Cluster,
+  resources: AsyncDisposableStack,
+  count: number,
+): Promise<Connection[]> {
+  const { replication: { transport } } = readConfig(await findConfig(context.env, context.config));
+  const { nodes, view } = await gather(cluster, queryDeadlineMs(context));
+  const primary = statusesOf(nodes).find(({ id }) => id === view.leader);
+  const address = parseEndpoint(primary?.mysql.endpoint ?? "");
+  if (primary === undefined || address === null) {
+    throw new CommandError("The cluster has no primary", { next: "see xenon why" });
+  }
+  if (primary.mysql.option === "READONLY") {
+    throw new CommandError(`The primary ${primary.id} accepts no writes`, {
+      next: "see xenon why; a standby cluster gets its changes from its upstream",
+    });
+  }
+  const user = temporaryName();
+  const deadlineMs = changeDeadlineMs(context);
+  const password = newPassword(crypto.randomUUID(), Infinity);
+  const account = { user, host: "%" };
+  const call = { method: "user.change", deadlineMs } as const;
+  await callOrThrow(cluster, {
+    ...call,
+    node: view.id,
+    params: {
+      ...account,
+      kind: "create",
+      password,
+      requireX509: false,
+      grants: { kind: "everything" },
+    },
+    action: "create an account on the primary",
+    next: "see xenon why",
+  });
+  resources.defer(async () => {
+    const answer = await callPeer(cluster, view.id, {
+      ...call,
+      params: { ...account, kind: "drop" },
+    });
+    if ("failed" in answer) {
+      context.screen.line(`Warning: the account ${user} remains until the next copy or undo`);
+    }
+  });
+  const login = { ...address, user, password, transport, connectMs: deadlineMs };
+  const connect = async () => resources.use(await Connection.connect(login));
+  const connections = await Array.fromAsync({ length: count }, connect);
+  await connections[0]!.query(`ALTER USER ${quoteAccount(user, "%")} ACCOUNT LOCK`, { deadlineMs });
+  return connections;
+}
+
+function lags({ mysql }: NodeStatus): boolean {
+  return Number(mysql.secondsBehind) > lagSecondsMax;
+}
+
+/** A failover would have to wait for one of them. */
+export const whileAllVotersLag: LagRule = (replicas) => {
+  const voting = replicas.filter(({ id, voters }) => voters.includes(id));
+  return voting.every(lags) ? voting : [];
+};
+
+export const whileAnyLags: LagRule = (replicas) =>
+  replicas.filter((replica) => lags(replica) && !isDelayed(replica));
+
+/** Returns a function that shows a line of progress, and waits for lagging replicas. */
+export function throttled(
+  context: Writing,
+  cluster: Cluster,
+  rule: LagRule,
+): (line: string) => Promise<void> {
+  const { env, screen, signal } = context;
+  let checkAt = 0;
+  let lagging = "";
+  const check = async () => {
+    checkAt = Infinity;
+    const { nodes } = await gather(cluster, queryDeadlineMs(context)).catch(() => ({ nodes: [] }));
+    const replicas = statusesOf(nodes).filter(({ mysql }) => mysql.applierRunning);
+    lagging = rule(replicas).map(({ id }) => id).join(", ");
+    checkAt = env.now() + lagCheckMs;
+  };
+  return async (line) => {
+    if (checkAt === 0) await check();
+    for (;; await env.sleep(lagCheckMs / 4)) {
+      signal.throwIfAborted();
+      // In the background, so that an unreachable member does not slow the writes down.
+      if (env.now() >= checkAt) void check();
+      screen.progress(lagging === "" ? line : `${line}; waiting for the replicas: ${lagging}`);
+      if (lagging === "") return;
+    }
+  };
+}

@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { withoutValues } from "../../backup/undo/refusal.ts";
+import { DatabaseError } from "../../mysql/client/client_error.ts";
+import { explain } from "../exit.ts";
+import { planLines, restoreAdvice } from "./messages.ts";
+
+Deno.test("names and values cannot control the terminal", () => {
+  const text = "a\n\u001b[2J\u009b\u202e";
+  const name = { schema: "shop", name: "t\n" };
+  const counts = {
+    inserted: 0,
+    updated: 1,
+    deleted: 0,
+    pending: 1,
+    restored: 0,
+    alreadyRestored: 0,
+  };
+  const values = [{ column: text, isKey: true, isChanged: true, before: text, after: null }];
+  const lines = planLines(
+    { gtid: "a:1", committedAt: 0, tables: [{ ...name, ...counts, conflicts: 0, reasons: {} }] },
+    [{ ...name, kind: "updated", conflict: null, values }],
+  );
+  assert.equal(lines.length, 4);
+  assert.doesNotMatch(lines.join(), /[\p{Cc}\p{Cf}]/u);
+});
+
+Deno.test("the error of a statement shows no row value", () => {
+  const details = { kind: "sql", code: "ER_DUP_ENTRY", errno: 1062 } as const;
+  for (
+    const error of [new DatabaseError("ann", details), Object.assign(new Error("ann"), details)]
+  ) {
+    assert.match(explain(withoutValues(error)).stderr, /^xenon: [a-z ]+MySQL error 1062 \(\w+\);/);
+  }
+});
+
+Deno.test("the advice copies each schema separately, and quotes names", () => {
+  assert.equal(
+    restoreAdvice("a:7", [{ schema: "x", name: "t" }, { schema: "y", name: "t,u" }]).split(": ")[1],
+    "xenon restore --before a:7 --copy x.t --into x_before_7 && " +
+      "xenon restore --before a:7 --copy 'y.`t,u`' --into y_before_7",
+  );
+});

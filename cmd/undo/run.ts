@@ -1,0 +1,164 @@
+/** Runs `xenon undo` in this process, so that no row value reaches an agent. */
+import { resolve } from "node:path";
+import { repositorySettings, workDirectoryOf } from "../../agent/base/config/config_shape.ts";
+import { callPeer } from "../../agent/base/schemas/calls.ts";
+import { callOrThrow } from "../../agent/procedures/calls.ts";
+import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import { Repository } from "../../backup/repository/repository.ts";
+import type { RepositorySettings } from "../../backup/repository/settings.ts";
+import { UndoRefusal } from "../../backup/undo/refusal.ts";
+import { connectionsMax, Undo } from "../../backup/undo/undo.ts";
+import { checkNewFile } from "../../backup/undo/work_files.ts";
+import { messageOf, plural } from "../../lib/text.ts";
+import { settingsFor } from "../backup/repository_options.ts";
+import { changeDeadlineMs, openLocalCluster } from "../calls/connect.ts";
+import { requireConfirmation } from "../confirm.ts";
+import { CommandError } from "../exit.ts";
+import { findConfig, readConfig } from "../lookup.ts";
+import { isForPrograms, type Output } from "../output/formats.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
+import { onSignals, stopSignals } from "../real/terminal.ts";
+import { connectToPrimary, throttled, whileAnyLags, type Writing } from "../restore/primary.ts";
+import { hostFor } from "../restore/run.ts";
+import { adviceFor, planLines, restoreAdvice, resultOutput, total } from "./messages.ts";
+import type { UndoFlags } from "./options.ts";
+
+interface Undoing extends Writing {
+  readonly gtid: string;
+  readonly flags: UndoFlags;
+  readonly cluster: Cluster;
+}
+
+export async function undo(
+  context: CommandContext,
+  flags: UndoFlags,
+  gtid: string,
+): Promise<Output> {
+  const cluster = await openLocalCluster(context);
+  const interrupt = new AbortController();
+  using _signals = onSignals(stopSignals, () => interrupt.abort(new Error("it was interrupted")));
+  using terminal = await context.services.openScreen();
+  const notes: string[] = [];
+  const quiet = { line: (line: string) => void notes.push(line), progress() {} };
+  const screen = isForPrograms(context.format) ? quiet : terminal;
+  const { signal } = interrupt;
+  try {
+    return { ...await run({ ...context, gtid, flags, cluster, screen, signal }), notes };
+  } catch (error) {
+    if (error instanceof Refusal) throw error;
+    const repeat = signal.aborted
+      ? "repeat the command"
+      : `correct that and repeat the command, or ${restoreAdvice(gtid, [])}`;
+    throw new CommandError(`Cannot undo ${gtid}: ${messageOf(error)}. No row was changed`, {
+      next: error instanceof UndoRefusal ? adviceFor(error, gtid) : repeat,
+    });
+  }
+}
+
+async function run(context: Undoing): Promise<Output> {
+  const { env, gtid, flags, cluster, screen, signal } = context;
+  const { dryRun } = flags;
+  const config = readConfig(await findConfig(env, context.config));
+  const directory = resolve(env.workingDirectory, flags.dir ?? `${workDirectoryOf(config)}/undo`);
+  const stamp = new Date(env.date()).toISOString().replace(/[-:]|\.\d+/g, "");
+  const file = resolve(
+    env.workingDirectory,
+    flags.conflicts ?? `${directory}/conflicts-${stamp}.jsonl`,
+  );
+  if (flags.conflicts !== undefined) checkNewFile(file);
+  const hasRepository = flags.repository !== undefined || repositorySettings(config) !== null;
+  const repository = hasRepository ? await openArchive(context, settingsFor(flags, config)) : null;
+  const host = await hostFor(flags, config, env);
+
+  await using resources = new AsyncDisposableStack();
+  const connections = await connectToPrimary(context, cluster, resources, connectionsMax);
+  await using prepared = await Undo.prepare({
+    gtid,
+    repository,
+    connect: () => Promise.resolve(connections.shift()!),
+    host,
+    directory,
+    signal,
+    progress: (line) => screen.progress(line),
+  });
+  const plan = { gtid, committedAt: prepared.committedAt, dryRun, tables: prepared.counts() };
+  if (!isForPrograms(context.format)) {
+    for (const line of planLines(plan, await prepared.samples())) screen.line(line);
+  }
+  const pending = total(plan.tables, "pending");
+  if (!dryRun && pending > 0) {
+    if (!flags.yes) await confirm(context, pending);
+    await apply(context, prepared);
+  }
+  const tables = prepared.counts();
+  const saves = total(tables, "conflicts") > 0 && (!dryRun || flags.conflicts !== undefined);
+  if (saves) await saveConflicts(prepared, file);
+  return resultOutput({ ...plan, tables, conflictsFile: saves ? file : null });
+}
+
+/** The primary's binary log may suffice. */
+function openArchive({ screen, signal }: Undoing, settings: RepositorySettings) {
+  return Repository.open(settings, { withoutMarker: true, signal }).catch((error) => {
+    signal.throwIfAborted();
+    screen.line(`Warning: only the primary's binary log is read: ${messageOf(error)}`);
+    return null;
+  });
+}
+
+async function confirm(context: Undoing, rows: number): Promise<void> {
+  const { signal } = context;
+  signal.throwIfAborted();
+  await Promise.race([
+    new Promise((resolve) => signal.addEventListener("abort", resolve)),
+    requireConfirmation(context, {
+      question: `Restore ${plural(rows, "row")} on the primary?`,
+      withoutTerminal: "refuse",
+      next: "repeat the command and answer yes, or add --yes",
+    }),
+  ]);
+  signal.throwIfAborted();
+}
+
+/** Nothing is changed without an entry in the audit log. */
+async function apply(context: Undoing, prepared: Undo): Promise<void> {
+  const { gtid, cluster, screen } = context;
+  const record = (phase: "started" | "stopped" | "finished") => {
+    const tables = prepared.counts();
+    const params = {
+      gtid,
+      phase,
+      pending: total(tables, "pending"),
+      restored: total(tables, "restored"),
+      conflicts: total(tables, "conflicts"),
+    };
+    return { method: "undo.record", params, deadlineMs: changeDeadlineMs(context) } as const;
+  };
+  await callOrThrow(cluster, {
+    ...record("started"),
+    node: cluster.local,
+    action: "write to the audit log",
+    next: "check that this host's agent runs the same xenon version as this command",
+  });
+  try {
+    await prepared.apply(throttled(context, cluster, whileAnyLags));
+  } catch (error) {
+    const stopped = record("stopped");
+    await callPeer(cluster, cluster.local, stopped);
+    const rows = plural(stopped.params.restored, "restored row");
+    throw new CommandError(`The undo stopped after ${rows}: ${messageOf(error)}`, {
+      next: `run "xenon undo ${gtid}" again, which continues with the remaining rows`,
+    });
+  }
+  const answer = await callPeer(cluster, cluster.local, record("finished"));
+  if ("failed" in answer) screen.line("Warning: the audit log lacks the end of this undo");
+}
+
+async function saveConflicts(prepared: Undo, file: string): Promise<void> {
+  await prepared.saveConflicts(file).catch((cause) => {
+    const rows = plural(total(prepared.counts(), "restored"), "row");
+    throw new CommandError(`Restored ${rows}, but cannot save the conflicts`, {
+      cause,
+      next: "repeat the command, and name a new file with --conflicts",
+    });
+  });
+}

@@ -1,0 +1,222 @@
+/** Mistakes that an undo reverses. Each text is a list of statements, separated by semicolons. */
+
+export interface UndoCase {
+  readonly setup: string;
+  readonly mistake: string;
+  readonly later?: string;
+  /** Leads from `setup` to the expected rows. The default is `later`. */
+  readonly expected?: string;
+  /** In alphabetical order. */
+  readonly conflicts?: readonly string[];
+  /** Only the write finds the conflicts. */
+  readonly isUnpredicted?: boolean;
+  readonly needsLoggedCascades?: boolean;
+}
+
+const plain = `CREATE TABLE t (id INT PRIMARY KEY, a VARCHAR(9), b INT, u INT UNIQUE);
+  INSERT INTO t VALUES (1, 'a', 1, 1), (2, 'b', 2, 2), (3, 'c', 3, 3), (4, NULL, 4, NULL)`;
+
+const family = (actions = "") =>
+  `CREATE TABLE p (id INT PRIMARY KEY, a INT);
+  CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ${actions});
+  INSERT INTO p VALUES (1, 1), (2, 2), (3, 3); INSERT INTO c VALUES (1, 1), (2, 1), (3, 2)`;
+
+const typed = `SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00';
+  CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, f FLOAT, m FLOAT(7,2), d DOUBLE, n DECIMAL(30,9),
+    e ENUM('2','1','😀','😁'), s SET('1','0'), bits BIT(64), odd BIT(3), y YEAR, day DATE, at DATETIME(3),
+    ts TIMESTAMP(6) NULL, tm TIME(2), l CHAR(5) CHARSET latin1, w VARCHAR(9) CHARSET utf16, bin BINARY(3),
+    j JSON, g GEOMETRY, big BIGINT UNSIGNED, z INT(5) ZEROFILL);
+  INSERT INTO t VALUES (0, 1.2345678, 1.1, 1e-300, -0.000000001, 'none', 2, ~0, 5, 0, '0000-00-00',
+    '2020-02-31 01:02:03.4', '0000-00-00', '-838:59:59', X'81E9', '😀 ', X'00',
+    JSON_OBJECT('n', 1.50, 'd', DATE'2020-01-01'), POINT(1, 2), ~0, 7),
+    (1, -0e0, 0, 0.1, 1, '1', 1, 0, 0, 2155, '2020-00-01', NULL, '2020-09-13 22:30:00.5', 0, '', '', '',
+    'null', NULL, 0, 0);
+  INSERT INTO t (id, e, ts, j) VALUES (2, '😁', '2020-09-13 21:30:00', CAST(1.5 AS JSON));
+  SET sql_mode = DEFAULT, time_zone = DEFAULT`;
+
+const manyColumns = Array.from({ length: 300 }, (_, n) => `c${n} INT`);
+
+export const undoCases: Readonly<Record<string, UndoCase>> = {
+  other_column: { setup: plain, mistake: "UPDATE t SET a = 'x'", later: "UPDATE t SET b = 9" },
+  compared_by_bytes: {
+    setup: plain,
+    mistake: "UPDATE t SET a = 'x'",
+    later: `UPDATE t SET a = 'X' WHERE id = 1; UPDATE t SET a = 'x ' WHERE id = 2;
+      DELETE FROM t WHERE id = 3`,
+    conflicts: ["changed", "changed", "missing"],
+  },
+  columns_by_row: {
+    setup: plain,
+    mistake: "UPDATE t SET a = 'a', b = 2",
+    later: "UPDATE t SET a = 'later' WHERE id = 1; UPDATE t SET b = 9 WHERE id = 2",
+  },
+  repaired_by_hand: {
+    setup: plain,
+    mistake: `UPDATE t SET a = 'x' WHERE id = 1; DELETE FROM t WHERE id = 2;
+      UPDATE t SET id = 8 WHERE id = 3; INSERT INTO t (id) VALUES (9)`,
+    later: `UPDATE t SET a = 'a' WHERE id = 1; INSERT INTO t VALUES (2, 'b', 2, 2);
+      UPDATE t SET id = 3 WHERE id = 8; DELETE FROM t WHERE id = 9`,
+    expected: "DO 0",
+  },
+  deleted_types: { setup: typed, mistake: "DELETE FROM t" },
+  updated_types: {
+    setup: typed,
+    mistake: `UPDATE t SET f = 0, m = 2, d = 2, n = 2, e = '2', s = '', bits = 1, odd = 1, y = 2000,
+      day = NULL, at = NOW(), ts = NOW(), tm = 1, l = 'x', w = 'x', bin = 'x', j = '1.5',
+      g = POINT(0, 0), big = 1, z = 1, id = id + 10`,
+  },
+  timestamp_key: {
+    setup: `SET time_zone = '+00:00';
+      CREATE TABLE t (id TIMESTAMP PRIMARY KEY, a INT); CREATE TABLE d LIKE t;
+      INSERT INTO t VALUES ('2020-09-13 21:30:00', 1), ('2020-09-13 22:30:00', 2);
+      INSERT INTO d SELECT * FROM t; SET time_zone = DEFAULT`,
+    mistake: "UPDATE t SET a = 0; DELETE FROM d",
+  },
+  repeated_hour: {
+    setup: `CREATE TABLE t (id INT PRIMARY KEY, at TIMESTAMP NULL, y INT AS (YEAR(at)) STORED);
+      SET time_zone = '+00:00';
+      INSERT INTO t (id, at) VALUES (1, '2020-09-13 21:30:00'), (2, '2020-09-13 22:30:00')`,
+    mistake: "UPDATE t SET at = NULL",
+    expected: "UPDATE t SET at = NULL WHERE id = 2",
+    conflicts: ["rejected"],
+  },
+  unusual_keys: {
+    setup: `SET sql_mode = '';
+      CREATE TABLE t (e ENUM('2','1') NOT NULL, f FLOAT NOT NULL, b BIT(9) NOT NULL, d DATE NOT NULL,
+        x TEXT NOT NULL, a INT, UNIQUE KEY \`ä k\` (d DESC, e, f, b, x(2)));
+      INSERT INTO t VALUES ('1', 0.1, 300, 0, 'abc', 1), ('2', 0.1, 300, 0, 'abc', 2)`,
+    mistake: "UPDATE t SET a = 0",
+  },
+  key_spelling: {
+    setup: `CREATE TABLE t (id VARCHAR(9) COLLATE utf8mb4_general_ci PRIMARY KEY, a INT);
+      INSERT INTO t VALUES ('a', 1), ('b', 2), ('c', 3), ('d', 4)`,
+    mistake: `UPDATE t SET id = 'A ' WHERE id = 'a'; DELETE FROM t WHERE id IN ('b', 'c');
+      INSERT INTO t VALUES ('B', 2); UPDATE t SET a = 0 WHERE id = 'd'`,
+    later: "REPLACE INTO t VALUES ('C ', 3); UPDATE t SET id = 'D' WHERE id = 'd'",
+    conflicts: ["duplicate"],
+  },
+  automatic_timestamp: {
+    setup:
+      `CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT, at DATETIME ON UPDATE CURRENT_TIMESTAMP);
+      INSERT INTO t VALUES (1, 1, 1, '2001-01-01'), (2, 2, 2, '2001-01-01')`,
+    mistake: "UPDATE t SET a = 0",
+    later: "SET timestamp = 1700000000; UPDATE t SET b = 9 WHERE id = 1",
+  },
+  changed_twice: {
+    setup: plain,
+    mistake: `UPDATE t SET a = 'x'; UPDATE t SET id = id + 10, b = 0; DELETE FROM t WHERE id = 11;
+      INSERT INTO t (id) VALUES (1), (7), (8); UPDATE t SET a = 'y'; DELETE FROM t WHERE id = 7;
+      SAVEPOINT s; DELETE FROM t; ROLLBACK TO s`,
+  },
+  changed_back: {
+    setup: plain,
+    mistake: "UPDATE t SET b = -b; UPDATE t SET b = -b",
+    later: "UPDATE t SET b = 0",
+  },
+  replaced: { setup: plain, mistake: "REPLACE INTO t VALUES (1, 'x', 0, 2), (9, 'y', 0, 3)" },
+  shifted_keys: { setup: plain, mistake: "UPDATE t SET id = id + 1, u = u + 1 ORDER BY id DESC" },
+  shifted_and_deleted: {
+    setup: plain,
+    mistake: "UPDATE t SET id = id + 1 ORDER BY id DESC",
+    later: "DELETE FROM t WHERE b = 1",
+    conflicts: ["missing"],
+  },
+  swapped_values: {
+    setup: plain,
+    mistake: `UPDATE t SET u = 0 WHERE id = 1; UPDATE t SET u = 1 WHERE id = 2;
+      UPDATE t SET u = 2 WHERE id = 1; UPDATE t SET id = 0 WHERE id = 3;
+      UPDATE t SET id = 3 WHERE id = 4; UPDATE t SET id = 4 WHERE id = 0`,
+    later: "UPDATE t SET b = b * 10",
+  },
+  reused_keys: {
+    setup: plain,
+    mistake: "DELETE FROM t",
+    later: "REPLACE INTO t VALUES (1, 'later', 0, 7), (8, 'later', 0, 2)",
+    conflicts: ["duplicate", "duplicate"],
+  },
+  functional_key: {
+    setup: `CREATE TABLE t (id INT PRIMARY KEY, a INT, j JSON, UNIQUE ((ABS(a))),
+        KEY ((CAST(j AS UNSIGNED ARRAY))));
+      INSERT INTO t VALUES (1, 1, '[1]'), (2, 2, '[2]'), (3, 3, '[3]')`,
+    mistake: "DELETE FROM t WHERE id < 3; UPDATE t SET a = -2, j = '[]'",
+    later: "REPLACE INTO t VALUES (9, -1, '[]')",
+    conflicts: ["duplicate"],
+    isUnpredicted: true,
+  },
+  check_constraint: {
+    setup: `CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT, CHECK (a <= b));
+      INSERT INTO t VALUES (1, 5, 5), (2, 5, 5)`,
+    mistake: "UPDATE t SET a = 0",
+    later: "UPDATE t SET a = 0, b = 1 WHERE id = 1",
+    conflicts: ["rejected"],
+    isUnpredicted: true,
+  },
+  generated_and_invisible: {
+    setup: `SET sql_generate_invisible_primary_key = ON;
+      CREATE TABLE t (a INT, v TEXT AS (REPEAT('v', a)), at TIMESTAMP NULL, h INT AS (HOUR(at)) STORED,
+        i INT INVISIBLE, s INT AS (a + i) STORED UNIQUE, KEY (v(3)));
+      INSERT INTO t (a, at, i) VALUES (1, '2021-01-01 03:00', 1), (2, '2021-01-01 04:00', 2)`,
+    mistake:
+      "DELETE FROM t WHERE a = 1; UPDATE t SET i = 0, at = NULL; INSERT INTO t (a) VALUES (7)",
+  },
+  partitioned: {
+    setup:
+      `CREATE TABLE \`t?'é\` (id INT PRIMARY KEY, \`a\`\`?é\` INT) PARTITION BY HASH (id) PARTITIONS 2;
+      INSERT INTO \`t?'é\` VALUES (1, 1), (2, 2)`,
+    mistake: "UPDATE `t?'é` SET id = 4, `a``?é` = 0 WHERE id = 1; DELETE FROM `t?'é` WHERE id = 2",
+  },
+  wide: {
+    setup: `CREATE TABLE t (id INT PRIMARY KEY, ${manyColumns});
+      INSERT INTO t (id, c299) VALUES (1, 1), (2, 2)`,
+    mistake: "DELETE FROM t WHERE id = 1; UPDATE t SET c299 = 0",
+  },
+  other_trigger: {
+    setup: `${plain}; CREATE TABLE log (id INT PRIMARY KEY);
+      CREATE TRIGGER deleted AFTER DELETE ON t FOR EACH ROW INSERT INTO log VALUES (OLD.id)`,
+    mistake: "DELETE FROM t",
+  },
+  harmless_ddl: {
+    setup: plain,
+    mistake: "UPDATE t SET b = 0",
+    later: "CREATE TABLE saved LIKE t; ALTER TABLE t ADD INDEX (b); ALTER TABLE saved ADD t INT",
+  },
+  parents_and_children: {
+    setup: family(),
+    mistake:
+      `INSERT INTO p VALUES (7, 7); INSERT INTO c VALUES (7, 7); UPDATE c SET p = 7 WHERE p = 2;
+      DELETE FROM c WHERE p = 1; DELETE FROM p WHERE id < 3`,
+  },
+  own_parents: {
+    setup: `CREATE TABLE t (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES t (id));
+      INSERT INTO t VALUES (1, 1), (2, NULL), (3, 2); UPDATE t SET p = 3 WHERE id = 2`,
+    mistake: "UPDATE t SET p = NULL; DELETE FROM t; INSERT INTO t VALUES (7, 7), (8, 7)",
+  },
+  later_child: {
+    setup: family("ON DELETE CASCADE"),
+    mistake: "INSERT INTO p VALUES (7, 7), (8, 8); INSERT INTO c VALUES (8, 8)",
+    later: "INSERT IGNORE INTO p VALUES (7, 7); INSERT INTO c VALUES (7, 7)",
+    conflicts: ["children"],
+  },
+  missing_parent: {
+    setup: family("ON DELETE CASCADE"),
+    mistake: "DELETE FROM c",
+    later: "DELETE FROM p WHERE id = 2",
+    conflicts: ["parent"],
+  },
+  reused_parent: {
+    setup: family(),
+    mistake: "DELETE FROM c; DELETE FROM p",
+    later: "DELETE FROM c WHERE p = 2; REPLACE INTO p VALUES (2, 9)",
+    conflicts: ["duplicate", "parent"],
+  },
+  logged_cascades: {
+    setup: family("ON DELETE CASCADE ON UPDATE CASCADE"),
+    mistake: "DELETE FROM p WHERE id = 2; UPDATE p SET id = id + 10",
+    needsLoggedCascades: true,
+  },
+  logged_set_null: {
+    setup: family("ON DELETE SET NULL"),
+    mistake: "DELETE FROM p",
+    needsLoggedCascades: true,
+  },
+};

@@ -1,0 +1,75 @@
+/** Undoes one transaction with many kinds of mistakes, and compares each with a schema that never had it. */
+import assert from "node:assert/strict";
+import { quoteIdentifier } from "../../../mysql/sql/quote.ts";
+import { has } from "../../../mysql/capabilities.ts";
+import type { ArchivedServer } from "../../lab/archived_server.ts";
+import { labZone } from "./copy_steps.ts";
+import { undoCases } from "./undo_cases.ts";
+import { commit, testUndo, undo } from "./undo_steps.ts";
+
+const inSchema = (schema: string, sql = "DO 0") => [`USE ${schema}`, ...sql.split(";")];
+
+await testUndo("mistakes are undone exactly", ["8.0", "8.4"], async ({ t, lab, server }) => {
+  const cases = Object.entries(undoCases).filter(([, { needsLoggedCascades }]) =>
+    !needsLoggedCascades || has(server.sandbox.version, "cascades in the binary log")
+  );
+  await server.sql(...labZone);
+  for (const [name, { setup, later, expected = later }] of cases) {
+    for (const schema of [name, `${name}_twin`]) {
+      await server.sql(`CREATE DATABASE ${schema}`, ...inSchema(schema, setup));
+    }
+    await server.sql(...inSchema(`${name}_twin`, expected));
+  }
+  const gtid = await commit(server, ...cases.flatMap(([name, one]) => inSchema(name, one.mistake)));
+  for (const [name, { later }] of cases) await server.sql(...inSchema(name, later));
+
+  const executed = await server.executed();
+  const first = await undo(lab, server, gtid, {
+    confirm: async () => assert.equal(await server.executed(), executed),
+  });
+  for (const [name, { conflicts = [], isUnpredicted }] of cases) {
+    await t.step(name.replaceAll("_", " "), async () => {
+      const found = first.conflicts.filter(({ schema }) => schema === name);
+      assert.deepEqual(found.map(({ reason }) => reason).sort(), conflicts);
+      const predicted = first.planned.filter(({ schema }) => schema === name)
+        .reduce((sum, table) => sum + table.conflicts, 0);
+      assert.equal(predicted, isUnpredicted ? 0 : conflicts.length);
+      assert.deepEqual(await contentOf(server, name), await contentOf(server, `${name}_twin`));
+    });
+  }
+
+  await t.step("a conflict is saved with its old values", () => {
+    assert.deepEqual(first.conflicts.find(({ schema }) => schema === "reused_keys"), {
+      schema: "reused_keys",
+      table: "t",
+      change: "deleted",
+      reason: "duplicate",
+      before: { id: "1", a: "a", b: "1", u: "1" },
+      after: null,
+    });
+  });
+
+  await t.step("a second run keeps later work that equals the mistake", async () => {
+    await server.sql("UPDATE other_column.t SET a = 'x'", "DELETE FROM deleted_types.t");
+    const executed = await server.executed();
+    assert.deepEqual((await undo(lab, server, gtid)).conflicts, first.conflicts);
+    assert.equal(await server.executed(), executed);
+  });
+});
+
+async function contentOf(server: ArchivedServer, schema: string) {
+  const columns = await server.sql(
+    "SELECT TABLE_NAME AS owner, COLUMN_NAME AS name, DATA_TYPE AS type FROM information_schema.COLUMNS " +
+      `WHERE TABLE_SCHEMA = '${schema}' ORDER BY 1, 2`,
+  );
+  return await Array.fromAsync(Map.groupBy(columns, ({ owner }) => owner), async ([owner, own]) => {
+    const values = own.map(({ name, type }) => {
+      const column = quoteIdentifier(String(name));
+      if (type === "json") return `${column}, JSON_TYPE(${column}), JSON_STORAGE_SIZE(${column})`;
+      return type === "float" ? `CONCAT(${column} * 1e0)` : `HEX(CAST(${column} AS BINARY))`;
+    });
+    const select = `SELECT ${values} FROM ${schema}.${quoteIdentifier(String(owner))}`;
+    const rows = await server.sql("SET time_zone = '+00:00'", select);
+    return rows.map((row) => JSON.stringify(Object.values(row))).sort();
+  });
+}

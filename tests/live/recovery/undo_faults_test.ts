@@ -1,0 +1,137 @@
+/** An undo beside clients, DDL, interruptions and incomplete logs. */
+import assert from "node:assert/strict";
+import { sequence } from "../../lab/profile/full_binlog.ts";
+import type { ArchivedServer } from "../../lab/archived_server.ts";
+import { connectAsXenon } from "../support/lab.ts";
+import { catchUp } from "./recovery_lab.ts";
+import { commit, gtidsOf, type Scene, testUndo, undo } from "./undo_steps.ts";
+
+const limits = { deadlineMs: 60_000 };
+const mistake = "UPDATE shop.t SET a = 0";
+
+await testUndo("an undo does no harm", ["8.0"], async (scene) => {
+  const steps = {
+    "it keeps the work of clients that hold locks": besideClients,
+    "it continues on another server after an interruption": afterFailover,
+    "it stops at DDL": duringDdl,
+    "it reads the archive and the binary log, and refuses a gap": fromArchive,
+    "it restores a value near max_allowed_packet": largeValue,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    await scene.server.sql(
+      "DROP DATABASE IF EXISTS shop",
+      "CREATE DATABASE shop",
+      "CREATE TABLE shop.t (id INT PRIMARY KEY, a INT, b LONGBLOB)",
+      `INSERT INTO shop.t (id, a) SELECT n, n FROM ${sequence(4)} WHERE n BETWEEN 1 AND 2500`,
+    );
+    await scene.t.step(name, () => step(scene));
+  }
+});
+
+async function wrongRows(server: ArchivedServer): Promise<readonly unknown[]> {
+  return (await server.sql("SELECT id FROM shop.t WHERE a <> id")).map(({ id }) => id);
+}
+
+async function besideClients({ lab, server }: Scene): Promise<void> {
+  await server.sql(
+    "USE shop",
+    "CREATE TABLE p (id INT PRIMARY KEY, code INT UNIQUE)",
+    "CREATE TABLE c (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES p (code) ON DELETE CASCADE)",
+  );
+  const gtid = await commit(server, mistake, "INSERT INTO shop.p VALUES (1, 1), (2, 2)");
+  await using writer = await connectAsXenon(server.sandbox);
+  await using inserter = await connectAsXenon(server.sandbox);
+  for (const client of [writer, inserter]) await client.query("BEGIN", limits);
+  await writer.query("UPDATE shop.t SET a = -1 WHERE id = 500", limits);
+  await inserter.query("INSERT INTO shop.c VALUES (1)", limits);
+  const untilBlocking = async (client: typeof writer) => {
+    const waits = "SELECT 1 FROM performance_schema.data_lock_waits " +
+      "WHERE BLOCKING_THREAD_ID = PS_CURRENT_THREAD_ID()";
+    while ((await client.query(waits, limits)).length === 0) {
+      await client.query("DO SLEEP(0.05)", limits);
+    }
+  };
+  const work = async () => {
+    await untilBlocking(writer);
+    // This would be a deadlock if the waiting undo held other rows.
+    await writer.query("UPDATE shop.t SET b = 'later' WHERE id IN (499, 501)", limits);
+    await writer.query("COMMIT", limits);
+    await untilBlocking(inserter);
+    await inserter.query("COMMIT", limits);
+  };
+  const [{ conflicts }] = await Promise.all([undo(lab, server, gtid), work()]);
+  assert.deepEqual(conflicts.map(({ reason }) => reason), ["changed", "children"]);
+  assert.deepEqual(await wrongRows(server), [500]);
+  assert.equal((await server.sql("SELECT 1 FROM shop.t WHERE b = 'later'")).length, 2);
+  assert.deepEqual(await server.sql("SELECT c.id FROM shop.p, shop.c"), [{ id: 1 }]);
+}
+
+async function afterFailover({ lab, server }: Scene): Promise<void> {
+  const gtid = await gtidsOf(server, "SET binlog_transaction_compression = ON", mistake);
+  const interrupt = new AbortController();
+  const pace = (batch: number) =>
+    Promise.resolve(batch === 1 && interrupt.abort(new Error("Ctrl-C")));
+  await assert.rejects(undo(lab, server, gtid, { signal: interrupt.signal, pace }), /Ctrl-C/);
+  assert.deepEqual([...Deno.readDirSync(`${lab.directory}/undo`)], []);
+  await using successor = await lab.server();
+  await successor.sql("SET GLOBAL binlog_transaction_compression = ON");
+  await catchUp(successor, server);
+  await successor.sql(`${mistake} WHERE id = 7`);
+  const { tables: [table] } = await undo(lab, successor, gtid);
+  assert.deepEqual([table?.alreadyRestored, table?.restored, table?.conflicts], [1_000, 1_500, 0]);
+  assert.deepEqual(await wrongRows(successor), [7]);
+}
+
+async function duringDdl({ lab, server }: Scene): Promise<void> {
+  const gtid = await commit(server, "DELETE FROM shop.t");
+  const trigger = "CREATE TRIGGER shop.r BEFORE INSERT ON shop.t FOR EACH ROW SET NEW.a = 0";
+  const pace = (batch: number) => server.sql(batch === 1 ? trigger : "DO 0");
+  await assert.rejects(undo(lab, server, gtid, { pace }), { reason: "ddl" });
+  assert.equal((await server.sql("SELECT 1 FROM shop.t")).length, 1_000);
+  await server.sql("DROP TRIGGER shop.r");
+  const confirm = async () => {
+    await assert.rejects(undo(lab, server, gtid), { reason: "running" });
+    await server.sql("TRUNCATE shop.t");
+  };
+  await assert.rejects(undo(lab, server, gtid, { confirm }), { reason: "ddl" });
+  assert.deepEqual(await server.sql("SELECT 1 FROM shop.t"), []);
+}
+
+async function fromArchive({ lab, server }: Scene): Promise<void> {
+  const repository = await lab.repository();
+  const purge = async () => {
+    const logs = await server.sql("FLUSH BINARY LOGS", "SHOW BINARY LOGS");
+    await server.sql(`PURGE BINARY LOGS TO '${logs.at(-1)?.Log_name}'`);
+  };
+  await server.archive(repository);
+  await server.sql("ALTER TABLE shop.t ADD earlier INT");
+  const gtid = await commit(server, mistake);
+  await server.archive(repository);
+  await purge();
+  await assert.rejects(undo(lab, server, gtid), { reason: "gap" });
+  await undo(lab, server, gtid, { repository });
+  assert.deepEqual(await wrongRows(server), []);
+
+  await server.sql(`${mistake} WHERE id = 7`);
+  await server.archive(repository);
+  await purge();
+  await undo(lab, server, gtid, { repository });
+  assert.deepEqual(await wrongRows(server), [7]);
+
+  await server.sql("ALTER TABLE shop.t MODIFY a INT FIRST");
+  await assert.rejects(undo(lab, server, gtid, { repository }), { reason: "ddl" });
+  await purge();
+  await assert.rejects(undo(lab, server, gtid, { repository }), { reason: "gap" });
+}
+
+/** Its event needs several packets. */
+async function largeValue({ lab, server }: Scene): Promise<void> {
+  await server.sql(
+    `SET GLOBAL max_allowed_packet = ${18 * 2 ** 20}`,
+    "SET sql_log_bin = 0",
+    "UPDATE shop.t SET b = REPEAT(RANDOM_BYTES(1000), 17000) WHERE id = 1",
+  );
+  const before = await server.sql("CHECKSUM TABLE shop.t");
+  await undo(lab, server, await commit(server, "UPDATE shop.t SET b = 'x' WHERE id < 3"));
+  assert.deepEqual(await server.sql("CHECKSUM TABLE shop.t"), before);
+}
