@@ -180,6 +180,17 @@ tests:
               summary: "The primary of orders changed repeatedly in 30 minutes"
               description: "See the cause of each change: xenon history"
 
+  - name: switchovers do not count as flapping
+    interval: 1m
+    input_series:
+      - series: 'xenon_leadership_changes_total{cluster="orders", instance="a:8801", cause="handed_over"}'
+        values: "0 0 1 2 3 4+0x20"
+      - series: 'xenon_leadership_changes_total{cluster="orders", instance="a:8801", cause="silence"}'
+        values: "0 0 0 1+0x20"
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: XenonFlapping
+
   - name: each kind of unhealthy node has its own alert
     interval: 1m
     input_series:
