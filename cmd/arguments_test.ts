@@ -152,6 +152,7 @@ Deno.test("xenon mysql rejects invalid arguments", async () => {
     "mysql createuser app % secret maybe": /^(?!.*secret).*Expected YES or NO/,
     "mysql createuser app % secret NO --password-file /f": /^(?!.*secret).*given twice/,
     "mysql createuserwithgrants --user x": /required option '--privs <list>' not specified/,
+    "mysql createuserwithgrants --user x --privs ALL": /name one with --database/,
     "mysql createuserwithgrants --user x --privs SUPER": /Cannot grant "SUPER": the privileges are/,
     "mysql dropuser app": /missing required argument 'host'/,
     "mysql sysvar": /missing required argument 'statement'/,

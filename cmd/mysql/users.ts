@@ -6,6 +6,7 @@ import {
   type Grants,
   normalPrivileges,
   parsePrivileges,
+  type Scope,
 } from "../../mysql/accounts/users.ts";
 import { withOutput } from "../arguments.ts";
 import { openCluster } from "../calls/connect.ts";
@@ -42,9 +43,14 @@ export const userCommands = [
         .option("--database <name>", "Database name or pattern", "*")
         .option("--table <name>", "Table name", "*")
         .option("--host <host>", "Host name or pattern", "%")
-        .requiredOption("--privs <list>", 'Privileges such as "SELECT,INSERT"', privileges)
+        .requiredOption(
+          "--privs <list>",
+          'Privileges such as "SELECT,INSERT", or "ALL" with --database',
+        )
         .option("--ssl <YES|NO>", "Whether to require a client certificate (X509)", "NO"),
     async run(context, { user, passwd, passwordFile, database, table, host, privs, ssl }) {
+      const scope = { database: database || "*", table: table || "*" };
+      const grants: Grants = { kind: "some", privileges: privileges(privs, scope), ...scope };
       const requireX509 = yesOrNo(ssl);
       const password = await readPassword(context, sourceOf(passwd, passwordFile));
       return await changeUser(context, {
@@ -52,7 +58,7 @@ export const userCommands = [
         user,
         host: host || "%",
         requireX509,
-        grants: { kind: "some", privileges: privs, database: database || "*", table: table || "*" },
+        grants,
         password,
       });
     },
@@ -126,9 +132,9 @@ function passwordFileOption() {
   return new Option("--password-file <path>", "Read the password from the first line of this file");
 }
 
-function privileges(text: string): readonly string[] {
+function privileges(text: string, scope: Scope): readonly string[] {
   try {
-    return parsePrivileges(text);
+    return parsePrivileges(text, scope);
   } catch (error) {
     throw new InvalidArgumentError(messageOf(error));
   }

@@ -29,6 +29,8 @@ export type Grants =
     readonly table: string;
   };
 
+export type Scope = Pick<Extract<Grants, { kind: "some" }>, "database" | "table">;
+
 /** A change of one account. */
 export type AccountRequest =
   | AccountName & {
@@ -118,14 +120,15 @@ const nameCharactersMax = 64;
 const passwordBytesMax = 256;
 
 /**
- * Parses a list such as `SELECT, insert,` into distinct upper-case privileges.
+ * Parses a list such as `SELECT, insert,` into distinct upper-case privileges. `ALL` becomes
+ * the privileges that it stands for in `scope`, which older agents accept too.
  *
  * @throws {SyntaxError} naming what is not in the list.
  */
-export function parsePrivileges(text: string): readonly string[] {
+export function parsePrivileges(text: string, scope: Scope): readonly string[] {
   const words = text.replace(/,\s*$/, "").split(",").map((word) =>
     word.trim().replace(/\s+/g, " ").toUpperCase()
-  );
+  ).flatMap((word) => word === "ALL" || word === "ALL PRIVILEGES" ? allPrivilegesOn(scope) : word);
   const unknown = words.filter((word) => !normalPrivileges.includes(word));
   if (unknown.length > 0) {
     const quoted = unknown.map((word) => `"${word.slice(0, 40)}"`).join(", ");
@@ -134,6 +137,15 @@ export function parsePrivileges(text: string): readonly string[] {
     );
   }
   return [...new Set(words)];
+}
+
+function allPrivilegesOn({ database, table }: Scope): readonly string[] {
+  if (database === "*") {
+    throw new SyntaxError(
+      'Cannot grant "ALL" on all databases: name one with --database, or use xenon mysql createsuperuser',
+    );
+  }
+  return table === "*" ? normalPrivileges.filter((word) => !globalOnly.has(word)) : [...ofTables];
 }
 
 /** The statements for a request, or why it is refused. */

@@ -112,10 +112,14 @@ Deno.test("planAccount() refuses to create an existing account or change a missi
 });
 
 Deno.test("parsePrivileges() accepts known privileges in any case, and a trailing comma", () => {
-  assert.deepEqual(parsePrivileges("select, Create  View,SELECT,"), ["SELECT", "CREATE VIEW"]);
-  assert.deepEqual(parsePrivileges(normalPrivileges.join(",")), normalPrivileges);
+  const scope = { database: "*", table: "*" };
+  assert.deepEqual(parsePrivileges("select, Create  View,SELECT,", scope), [
+    "SELECT",
+    "CREATE VIEW",
+  ]);
+  assert.deepEqual(parsePrivileges(normalPrivileges.join(","), scope), normalPrivileges);
   for (const wrong of ["", "ALL", "SUPER", "SELECT ON *.*", "SELECT;DROP", "SELECT,,INSERT"]) {
-    assert.throws(() => parsePrivileges(wrong), SyntaxError, wrong);
+    assert.throws(() => parsePrivileges(wrong, scope), SyntaxError, wrong);
   }
 });
 

@@ -4,7 +4,11 @@
  */
 
 import assert from "node:assert/strict";
-import { type AccountRequest, normalPrivileges } from "../../../mysql/accounts/users.ts";
+import {
+  type AccountRequest,
+  normalPrivileges,
+  parsePrivileges,
+} from "../../../mysql/accounts/users.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { planPurge } from "../../../mysql/plans/plan_purge.ts";
 import { planSetGlobal } from "../../../mysql/sql/set_global.ts";
@@ -129,6 +133,18 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
       quick,
     );
     assert.equal(String(row?.kind), "X509");
+  });
+
+  await test.step("ALL on a database or table is what MySQL calls ALL PRIVILEGES", async () => {
+    await using root = await node.client();
+    for (const table of ["*", "time_zone"]) {
+      const scope = { database: "mysql", table };
+      const grants = { kind: "some", privileges: parsePrivileges("all", scope), ...scope };
+      await administration.changeAccount({ ...create("owner", "%"), grants } as AccountRequest);
+      const rows = await root.query("SHOW GRANTS FOR owner", quick);
+      assert.match(rows.flatMap(Object.values).join(), /GRANT ALL PRIVILEGES ON `mysql`/);
+      await administration.changeAccount({ kind: "drop", user: "owner", host: "%" });
+    }
   });
 
   await test.step("an account whose GRANT fails is dropped again", async () => {
