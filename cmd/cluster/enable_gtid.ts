@@ -9,8 +9,8 @@ import { requireConfirmation } from "../confirm.ts";
 import { failure, type Outcome, printLines } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";
 
-const drift = "GTIDs cover only transactions from now on. Earlier drift between the servers can " +
-  "only be found by checksums, for example with pt-table-checksum.";
+const drift = "GTIDs cover only transactions from now on. To find earlier drift between the " +
+  'servers, run "xenon cluster verify" after the adoption.';
 
 const meaning = "MySQL then warns of every statement that GTIDs would reject, and still runs it.";
 
