@@ -6,6 +6,7 @@ import { type CopyMethod, CopyRetries } from "../physical/copy_method.ts";
 import { chooseDonor, isSuspect, problemOf } from "../physical/donor.ts";
 import { abbreviateNames, inventoryProblems, unverifiedError } from "../physical/copy_losses.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
+import { completed, nextStepLines } from "./closing_lines.ts";
 import type { RebuildJournal } from "./journal.ts";
 import {
   dataOf,
@@ -38,8 +39,6 @@ const catchUpMsMax = 300_000;
 const listRetryMs = 5_000;
 const pollMs = 200;
 const pollsPerReport = 150;
-/** The last line of a successful rebuild. Scripts written for radondb/xenon search for it. */
-const completed = "completed OK!";
 
 /** A rebuild in progress. */
 export interface Run {
@@ -413,10 +412,7 @@ async function refuseIncomplete(host: Host, { method, donor }: RebuildCheckpoint
 async function follow(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   const { task } = run;
   if (!checkpoint.member) {
-    task.report("Replication was not started: this node is not in a cluster yet");
-    task.report(
-      `Next: run "xenon cluster add ${run.options.host.self}" on a cluster member; xenon join does that by itself`,
-    );
+    for (const line of nextStepLines(run.options.host.self)) task.report(line);
     await run.record.write(checkpoint, "S18");
     return;
   }

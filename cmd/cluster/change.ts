@@ -190,6 +190,8 @@ interface AppliedChange extends Omit<ChangeRequest, "deadlineMs"> {
   readonly verb: ChangeVerb;
   readonly wait: boolean;
   readonly limitMs: number;
+  /** The command continues afterwards, so the output must not say that it is complete. */
+  readonly isStep?: boolean;
 }
 
 /** Makes the change and, with `wait`, waits until it has taken effect. */
@@ -210,6 +212,7 @@ export async function applyChange(
     deadlineMs: roundDeadlineMs,
   }, env);
   if (failed !== null) return withFailure(outcome, failed);
+  if (change.isStep) return outcome;
   return success(`${outcome.stdout}Complete after ${(tookMs / 1000).toFixed(1)} s\n`);
 }
 

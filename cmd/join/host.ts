@@ -15,6 +15,7 @@ import type {
 } from "../../agent/procedures/join/ports.ts";
 import type { JoinProgress } from "../../agent/procedures/join/progress.ts";
 import type { Cluster } from "../../agent/shared/cluster/agents.ts";
+import { completed, nextStepLines } from "../../backup/rebuild/closing_lines.ts";
 import { setUpAdministrator } from "../../mysql/accounts/local_setup.ts";
 import { changeDeadlineMs, waitMs, workDeadlineMs } from "../calls/connect.ts";
 import { applyChange, type ChangeVerb } from "../cluster/change.ts";
@@ -117,7 +118,9 @@ function sharedSteps(context: HostContext, yes: boolean): SharedSteps {
       changeAndWait(context, { ...cluster, local }, verb, nodes),
     async followJob(number) {
       const deadlineMs = changeDeadlineMs(context);
-      await followJob(cluster, { number, context, deadlineMs, quiet: format !== undefined });
+      const omitted = [...nextStepLines(cluster.local), completed];
+      const quiet = format !== undefined;
+      await followJob(cluster, { number, context, deadlineMs, quiet, omitted });
     },
     offerVariables: (joined) => offerVariables(context, { joined, yes }),
   };
@@ -134,6 +137,7 @@ async function changeAndWait(
     verb,
     nodes,
     wait: true,
+    isStep: true,
     replaced: verb === "remove",
     limitMs: workDeadlineMs(context),
   };

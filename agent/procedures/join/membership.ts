@@ -1,9 +1,10 @@
 /** The last step of `xenon join`: starts the cluster, joins it, or takes the place of a dead member. */
 import { callEach } from "../../base/schemas/calls.ts";
 import { Refusal } from "../../shared/cluster/agents.ts";
+import { primaryServesClients } from "../../shared/cluster/conditions.ts";
 import { type Gathered, statusesOf } from "../../shared/cluster/gather.ts";
 import { callOrThrow } from "../calls.ts";
-import { gather } from "../gather.ts";
+import { gather, waitUntil } from "../gather.ts";
 import { becomesAsynchronous } from "../members.ts";
 import { isEmptyServer, readServers } from "./data.ts";
 import type { Joining, MemberChange } from "./ports.ts";
@@ -46,11 +47,23 @@ export async function enterCluster(joining: Joining, { view }: Gathered): Promis
   const complete = founders === undefined ? [...view.voters, view.witness] : view.members;
   const joined = contacts === undefined || addsFirst || complete.includes(local);
   if (!joined) await change(idle ? "addidle" : "add", local);
+  if (founders !== undefined) await awaitPrimary(joining, view.id);
   if (dead !== undefined) notify({ kind: "replaced", node: dead });
   const changed = dead !== undefined || !joined;
   // The load balancers already know the address of a member that was replaced in place.
   if (changed && replace !== local && !witness) await nameBalancers(joining);
   return changed;
+}
+
+/** A repeated join may find the cluster that it has started still in its first promotion. */
+async function awaitPrimary({ cluster, limits, clock }: Joining, through: string): Promise<void> {
+  const { failed } = await waitUntil({ ...cluster, local: through }, {
+    condition: primaryServesClients,
+    wanted: "a writable primary",
+    limitMs: limits.startMs,
+    deadlineMs: limits.probeMs,
+  }, clock);
+  if (failed !== null) throw failed;
 }
 
 /** Names the load balancers that check the other members, but not this one. */

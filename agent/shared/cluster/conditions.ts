@@ -217,13 +217,14 @@ function fullTolerance(gathered: Gathered): string | null {
   return tolerance.losses >= quorum.n - quorum.q ? null : tolerance.message;
 }
 
-/** These nodes are voters, and replicate and acknowledge. */
+/** These nodes are voters, and replicate and acknowledge. If one leads, its promotion has ended. */
 export function nodesVote(ids: readonly string[]): Condition {
   return (gathered) => {
-    const { voters, witness } = gathered.view;
+    const { voters, witness, leader } = gathered.view;
     const without = ids.find((id) => !voters.includes(id) && id !== witness);
     if (without !== undefined) return `${without} is not a voter yet`;
-    return replicate(ids, gathered) ?? acknowledge(ids, gathered);
+    const promotion = ids.includes(leader) ? primaryServesClients(gathered) : null;
+    return replicate(ids, gathered) ?? acknowledge(ids, gathered) ?? promotion;
   };
 }
 

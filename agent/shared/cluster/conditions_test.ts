@@ -117,3 +117,9 @@ Deno.test("the primary of two voters can restart, although its replica does not 
   assert.equal(outage(pair), null);
   assert.match(outage(null) ?? "", /no replica can take over/);
 });
+
+Deno.test("a bootstrap is not complete while the first promotion waits for the virtual IP", () => {
+  const promoting = gathered({ [leader]: { promotion: "WaitUntilAfterGTID" } });
+  assert.match(nodesVote(guideNodes)(promoting) ?? "", /was elected, but/);
+  assert.equal(nodesVote(guideNodes)(gathered()), null);
+});
