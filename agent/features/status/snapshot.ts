@@ -16,6 +16,7 @@ import { campaignRefusal, ineligibleReason } from "../../../raft/eligibility.ts"
 import {
   isStarting,
   peerReasonMessage,
+  reasonMessage,
   serverStateMessage,
 } from "../../../raft/reason_messages.ts";
 import { voterRefusal } from "../../../raft/vote.ts";
@@ -169,7 +170,11 @@ export function ownStatusMessage(config: Config, state: State): string {
   const { health } = state.server;
   const message = describe(config, state);
   if (config.witness || health === "alive" || health === "blocked") return message;
-  return `${message}; ${serverStateMessage(state.server)}`;
+  const server = serverStateMessage(state.server);
+  // The server's state is often also the reason with which the message ends.
+  const summary = reasonMessage({ name: "server_unavailable", health });
+  if (message.endsWith(summary)) return message.slice(0, -summary.length) + server;
+  return message.endsWith(server) ? message : `${message}; ${server}`;
 }
 
 function toleranceOf(context: SnapshotContext): NodeStatus["tolerance"] {

@@ -183,7 +183,7 @@ async function monitor(test: Deno.TestContext, cluster: Cluster): Promise<void> 
     assert.match(await succeed(node, ["mysql", "stopmonitor"]), /not restarted after a crash/);
     assert.match(await succeed(node, ["mysql", "kill"]), /start it with "xenon mysql start"/);
     await restartAgent(node);
-    await node.waitForStatus((status) => /; MySQL is down/.test(status.sentence));
+    await node.waitForStatus((status) => /MySQL is down: /.test(status.sentence));
     const status = JSON.parse(await succeed(node, ["mysql", "status"]));
     assert.deepEqual([status.monitor, status.mysqld_running], ["OFF", false]);
     assert.equal(await node.serverProcess(), null);
