@@ -8,6 +8,7 @@ import { toReleased } from "../agent/base/schemas/released_keys.ts";
 import { gatherAnywhere } from "../agent/procedures/gather.ts";
 import type { Change } from "../agent/shared/cluster/changes.ts";
 import { askHistory, type ClusterHistory } from "../agent/shared/cluster/history.ts";
+import { memberNamesOf } from "../agent/shared/cluster/names.ts";
 import {
   describeChange,
   downtimeOf,
@@ -16,14 +17,15 @@ import {
   type Section,
   timeOf,
 } from "../agent/shared/cluster/text.ts";
+import { MemberNames } from "../lib/member_names.ts";
 import { plural } from "../lib/text.ts";
 import { count, parse, subtract } from "../mysql/gtid.ts";
 import { integerBetween, outputOption, withOutput } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { command, group } from "./command.ts";
 import { CommandError } from "./exit.ts";
-import { renderSections, wrap } from "./output/blocks.ts";
-import type { Output } from "./output/formats.ts";
+import { renderSections, withNames, wrap } from "./output/blocks.ts";
+import { isForPrograms, type Output } from "./output/formats.ts";
 import type { Table } from "./output/table.ts";
 import type { CommandContext } from "./ports.ts";
 
@@ -62,25 +64,31 @@ export const historyCommand = group({
         )
           .addOption(outputOption()),
       run: (context, _options, [term = null]) =>
-        showHistory(context, (history) => showOutput(history, term, context.env.columns)),
+        showHistory(
+          context,
+          (history, names) => showOutput(history, names, term, context.env.columns),
+        ),
     }),
   ],
 });
 
 async function showHistory(
   context: CommandContext,
-  view: (history: ClusterHistory) => Output,
+  view: (history: ClusterHistory, names: MemberNames) => Output,
 ): Promise<Output> {
   const cluster = await openCluster(context);
   const deadlineMs = readDeadlineMs(context);
   const gathered = await gatherAnywhere(cluster, deadlineMs);
   const history = await askHistory(cluster, gathered, deadlineMs);
-  const output = view(history);
+  const names = isForPrograms(context.format) ? new MemberNames() : memberNamesOf(gathered);
+  const output = view(history, names);
   const missing = gathered.nodes.filter((node) => "failed" in node);
   const notes = [
-    ...missing.map(({ id }) => `${id} is unreachable, so its disturbances are not listed`),
+    ...missing.map(({ id }) =>
+      `${names.of(id)} is unreachable, so its disturbances are not listed`
+    ),
     ...history.unreachable.map((id) =>
-      `${id} returned no history: it runs an older version or is busy`
+      `${names.of(id)} returned no history: it runs an older version or is busy`
     ),
   ];
   const complete = missing.length === 0;
@@ -88,16 +96,17 @@ async function showHistory(
   const header = output.table.header.map((name) =>
     name === "Write_Downtime" ? "Writes_Away" : name
   );
-  const table = context.format === "tsv" ? { ...output.table, header } : output.table;
+  const rows = output.table.rows.map((row) => row.map((cell) => names.inText(cell)));
+  const table = { header: context.format === "tsv" ? header : output.table.header, rows };
   return { ...output, table, notes, complete };
 }
 
-function listOutput({ changes, disturbances, events }: ClusterHistory): Output {
-  const below = eventsSummary(events) + disturbancesSummary(disturbances);
+function listOutput({ changes, disturbances, events }: ClusterHistory, names: MemberNames): Output {
+  const below = names.inText(eventsSummary(events)) + disturbancesSummary(disturbances);
   return {
     table: changesTable(changes),
     below,
-    brief: (columns) => changesBrief(changes, columns) + below,
+    brief: (columns) => changesBrief(changes, names, columns) + below,
     value: { changes: toReleased(changes), disturbances, events },
   };
 }
@@ -108,6 +117,7 @@ function disturbanceOutput({ disturbances }: ClusterHistory): Output {
 
 function showOutput(
   { changes }: ClusterHistory,
+  names: MemberNames,
   term: number | null,
   columns: number | null,
 ): Output {
@@ -118,8 +128,9 @@ function showOutput(
       next: "list the recorded terms with xenon history",
     });
   }
+  const sections = withNames(changeSections(change), names);
   return {
-    text: renderSections(describeChange(change), changeSections(change), columns),
+    text: renderSections(names.inText(describeChange(change)), sections, columns),
     table: changesTable([change]),
     value: toReleased(change),
   };
@@ -140,15 +151,15 @@ function changesTable(changes: readonly Change[]): Table {
 }
 
 /** The list for a narrow terminal. */
-function changesBrief(changes: readonly Change[], columns: number): string {
+function changesBrief(changes: readonly Change[], names: MemberNames, columns: number): string {
   return joinLines(changes.flatMap((change) => {
     const downtime = downtimeOf(change);
-    const first = `${change.term}  ${timeOf(change.at)}  ${change.leader}`;
+    const first = `${change.term}  ${timeOf(change.at)}  ${names.of(change.leader)}`;
     const rest = [
       oneLine(change.cause.message),
       ...downtime === "" ? [] : [`write downtime: ${downtime}`],
     ];
-    return [first, ...wrap(rest.join("; "), columns, "    ")];
+    return [first, ...wrap(names.inText(rest.join("; ")), columns, "    ")];
   }));
 }
 

@@ -10,6 +10,7 @@ import { command } from "./command.ts";
 import { success } from "./exit.ts";
 import { wrap } from "./output/blocks.ts";
 import { watch } from "./output/output.ts";
+import { memberNamesOf } from "../agent/shared/cluster/names.ts";
 
 const refreshMs = 1_000;
 /** The history is larger than the status and rarely changes. */
@@ -58,17 +59,18 @@ export class TopView {
     readonly columns: number;
   }): string {
     this.#recordEvents(gathered, date);
+    const names = memberNamesOf(gathered);
+    const paragraph = (text: string) => wrap(names.inText(text), columns);
     const downtime = gathered.view?.downtime ?? null;
-    const estimate = downtime === null ? [] : wrap(
+    const estimate = downtime === null ? [] : paragraph(
       `Expected write downtime if ${gathered.view?.id} fails now: ${oneLine(downtime.message)}`,
-      columns,
     );
-    const change = last === null ? [] : ["", ...wrap(describeChange(last), columns)];
-    const events = this.#events.map((line) => [...line].slice(0, columns).join(""));
+    const change = last === null ? [] : ["", ...paragraph(describeChange(last))];
+    const events = this.#events.map((line) => [...names.inText(line)].slice(0, columns).join(""));
     return joinLines([
       `${timeOf(date)}  press q to quit`,
       "",
-      ...overviewLines(gathered, columns),
+      ...overviewLines(gathered, columns, names),
       ...estimate.length === 0 ? [] : ["", ...estimate],
       ...change,
       ...events.length === 0 ? [] : ["", ...events],

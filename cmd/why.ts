@@ -10,8 +10,9 @@ import { gatherAnywhere } from "../agent/procedures/gather.ts";
 import { adoptionHint, askObserved, observedLines, observedTitle } from "./cluster/observed.ts";
 import { command } from "./command.ts";
 import { CommandError, exitCodes } from "./exit.ts";
-import { renderSections } from "./output/blocks.ts";
+import { renderSections, withNames } from "./output/blocks.ts";
 import { toReleased } from "../agent/base/schemas/released_keys.ts";
+import { memberNamesOf } from "../agent/shared/cluster/names.ts";
 
 export const whyCommand = command({
   name: "why",
@@ -24,13 +25,15 @@ export const whyCommand = command({
     const { env } = context;
     const cluster = await openCluster(context);
     const deadlineMs = readDeadlineMs(context);
-    const gathered = withLocalNode(await gatherAnywhere(cluster, deadlineMs));
+    const members = await gatherAnywhere(cluster, deadlineMs);
+    const names = memberNamesOf(members);
+    const gathered = withLocalNode(members);
     const { changes } = await askHistory(cluster, gathered, deadlineMs);
     const node = gathered.nodes.find(({ id }) => id === named);
     if (named !== undefined && node === undefined) {
       throw new CommandError(`"${named}" is not a member of the cluster`, {
         code: exitCodes.usage,
-        next: `name one of ${gathered.nodes.map(({ id }) => id).join(", ")}`,
+        next: `name one of ${gathered.nodes.map(({ id }) => names.of(id)).join(", ")}`,
       });
     }
     const explained = node === undefined
@@ -44,7 +47,7 @@ export const whyCommand = command({
       lines.map((line) => [title, line.node, line.message])
     );
     return {
-      text: renderSections(verdict.message, sections, env.columns),
+      text: renderSections(names.inText(verdict.message), withNames(sections, names), env.columns),
       table: {
         header: ["About", "Node", "Sentence"],
         rows: [["Verdict", "", verdict.message], ...rows],

@@ -48,7 +48,7 @@ export async function verifyWrites(
   const servers = { missing: [] as string[], checked: [] as string[], behind: [] as string[] };
   for (const node of nodes ?? [primary, ...await followers(cluster)]) {
     const caughtUp = await node.catchUp(executed);
-    (caughtUp ? servers.checked : servers.behind).push(node.mysql);
+    (caughtUp ? servers.checked : servers.behind).push(node.id);
     if (!caughtUp) continue;
     const present = await writtenIntegers(node, first);
     const absent = expected.filter((integer) => !present.has(integer));
@@ -56,7 +56,7 @@ export async function verifyWrites(
     for (const integer of ledger.failed) if (present.has(integer)) ghosts.add(integer);
     if (absent.length === 0) continue;
     const examples = absent.slice(0, examplesMax).join(", ");
-    servers.missing.push(`${node.mysql} lacks ${absent.length}, for example ${examples}`);
+    servers.missing.push(`${node.id} lacks ${absent.length}, for example ${examples}`);
   }
   return {
     acknowledged: ledger.acknowledged.length,

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { stripVTControlCharacters } from "node:util";
 import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "./fakes/cluster.ts";
-import { degradedClusters } from "./fakes/degraded.ts";
+import { degradedClusters, hostNames } from "./fakes/degraded.ts";
 import { createFakePages } from "./fakes/pages.ts";
 import { createFakeScreen } from "./fakes/screen.ts";
 import { createFakeEnvironment } from "./fakes/environment.ts";
@@ -138,6 +138,14 @@ Deno.test("xenon why explains a healthy cluster and a lost majority", async () =
   assert.ok(narrow.split("\n").every((line) => line.length <= 80), narrow);
 });
 
+Deno.test("xenon why calls members by their host names, except in commands", async () => {
+  const texts = [];
+  for (const title of ["a lost host", "a damaged page", "no quorum"] as const) {
+    texts.push(`# ${title}\n${await printed("why", degradedClusters[title], { columns: 80 })}`);
+  }
+  compare("why_degraded.txt", texts.join("\n"));
+});
+
 Deno.test("xenon history lists the changes, and xenon why shows the last one", async () => {
   const uuid = "84030605-66aa-11e6-9465-52540e7fd51c";
   const told = { cluster: statusOf(first).cluster, revision: 2 };
@@ -183,7 +191,8 @@ Deno.test("xenon history lists the changes, and xenon why shows the last one", a
     wish: null,
   };
   const knowing = (id: string, parts: readonly unknown[]): FakeNode => {
-    return { kind: "up", status: statusOf(id), answers: { "node.history": { parts } } };
+    const names = { cluster: "", host: hostNames[id] ?? "" };
+    return { kind: "up", status: statusOf(id, { names }), answers: { "node.history": { parts } } };
   };
   const nodes = {
     [first]: knowing(first, [bootstrapped]),

@@ -192,6 +192,7 @@ export class Node implements RunningNode {
     return {
       ...status,
       ...this.#parts.standby.status(),
+      lastSeen: this.#parts.contacts.lastSeen,
       clients: this.#parts.reach.status(),
       ...vip.address !== "" && { vip: { address: vip.address, held: vip.holds() } },
     };

@@ -33,6 +33,7 @@ import { UnloggedWrites } from "../features/verify/unlogged_writes.ts";
 import { StateDirectoryCheck } from "../features/checks/state_directory.ts";
 import { Health } from "../features/checks/health.ts";
 import { promotionCheck } from "../features/checks/read_host_facts.ts";
+import { MemberContacts } from "../features/checks/member_contacts.ts";
 import { HealthProbes } from "../features/checks/probes.ts";
 import { type Cooldown, cooldownOf } from "../features/watch/cooldown.ts";
 import type { LeaderEnd } from "../features/watch/view.ts";
@@ -66,6 +67,7 @@ export class NodeParts {
   readonly counters = new Counters();
   readonly downtime = new DowntimeEstimator();
   readonly traffic: Traffic;
+  readonly contacts: MemberContacts;
   readonly reach: ClientReach;
   readonly misdirectedWriters: MisdirectedWriters;
   readonly rewind: Rewind;
@@ -97,6 +99,7 @@ export class NodeParts {
     const { protocol, database, store, backups } = services;
     const context = this.#context = this.#createContext(services);
     const managed = () => isManaged(this.loop.state.durable);
+    this.contacts = new MemberContacts(context);
     this.traffic = new Traffic(context.clock);
     const isLocal = (remote: string) => isFromOwnHost(remote, context.config.server.endpoint.host);
     this.reach = new ClientReach({ ...context, isLocal });
@@ -215,6 +218,7 @@ export class NodeParts {
     return new HealthProbes({
       ...this.#context,
       nodeInfo: () => this.nodeInfo(),
+      contacts: this.contacts,
       onStatuses: (others) => this.reach.compare(others),
       checkPromotion: promotionCheck(this.#context.config),
     });

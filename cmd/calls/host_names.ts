@@ -1,7 +1,7 @@
-/** Lets commands name a member by the host name that the dashboard shows. */
+/** Lets commands name a member by the host name that the status shows. */
 import { isIpv4, isIpv6, parseEndpoint } from "../../agent/base/config/endpoint.ts";
 import { memberNamed } from "../../agent/procedures/members.ts";
-import { gatherCluster } from "../../agent/shared/cluster/gather.ts";
+import { gatherCluster, withLocalNode } from "../../agent/shared/cluster/gather.ts";
 import type { CommandContext } from "../ports.ts";
 import { openCluster, readDeadlineMs } from "./connect.ts";
 
@@ -15,5 +15,8 @@ export async function resolveNodes(
   const cluster = await openCluster(context).catch(() => null);
   if (cluster === null) return nodes;
   const gathered = await gatherCluster(cluster, readDeadlineMs(context));
-  return [...new Set(nodes.map((node) => memberNamed(node, gathered)))];
+  // A member has precedence over a local node that has been removed.
+  const resolve = (node: string) =>
+    memberNamed(memberNamed(node, gathered), withLocalNode(gathered));
+  return [...new Set(nodes.map(resolve))];
 }

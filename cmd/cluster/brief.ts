@@ -27,6 +27,8 @@ import { unprotected } from "../../agent/shared/cluster/prediction.ts";
 import { readerLines, secondsBehind } from "./node_tables.ts";
 import { problemLines } from "./problem_list.ts";
 import { wrap } from "../output/blocks.ts";
+import { lastSeenNotes, memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import type { MemberNames } from "../../lib/member_names.ts";
 
 /** Older data is shown with its age, because the server or its agent may be hung. */
 const staleMs = 2_000;
@@ -38,7 +40,11 @@ const jobLabels: Readonly<Record<string, string>> = {
   CANCELED: "rolling back a job",
 };
 
-export function statusBrief(gathered: Gathered, columns: number): string {
+export function statusBrief(
+  gathered: Gathered,
+  columns: number,
+  names = memberNamesOf(gathered),
+): string {
   const { view } = gathered;
   const notes = [
     ...view.switchover?.refused === null ? [describeSchedule(view)] : [],
@@ -51,23 +57,21 @@ export function statusBrief(gathered: Gathered, columns: number): string {
     ...coldLines(gathered),
     ...pendingRestartLines(gathered),
     ...mixedVersionLines(gathered),
-  ].flatMap((line) => wrap(line, columns));
+  ].flatMap((line) => wrap(names.inText(line), columns));
   return joinLines([
-    ...overviewLines(gathered, columns),
+    ...overviewLines(gathered, columns, names),
     ...notes.length > 0 ? [""] : [],
     ...notes,
   ]);
 }
 
 /** The verdict, where clients connect, the members and the problems. */
-export function overviewLines(gathered: ClusterView, columns: number): readonly string[] {
-  const hosts = hostNames(gathered);
-  // Several members can share a host.
-  const nameOf = (id: string) => {
-    const host = hosts.get(id);
-    return host && [...hosts.values()].filter((other) => other === host).length === 1 ? host : id;
-  };
-  const { name, summary, outlook = "" } = assessWrites(gathered, nameOf);
+export function overviewLines(
+  gathered: ClusterView,
+  columns: number,
+  names = memberNamesOf(gathered),
+): readonly string[] {
+  const { name, summary, outlook = "" } = assessWrites(gathered);
   // The leader then describes the problem instead of counting voters.
   const isUnsafe = gathered.view?.tolerance.reasons.some(({ name }) => unprotected.has(name));
   const verdict = [
@@ -76,35 +80,25 @@ export function overviewLines(gathered: ClusterView, columns: number): readonly 
     isUnsafe ? "A FAILOVER MAY LOSE WRITES" : outlook,
   ];
   return [
-    ...verdict.flatMap((line) => line === "" ? [] : wrap(`${line}.`, columns)),
+    ...verdict.flatMap((line) => line === "" ? [] : wrap(`${names.inText(line)}.`, columns)),
     "",
-    ...addressLines(gathered, nameOf),
-    ...nodeLines(gathered, hosts, columns),
-    ...problemLines(gathered, { verdict: name, nameOf, columns }),
+    ...addressLines(gathered, names),
+    ...nodeLines(gathered, names, columns),
+    ...problemLines(gathered, { verdict: name, names, columns }),
   ];
 }
 
-/** By id. The others remember the name of an unreachable member. */
-function hostNames(gathered: ClusterView): ReadonlyMap<string, string> {
-  const { nodes } = withLocalNode(gathered);
-  const known = statusesOf(nodes).map(({ names }) => names?.members);
-  return new Map(nodes.map((node) => {
-    const own = "ok" in node ? node.ok.names?.host : undefined;
-    return [node.id, own ?? known.map((names) => names?.[node.id]).find(Boolean) ?? ""];
-  }));
-}
-
-function addressLines({ nodes, view }: ClusterView, nameOf: (id: string) => string) {
+function addressLines({ nodes, view }: ClusterView, names: MemberNames) {
   if (!view?.cluster) return [];
   const statuses = statusesOf(nodes);
   const reported = statuses.map(({ leader }) => leader)
     .find((id) => nodes.some((node) => node.id === id && "failed" in node));
-  const absent = reported === undefined ? "none known" : `${nameOf(reported)}, unreachable`;
+  const absent = reported === undefined ? "none known" : `${names.of(reported)}, unreachable`;
   const primary = view.role === "LEADER"
-    ? `${nameOf(view.id)}, MySQL at ${view.mysql.endpoint}`
+    ? `${names.of(view.id)}, MySQL at ${view.mysql.endpoint}`
     : absent;
   const address = statuses.find(({ vip }) => vip)?.vip?.address;
-  const holders = statuses.filter(({ vip }) => vip?.held).map(({ id }) => nameOf(id));
+  const holders = statuses.filter(({ vip }) => vip?.held).map(({ id }) => names.of(id));
   // Agents up to 0.5.0 do not report it.
   const allTell = nodes.every((node) => "ok" in node && (node.ok.vip || node.id === view.witness));
   const unheld = allTell ? "ON NO HOST" : "host unknown";
@@ -120,7 +114,7 @@ export function mixedVersionLines({ nodes }: Gathered): readonly string[] {
 }
 
 /** The leader first, then unhealthy nodes, then the rest. */
-function nodeLines(gathered: ClusterView, hosts: ReadonlyMap<string, string>, columns: number) {
+function nodeLines(gathered: ClusterView, names: MemberNames, columns: number) {
   const { nodes } = withLocalNode(gathered);
   const shown = nodes.map((node) => {
     const flagged = assessMember(gathered, node).advice.length > 0;
@@ -128,10 +122,11 @@ function nodeLines(gathered: ClusterView, hosts: ReadonlyMap<string, string>, co
     return { node, flagged, rank: flagged ? 1 : 2 };
   }).sort((left, right) => left.rank - right.rank);
   const idWidth = Math.max(...nodes.map(({ id }) => id.length));
-  const hostWidth = Math.max(...[...hosts.values()].map((host) => host.length));
+  const hostOf = (id: string) => names.of(id) === id ? "" : names.of(id);
+  const hostWidth = Math.max(...nodes.map(({ id }) => hostOf(id).length));
   return shown.flatMap(({ node, flagged }) => {
     const { role, state } = labelsOf(node, gathered);
-    const host = hostWidth === 0 ? "" : `${(hosts.get(node.id) ?? "").padEnd(hostWidth)}  `;
+    const host = hostWidth === 0 ? "" : `${hostOf(node.id).padEnd(hostWidth)}  `;
     const member = `${flagged ? "!" : " "} ${role.padEnd(9)} ${host}${node.id}`;
     const line = `${member}${" ".repeat(idWidth - node.id.length)}  ${state}`;
     return line.length <= columns ? [line] : [member, ...wrap(state, columns, "    ")];
@@ -147,7 +142,9 @@ function labelsOf(
   node: StatusResult,
   gathered: ClusterView,
 ): { readonly role: string; readonly state: string } {
-  if ("failed" in node) return { role: "UNKNOWN", state: "unreachable" };
+  if ("failed" in node) {
+    return { role: "UNKNOWN", state: ["unreachable", ...lastSeenNotes(node, gathered)].join(", ") };
+  }
   const { role, mysql, leader, ageMs, backup } = node.ok;
   const state = () => {
     if (role === "WITNESS") return "votes only";

@@ -9,10 +9,11 @@ import {
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
 import { type Problem, problemsOf } from "../../agent/shared/cluster/member_problems.ts";
-import { outageAdvice } from "../../agent/shared/cluster/outage_advice.ts";
+import { outageAdvice, replacementAdvice } from "../../agent/shared/cluster/outage_advice.ts";
 import { oneLine } from "../../agent/shared/cluster/text.ts";
 import { describeSchedule, type Verdict } from "../../agent/shared/cluster/verdict.ts";
 import { fill, wordsOf, wrap } from "../output/blocks.ts";
+import type { MemberNames } from "../../lib/member_names.ts";
 
 /** The problems that are not checks, by name. Their messages have only the remedy. */
 const titles: Readonly<Record<string, string>> = {
@@ -47,7 +48,7 @@ const inVerdict = ["writes_wait", "quorum_silent", "election_pending"];
 
 interface Options {
   readonly verdict: Verdict["name"];
-  readonly nameOf: (id: string) => string;
+  readonly names: MemberNames;
   readonly columns: number;
 }
 
@@ -64,6 +65,8 @@ interface Entry {
   /** Lower is worse. */
   readonly rank: number;
   readonly paragraphs: readonly Paragraph[];
+  /** Shown after the remedies. */
+  readonly lastResorts?: readonly Paragraph[];
 }
 
 /** Empty for a healthy cluster. */
@@ -71,7 +74,7 @@ export function problemLines(gathered: ClusterView, options: Options): readonly 
   const entries = [
     ...withLocalNode(gathered).nodes.flatMap((node) =>
       problemsOf(node, gathered).filter(({ name }) => !inVerdict.includes(name))
-        .map((problem) => memberEntry(node, problem, node.id === gathered.view?.leader))
+        .map((problem) => memberEntry(node, problem, gathered))
     ),
     ...clusterAdvice(gathered).map((advice) => clusterEntry(advice, gathered)),
   ].sort((one, other) => one.rank - other.rank);
@@ -81,7 +84,7 @@ export function problemLines(gathered: ClusterView, options: Options): readonly 
   const steps = outageAdvice(gathered, { name: options.verdict })
     .filter(({ name }) => name !== "host_replacement")
     .flatMap(({ node, message, fix }) => {
-      const text = `On ${options.nameOf(node)}, ${message}`;
+      const text = options.names.inText(`On ${node}, ${message}`);
       return hanging("-  ", wordsOf(text, fix), options.columns);
     });
   const lines = [
@@ -92,8 +95,9 @@ export function problemLines(gathered: ClusterView, options: Options): readonly 
   return lines.length === 0 ? [] : [...lines, "", ...wrap(more, options.columns)];
 }
 
-function memberEntry(member: StatusResult, problem: Problem, isPrimary: boolean): Entry {
+function memberEntry(member: StatusResult, problem: Problem, gathered: ClusterView): Entry {
   const { id: node } = member;
+  const isPrimary = node === gathered.view?.leader;
   const { name, state, deferred } = problem;
   const isWarning = "ok" in member && hasWarning(member.ok, name);
   const check = Object.entries(checks).find(([key]) => key === name)?.[1][1];
@@ -110,6 +114,11 @@ function memberEntry(member: StatusResult, problem: Problem, isPrimary: boolean)
     // A fault of the primary affects clients now.
     rank: isPrimary && level < 2 ? level - 2 : level,
     paragraphs: texts.filter(Boolean).map((text) => ({ node, text, command })),
+    lastResorts: replacementAdvice(gathered, member).map(({ message, fix }) => ({
+      node,
+      text: message,
+      command: fix,
+    })),
   };
 }
 
@@ -129,9 +138,9 @@ function clusterEntry({ name, message, fix }: Advice, { view }: ClusterView): En
 }
 
 /** A paragraph that applies to only some of the group's members starts with their names. */
-function groupLines(group: readonly Entry[], number: string, { nameOf, columns }: Options) {
+function groupLines(group: readonly Entry[], number: string, { names, columns }: Options) {
   const namesOf = (list: readonly { readonly node: string }[]) =>
-    [...new Set(list.map(({ node }) => node && nameOf(node)))].join(", ");
+    [...new Set(list.map(({ node }) => names.of(node)))].join(", ");
   const all = namesOf(group);
   const same = [...Map.groupBy(group.flatMap((one) => one.paragraphs), ({ text }) => text)];
   // The members' own details come before the remedy that they share.
@@ -139,9 +148,11 @@ function groupLines(group: readonly Entry[], number: string, { nameOf, columns }
     same,
     ([, members]) => namesOf(members) === all ? "shared" : "own",
   );
-  const paragraphs = [...own, ...shared].flatMap(([text, members]) => {
-    const names = namesOf(members);
-    const words = wordsOf(oneLine(names === all ? text : `${names}: ${text}`), members[0]?.command);
+  const last = Map.groupBy(group.flatMap((one) => one.lastResorts ?? []), ({ text }) => text);
+  const paragraphs = [...own, ...shared, ...last].flatMap(([text, members]) => {
+    const some = namesOf(members);
+    const shown = names.inText(oneLine(some === all ? text : `${some}: ${text}`));
+    const words = wordsOf(shown, members[0]?.command);
     return hanging("   - ", words, columns);
   });
   const heading = [all, group[0]?.title].filter(Boolean).join(": ");

@@ -10,6 +10,7 @@ import { pause } from "../../lib/real_clock.ts";
 import { statusBrief } from "../cluster/brief.ts";
 import { writeOut } from "../real/terminal.ts";
 import { decodeKeys } from "../../agent/base/schemas/released_keys.ts";
+import { MemberNames } from "../../lib/member_names.ts";
 
 const redrawMs = 500;
 const columnsDefault = 160;
@@ -21,11 +22,18 @@ export class LiveView implements AsyncDisposable {
   #stopped = false;
   #loop: Promise<void> = Promise.resolve();
   #block: readonly string[] = [];
+  #names = new MemberNames();
+
+  /** All members run on this host, so they are numbered instead. */
+  nameMembers({ nodes }: Cluster): void {
+    const hosts = Object.fromEntries(nodes.map(({ id }, index) => [id, `db${index + 1}`]));
+    this.#names = new MemberNames(Object.keys(hosts), hosts);
+  }
 
   /** Prints a progress line with the elapsed time. */
   readonly report = (message: string): void => {
     const seconds = ((performance.now() - this.#startedAt) / 1000).toFixed(1).padStart(5);
-    writeOut(`${this.#erase()}${seconds} s  ${message}\n`);
+    writeOut(`${this.#erase()}${seconds} s  ${this.#names.inText(message)}\n`);
     this.#draw();
   };
 
@@ -36,7 +44,7 @@ export class LiveView implements AsyncDisposable {
 
   /** Prints the table once, as `xenon cluster status` would. */
   async table(cluster: Cluster): Promise<void> {
-    const table = await tableOf(cluster);
+    const table = await tableOf(cluster, this.#names);
     writeOut(`${this.#erase()}${table}`);
   }
 
@@ -48,7 +56,7 @@ export class LiveView implements AsyncDisposable {
 
   async #redraw(cluster: Cluster, ledger: Ledger): Promise<void> {
     while (!this.#stopped) {
-      const table = await tableOf(cluster);
+      const table = await tableOf(cluster, this.#names);
       const { acknowledged, failed, unknown } = ledger;
       const counts = `${acknowledged.length} acknowledged, ${failed.length} rejected, ` +
         `${unknown.length} with unknown outcome`;
@@ -77,7 +85,7 @@ export class LiveView implements AsyncDisposable {
   }
 }
 
-async function tableOf(cluster: Cluster): Promise<string> {
+async function tableOf(cluster: Cluster, names: MemberNames): Promise<string> {
   const answers = await Promise.all(cluster.nodes.map(async (node): Promise<StatusResult> => {
     const status = await node.status(probeMs);
     return status === null
@@ -86,7 +94,7 @@ async function tableOf(cluster: Cluster): Promise<string> {
   }));
   const statuses = statusesOf(answers);
   const view = statuses.find(({ role }) => role === "LEADER") ?? statuses[0];
-  return view === undefined ? "" : statusBrief({ nodes: answers, view }, columnsOf());
+  return view === undefined ? "" : statusBrief({ nodes: answers, view }, columnsOf(), names);
 }
 
 function columnsOf(): number {

@@ -77,6 +77,7 @@ async function runScenario(
   { writers, recovers }: { readonly writers: number; readonly recovers: boolean },
 ): Promise<number> {
   const { report } = view;
+  view.nameMembers(cluster);
   await cluster.start();
   await cluster.warmLogins();
   if (recovers) await untilFirstBackup(cluster, report);
@@ -131,7 +132,7 @@ async function killNode(cluster: Cluster, { report }: LiveView): Promise<Failove
     },
   });
   await pause(nodeDownMs);
-  report(`Restarting agent ${failover.former.id}, which starts its MySQL server`);
+  report(`Restarting the agent of ${failover.former.id}, which starts its MySQL server`);
   await failover.former.startAgent();
   await rejoin(cluster, failover.former, report);
   return failover;
@@ -178,8 +179,8 @@ async function printKeptCluster(
   if (node === undefined) return;
   const xenon = program.join(" ");
   view.report(`The cluster is still running in ${cluster.directory}`);
-  for (const { configPath, mysql, sandbox } of cluster.nodes) {
-    view.report(`  config ${configPath}, MySQL at ${mysql}, socket ${sandbox.socket}`);
+  for (const { id, configPath, mysql, sandbox } of cluster.nodes) {
+    view.report(`  ${id}: config ${configPath}, MySQL at ${mysql}, socket ${sandbox.socket}`);
   }
   view.report(`Status:  ${xenon} --config ${node.configPath} cluster status`);
   const link = (await node.xenon(["ui"])).stdoutTail.trim();

@@ -13,9 +13,11 @@ import {
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
 import { startFailures } from "../../agent/shared/cluster/member_problems.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
 import { compareObjects, findingsOfMembers } from "../../agent/shared/cluster/objects.ts";
 import { repositoryLines } from "../../agent/shared/cluster/text.ts";
 import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
+import { MemberNames } from "../../lib/member_names.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { allowForProxy } from "./proxy.ts";
@@ -32,9 +34,15 @@ export interface ClusterFindings {
   readonly unreachable: readonly NodeFinding[];
   /** The local node is the leader. */
   readonly leads: boolean;
+  readonly names: MemberNames;
 }
 
-export const noCluster: ClusterFindings = { findings: [], unreachable: [], leads: false };
+export const noCluster: ClusterFindings = {
+  findings: [],
+  unreachable: [],
+  leads: false,
+  names: new MemberNames(),
+};
 
 /** Advice that leaves the exit code alone: it is about the layout, or follows from unreachable members. */
 const notes = [
@@ -114,6 +122,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
     ],
     unreachable: unreachableIn(gathered),
     leads: view?.role === "LEADER" && view.id === cluster.local,
+    names: memberNamesOf(gathered),
   };
 }
 

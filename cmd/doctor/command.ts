@@ -88,7 +88,13 @@ export const doctorCommand = command({
     const findings = [...cluster.unreachable, ...reported];
     const steps = nextSteps(host.findings, host.facts, { fix: options.fix, leads: cluster.leads });
     const next = [...host.steps, ...steps];
-    const shown = shownFindings({ findings, all: options.allChecks, columns: env.columns, next });
+    const shown = shownFindings({
+      findings,
+      names: cluster.names,
+      all: options.allChecks,
+      columns: env.columns,
+      next,
+    });
     const outcome = render(shown, context);
     if (needsWork(reported)) return { ...outcome, code: exitCodes.failed };
     return cluster.unreachable.length > 0 ? { ...outcome, code: exitCodes.partial } : outcome;

@@ -8,6 +8,7 @@ import { oneLine } from "../../agent/shared/cluster/text.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
 import { requireConfirmation } from "../confirm.ts";
 import type { CommandContext, FoundConfig } from "../ports.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
 
 const compareMs = 300_000;
 
@@ -20,17 +21,18 @@ export async function fixObjects(
   const { env } = context;
   const reached = await reachCluster(found, context);
   if (reached === null) return;
-  const { cluster, nodes } = reached;
+  const { cluster, nodes, names } = reached;
   const answering = statusesOf(nodes).map(({ id }) => id);
   const copies = planCopies(
     await compareObjects(cluster, answering, context.timeoutMs ?? compareMs),
   );
   if (copies.length === 0) return;
-  env.report("Objects to create:");
+  const report = (line: string) => env.report(names.inText(line));
+  report("Objects to create:");
   for (const copy of copies) {
     const { kind, from, to } = copy;
     const where = kind === "account" ? "all replicas, through the binary log" : to;
-    env.report(
+    report(
       `  from ${from} on ${where}: ${describeObjects(copy, kind === "time_zone" ? 5 : Infinity)}`,
     );
   }
@@ -38,11 +40,11 @@ export async function fixObjects(
   const failures = await runCopies(cluster, nodes.map(({ id }) => id), copies);
   for (const alike of Map.groupBy(failures, ({ kind, from, to }) => kind + from + to).values()) {
     const failure = { ...alike[0]!, keys: alike.flatMap(({ keys }) => keys) };
-    env.report(
+    report(
       `Failed on ${failure.to} for ${describeObjects(failure)}: ${oneLine(failure.message)}`,
     );
     const remedy = manualRemedy(failure.from, failure);
-    env.report(`  Remove the cause and repeat the command. Otherwise: ${remedy}`);
+    report(`  Remove the cause and repeat the command. Otherwise: ${remedy}`);
   }
 }
 
@@ -64,8 +66,9 @@ async function isConfirmed(context: CommandContext): Promise<boolean> {
 async function reachCluster(found: FoundConfig, context: CommandContext) {
   try {
     const cluster = await context.services.openCluster(found);
-    const { view, nodes } = await gatherAnywhere(cluster, readDeadlineMs(context));
-    return view?.cluster ? { cluster, nodes } : null;
+    const gathered = await gatherAnywhere(cluster, readDeadlineMs(context));
+    if (!gathered.view?.cluster) return null;
+    return { cluster, nodes: gathered.nodes, names: memberNamesOf(gathered) };
   } catch (error) {
     if (error instanceof Refusal) return null;
     throw error;

@@ -1,5 +1,6 @@
 /** Prints the findings of `xenon doctor`, the most severe first, each with its fix. */
 import { type Finding, severities, toJson } from "../../agent/base/schemas/checks.ts";
+import type { MemberNames } from "../../lib/member_names.ts";
 import { plural } from "../../lib/text.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
@@ -11,6 +12,7 @@ export type NodeFinding = Finding<string> & { readonly node: string };
 
 export interface Report {
   readonly findings: readonly NodeFinding[];
+  readonly names: MemberNames;
   /** Also list the checks that passed. */
   readonly all: boolean;
   readonly columns: number | null;
@@ -59,19 +61,24 @@ function groupsOf(findings: readonly NodeFinding[]): readonly Group[] {
   return [...Map.groupBy(findings, ({ message, fix }) => `${message}\n${fix}`).values()];
 }
 
-function linesOf(groups: readonly Group[], { findings, columns }: Report): readonly string[] {
+function linesOf(
+  groups: readonly Group[],
+  { findings, names, columns }: Report,
+): readonly string[] {
   const nodesOf = (list: readonly NodeFinding[]) => list.map(({ node }) => node).filter(Boolean);
   const hosts = new Set(nodesOf(findings)).size;
   return groups.flatMap((group) => {
     const nodes = nodesOf(group);
-    const { message = "", fix = null } = group[0] ?? {};
+    const { message = "", fix = null, name } = group[0] ?? {};
     const all = hosts === 2 ? "both hosts" : `all ${hosts} hosts`;
-    const where = nodes.length === hosts ? all : nodes.join(" and ");
-    const text = hosts < 2 || where === "" ? message : `${where}: ${message}`;
+    const where = nodes.length === hosts ? all : nodes.map((id) => names.of(id)).join(" and ");
+    // That check is about the address itself.
+    const named = name === "agent_port" ? message : names.inText(message);
+    const text = hosts < 2 || where === "" ? named : `${where}: ${named}`;
     // The fix is never wrapped, so that it can be copied.
     return [
       ...columns === null ? [`  ${text}`] : wrap(text, columns, "  "),
-      ...fix ? [`    ${fix}`] : [],
+      ...fix ? [`    ${names.inText(fix)}`] : [],
     ];
   });
 }

@@ -1,6 +1,7 @@
 /** Layouts of wrapped text: a table as one block per row for narrow terminals, and titled sections. */
 import { joinLines, type Line, oneLine, type Section } from "../../agent/shared/cluster/text.ts";
 import { displayWidth, type Table, type Tint } from "./table.ts";
+import type { MemberNames } from "../../lib/member_names.ts";
 
 const indent = "  ";
 
@@ -85,19 +86,31 @@ export function renderSections(
     const width = Math.max(...lines.map(({ node }) => node.length));
     return ["", title, ...lines.flatMap((line) => renderLine(line, { width, columns }))];
   });
-  return joinLines([...wrapped(message, columns, ""), ...blocks.flat()]);
+  const heading = columns === null ? [message] : wrap(message, columns);
+  return joinLines([...heading, ...blocks.flat()]);
+}
+
+/** The same sections with the members' names in place of their addresses. */
+export function withNames(sections: readonly Section[], names: MemberNames): readonly Section[] {
+  return sections.map(({ title, lines }) => ({
+    title: names.inText(title),
+    lines: lines.map((line) => ({
+      ...line,
+      node: names.of(line.node),
+      message: names.inText(line.message),
+    })),
+  }));
 }
 
 function renderLine(
-  { node, message }: Line,
+  { node, message, fix }: Line,
   { width, columns }: { readonly width: number; readonly columns: number | null },
 ): readonly string[] {
-  if (node === "") return wrapped(message, columns, indent);
-  const name = `${indent}${node.padEnd(width)}${indent}`;
-  const lines = wrapped(message, columns, " ".repeat(displayWidth(name)));
-  return lines.map((line, at) => at === 0 ? name + line.trimStart() : line);
-}
-
-function wrapped(text: string, columns: number | null, before: string): readonly string[] {
-  return columns === null ? [before + text] : wrap(text, columns, before);
+  const start = node === "" ? indent : `${indent}${node.padEnd(width)}${indent}`;
+  if (columns === null) return [start + message];
+  return fill(wordsOf(message, fix), columns, " ".repeat(displayWidth(start))).map((line, at) => {
+    if (at === 0) return start + line.trimStart();
+    // A long command may fit with less indentation.
+    return displayWidth(line) > columns ? indent + indent + line.trimStart() : line;
+  });
 }

@@ -79,7 +79,10 @@ async function readClusterSecret(path: string): Promise<SecretRing> {
 const diskMsMax = 10_000;
 
 /** The subset of the agent's state that commands need. */
-const stateSchema = v.object({ durable: v.object({ membership: membershipSchema }) });
+const stateSchema = v.object({
+  durable: v.object({ membership: membershipSchema }),
+  memory: v.optional(v.object({ hostNames: v.exactOptional(v.record(v.string(), v.string())) })),
+});
 
 /** Safe while the agent runs, because it replaces the file atomically. */
 export async function readStoredMembers(stateDirectory: string): Promise<KnownMembers | null> {
@@ -89,7 +92,7 @@ export async function readStoredMembers(stateDirectory: string): Promise<KnownMe
   if (!read.success) return null;
   const { members } = read.output.durable.membership;
   const idsOf = (some: typeof members) => some.map(({ id }) => id);
-  return { members: idsOf(members), voters: idsOf(members.filter(canVote)) };
+  return { members: idsOf(members), voters: idsOf(members.filter(canVote)), ...read.output.memory };
 }
 
 async function readHistory(stateDirectory: string): Promise<readonly LeadershipRecord[]> {

@@ -71,3 +71,10 @@ Deno.test("a state file with a wrong checksum yields no members", async () => {
   assert.equal(await readFrom("{"), null);
   assert.equal(await readStoredMembers("/nonexistent"), null);
 });
+
+Deno.test("the host names are read from the agent's state file", async () => {
+  const hostNames = { "a:1": "db1" };
+  const durable = { membership: { cluster: "one", epoch: 1, members } };
+  const stored = await readFrom(encodeState({ durable, memory: { hostNames } }));
+  assert.deepEqual(stored?.hostNames, hostNames);
+});

@@ -3,7 +3,7 @@ import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { type FakeNode, guideNodes, statusOf } from "./cluster.ts";
 
 const [db1 = "", db2 = "", db3 = ""] = guideNodes;
-const members = { [db1]: "db1", [db2]: "db2", [db3]: "db3" };
+export const hostNames = { [db1]: "db1", [db2]: "db2", [db3]: "db3" };
 
 type Changes = Partial<Omit<NodeStatus, "mysql">> & {
   readonly mysql?: Partial<NodeStatus["mysql"]>;
@@ -11,7 +11,8 @@ type Changes = Partial<Omit<NodeStatus, "mysql">> & {
 
 function up(id: string, changes: Changes = {}): FakeNode {
   const status = statusOf(id, {
-    names: { cluster: "", host: members[id] ?? "", members },
+    names: { cluster: "", host: hostNames[id] ?? "", members: hostNames },
+    lastSeen: Object.fromEntries(guideNodes.map((id) => [id, "2026-07-31T15:58:30.000Z"])),
     vip: { address: "192.168.0.100", held: id === db3 },
     ...changes,
     mysql: { ...statusOf(id).mysql, ...changes.mysql },
@@ -61,6 +62,17 @@ const stopped: Changes = {
   mysqld: { running: "NOTRUNNING", monitor: "OFF" },
   mysql: { state: "DEAD", option: "", receiverRunning: false, applierRunning: false },
 };
+const damaged: Changes = {
+  suspect: {
+    serverUuid: "",
+    changedAt: 1,
+    settings: [],
+    skipping: false,
+    differs: false,
+    damaged: "shop/orders.ibd (page 6)",
+  },
+  warnings: [{ name: "data_suspect", message: "this server has a damaged InnoDB page" }],
+};
 const held = "the applier was stopped by an operator";
 const unsafe = "WRITES ARE NOT SAFE: semi-sync is OFF and must wait for 1; " +
   'repair it with "xenon raft enablechecksemisync"';
@@ -106,6 +118,18 @@ export const degradedClusters = {
       ...tolerance(unsafe, [{ name: "semi_sync_loose", node: null }]),
     }),
   ),
+  "a lost host": cluster(
+    up(db1),
+    hanging,
+    up(
+      db3,
+      tolerance("2/3 voters healthy; tolerates no further failure", [{
+        name: "silent",
+        node: db2,
+      }]),
+    ),
+  ),
+  "a damaged page": cluster(up(db1, damaged), up(db2), up(db3)),
   "a failover in progress": cluster(up(db1, noLeader), up(db2, noLeader), hanging),
   "no quorum": cluster(up(db1, noLeader), hanging, hanging),
 };

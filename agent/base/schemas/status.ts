@@ -152,9 +152,11 @@ export const nodeStatusSchema = v.object({
   names: v.exactOptional(v.object({
     cluster: name,
     host: name,
-    /** The last known host names of the other members, by id. */
+    /** The last known host names of present and former members, by id. */
     members: v.exactOptional(v.record(v.string(), name)),
   })),
+  /** When each member's agent last responded to this one, by id. It is asked every few seconds. */
+  lastSeen: v.exactOptional(v.record(v.string(), name)),
   /** The virtual IP, and whether this host has it; absent without one. */
   vip: v.exactOptional(v.object({ address: name, held: v.boolean() })),
   clients: v.exactOptional(clientsSchema),

@@ -99,8 +99,10 @@ const memorySchema = v.object({
   temporaryVariables: v.exactOptional(
     v.record(v.string(), v.object({ from: v.string(), to: v.array(v.string()) })),
   ),
-  /** The host names of the members, so that commands can name one that is down. */
+  /** The host names of present and former members, so that commands can name one that is down. */
   hostNames: v.exactOptional(v.record(v.string(), v.string())),
+  /** When each member that has been unreachable for a while last responded. */
+  lastSeen: v.exactOptional(v.record(v.string(), v.string())),
   healthEvents: v.exactOptional(healthRecordSchema),
   suspicion: v.exactOptional(v.nullable(suspicionSchema)),
   unlogged: v.exactOptional(v.nullable(unloggedSchema)),

@@ -16,12 +16,14 @@ import { checkReachable } from "../../shared/checks/logins.ts";
 import { statusOrNull } from "../peer_calls.ts";
 import { checkAcknowledgers, checkUpgrade, ownConflicts } from "../../shared/checks/members.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
+import type { MemberContacts } from "./member_contacts.ts";
 
 export interface MemberProbesOptions
   extends Pick<Context, "protocol" | "clock" | "peers" | "state"> {
   readonly nodeInfo: () => NodeInfo;
   readonly administration: Pick<Administration, "acknowledgers" | "readers">;
   readonly store: Pick<Store, "current" | "remember">;
+  readonly contacts?: MemberContacts;
   /** Receives the statuses of the other members that responded. */
   readonly onStatuses?: (others: readonly NodeStatus[]) => void;
 }
@@ -75,17 +77,11 @@ export class MemberProbes {
       ...checkAcknowledgers(sessions, uuids, { durations: this.#acknowledgers, at }),
     ]);
     await this.#trackReaders(uuids);
-    await this.#rememberNames(membership.members, others);
-  }
-
-  async #rememberNames(members: readonly { id: string }[], nodes: readonly NodeInfo[]) {
-    const { store } = this.#options;
-    const { hostNames: before = {} } = store.current.memory;
-    const hostNames = Object.fromEntries(members.flatMap(({ id }) => {
-      const name = nodes.find((node) => node.id === id)?.config?.hostName ?? before[id];
-      return name === undefined ? [] : [[id, name]];
-    }));
-    if (JSON.stringify(hostNames) !== JSON.stringify(before)) await store.remember({ hostNames });
+    await this.#options.contacts?.record(membership.members.map(({ id }, index) => ({
+      id,
+      responded: nodes[index] !== null,
+      hostName: nodes[index]?.config?.hostName,
+    })));
   }
 
   /** Waits for a second run, because transactions that were just purged may be in transit. */

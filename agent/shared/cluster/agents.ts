@@ -1,6 +1,7 @@
 /** The agents of a cluster as a command or the HTTP API calls them. */
 import type { LeadershipRecord } from "../../base/schemas/history.ts";
 import type { Peers } from "../../base/schemas/calls.ts";
+import type { HostNames } from "../../../lib/member_names.ts";
 
 export interface Cluster extends Peers {
   /** The id ("host:port") of the agent that is asked first. */
@@ -14,6 +15,7 @@ export interface Cluster extends Peers {
 export interface KnownMembers {
   readonly members: readonly string[];
   readonly voters: readonly string[];
+  readonly hostNames?: HostNames;
 }
 
 /** `local` is the id of the agent that is asked first. */

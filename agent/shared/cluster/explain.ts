@@ -8,10 +8,12 @@ import type { Change } from "./changes.ts";
 import type { Advice } from "./advice.ts";
 import { assessMember, assessWithAdvice, rateReplication } from "./assessment.ts";
 import { isUnreachableOnlyFromHere } from "./conditions.ts";
-import { type ClusterView, failureName, type StatusResult } from "./gather.ts";
+import { type ClusterView, failureName, statusesOf, type StatusResult } from "./gather.ts";
 import { statusWithConditions } from "./member_problems.ts";
+import { replacementAdvice } from "./outage_advice.ts";
 import {
   type CandidateOutlook,
+  drawbackOf,
   type Loss,
   nextLeader,
   nextLosses,
@@ -50,7 +52,11 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
     title: "Node status",
     lines: shown.map((node) => ({ node: node.id, message: statusWithConditions(node, gathered) })),
   };
-  const remedies = { title: "What to do", lines: remedyLines(advice, verdict, view?.leader) };
+  const replacements = nodes.flatMap((node) => replacementAdvice(gathered, node));
+  const remedies = {
+    title: "What to do",
+    lines: remedyLines([...advice, ...replacements], verdict, view?.leader),
+  };
   const changed = {
     title: "Last change of primary",
     lines: lastChangeLines(last && view?.upstream ? { ...last, downtime: null } : last),
@@ -76,7 +82,7 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
   const losses = nextLosses(gathered);
   const title = leads ? `Candidates to replace ${view.id}` : "Candidates in an election now";
   const predictions = [
-    { title, lines: outlookLines(next) },
+    { title, lines: outlookLines(next, gathered) },
     { title: "If one more node fails", lines: losses.map((loss) => lossLine(loss, gathered)) },
     {
       title: "Zones",
@@ -117,8 +123,11 @@ function lastChangeLines(last: Change | null): readonly Line[] {
   return [{ node: "", message }, began];
 }
 
-function outlookLines({ winner, chances, votes, needed }: Outlook): readonly Line[] {
-  const lines = chances.map((candidate) => candidateLine(candidate, winner));
+function outlookLines(
+  { winner, chances, votes, needed }: Outlook,
+  gathered: ClusterView,
+): readonly Line[] {
+  const lines = chances.map((candidate) => candidateLine(candidate, winner, gathered));
   if (votes >= needed) return lines;
   const message = `None: an election needs ${plural(needed, "vote")}, with only ${votes} available`;
   return [{ node: "", message }, ...lines];
@@ -127,8 +136,15 @@ function outlookLines({ winner, chances, votes, needed }: Outlook): readonly Lin
 function candidateLine(
   { id, blocker, ...policy }: CandidateOutlook,
   winner: string | null,
+  { nodes }: ClusterView,
 ): Line {
   if (blocker !== null) return { node: id, message: `not eligible: ${blocker.message}` };
+  const status = statusesOf(nodes).find((status) => status.id === id);
+  const drawback = status && drawbackOf(status);
+  if (drawback) {
+    const rank = id === winner ? "would be promoted, although" : "only a last resort, because";
+    return { node: id, message: `${rank} ${drawback}` };
+  }
   if (winner === null) return { node: id, message: "eligible, given enough votes" };
   const rank = id === winner ? "would be promoted" : "also eligible";
   return { node: id, message: `${rank}${describePolicy(policy)}` };
@@ -172,7 +188,9 @@ export function explainNode(gathered: ClusterView, node: StatusResult): Explaine
   const losses = gathered.view === null ? [] : nextLosses(gathered);
   const own = losses.filter((loss) => loss.node === node.id);
   const whole = assessCluster(gathered);
-  const remedies = advice.length === 0 ? [{ node: "", message: "Nothing: it is healthy" }] : advice;
+  const remedies = advice.length === 0
+    ? [{ node: "", message: "Nothing: it is healthy" }]
+    : [...advice, ...replacementAdvice(gathered, node)];
   return {
     verdict,
     sections: [
@@ -182,7 +200,7 @@ export function explainNode(gathered: ClusterView, node: StatusResult): Explaine
         lines: own.map((loss) => ({ ...lossLine(loss, gathered), node: "" })),
       },
       { title: "Cluster", lines: [{ node: "", message: whole.message }] },
-      { title: "What to do", lines: remedies.map(({ message }) => ({ node: "", message })) },
+      { title: "What to do", lines: remedies.map((line) => ({ ...line, node: "" })) },
     ],
     value: toReleased({ verdict, cluster: whole, advice, nodes: [nodeJson(node)], losses: own }),
   };

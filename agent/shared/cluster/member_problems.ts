@@ -15,6 +15,7 @@ import {
   unhealthy,
 } from "./conditions.ts";
 import { type ClusterView, failureName, type Gathered, type StatusResult } from "./gather.ts";
+import { lastSeenNotes } from "./names.ts";
 import { nextLeader } from "./prediction.ts";
 import { isRebuild, precondition } from "./premature.ts";
 import { oneLine, statusMessage } from "./text.ts";
@@ -209,7 +210,7 @@ function whenPossible(problem: Problem, status: NodeStatus, cluster: Gathered): 
 /** A node's status message knows nothing of the other members, so its advice may have to wait. */
 export function statusWithConditions(node: StatusResult, cluster: ClusterView): string {
   const deferred = problemsOf(node, cluster).flatMap((problem) => problem.deferred?.when ?? []);
-  return [statusMessage(node), ...new Set(deferred)].join("; ");
+  return [statusMessage(node), ...lastSeenNotes(node, cluster), ...new Set(deferred)].join("; ");
 }
 
 type Symptom = Problem & Required<Pick<Problem, "state">>;

@@ -1,5 +1,6 @@
-/** The commands that end an outage of writes, with the cheapest first. */
+/** The commands that end an outage of writes, with the cheapest first, or replace a lost host. */
 import { count, parse } from "../../../mysql/gtid.ts";
+import { isUnreachable } from "../../base/schemas/calls.ts";
 import { gtidPositions } from "../../base/schemas/positions.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Advice, remedy } from "./advice.ts";
@@ -8,13 +9,16 @@ import {
   cannotWriteState,
   canStand,
   commitsWait,
+  hasServingPrimary,
   isCrashing,
   isStoppedByJob,
+  isUnreachableOnlyFromHere,
+  lacksServers,
   leaderReaches,
   mayAcceptWrites,
   votingPosition,
 } from "./conditions.ts";
-import { type ClusterView, type Gathered, statusesOf } from "./gather.ts";
+import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
 import { nextLeader } from "./prediction.ts";
 import { listed } from "./text.ts";
 import type { Verdict } from "./verdict.ts";
@@ -164,8 +168,23 @@ function lastResorts(cluster: Gathered, target: NodeStatus, name: string): reado
       node,
       name: "host_replacement",
       message: "if its host is permanently lost, replace it once writes are back, which copies " +
-        `all data: run "xenon invite HOST" on a member, and "xenon join --replace ${node}" on ` +
+        `all data: run "xenon invite HOST" on a member, and "${joinCommand(target, node)}" on ` +
         "the new host (without --replace once it is evicted)",
     })),
   ];
+}
+
+/** For a member that is down. Empty during an outage, in which `join` would be refused. */
+export function replacementAdvice(cluster: ClusterView, node: StatusResult): readonly Advice[] {
+  if ("ok" in node || !isUnreachable(node.failed)) return [];
+  if (isUnreachableOnlyFromHere(cluster, node)) return [];
+  if (!hasServingPrimary(cluster) || lacksServers(cluster) || commitsWait(cluster.view)) return [];
+  const what = 'if its host is permanently lost, run "xenon invite HOST" on a member, ' +
+    "and then on the new host";
+  const fix = joinCommand(cluster.view, node.id);
+  return [{ node: node.id, name: "host_replacement", ...remedy(what, fix) }];
+}
+
+function joinCommand({ witness }: NodeStatus, lost: string): string {
+  return `xenon join --replace ${lost}${lost === witness ? " --witness" : ""}`;
 }

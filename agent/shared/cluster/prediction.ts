@@ -177,6 +177,16 @@ function preferenceOf(node: StatusResult): Preference {
   };
 }
 
+/** Why an election prefers other members to this eligible one; null if it does not. */
+export function drawbackOf(status: NodeStatus): string | null {
+  const { suspect, clients } = status;
+  if (suspect?.damaged !== undefined) return "it has a damaged InnoDB page";
+  if (isCrashing(status)) return "its MySQL keeps crashing";
+  if (suspect) return "its data is suspect";
+  if (clients?.reachable === false) return "clients could not reach it at the virtual IP";
+  return hasWarning(status, "load_balancer_missing") ? "a load balancer does not check it" : null;
+}
+
 export interface Loss {
   readonly node: string;
   /** The keys and these values appear in JSON output and must not change. */

@@ -48,6 +48,7 @@ const openKeys = [
     "readOnlyPrimary",
     "acknowledges",
     "election",
+    "lastSeen",
   ] as const,
   // Their messages are built from numbers and node ids only.
   ...["tolerance", "downtime", "cooldown"] as const,

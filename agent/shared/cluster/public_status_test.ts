@@ -26,6 +26,7 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     names: { cluster: text, host: text },
     vip: { address: text, held: true },
     clients: { reachable: true, balancers: [{ address: text, intervalMs: 1_000 }] },
+    lastSeen: {},
     features: [],
     readOnly: { reason: text },
     readOnlyPrimary: true,

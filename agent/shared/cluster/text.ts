@@ -10,6 +10,8 @@ export interface Line {
   /** The node or time that the line is about; empty for the whole cluster. */
   readonly node: string;
   readonly message: string;
+  /** A command in the message, which must stay on one line. */
+  readonly fix?: string;
 }
 
 export interface Section {

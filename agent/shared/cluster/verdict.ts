@@ -87,19 +87,18 @@ interface Writes {
   readonly warning?: string;
 }
 
-/** `nameOf` gives the name by which the reader knows a member. */
-export function assessWrites(gathered: ClusterView, nameOf = (id: string) => id): Writes {
+export function assessWrites(gathered: ClusterView): Writes {
   const { view } = gathered;
   if (view === null) {
     const summary = "No agent is reachable, so the state of the primary is unknown";
     return { name: "nobody_answers", summary, outlook: `Check ${listed(gathered.voters, "and")}` };
   }
-  const node = nameOf(view.id);
+  const node = view.id;
   if (view.cluster === null) {
     const summary = `${node} is in no cluster: its agent only observes, and there is no failover`;
     return { name: "no_cluster", summary };
   }
-  if (view.role !== "LEADER") return withoutLeader(gathered, nameOf);
+  if (view.role !== "LEADER") return withoutLeader(gathered);
   if (hasLostQuorum(view)) {
     const summary = `No quorum: the primary ${node} cannot reach enough voters, ` +
       "and is fenced within seconds unless they return";
@@ -189,23 +188,23 @@ function describeReadOnly({ readOnly, pause, upstream }: NodeStatus, node: strin
 }
 
 /** Distinguishes a lost quorum from an election in progress, which no single node can do. */
-function withoutLeader(gathered: Gathered, nameOf: (id: string) => string): Writes {
+function withoutLeader(gathered: Gathered): Writes {
   const { nodes, view: { voters, quorum } } = gathered;
   // Followers forget a leader whose heartbeats stop, so this one may be unreachable only from here.
   const followed = nodes.filter((node) => "failed" in node).find(({ id }) =>
     statusesOf(nodes).some(({ leader }) => leader === id)
   );
   if (followed !== undefined) {
-    const summary = `Other members report ${nameOf(followed.id)} as the primary, ` +
+    const summary = `Other members report ${followed.id} as the primary, ` +
       "but it is unreachable from here, so it may or may not be writable";
     return { name: "leader_silent", summary, outlook: "Check its agent and the network" };
   }
   const missing = nodes.filter((node) => "failed" in node && voters.includes(node.id))
-    .map(({ id }) => nameOf(id));
+    .map(({ id }) => id);
   const reachable = voters.length - missing.length;
   const count = `${reachable}/${voters.length} voters reachable`;
   if (reachable >= quorum.q) {
-    const outlook = `${count}; ${expectedElection(gathered, nameOf)}`;
+    const outlook = `${count}; ${expectedElection(gathered)}`;
     return { name: "leader_missing", summary: "No primary: writes are down", outlook };
   }
   const which = someOf(missing, quorum.q - reachable);
@@ -231,17 +230,17 @@ function writesWithoutQuorum({ nodes, view: { voters, quorum } }: Gathered): str
   return hidden.length >= quorum.q ? "writes are down as seen from here" : "writes are down";
 }
 
-function expectedElection(gathered: Gathered, nameOf: (id: string) => string): string {
+function expectedElection(gathered: Gathered): string {
   const { winner, chances, votes, needed, interim, uncertain, fetching } = nextLeader(gathered);
   if (winner !== null) {
     const fencing = statusesOf(gathered.nodes)
       .filter(({ election }) => election?.votes && election.fencing).map(({ id }) => id);
     if (fencing.includes(winner) || votes - fencing.length < needed) {
-      const servers = listed(fencing.map(nameOf), "and");
-      return `${nameOf(winner)} can be promoted once MySQL on ${servers} has been made read-only`;
+      const servers = listed(fencing, "and");
+      return `${winner} can be promoted once MySQL on ${servers} has been made read-only`;
     }
     const once = interim ? `, once it has received the transactions that only ${interim} has` : "";
-    return `${nameOf(winner)} should be promoted within seconds${once}`;
+    return `${winner} should be promoted within seconds${once}`;
   }
   if (uncertain.length > 0) {
     const absent = gathered.nodes.filter((node) =>
@@ -249,7 +248,7 @@ function expectedElection(gathered: Gathered, nameOf: (id: string) => string): s
     ).map(({ id }) => id);
     const incomplete = listed(uncertain, "and");
     return `none of them provably has every acknowledged write, because ${incomplete} ` +
-      `may have lost some. The election also needs ${listed(absent.map(nameOf), "and")}`;
+      `may have lost some. The election also needs ${listed(absent, "and")}`;
   }
   if (votes >= needed && fetching !== undefined) {
     return `${fetching} can be promoted once it has fetched the last writes from another member's logs`;

@@ -1,0 +1,59 @@
+/** The commands call each member by one name, and keep addresses in commands and in JSON. */
+import assert from "node:assert/strict";
+import { gatherCluster } from "../agent/shared/cluster/gather.ts";
+import { memberNamesOf } from "../agent/shared/cluster/names.ts";
+import { createFakeCluster, type FakeNode, guideNodes } from "../tests/fakes/cluster.ts";
+import { contextOf, runLine } from "../tests/fakes/commands.ts";
+import { degradedClusters, hostNames } from "../tests/fakes/degraded.ts";
+import { checkCluster } from "./doctor/cluster.ts";
+import { shownFindings } from "./doctor/show.ts";
+import { TopView } from "./top.ts";
+
+type Nodes = Readonly<Record<string, FakeNode>>;
+
+const stored = { members: guideNodes, voters: guideNodes, hostNames };
+
+async function printed(line: string, nodes: Nodes): Promise<string> {
+  const cluster = createFakeCluster(nodes);
+  const context = contextOf({ ...cluster, members: () => Promise.resolve(stored) }, {
+    columns: 80,
+  });
+  const { result } = await cluster.finish(runLine(line, context));
+  return result.stdout + result.stderr;
+}
+
+/** The member list of the status has both. */
+function assertNamed(text: string): void {
+  assert.doesNotMatch(text.replace(/(--to|--replace|^. [A-Z]+ +db\d)\s+\S+/gm, ""), /:8801/);
+}
+
+for (const [title, nodes] of Object.entries(degradedClusters)) {
+  Deno.test(`members have their names: ${title}`, async () => {
+    for (const line of ["status", "why", "why db1", "why db2", "history"]) {
+      assertNamed(await printed(line, nodes));
+    }
+    const cluster = createFakeCluster(nodes);
+    const { result: gathered } = await cluster.finish(gatherCluster(cluster, 1_500));
+    assertNamed(new TopView().page(gathered, { last: null, date: new Date(0), columns: 80 }));
+    const local = { ...contextOf(cluster), diagnostics: null };
+    const { result } = await cluster.finish(checkCluster(cluster, local));
+    const findings = [...result.unreachable, ...result.findings];
+    const doctor = shownFindings({ ...result, findings, all: true, columns: null, next: [] });
+    assertNamed(doctor.text ?? "");
+    assert.doesNotMatch(JSON.stringify([doctor.value, doctor.table]), /\bdb\d/);
+
+    const json = await printed("why -o json", nodes);
+    assert.doesNotMatch(json + await printed("why -o tsv", nodes), /\bdb\d/);
+    const why = await printed("why", nodes);
+    for (const { fix = "" } of JSON.parse(json).advice) {
+      assert.equal(memberNamesOf(gathered).inText(fix), fix);
+      assert.ok(why.includes(fix), why);
+    }
+  });
+}
+
+Deno.test("the names come from this host's files if no agent responds", async () => {
+  const nodes = Object.fromEntries(guideNodes.map((id) => [id, { kind: "hanging" } as const]));
+  assertNamed(await printed("why", nodes));
+  assert.match(await printed("why db2", nodes), /^db2 is unreachable/);
+});
