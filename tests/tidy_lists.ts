@@ -16,8 +16,8 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   exports: ["agent", "mysql"],
   lab: ["agent", "raft", "backup", "mysql", "lib"],
   cmd: ["lab", "agent", "raft", "backup", "mysql", "lib"],
-  // The dashboard runs in a browser and imports only types.
-  ui: [],
+  // The dashboard runs in a browser and imports only types from the other directories.
+  ui: ["lib"],
   bench: ["cmd", "lab", "agent", "raft", "backup", "mysql", "lib"],
 };
 

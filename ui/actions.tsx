@@ -3,8 +3,8 @@ import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import type { ActionResult } from "../agent/shared/api/schemas.ts";
 import { errorText, LoginContext, request, ResponseError } from "./api.ts";
-import { capitalize } from "./format.ts";
 import { Problem, State } from "./widgets.tsx";
+import { sentence } from "./names.ts";
 
 export interface Action {
   readonly title: string;
@@ -166,7 +166,7 @@ function Report(
   return (
     <div class="stack tight">
       {ok ? <State tone="ok">{passed}</State> : <Problem>{failed}</Problem>}
-      {messages.map((message) => <p key={message}>{capitalize(message)}</p>)}
+      {messages.map((message) => <p key={message}>{sentence(message)}</p>)}
     </div>
   );
 }

@@ -13,7 +13,7 @@ import { openMember } from "./session.ts";
 import { bannerOf } from "./summary.ts";
 import { ThemeSelect } from "./theme.tsx";
 import { Banner } from "./widgets.tsx";
-import { clusterName, memberName } from "./names.ts";
+import { clusterName, memberName, withNames } from "./names.ts";
 
 const tabs = { "": "Overview", history: "History", backups: "Backups" };
 
@@ -85,7 +85,7 @@ function StateBanner({ live: { cluster, state, receivedAt } }: { readonly live: 
   return (
     <Banner tone={tone}>
       <h1 aria-live="polite">{title}</h1>
-      {lines.map((line) => <p key={line}>{line}</p>)}
+      {lines.map((line) => <p key={line}>{withNames(line)}</p>)}
     </Banner>
   );
 }

@@ -2,9 +2,9 @@
 import type { ClusterDocument, History, Samples } from "../agent/shared/api/schemas.ts";
 import { useResource } from "./api.ts";
 import { Chart } from "./chart.tsx";
-import { capitalize, dateTime, duration } from "./format.ts";
+import { dateTime, duration } from "./format.ts";
 import { Card, Gtids, Loaded, Pairs, State } from "./widgets.tsx";
-import { memberName } from "./names.ts";
+import { memberName, sentence } from "./names.ts";
 
 type Change = History["changes"][number];
 
@@ -45,7 +45,9 @@ export function HistoryPage({ cluster }: { readonly cluster: ClusterDocument }) 
           {({ changes, unreachable }) => (
             <>
               {unreachable.length > 0 && (
-                <p class="muted">Without the records of {unreachable.join(", ")}.</p>
+                <p class="muted">
+                  Without the records of {unreachable.map(memberName).join(", ")}.
+                </p>
               )}
               {changes.length === 0 && <p class="muted">None.</p>}
               <ol class="divided">
@@ -86,7 +88,7 @@ export function RecentFailover({ cluster }: { readonly cluster: ClusterDocument 
         <a href="#/history">Show the timeline</a>
       </p>
       <p>
-        {capitalize(last.cause.message)}.
+        {sentence(last.cause.message)}.
         {downtime !== null && ` Write downtime: ${downtime}.`}
         {recent.length > 1 && ` There were ${recent.length} failovers in the last 24 hours.`}
       </p>
@@ -123,9 +125,9 @@ function ChangeDetails({ change, open }: { readonly change: Change; readonly ope
       <div class="stack">
         <Pairs
           of={{
-            Cause: capitalize(cause.message),
+            Cause: sentence(cause.message),
             [`Votes in term ${change.term}`]:
-              votes.map(({ node, granted }) => `${node} (${granted})`)
+              votes.map(({ node, granted }) => `${memberName(node)} (${granted})`)
                 .join(", ") || "Not recorded",
             "Rewound transactions": <Gtids set={rewound} />,
           }}
@@ -148,7 +150,7 @@ function Steps({ steps }: Pick<Change, "steps">) {
               style={{ left: percent(ms), width: percent((steps[index + 1]?.ms ?? ms) - ms) }}
             />
           </div>
-          <span>{capitalize(message)}</span>
+          <span>{sentence(message)}</span>
         </li>
       ))}
     </ol>

@@ -2,7 +2,7 @@
 import type { Job } from "../agent/shared/api/schemas.ts";
 import { bytes, capitalize, dateTime, duration } from "./format.ts";
 import { Card, State } from "./widgets.tsx";
-import { memberName } from "./names.ts";
+import { memberName, withNames } from "./names.ts";
 
 const tones = { running: "neutral", done: "ok", failed: "bad", canceled: "warn" } as const;
 
@@ -20,7 +20,7 @@ export function Jobs({ title, jobs }: { readonly title: string; readonly jobs: r
               <State tone={tones[job.state]}>{job.state}</State>
               <span class="note muted">Job {job.number}, started {dateTime(job.startedAt)}</span>
             </p>
-            <p>{job.sentence}</p>
+            <p>{withNames(job.sentence)}</p>
             {job.state === "running" && <Progress job={job} />}
           </li>
         ))}

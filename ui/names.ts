@@ -1,25 +1,34 @@
 /** The names by which people know the cluster and its members. */
 import type { ClusterDocument } from "../agent/shared/api/schemas.ts";
+import { type HostNames, hostNamesIn, MemberNames } from "../lib/member_names.ts";
+import { capitalize } from "./format.ts";
 
-/** Kept so that a member still has its name while it is unreachable. */
-const hostNames = new Map<string, string>();
+let hosts: HostNames = {};
+let names = new MemberNames();
 
 export function rememberHostNames({ members }: ClusterDocument): void {
-  for (const { id, status } of members) {
-    if (status?.names) hostNames.set(id, status.names.host);
-  }
+  hosts = hostNamesIn(members.flatMap(({ status }) => status ?? []), hosts);
+  names = new MemberNames(members.map(({ id }) => id), hosts);
 }
 
-/** Null if it is unknown, or if the member's address already shows it. */
-export function hostName(id: string): string | null {
-  const host = hostNames.get(id);
-  return !host || id.startsWith(`${host}:`) || id.startsWith(`${host}.`) ? null : host;
-}
-
-/** "db1 (10.0.0.1:8801)". */
+/** As in `xenon status`: "db1", or else the address. */
 export function memberName(id: string): string {
-  const host = hostName(id);
-  return host === null ? id : `${host} (${id})`;
+  return names.of(id);
+}
+
+/** Null if the member is known by its address. */
+export function hostName(id: string): string | null {
+  return memberName(id) === id ? null : memberName(id);
+}
+
+/** An agent's message with the members' names in place of their addresses. */
+export function withNames(message: string): string {
+  return names.inText(message);
+}
+
+/** The same as the start of a sentence. A name keeps its case. */
+export function sentence(message: string): string {
+  return withNames(capitalize(message));
 }
 
 /** The configured name, or else the start of the cluster's ID. */

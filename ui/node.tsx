@@ -2,13 +2,13 @@
 import type { ClusterDocument, NodeDetails } from "../agent/shared/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
-import { capitalize, duration } from "./format.ts";
+import { duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { rebuild, switchover } from "./operations.ts";
 import { Warnings } from "./overview.tsx";
 import { describeLink, describeMember, type Member } from "./summary.ts";
 import { Card, Command, Gtids, Loaded, Pairs, Problem, State } from "./widgets.tsx";
-import { memberName } from "./names.ts";
+import { memberName, sentence, withNames } from "./names.ts";
 
 const refreshMs = 3_000;
 
@@ -21,7 +21,9 @@ export function NodePage(
     cluster.term,
   );
   const member = cluster.members.find((member) => member.id === id);
-  if (member === undefined) return <Problem>{id} is not a member of this cluster.</Problem>;
+  if (member === undefined) {
+    return <Problem>{memberName(id)} is not a member of this cluster.</Problem>;
+  }
   const jobs = cluster.jobs.filter(({ node }) => node === id);
   return (
     <>
@@ -32,7 +34,7 @@ export function NodePage(
         {({ answered, gtids, errant, settings, log, errors }) =>
           answered && (
             <>
-              {errors.map((error) => <Problem key={error}>Cannot read {error}</Problem>)}
+              {errors.map((error) => <Problem key={error}>Cannot read {withNames(error)}</Problem>)}
               {gtids !== null && <GtidSets gtids={gtids} />}
 
               {errant !== null && <Errant errant={errant} />}
@@ -67,7 +69,8 @@ function Status(
         of={{
           [role]: <State tone={tone}>{state}</State>,
           ...(isReplica && { Replication: <State tone={link.tone}>{link.text}</State> }),
-          Status: capitalize(status?.sentence ?? error ?? ""),
+          Address: id,
+          Status: sentence(status?.sentence ?? error ?? ""),
           ...(status?.mysql.lastError &&
             { "Last MySQL error": <pre>{status.mysql.lastError}</pre> }),
           ...(status && {

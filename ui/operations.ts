@@ -53,7 +53,7 @@ export function rebuild(cluster: ClusterDocument, node: string): Action {
     title: "Rebuild",
     description: `Replaces all data on ${memberName(node)} with a copy from a donor.`,
     path: "/rebuild",
-    confirm: `Rebuild ${node}`,
+    confirm: `Rebuild ${memberName(node)}`,
     fields: [{
       name: "from",
       label: "Donor",

@@ -1,12 +1,12 @@
 /** The first page: key figures, the topology, and what needs attention, which can be a long list. */
 import type { ClusterDocument, Warning } from "../agent/shared/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
-import { capitalize, dateTime, duration } from "./format.ts";
+import { dateTime, duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { pause, resume, switchover } from "./operations.ts";
 import { Topology } from "./topology.tsx";
 import { Card, Command, Fact, NodeName, State } from "./widgets.tsx";
-import { hostName, memberName } from "./names.ts";
+import { hostName, memberName, sentence, withNames } from "./names.ts";
 import { RecentFailover } from "./history.tsx";
 
 export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument }) {
@@ -31,7 +31,7 @@ export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument })
 }
 
 function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
-  const { primary, term, tolerance, predictedDowntime } = cluster;
+  const { primary, term, tolerance } = cluster;
   const failures = tolerance?.failures ?? 0;
   return (
     <dl class="facts">
@@ -45,12 +45,9 @@ function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
         value={tolerance === null ? "Unknown" : toleratedFailures(failures)}
         note="For a failover without data loss"
       />
-      <Fact
-        label="Predicted downtime"
-        value={predictedDowntime === null ? "Unknown" : duration(predictedDowntime.ms)}
-        note="If the primary's host fails now"
-      />
+      <PredictedDowntime cluster={cluster} />
       <AutomaticFailover cluster={cluster} />
+      <LastBackup cluster={cluster} />
       <Verification last={cluster.verification} />
     </dl>
   );
@@ -59,6 +56,45 @@ function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
 function toleratedFailures(count: number) {
   if (count === 0) return <State tone="warn">None left</State>;
   return `${count} ${count === 1 ? "failure" : "failures"}`;
+}
+
+function PredictedDowntime({ cluster }: { readonly cluster: ClusterDocument }) {
+  const { predictedDowntime, outageIfPrimaryFails, verdict } = cluster;
+  const label = "Predicted downtime";
+  const note = "If the primary's host fails now";
+  if (verdict.name === "leader_missing" || verdict.name === "leader_opening") {
+    const value = <State tone="bad">Down now</State>;
+    return <Fact label={label} value={value} note="No member accepts writes" />;
+  }
+  if (outageIfPrimaryFails) {
+    const value = <State tone="warn">Outage</State>;
+    return <Fact label={label} value={value} note={`${note}, no failover restores writes`} />;
+  }
+  const value = predictedDowntime === null ? "Unknown" : duration(predictedDowntime.ms);
+  return <Fact label={label} value={value} note={note} />;
+}
+
+function LastBackup({ cluster }: { readonly cluster: ClusterDocument }) {
+  const label = "Last backup";
+  const warning = (state: string, note: string) => (
+    <Fact label={label} value={<State tone="warn">{state}</State>} note={note} />
+  );
+  if (!cluster.members.some(({ status }) => status?.repository)) {
+    return <Fact label={label} value="No repository" note="Run xenon backup setup" />;
+  }
+  const repository = cluster.members.find(({ id }) => id === cluster.primary)?.status?.repository;
+  if (repository === undefined || repository.unknown) {
+    return <Fact label={label} value="Unknown" note="Run xenon backup list" />;
+  }
+  const { at, lastBackupAt, lagSeconds, lastDrill } = repository;
+  if (lastBackupAt === null) return warning("None", "Nothing can be restored yet");
+  const age = `${duration(Math.max(0, at - lastBackupAt))} ago`;
+  if (lastDrill?.ok === false) return warning(age, "The last restore drill failed");
+  if (cluster.warnings.some(({ name }) => name === "backup_overdue")) {
+    return warning(age, "A backup is overdue");
+  }
+  const lag = lagSeconds === null ? "unknown" : duration(lagSeconds * 1_000);
+  return <Fact label={label} value={age} note={`Archive lag: ${lag}`} />;
 }
 
 function AutomaticFailover({ cluster }: { readonly cluster: ClusterDocument }) {
@@ -103,7 +139,7 @@ function Verification({ last }: { readonly last: ClusterDocument["verification"]
   const label = "Last verification";
   if (!last) return <Fact label={label} value="None" note="Run xenon cluster verify" />;
   const [tone, text] = results[last.result];
-  const note = `${dateTime(last.endedAt)}: ${last.message}`;
+  const note = `${dateTime(last.endedAt)}: ${withNames(last.message)}`;
   return <Fact label={label} value={<State tone={tone}>{text}</State>} note={note} />;
 }
 
@@ -115,7 +151,7 @@ export function Warnings({ warnings }: { readonly warnings: readonly Warning[] }
         {warnings.map(({ node, name, message, fix }) => (
           <li key={`${node} ${name} ${message}`} class="stack tight">
             <State tone="warn">{memberName(node)}</State>
-            <p>{capitalize(fix === null ? message : message.replace(`: ${fix}`, ":"))}</p>
+            <p>{sentence(fix === null ? message : message.replace(`: ${fix}`, ":"))}</p>
             {fix !== null && <Command text={fix} />}
           </li>
         ))}

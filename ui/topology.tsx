@@ -2,7 +2,7 @@
 import type { ClusterDocument } from "../agent/shared/api/schemas.ts";
 import { describeLink, describeMember, type Link, type Member } from "./summary.ts";
 import { NodeName, State } from "./widgets.tsx";
-import { hostName, unnamedCluster } from "./names.ts";
+import { hostName, memberName, unnamedCluster } from "./names.ts";
 import { dateTime } from "./format.ts";
 
 export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
@@ -20,7 +20,7 @@ export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
             Virtual IP <strong>{vip.address}</strong>
             {vip.holder === null
               ? " is not assigned"
-              : vip.holder !== cluster.primary && ` is on ${vip.holder}`}
+              : vip.holder !== cluster.primary && ` is on ${memberName(vip.holder)}`}
           </p>
           <div class="trunk" />
         </>
@@ -50,7 +50,7 @@ export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
               <span class="name">{host}</span>
               <span class="note muted">
                 Account {user}
-                {source !== cluster.primary && `, reads from ${source}`}
+                {source !== cluster.primary && `, reads from ${memberName(source)}`}
               </span>
             </div>
           </li>
@@ -109,7 +109,11 @@ function MemberCard(
 ) {
   const { id, status } = member;
   const { role, state, tone } = describeMember(cluster, member);
+  const seenAt = cluster.members.flatMap((other) => other.status?.lastSeen?.[id] ?? []).sort().at(
+    -1,
+  );
   const notes = [
+    status === null && seenAt && `Last seen ${dateTime(seenAt)}`,
     status?.mysql.version && `MySQL ${status.mysql.version}`,
     status?.zone && `zone ${status.zone}`,
   ];

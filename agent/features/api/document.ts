@@ -11,6 +11,8 @@ import {
   rateUpstream,
 } from "../../shared/cluster/assessment.ts";
 import { encodeKeys } from "../../base/schemas/released_keys.ts";
+import { isUnreachableOnlyFromHere } from "../../shared/cluster/conditions.ts";
+import { nextLosses } from "../../shared/cluster/prediction.ts";
 
 export function clusterDocument(
   gathered: ClusterView,
@@ -40,6 +42,7 @@ export function clusterDocument(
     predictedDowntime: leader?.downtime
       ? { ms: leader.downtime.ms, message: leader.downtime.message }
       : null,
+    ...dependsOnPrimary(gathered) && { outageIfPrimaryFails: true },
     pause: pause && { until: pause.until, reason: pause.reason },
     readOnly: view?.readOnly ?? null,
     ...view?.upstream &&
@@ -55,6 +58,14 @@ export function clusterDocument(
     warnings: advice.map(warningOf),
     jobs,
   };
+}
+
+/** Whether no failover would restore writes. False if that is unknown from here. */
+function dependsOnPrimary(gathered: ClusterView): boolean {
+  if (gathered.view === null) return false;
+  if (gathered.nodes.some((node) => isUnreachableOnlyFromHere(gathered, node))) return false;
+  const loss = nextLosses(gathered).find(({ node }) => node === gathered.view.id);
+  return loss !== undefined && loss.then !== "another_leads";
 }
 
 export function memberDocument(node: StatusResult): ClusterDocument["members"][number] {

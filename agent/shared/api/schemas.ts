@@ -72,6 +72,12 @@ export const clusterSchema = v.object({
     "If the primary's host failed now",
     v.nullable(v.object({ ms: v.number(), message: text })),
   ),
+  outageIfPrimaryFails: v.exactOptional(
+    about(
+      "Present if no failover would restore writes, whatever the predicted downtime",
+      v.boolean(),
+    ),
+  ),
   readOnly: v.exactOptional(
     v.nullable(v.object({ reason: text, replacedBy: v.exactOptional(text) })),
   ),

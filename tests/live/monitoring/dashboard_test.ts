@@ -136,7 +136,8 @@ async function pause({ page }: Scene) {
 async function states({ page, home }: Scene) {
   await xenon(home, "config", "set", "server.cluster-name", "orders", "--cluster", "--yes");
   await page.getByRole("banner").getByText("orders").waitFor();
-  await page.locator(".node.primary").getByText(Deno.hostname(), { exact: true }).waitFor();
+  // The members share this host, so its name identifies none of them.
+  assert.equal(await page.locator(".node").getByText(Deno.hostname(), { exact: true }).count(), 0);
   await assertAccessible(page, "healthy");
   await xenon(home, "cluster", "read-only", "--reason", "cutover");
   await heading(page, /^Read-only$/);
@@ -156,6 +157,7 @@ async function backup({ page }: Scene) {
   await page.locator(".range .mark").nth(1).waitFor();
   await assertAccessible(page, "backups");
   await tab(page, "Overview");
+  await page.locator(".facts .card", { hasText: "Last backup" }).getByText(/ ago$/).waitFor();
 }
 
 async function switchover({ cluster, page, home }: Scene) {
