@@ -3,10 +3,11 @@ import type { ClusterDocument, Job } from "../agent/shared/api/schemas.ts";
 import type { Overview, RepositoryStatus } from "../agent/base/schemas/backup.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
-import { bytes, capitalize, dateTime, duration } from "./format.ts";
+import { bytes, dateTime, duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { backup } from "./operations.ts";
 import { Card, Fact, Loaded, Problem, State } from "./widgets.tsx";
+import { memberName, sentence } from "./names.ts";
 
 const refreshMs = 5_000;
 const recentJobs = 10;
@@ -66,7 +67,7 @@ function Repository(
         <Fact
           label="Last full backup"
           value={last === undefined ? <State tone="warn">{none}</State> : ago(last.takenAt)}
-          note={last && `${bytes(last.storedBytes)} stored, from ${last.source}`}
+          note={last && `${bytes(last.storedBytes)} stored, from ${memberName(last.source)}`}
         />
         <Fact
           label="Next full backup"
@@ -90,7 +91,7 @@ function Repository(
         />
       </dl>
       <Card title="Recoverable range" aside={<ActionButton action={backup} />}>
-        {problems.map((problem) => <Problem key={problem}>{capitalize(problem)}</Problem>)}
+        {problems.map((problem) => <Problem key={problem}>{sentence(problem)}</Problem>)}
         {overview?.ranges.length ? <RangeBar overview={overview} now={now} /> : (
           <State tone="warn">
             {overview
