@@ -58,9 +58,14 @@ export function wrap(text: string, columns: number, indent = ""): readonly strin
   return fill(wordsOf(text), columns, indent);
 }
 
-/** `command` is never broken across lines, so that it can be copied. */
-export function wordsOf(text: string, command = ""): readonly string[] {
-  const whole = command === "" ? "" : `\\S*${RegExp.escape(command)}\\S*|`;
+/** `commands` are never broken across lines, so that they can be copied. */
+export function wordsOf(
+  text: string,
+  ...commands: readonly (string | undefined)[]
+): readonly string[] {
+  const whole = commands.map((command) => command ? `\\S*${RegExp.escape(command)}\\S*|` : "").join(
+    "",
+  );
   return text.match(new RegExp(`${whole}\\S+`, "g")) ?? [];
 }
 
@@ -108,7 +113,8 @@ function renderLine(
 ): readonly string[] {
   const start = node === "" ? indent : `${indent}${node.padEnd(width)}${indent}`;
   if (columns === null) return [start + message];
-  return fill(wordsOf(message, fix), columns, " ".repeat(displayWidth(start))).map((line, at) => {
+  const words = wordsOf(message, ...message.match(/"xenon [^"]+"/g) ?? [], fix);
+  return fill(words, columns, " ".repeat(displayWidth(start))).map((line, at) => {
     if (at === 0) return start + line.trimStart();
     // A long command may fit with less indentation.
     return displayWidth(line) > columns ? indent + indent + line.trimStart() : line;
