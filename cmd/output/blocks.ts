@@ -4,6 +4,7 @@ import { displayWidth, type Table, type Tint } from "./table.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
 
 const indent = "  ";
+const wordOrQuotedCommand = /"xenon [^"]+"\S*|\S+/;
 
 /**
  * The first cell is the row's heading and empty cells are omitted. Two columns are shown as name
@@ -58,15 +59,10 @@ export function wrap(text: string, columns: number, indent = ""): readonly strin
   return fill(wordsOf(text), columns, indent);
 }
 
-/** `commands` are never broken across lines, so that they can be copied. */
-export function wordsOf(
-  text: string,
-  ...commands: readonly (string | undefined)[]
-): readonly string[] {
-  const whole = commands.map((command) => command ? `\\S*${RegExp.escape(command)}\\S*|` : "").join(
-    "",
-  );
-  return text.match(new RegExp(`${whole}\\S+`, "g")) ?? [];
+/** `command` is never broken across lines, so that it can be copied. */
+export function wordsOf(text: string, command = "", word = /\S+/): readonly string[] {
+  const whole = command === "" ? "" : `\\S*${RegExp.escape(command)}\\S*|`;
+  return text.match(new RegExp(whole + word.source, "g")) ?? [];
 }
 
 /** Puts as many words on each line as fit. */
@@ -113,7 +109,7 @@ function renderLine(
 ): readonly string[] {
   const start = node === "" ? indent : `${indent}${node.padEnd(width)}${indent}`;
   if (columns === null) return [start + message];
-  const words = wordsOf(message, ...message.match(/"xenon [^"]+"/g) ?? [], fix);
+  const words = wordsOf(message, fix, wordOrQuotedCommand);
   return fill(words, columns, " ".repeat(displayWidth(start))).map((line, at) => {
     if (at === 0) return start + line.trimStart();
     // A long command may fit with less indentation.

@@ -3881,9 +3881,11 @@ var nodeStatusSchema = v16.object({
   names: v16.exactOptional(v16.object({
     cluster: name3,
     host: name3,
-    /** The last known host names of the other members, by id. */
+    /** The last known host names of present and former members, by id. */
     members: v16.exactOptional(v16.record(v16.string(), name3))
   })),
+  /** When each member's agent last responded to this one, by id. It is asked every few seconds. */
+  lastSeen: v16.exactOptional(v16.record(v16.string(), name3)),
   /** The virtual IP, and whether this host has it; absent without one. */
   vip: v16.exactOptional(v16.object({
     address: name3,
@@ -6350,6 +6352,16 @@ function remedy(what, fix) {
   };
 }
 
+// lib/member_names.ts
+var command = /\bxenon(?: (?!(?:on|here|there|and|or|if) )[^\s"';()]*[^\s"';(),:.])+/;
+var optionWithValue = /--[a-z-]+[ =]\S+/;
+var address2 = /(?<![\w.:/@='"`-])(?:\[[^\]\s]+\]|[\w.-]+):\d+\b/;
+var commandOrAddress = new RegExp([
+  command,
+  optionWithValue,
+  address2
+].map(({ source }) => source).join("|"), "g");
+
 // agent/base/config/endpoint.ts
 function parseEndpoint(text11) {
   const match = /^(?:\[([0-9a-f:.]+)\]|([^:[\]\s/@]+)):(\d{1,5})$/i.exec(text11);
@@ -6370,12 +6382,12 @@ function withPort(text11) {
   const whole = `${text11}:${agentPort}`;
   return parseEndpoint(text11) === null && parseEndpoint(whole) !== null ? whole : text11;
 }
-function isLoopback(address2) {
-  const plain = unmapped(address2);
+function isLoopback(address3) {
+  const plain = unmapped(address3);
   return plain === "::1" || plain === "localhost" || /^127\.\d+\.\d+\.\d+$/.test(plain);
 }
-function unmapped(address2) {
-  return address2.toLowerCase().replace(/^::ffff:(?=\d+\.)/, "");
+function unmapped(address3) {
+  return address3.toLowerCase().replace(/^::ffff:(?=\d+\.)/, "");
 }
 function isIpv4(text11) {
   const parts = text11.split(".");
@@ -6491,6 +6503,7 @@ var clusterSchema = v35.object({
     ms: v35.number(),
     message: text10
   }))),
+  outageIfPrimaryFails: v35.exactOptional(about("Present if no failover would restore writes, whatever the predicted downtime", v35.boolean())),
   readOnly: v35.exactOptional(v35.nullable(v35.object({
     reason: text10,
     replacedBy: v35.exactOptional(text10)

@@ -10,7 +10,7 @@ import { describe, reasonOf } from "../../../raft/describe.ts";
 import { pauseRefusal } from "../../../raft/pause.ts";
 import { memberOf, quorum, quorumOf, voters, votesNeeded } from "../../../raft/quorum.ts";
 import { certainAfterRestart } from "../../../raft/uncertain.ts";
-import { isReadOnlyPrimary, type State } from "../../../raft/state.ts";
+import { isManaged, isReadOnlyPrimary, type State } from "../../../raft/state.ts";
 import { chain } from "../../../raft/reason.ts";
 import { campaignRefusal, ineligibleReason } from "../../../raft/eligibility.ts";
 import {
@@ -167,14 +167,23 @@ export function sourceOf(config: Config, state: State, id: NodeId): Source | nul
 
 /** The Raft status message, plus the server's state if it is down. */
 export function ownStatusMessage(config: Config, state: State): string {
-  const { health } = state.server;
+  const { health, ineligible } = state.server;
   const message = describe(config, state);
   if (config.witness || health === "alive" || health === "blocked") return message;
-  const server = serverStateMessage(state.server);
-  // The server's state is often also the reason with which the message ends.
-  const summary = reasonMessage({ name: "server_unavailable", health });
-  if (message.endsWith(summary)) return message.slice(0, -summary.length) + server;
-  return message.endsWith(server) ? message : `${message}; ${server}`;
+  if (isStarting(state.server) || !hasServerAsReason(config, state)) {
+    return `${message}; ${serverStateMessage(state.server)}`;
+  }
+  return ineligible === null ? message : `${message}: ${reasonMessage(ineligible)}`;
+}
+
+/** The Raft status message then already ends with the server's current health. */
+function hasServerAsReason(config: Config, state: State): boolean {
+  if (!isManaged(state.durable)) return false;
+  if (state.role === "fencing" && state.pollDeadline !== null) return false;
+  const reason = reasonOf(config, state);
+  const cause = reason?.name === "not_standing" ? reason.cause : reason;
+  return typeof cause !== "string" && cause?.name === "server_unavailable" &&
+    cause.health === state.server.health && !cause.shuttingDown;
 }
 
 function toleranceOf(context: SnapshotContext): NodeStatus["tolerance"] {

@@ -17,7 +17,7 @@ Deno.test("the status message says once that MySQL is down", () => {
     "Fencing MySQL: MySQL is down: its process is gone",
   );
   assert.equal(
-    fencingMessage({ name: "agent_started" }),
+    fencingMessage({ name: "agent_started", witness: false }),
     "Fencing MySQL: the agent is starting; MySQL is down: its process is gone",
   );
 });
