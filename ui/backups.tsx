@@ -65,12 +65,12 @@ function Repository(
     <>
       <dl class="facts">
         <Fact
-          label="Last full backup"
+          label="Last backup"
           value={last === undefined ? <State tone="warn">{none}</State> : ago(last.takenAt)}
           note={last && `${bytes(last.storedBytes)} stored, from ${memberName(last.source)}`}
         />
         <Fact
-          label="Next full backup"
+          label="Next backup"
           value={nextBackupAt === null
             ? "Not scheduled"
             : `In ${duration(Math.max(0, nextBackupAt - now))}`}
@@ -103,8 +103,51 @@ function Repository(
           Repository: <code>{location}</code>
         </p>
       </Card>
+      {overview !== null && overview.backups.length > 0 && <StoredBackups overview={overview} />}
     </>
   );
+}
+
+function StoredBackups({ overview }: { readonly overview: Overview }) {
+  return (
+    <Card title="Stored backups">
+      <div class="scroll" tabIndex={0}>
+        <table>
+          <thead>
+            <tr>
+              <th>Backup</th>
+              <th>Kind</th>
+              <th>Base</th>
+              <th>Stored</th>
+              <th>State</th>
+            </tr>
+          </thead>
+          <tbody>
+            {overview.backups.toReversed().map((stored) => (
+              <tr key={stored.name}>
+                <td>{stored.name}</td>
+                <td title={stored.fullReason}>
+                  {stored.monthly ? "Monthly" : capitalize(stored.kind ?? "full")}
+                </td>
+                <td>{stored.base}</td>
+                <td>{bytes(stored.storedBytes)}</td>
+                <td>
+                  <BackupState stored={stored} />
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </Card>
+  );
+}
+
+function BackupState({ stored }: { readonly stored: Overview["backups"][number] }) {
+  if (stored.baseDamaged) return <State tone="bad">Base damaged</State>;
+  if (stored.damaged) return <State tone="bad">Damaged</State>;
+  if (stored.excluded?.length) return <State tone="warn">Partial</State>;
+  return <State tone="ok">OK</State>;
 }
 
 function RangeBar(
@@ -122,14 +165,14 @@ function RangeBar(
           <span
             key={backup.name}
             class="mark"
-            title={`Full backup ${backup.name}`}
+            title={`Backup ${backup.name}`}
             style={{ left: percent(backup.takenAt - start) }}
           />
         ))}
       </div>
       <p class="row spread note muted">
         <span>{duration(now - start)} ago</span>
-        <span>Each mark is a full backup</span>
+        <span>Each mark is a backup</span>
         <span>Now</span>
       </p>
       <ul>

@@ -2,11 +2,17 @@
 import { messageOf } from "../../lib/text.ts";
 import { type Catalog, type Damage, isReadable, withDamage } from "../repository/catalog.ts";
 import { CatalogReader, findDamage, storeDirectoryOf } from "../repository/catalog_reader.ts";
-import { removeItems, removeLeftovers, renew } from "../repository/expire.ts";
+import {
+  markMonthly,
+  removeItems,
+  removeLeftovers,
+  renew,
+  reservedBases,
+} from "../repository/expire.ts";
 import { leaseOf, ownHistories } from "../repository/ownership.ts";
-import { DamagedObject, formatVersion } from "../repository/records.ts";
+import { DamagedObject, formats, formatVersion } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
-import { expiredIn, replacedIn, type RetentionPolicy } from "../repository/retention.ts";
+import { expiryOf, noExpiry, replacedIn, type RetentionPolicy } from "../repository/retention.ts";
 import { mergeGroups } from "./merge_plan.ts";
 import { mergeSegments } from "./merge.ts";
 
@@ -18,8 +24,8 @@ export interface MaintenanceOptions {
   readonly history: number;
   readonly policy: RetentionPolicy;
   readonly now: number;
-  /** Set while a member may be unable to read the current format. */
-  readonly keepFormat?: boolean;
+  /** The newest format that all members are known to read. The default is that of this version. */
+  readonly membersFormat?: number;
 }
 
 export interface Maintained {
@@ -55,14 +61,18 @@ class Maintenance {
   async run(): Promise<Maintained> {
     const repository = this.#repository;
     const options = this.#options;
-    const { now } = options;
+    const { now, membersFormat = formatVersion } = options;
     const { catalog } = await this.#inspect();
     const history = catalog.histories.find(({ number }) => number === options.history);
     const own = history === undefined ? new Set<number>() : ownHistories(catalog, history, now);
     const isOwn = (item: { readonly history: number }) => own.has(item.history);
-    const expired = history === undefined ? [] : expiredIn(catalog, { ...options, history });
+    const reserved = await reservedBases(repository, catalog);
+    const { expired, monthly } = history === undefined
+      ? noExpiry
+      : expiryOf(catalog, { ...options, history, reserved });
     const obsolete = new Set([...replacedIn(catalog, now).filter(isOwn), ...expired]);
     const deleted = await this.#step("delete expired objects", async () => {
+      await markMonthly(repository, monthly);
       await removeItems(repository, obsolete);
       await removeLeftovers(repository, catalog, {
         now,
@@ -70,13 +80,14 @@ class Maintenance {
       });
     });
     // A cluster without a lease runs 0.3.0, and a newer format would lock it out.
-    const upgradable = !options.keepFormat &&
-      catalog.histories.every(({ number, cluster }) =>
-        own.has(number) || leaseOf(catalog, cluster)
-      );
-    if (upgradable) await this.#step("upgrade the format", () => repository.upgradeFormat());
+    const upgradable = catalog.histories.every(({ number, cluster }) =>
+      own.has(number) || leaseOf(catalog, cluster)
+    );
+    if (upgradable) {
+      await this.#step("upgrade the format", () => repository.upgradeFormat(membersFormat));
+    }
     // Without deletions, merging would only add objects.
-    if (deleted && repository.format === formatVersion) {
+    if (deleted && repository.format >= formats.merging) {
       const segments = catalog.segments.filter((segment) =>
         isOwn(segment) && !obsolete.has(segment)
       );

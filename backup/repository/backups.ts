@@ -1,34 +1,33 @@
 /**
- * Moves full backups into and out of a repository. The stored tar file holds an ordinary backup
- * directory. Each file is read once: checksums, page checks and compression share that stream.
+ * Moves backups into and out of a repository. A full backup is a tar file of an ordinary backup
+ * directory. A differential backup is the difference between such a file and that of its base.
  */
-import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { unlessMissing } from "../../lib/files.ts";
 import { formatLine, parse } from "../../mysql/gtid.ts";
 import type { CopyControl } from "../physical/copy_method.ts";
 import { type BackupFacts, beginManifest } from "../local/backup_files.ts";
 import { backupName, timeOfName } from "../local/directory.ts";
-import { dataName, type ManifestFile, manifestName } from "../local/manifest.ts";
+import { dataName } from "../local/manifest.ts";
 import { checkPages } from "../physical/pages.ts";
+import { archiveOf, type OpenManifest, unpackArchive } from "./backup_archive.ts";
+import { recordingHashes } from "./block_hashes.ts";
+import { MalformedStream } from "./byte_reader.ts";
+import { applyChanges, changesOf } from "./changes.ts";
+import { type Base, describeChanges, reserveBase } from "./choose_base.ts";
 import { removeDirectory } from "./expire.ts";
-import { type BackupRecord, backupSchema, keys } from "./records.ts";
+import { type BackupRecord, backupSchema, DamagedObject, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import { StreamedPages } from "./streamed_pages.ts";
-import { type Chunks, reusedBlocks, throughPrograms } from "./streams.ts";
-import {
-  blockingFactor,
-  endOfArchive,
-  type FileObserver,
-  type TarFile,
-  TarReader,
-} from "./tar_reader.ts";
+import type { Chunks } from "./streams.ts";
 
-export interface Upload {
+export interface Upload
+  extends Pick<BackupRecord, "name" | "history" | "server" | "serverUuid" | "takenBy"> {
   /** Holds the data on which `takeBackup` has started a server. */
   readonly path: string;
   readonly facts: BackupFacts;
-  readonly name: string;
-  readonly history: number;
-  readonly server?: BackupRecord["server"];
+  /** Rules out a differential backup. */
+  readonly full?: boolean | undefined;
   /** Its innochecksum checks the pages. Without it, they are not checked. */
   readonly mysqld?: string | undefined;
   readonly onPart: (storedBytes: number) => void;
@@ -41,7 +40,9 @@ export interface Uploaded {
   readonly isChecked: boolean;
 }
 
-const tar = ["tar", `--blocking-factor=${blockingFactor}`, "--file=-"];
+interface Kind extends Pick<BackupRecord, "directory" | "fullReason"> {
+  readonly base?: Base;
+}
 
 /** Writes the manifest meanwhile. Throws `DamagedPages` instead of recording a damaged backup. */
 export async function uploadBackup(
@@ -49,73 +50,113 @@ export async function uploadBackup(
   upload: Upload,
   control: CopyControl,
 ): Promise<Uploaded> {
-  const { facts, name, history, server } = upload;
-  const directory = `${name}.${crypto.randomUUID().slice(0, 8)}`;
-  const discard = () => removeDirectory(repository, keys.backupDirectory({ directory }));
-  const key = keys.backupData({ directory });
-  const { bytes, parts, isChecked } = await storeData(repository, { ...upload, key }, control)
+  const { path, facts, name, history, server, serverUuid, takenBy } = upload;
+  const manifest = await beginManifest(path, facts);
+  const kind = await chooseKind(repository, upload, manifest);
+  const { directory, base, fullReason } = kind;
+  control.report(
+    base === undefined
+      ? `Full backup: ${fullReason}`
+      : `Differential backup: ${describeChanges(base)}`,
+  );
+  const discard = () => removeDirectory(repository, keys.backupDirectory(kind));
+  const { isChecked, ...stored } = await storeData(
+    repository,
+    { ...upload, ...kind, manifest },
+    control,
+  )
     .catch(async (error) => {
       // This frees a full repository at once. If it fails too, retention removes the parts later.
       await discard().catch(() => {});
       throw error;
     });
   const { source, method, serverVersion, settings = null, excluded } = facts;
-  const gtids = formatLine(parse(facts.gtids));
-  const takenAt = Date.parse(facts.endedAt);
-  const origin = { source, method, serverVersion, settings, server, excluded };
-  const { recipients } = repository;
-  const record = { name, history, directory, gtids, takenAt, ...origin, recipients, bytes, parts };
+  const origin = { source, takenBy, serverUuid, method, serverVersion, settings, server, excluded };
+  const record: BackupRecord = {
+    name,
+    history,
+    directory,
+    base: base?.name,
+    fullReason,
+    gtids: formatLine(parse(facts.gtids)),
+    takenAt: Date.parse(facts.endedAt),
+    ...origin,
+    recipients: repository.recipients,
+    bytes: manifest.bytes,
+    ...stored,
+  };
   for (let free; (free = await freeBackupName(repository, name, history)) !== null;) {
     const named = { ...record, name: free };
-    if (await repository.writeOnce(keys.backup(free), named)) return { record: named, isChecked };
+    if (await repository.writeOnce(keys.backupRecord(named), named)) {
+      return { record: named, isChecked };
+    }
   }
   await discard();
   return { record: null, isChecked };
 }
 
-async function storeData(
+async function chooseKind(
   repository: Repository,
-  { key, path, facts, mysqld, onPart }: Upload & { readonly key: string },
-  control: CopyControl,
-) {
-  await using pages = await StreamedPages.open(mysqld);
-  const manifest = await beginManifest(path, facts);
-  const parts = await repository.uploadLarge(key, archiveOf(path, manifest, pages), onPart);
-  const request = { directories: [`${path}/${dataName}`], validFlags: await pages.validFlags() };
-  const isChecked = mysqld !== undefined && await checkPages({ ...request, mysqld }, control);
-  return { bytes: manifest.bytes, parts, isChecked };
+  upload: Upload,
+  { bytes }: OpenManifest,
+): Promise<Kind> {
+  const { name, full, facts: { source } } = upload;
+  const { recipients } = repository;
+  const random = crypto.randomUUID().slice(0, 8);
+  // Earlier versions do not regard this name as that of an abandoned upload.
+  const directory = `${name}.diff-${random}`;
+  const base = full
+    ? "it was requested"
+    : await reserveBase(repository, { ...upload, source, recipients, directory, bytes });
+  return typeof base === "string"
+    ? { directory: `${name}.${random}`, fullReason: base }
+    : { directory, base };
 }
 
-/** The manifest is the last entry, because it has the checksums of the others. */
-async function* archiveOf(
-  path: string,
-  manifest: Awaited<ReturnType<typeof beginManifest>>,
-  pages: StreamedPages,
-): Chunks {
-  const create = [...tar, "--create", "--format=gnu", "--hard-dereference", "--directory", path];
-  const chunksOf = (name: string) => throughPrograms([[...create, name]], undefined, reusedBlocks);
-  const summed: ManifestFile[] = [];
-  const checksum = ({ path, bytes }: TarFile): FileObserver => {
-    const hash = createHash("sha256");
-    const end = () =>
-      summed.push({ path: path.slice(dataName.length + 1), bytes, sha256: hash.digest("hex") });
-    return { write: (piece) => hash.update(piece), end };
-  };
-  const data = new TarReader((file) => [...pages.observe(file), checksum(file)]);
-  let files = 0;
-  for await (const chunk of chunksOf(dataName)) {
-    yield data.write(chunk);
-    await pages.drained();
-    files += summed.length;
-    if (summed.length > 0) await manifest.add(summed.splice(0));
+async function storeData(
+  repository: Repository,
+  upload: Upload & Kind & { readonly manifest: OpenManifest },
+  control: CopyControl,
+) {
+  const { path, manifest, mysqld, base } = upload;
+  await using pages = await StreamedPages.open(mysqld);
+  const archive = withProgress(archiveOf(path, manifest, pages), manifest.bytes, control);
+  const stored = await storeArchive(repository, upload, archive);
+  const request = { directories: [`${path}/${dataName}`], validFlags: await pages.validFlags() };
+  const isChecked = mysqld !== undefined && await checkPages({ ...request, mysqld }, control);
+  // The reservation of an upload that has stalled for a day is removed.
+  if (base !== undefined) await repository.require(backupSchema, keys.backup(base.name));
+  return { ...stored, isChecked };
+}
+
+/** Counts what is read, because a differential backup may store nothing for hours. */
+async function* withProgress(archive: Chunks, bytesTotal: number, control: CopyControl): Chunks {
+  let bytesDone = 0;
+  for await (const chunk of archive) {
+    control.signal.throwIfAborted();
+    bytesDone = Math.min(bytesTotal, bytesDone + chunk.length);
+    control.progress({ bytesDone, bytesTotal });
+    yield chunk;
   }
-  await manifest.end();
-  const last = new TarReader(() => []);
-  for await (const chunk of chunksOf(manifestName)) yield last.write(chunk);
-  if (data.state !== "ended" || last.state !== "ended" || files !== manifest.files) {
-    throw new Error(`tar has archived ${files} of the ${manifest.files} files in ${path}`);
+}
+
+async function storeArchive(
+  repository: Repository,
+  { path, directory, base, onPart }: Upload & Kind,
+  archive: Chunks,
+): Promise<Pick<BackupRecord, "parts" | "hashes">> {
+  const store = (data: Chunks) =>
+    repository.uploadLarge(keys.backupData({ directory, base: base?.name }), data, onPart);
+  if (base !== undefined) return { parts: await store(changesOf(archive, base.hashes())) };
+  if (!repository.wantsDifferentials) return { parts: await store(archive) };
+  const hashFile = `${path}/${directory}.hashes`;
+  try {
+    const parts = await store(recordingHashes(archive, hashFile));
+    const key = keys.blockHashes({ directory });
+    return { parts, hashes: await repository.uploadLarge(key, createReadStream(hashFile), onPart) };
+  } finally {
+    await unlessMissing(Deno.remove(hashFile));
   }
-  yield endOfArchive(data.bytes + last.bytes);
 }
 
 /** Null if the history has this backup. A name that another history has taken moves on by a second. */
@@ -124,33 +165,49 @@ export async function freeBackupName(
   name: string,
   history: number,
 ): Promise<string | null> {
-  const existing = await repository.read(backupSchema, keys.backup(name));
+  const existing = await readBackup(repository, name);
   if (existing === null) return name;
   if (existing.history === history) return null;
   return await freeBackupName(repository, backupName(new Date(timeOfName(name) + 1_000)), history);
 }
 
+async function readBackup(repository: Repository, name: string): Promise<BackupRecord | null> {
+  return await repository.read(backupSchema, keys.backup(name)) ??
+    await repository.read(backupSchema, keys.differential(name));
+}
+
+interface Download extends Pick<Upload, "name" | "mysqld" | "onPart"> {
+  readonly into: string;
+  /** An existing directory that keeps the downloaded parts for another attempt. */
+  readonly cache?: string | undefined;
+  /** With it, files that differ from the manifest cause a warning instead of an error. */
+  readonly warn?: ((message: string) => void) | undefined;
+}
+
 /** Unpacks a backup into an existing directory, as `manifest.json` and `data/`. Returns `validFlags` for `checkPages`. */
 export async function downloadBackup(
   repository: Repository,
-  { name, into, cache, mysqld, onPart }: Pick<Upload, "name" | "mysqld" | "onPart"> & {
-    readonly into: string;
-    /** An existing directory that keeps the downloaded parts for another attempt. */
-    readonly cache?: string | undefined;
-  },
+  download: Download,
 ): Promise<readonly number[]> {
-  const backup = await repository.require(backupSchema, keys.backup(name));
-  await using pages = await StreamedPages.open(mysqld);
-  const reader = new TarReader((file) => pages.observe(file));
-  const data = { name: keys.backupData(backup), parts: backup.parts, cache };
-  async function* observed(): Chunks {
-    for await (const chunk of repository.downloadLarge(data, onPart)) {
-      reader.write(chunk);
-      yield chunk;
-      await pages.drained();
-    }
+  const { name, cache, onPart, warn } = download;
+  const backup = await readBackup(repository, name);
+  if (backup === null) throw new DamagedObject(keys.backup(name), "is missing");
+  const dataOf = (record: BackupRecord) =>
+    repository.downloadLarge({ name: keys.backupData(record), parts: record.parts, cache }, onPart);
+  const damage = (problem: string) =>
+    new DamagedObject(keys.backupData(backup), `is damaged: ${problem}`);
+  let archive = dataOf(backup);
+  if (backup.base !== undefined) {
+    const base = await repository.require(backupSchema, keys.backup(backup.base));
+    archive = applyChanges(dataOf(base), archive);
   }
-  const extract = [...tar, "--extract", "--no-same-owner", "--read-full-records"];
-  await Array.fromAsync(throughPrograms([[...extract, "--directory", into]], observed()));
-  return reader.state === "ended" ? await pages.validFlags() : [];
+  const { validFlags, differs } = await unpackArchive(archive, download).catch((error) => {
+    throw error instanceof MalformedStream ? damage(error.message) : error;
+  });
+  if (differs) {
+    const error = damage("its files do not have the checksums in its manifest");
+    if (warn === undefined) throw error;
+    warn(error.message);
+  }
+  return validFlags;
 }

@@ -47,10 +47,14 @@ export interface Segment extends Encrypted, Pick<SegmentRecord, "merged" | "stat
   readonly damaged: boolean;
 }
 
-export interface Backup extends Encrypted, Omit<BackupRecord, "gtids" | "parts" | "recipients"> {
+export interface Backup
+  extends Encrypted, Omit<BackupRecord, "gtids" | "parts" | "hashes" | "recipients"> {
   readonly gtids: GtidSet;
   readonly objects: number;
   readonly storedBytes: number;
+  /** The part of `storedBytes` that a restore downloads. */
+  readonly dataBytes: number;
+  /** Its own data is damaged, or that of its base. */
   readonly damaged: boolean;
 }
 
@@ -105,9 +109,45 @@ export function hasSmallPieces({ bytes, pieces }: Pick<Segment, "bytes" | "piece
   return bytes < pieces * smallPieceBytes;
 }
 
-export function backupOf({ parts, gtids, recipients = [], ...rest }: BackupRecord): Backup {
-  const stored = { objects: parts.length, storedBytes: totalBytes(parts) };
+export function backupOf(
+  { parts, hashes = [], gtids, recipients = [], ...rest }: BackupRecord,
+): Backup {
+  const dataBytes = totalBytes(parts);
+  const reservations = isFull(rest) ? 0 : 1;
+  const objects = parts.length + hashes.length + reservations;
+  const stored = { objects, dataBytes, storedBytes: dataBytes + totalBytes(hashes) };
   return { ...rest, ...stored, recipients, gtids: parse(gtids), damaged: false };
+}
+
+export function isFull({ base }: Pick<Backup, "base">): boolean {
+  return base === undefined;
+}
+
+/** The full backup that a restore starts from, which may be this one. Undefined if it is missing. */
+export function baseOf({ backups }: Pick<Catalog, "backups">, backup: Backup): Backup | undefined {
+  return isFull(backup)
+    ? backup
+    : backups.find((other) => other.name === backup.base && isFull(other));
+}
+
+/** A drill that passes later from the same data shows that the cause was not in the repository. */
+export function unresolvedDrills({ drills, backups }: Catalog): readonly Drill[] {
+  const hasRead = (drill: Drill, full: string | undefined) =>
+    backups.some(({ name, base }) => name === drill.backup && base === full);
+  return drills.filter(({ ok, backup, unreadable, endedAt }) =>
+    !ok &&
+    !drills.some((later) =>
+      later.ok && later.endedAt > endedAt &&
+      (later.backup === backup || (unreadable && hasRead(later, backup)))
+    )
+  );
+}
+
+/** True if a drill found wrong content in the objects of this backup or of its base. */
+export function isUnreadable(catalog: Catalog, { name, base = name }: Backup): boolean {
+  return unresolvedDrills(catalog).some(({ backup, unreadable }) =>
+    unreadable && (backup === name || backup === base)
+  );
 }
 
 export function totalBytes(items: readonly { readonly bytes: number }[]): number {
@@ -119,7 +159,11 @@ export function withDamage(catalog: Catalog, damage: Damage): Catalog {
   const mark = <Item extends Backup | Segment>(item: Item): Item =>
     names.has(item.name) ? { ...item, damaged: true } : item;
   const segments = [...catalog.segments, ...catalog.superseded].map(mark);
-  return { ...catalog, backups: catalog.backups.map(mark), ...splitSuperseded(segments) };
+  const backups = catalog.backups.map((backup) => {
+    const base = baseOf(catalog, backup);
+    return base === undefined || names.has(base.name) ? { ...backup, damaged: true } : mark(backup);
+  });
+  return { ...catalog, backups, ...splitSuperseded(segments) };
 }
 
 export function splitSuperseded(all: readonly Segment[]): Pick<Catalog, "segments" | "superseded"> {
@@ -242,9 +286,10 @@ export function unionOf(items: readonly { readonly gtids: GtidSet }[], start = e
   return items.reduce((all, { gtids }) => union(all, gtids), start);
 }
 
-/** The transactions that need no archiving: they are archived, or older than every backup. */
+/** The transactions that need no archiving: they are archived, or older than every backup that has binary logs. */
 export function coveredBy({ history, backups, segments }: Lineage): GtidSet {
-  const floor = union(parse(history.start), backups[0]?.gtids ?? emptySet);
+  const oldest = backups.find(({ monthly }) => !monthly) ?? backups.at(-1);
+  const floor = union(parse(history.start), oldest?.gtids ?? emptySet);
   return unionOf(intactOf(segments), floor);
 }
 
@@ -270,7 +315,9 @@ export function rangesOf({ history, backups, segments, position }: Lineage): rea
     const from = inherited ? beginningOf(history, segments) : backup.takenAt;
     const previous = ranges.at(-1);
     // A later backup does not extend a range: commits during its copy may not be archived.
-    if (previous !== undefined && contains(previous.gtids, backup.gtids)) continue;
+    const isReached = previous !== undefined && contains(previous.gtids, backup.gtids);
+    // Two monthly backups of an idle cluster have the same transactions.
+    if (isReached && (!backup.monthly || from <= previous.to)) continue;
     const chain = chainFrom(backup.gtids, intactOf(segments));
     if (inherited && !contains(chain.gtids, parse(history.start))) continue;
     const own = chain.segments.filter((segment) => segment.history === history.number);

@@ -4,8 +4,10 @@ import * as v from "valibot";
 import {
   type Backup,
   backupOf,
+  baseOf,
   type Catalog,
   type Damage,
+  isFull,
   isReadable,
   type Segment,
   segmentOf,
@@ -65,7 +67,7 @@ export class CatalogReader {
     const entries = [...this.#cache.values()];
     return {
       histories: entries.flatMap((entry) => entry.histories ?? []),
-      backups: entries.flatMap((entry) => entry.backups ?? []),
+      backups: uniqueBackups(entries.flatMap((entry) => entry.backups ?? [])),
       ...splitSuperseded(entries.flatMap((entry) => entry.segments ?? [])),
       leases: entries.flatMap((entry) => entry.leases ?? []),
       claim: entries.find((entry) => entry.claim)?.claim ?? null,
@@ -106,7 +108,7 @@ export class CatalogReader {
     const recipients = this.#repository.firstRecipients;
     try {
       if (kind === "histories") return { histories: [decode(historySchema)] };
-      if (kind === "backups") {
+      if (kind === "backups" || kind === "differentials") {
         return { backups: [backupOf({ recipients, ...decode(backupSchema) })] };
       }
       if (kind === "binlog") {
@@ -120,6 +122,13 @@ export class CatalogReader {
       throw error;
     }
   }
+}
+
+/** By name. If two members have stored one scheduled backup in different kinds, the full one counts. */
+function uniqueBackups(backups: readonly Backup[]): readonly Backup[] {
+  const full = new Set(backups.filter(isFull).map(({ name }) => name));
+  return backups.filter((backup) => isFull(backup) || !full.has(backup.name))
+    .sort((a, b) => a.name < b.name ? -1 : 1);
 }
 
 function versionOf({ key, bytes, modifiedAt }: StoredObject): string {
@@ -140,23 +149,46 @@ export function storeDirectoryOf(item: Backup | Segment): string {
 }
 
 export function recordKeyOf(item: Backup | Segment): string {
-  return "directory" in item ? keys.backup(item.name) : keys.segment(item);
+  return "directory" in item ? keys.backupRecord(item) : keys.segment(item);
 }
 
 /** The data objects of a backup or segment, by key. Empty if retention has removed it since. */
 async function objectsOf(
   repository: Repository,
   item: Backup | Segment,
+  { withHashes = false } = {},
 ): Promise<readonly (readonly [string, Part])[]> {
   const keyed = (name: string, parts: readonly Part[]) =>
     parts.map((part, index) => [repository.partKey(name, index), part] as const);
   if ("directory" in item) {
-    const backup = await repository.read(backupSchema, keys.backup(item.name));
-    return keyed(keys.backupData(item), backup?.parts ?? []);
+    const backup = await repository.read(backupSchema, keys.backupRecord(item));
+    const hashes = withHashes ? keyed(keys.blockHashes(item), backup?.hashes ?? []) : [];
+    return [...keyed(keys.backupData(item), backup?.parts ?? []), ...hashes];
   }
   const segment = await repository.read(segmentSchema, keys.segment(item));
   return (segment?.pieces ?? []).slice(0, item.pieces)
     .flatMap(({ parts }, index) => keyed(keys.piece(item, index), parts));
+}
+
+/** The keys of the data objects that are missing, truncated or marked. */
+export async function missingObjectsOf(
+  repository: Repository,
+  item: Backup | Segment,
+): Promise<readonly string[]> {
+  const sizes = await usableSizes(repository.store, storeDirectoryOf(item));
+  const objects = await objectsOf(repository, item);
+  return objects.filter(([key, part]) => sizes.get(key) !== part.bytes).map(([key]) => key);
+}
+
+/** The keys of the records that differential backups need and the repository lacks. */
+async function missingBases({ store }: Repository, catalog: Catalog): Promise<readonly string[]> {
+  const missing = new Set<string>();
+  for (const backup of catalog.backups) {
+    if (backup.base === undefined || baseOf(catalog, backup) !== undefined) continue;
+    // Retention may have removed both while the catalog was read.
+    if (await store.get(keys.backupRecord(backup)) !== null) missing.add(keys.backup(backup.base));
+  }
+  return [...missing].filter((key) => !catalog.unreadable.includes(key));
 }
 
 /** Finds missing, truncated and marked objects by listing, without downloading any data. */
@@ -176,16 +208,17 @@ export async function findDamage(repository: Repository, catalog: Catalog): Prom
     },
   );
   const checked = mapAhead(suspects, requestsInFlight, async (item) => {
-    const sizes = await usableSizes(repository.store, storeDirectoryOf(item));
-    const missing = (await objectsOf(repository, item)).filter(([key, part]) =>
-      sizes.get(key) !== part.bytes
-    );
-    return { name: item.name, objects: missing.slice(0, namedObjectsMax).map(([key]) => key) };
+    const missing = await missingObjectsOf(repository, item);
+    return { name: item.name, objects: missing.slice(0, namedObjectsMax) };
   });
   const damaged = (await Array.fromAsync(checked)).filter(({ objects }) => objects.length > 0);
   return {
     names: damaged.map(({ name }) => name),
-    objects: [...catalog.unreadable, ...damaged.flatMap(({ objects }) => objects)]
+    objects: [
+      ...catalog.unreadable,
+      ...await missingBases(repository, catalog),
+      ...damaged.flatMap(({ objects }) => objects),
+    ]
       .slice(0, namedObjectsMax),
   };
 }
@@ -209,12 +242,18 @@ export async function* verifyObjects(
     const { message } = new DamagedObject(key, "is damaged: it cannot be decoded");
     yield { bytes: 0, problem: message, warning: null };
   }
+  for (const key of await missingBases(repository, catalog)) {
+    yield { bytes: 0, problem: new DamagedObject(key, "is missing").message, warning: null };
+  }
   const { store } = repository;
+  // The hashes of earlier backups are never read again.
+  const nextBase = catalog.backups.findLast(isFull);
   for (const item of [...catalog.backups, ...catalog.segments]) {
     const present = new Set(
       await Array.fromAsync(store.list(storeDirectoryOf(item)), ({ key }) => key),
     );
-    yield* mapAhead(await objectsOf(repository, item), 4, async ([key, part]) => {
+    const objects = await objectsOf(repository, item, { withHashes: item === nextBase });
+    yield* mapAhead(objects, 4, async ([key, part]) => {
       const marked = present.has(markOf(key));
       let warning: string | null = null;
       try {

@@ -1,7 +1,7 @@
 /** Deletes expired backups and binary logs, old drill results, and the remains of interrupted uploads. */
 import type { Backup, Catalog, Segment } from "./catalog.ts";
 import { recordKeyOf, storeDirectoryOf } from "./catalog_reader.ts";
-import { keys } from "./records.ts";
+import { backupSchema, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import { markerKey } from "./store.ts";
 import { mapAhead } from "./streams.ts";
@@ -20,6 +20,31 @@ export async function removeItems(
     // The record goes first, so that a half-deleted backup is not listed.
     await repository.store.remove(recordKeyOf(item));
     await removeDirectory(repository, storeDirectoryOf(item));
+  }
+}
+
+/** The names of the full backups that unfinished differential backups need. Call it after reading the catalog. */
+export async function reservedBases(
+  { store }: Repository,
+  catalog: Catalog,
+): Promise<readonly string[]> {
+  const finished = new Set(catalog.backups.map(({ directory }) => directory));
+  const bases: string[] = [];
+  for await (const { key } of store.list("backups/")) {
+    const [, directory = "", base] = /^backups\/([^/]+)\/base\.([^/]+)$/.exec(key) ?? [];
+    if (base !== undefined && !finished.has(directory)) bases.push(base);
+  }
+  return bases;
+}
+
+/** Precedes the removal of the binary logs after these backups, which would otherwise look like a gap. */
+export async function markMonthly(
+  repository: Repository,
+  backups: readonly Backup[],
+): Promise<void> {
+  for (const { name, monthly } of backups) {
+    const record = monthly ? null : await repository.read(backupSchema, keys.backup(name));
+    if (record !== null) await repository.write(keys.backup(name), { ...record, monthly: true });
   }
 }
 
@@ -55,7 +80,7 @@ export async function removeDirectory({ store }: Repository, directory: string):
 }
 
 /** Names that xenon gives to data directories. The location may hold other files, which are left alone. */
-const ownDirectory = /^(?:backups\/[\dTZ-]{20}\.|binlog\/\d{6}\/\d{15,}-)[0-9a-f]{8}\//;
+const ownDirectory = /^(?:backups\/[\dTZ-]{20}\.(?:diff-)?|binlog\/\d{6}\/\d{15,}-)[0-9a-f]{8}\//;
 
 async function removeAbandoned(
   repository: Repository,

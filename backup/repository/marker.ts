@@ -5,6 +5,7 @@ import {
   DamagedObject,
   decodeRecord,
   encodeRecord,
+  formats,
   formatVersion,
   historySchema,
   leaseSchema,
@@ -37,9 +38,6 @@ export class LostMarker extends Error {
   }
 }
 
-/** Other members may still run xenon 0.3.0. Maintenance upgrades the format once none does. */
-const firstFormat = 1;
-
 /** Returns the error that describes a location without a usable marker. */
 export async function readMarker(
   store: Store,
@@ -65,8 +63,14 @@ export async function readMarker(
   }
 }
 
+/** Other members may still run an earlier version. Maintenance upgrades the format once none does. */
 export async function createMarker(store: Store, recipient: string | null): Promise<void> {
-  const marker: Marker = { format: firstFormat, id: crypto.randomUUID(), recipient };
+  const marker: Marker = {
+    format: formats.first,
+    id: crypto.randomUUID(),
+    recipient,
+    differential: true,
+  };
   await store.put(markerKey, encodeRecord(marker), { ifAbsent: true });
 }
 
@@ -81,14 +85,17 @@ export async function deriveMarker(
 ): Promise<Marker> {
   const id = sha256Of(JSON.stringify(await firstRecord(store, "histories", historySchema)));
   const isEncrypted = await hasEncryptedData(store);
-  if (isEncrypted === false) return { format: firstFormat, id, recipient: null };
+  const differential = await firstRecord(store, "differentials", backupSchema) !== null ||
+    (await firstRecord(store, "backups", backupSchema))?.hashes !== undefined;
+  const common = { format: formats.first, id, differential };
+  if (isEncrypted === false) return { ...common, recipient: null };
   const record = await firstRecord(store, "backups", backupSchema) ??
     await firstRecord(store, "leases", leaseSchema);
   const recipients = record?.recipients ?? await ownKeys();
   if (isEncrypted && recipients.length === 0) {
     throw new Error(`${location} is encrypted and has no usable ${markerKey}: add --key-file`);
   }
-  return { format: firstFormat, id, recipient: recipients.join("\n") || null };
+  return { ...common, recipient: recipients.join("\n") || null };
 }
 
 /** Null if there is no data yet. */

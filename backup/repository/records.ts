@@ -5,6 +5,9 @@
  *     repository.json                           format version, first encryption keys
  *     catalog/histories/000001.json
  *     catalog/backups/NAME.json                 backups/NAME.RANDOM/data.tar.zst[.age].000000 ...
+ *                                               backups/NAME.RANDOM/hashes.zst[.age].000000 ...
+ *     catalog/differentials/NAME.json           backups/NAME.diff-RANDOM/changes.zst[.age].000000 ...
+ *                                               backups/NAME.diff-RANDOM/base.NAME
  *     catalog/binlog/000001/SEGMENT.json        binlog/000001/SEGMENT/000.zst[.age].000000 ...
  *     catalog/drills/NAME.json
  *     catalog/leases/CLUSTER.json
@@ -20,8 +23,17 @@ import { excludedSchema } from "../local/manifest.ts";
 import { serverSettingsSchema } from "../temporary/server_settings.ts";
 import type { Bytes } from "./store.ts";
 
-/** Format 2 has the same layout. It locks out xenon 0.3.0, which knows no owner, key rotation or merging. */
-export const formatVersion = 2;
+/** All formats have the same layout. Each locks out the versions that would damage its content. */
+export const formats = {
+  first: 1,
+  /** xenon 0.3.0 knows no owner, key rotation or merging. */
+  merging: 2,
+  /** xenon 0.6.0 does not see differential backups, so its retention would not keep their bases. */
+  differential: 3,
+} as const;
+
+/** The newest format that this version reads. */
+export const formatVersion = formats.differential;
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const time = v.pipe(v.number(), v.finite());
@@ -35,6 +47,8 @@ export const markerSchema = v.object({
   id: v.string(),
   /** The public keys at the creation, one per line; null without encryption. */
   recipient: v.nullable(v.string()),
+  /** Differential backups are wanted. They start once the format allows them. */
+  differential: v.optional(v.boolean()),
 });
 
 export const historyReasons = ["first", "restore", "forced_failover", "lost_transactions"] as const;
@@ -82,10 +96,20 @@ export const backupSchema = v.object({
   history: count,
   /** Its directory below backups/. */
   directory: name,
+  /** The full backup that a differential one needs. */
+  base: v.optional(name),
+  /** Why it is not a differential backup. */
+  fullReason: v.optional(v.string()),
+  /** It remains only as a monthly backup, so the binary logs after it have expired. */
+  monthly: v.optional(v.boolean()),
   gtids: v.string(),
   /** The end of the copy. The data is from this time or slightly earlier. */
   takenAt: time,
   source: v.string(),
+  /** The member that ran the job. Without the clone plugin, that is not the source. */
+  takenBy: v.optional(v.string()),
+  /** Of a source that copied itself. A rebuild changes it. */
+  serverUuid: v.optional(v.string()),
   method: v.picklist(copyMethodNames),
   serverVersion: v.string(),
   settings: v.nullable(settingsSchema),
@@ -96,6 +120,8 @@ export const backupSchema = v.object({
   /** Uncompressed. */
   bytes: count,
   parts,
+  /** The block hashes of a full backup. A restore does not need them. */
+  hashes: v.optional(parts),
 });
 
 export const drillSchema = v.object({
@@ -104,7 +130,7 @@ export const drillSchema = v.object({
   ok: v.boolean(),
   seconds: v.number(),
   message: v.string(),
-  /** The backup that it started from. */
+  /** The backup that it started from, or its base if that is `unreadable`. */
   backup: v.optional(name),
   /** No drill ran: the applier of `node` stopped at `limit`, as a replay would. */
   applier: v.optional(v.boolean()),
@@ -146,14 +172,22 @@ type SegmentName = Pick<SegmentRecord, "history" | "name">;
 export const keys = {
   history: (number: number) => `catalog/histories/${padded(number)}.json`,
   backup: (name: string) => `catalog/backups/${name}.json`,
+  differential: (name: string) => `catalog/differentials/${name}.json`,
+  backupRecord: ({ name, base }: Pick<BackupRecord, "name" | "base">): string =>
+    base === undefined ? keys.backup(name) : keys.differential(name),
   segment: ({ history, name }: SegmentName) => `catalog/binlog/${padded(history)}/${name}.json`,
   drill: (name: string) => `catalog/drills/${name}.json`,
   lease: (cluster: string) => `catalog/leases/${cluster}.json`,
   claim: "catalog/claim.json",
   backupDirectory: ({ directory }: Pick<BackupRecord, "directory">) => `backups/${directory}/`,
   segmentDirectory: ({ history, name }: SegmentName) => `binlog/${padded(history)}/${name}/`,
-  backupData: (backup: Pick<BackupRecord, "directory">): string =>
-    `${keys.backupDirectory(backup)}data.tar`,
+  backupData: (backup: Pick<BackupRecord, "directory" | "base">): string =>
+    keys.backupDirectory(backup) + (backup.base === undefined ? "data.tar" : "changes"),
+  blockHashes: (backup: Pick<BackupRecord, "directory">): string =>
+    `${keys.backupDirectory(backup)}hashes`,
+  /** An empty object that names the base before the record exists. */
+  baseReservation: (backup: { readonly directory: string; readonly base: string }): string =>
+    `${keys.backupDirectory(backup)}base.${backup.base}`,
   piece: (segment: SegmentName, index: number): string =>
     `${keys.segmentDirectory(segment)}${padded(index, 3)}`,
 };

@@ -1,5 +1,6 @@
 /** An open repository: records, and data that is compressed, optionally encrypted and split into parts. */
 import { Buffer } from "node:buffer";
+import { basename } from "node:path";
 import { zstdDecompressSync } from "node:zlib";
 import type * as v from "valibot";
 import { pause } from "../../lib/real_clock.ts";
@@ -11,7 +12,7 @@ import {
   DamagedObject,
   decodeRecord,
   encodeRecord,
-  formatVersion,
+  formats,
   keys,
   type Marker,
   padded,
@@ -152,9 +153,29 @@ export class Repository {
     return this.#marker.format;
   }
 
-  async upgradeFormat(): Promise<void> {
-    if (this.format === formatVersion) return;
-    const marker = { ...this.#marker, format: formatVersion };
+  get wantsDifferentials(): boolean {
+    return this.#marker.differential === true;
+  }
+
+  /** `readable` is the newest format that all members read. */
+  async upgradeFormat(readable: number): Promise<void> {
+    const target = () =>
+      Math.min(readable, this.wantsDifferentials ? formats.differential : formats.merging);
+    if (this.format >= target()) return;
+    // An operator may have changed the marker since the opening.
+    await this.assertPresent();
+    if (this.format < target()) await this.#changeMarker({ format: target() });
+  }
+
+  /** Turning them on locks out xenon 0.6.0 and earlier, and turning them off admits 0.4.0 to 0.6.0 again. */
+  async setDifferentials(differential: boolean): Promise<void> {
+    await this.assertPresent();
+    const format = differential ? formats.differential : Math.min(this.format, formats.merging);
+    await this.#changeMarker({ format, differential });
+  }
+
+  async #changeMarker(change: Partial<Marker>): Promise<void> {
+    const marker = { ...this.#marker, ...change };
     await this.write(markerKey, marker);
     this.#marker = marker;
   }
@@ -257,12 +278,14 @@ export class Repository {
       : inParts(decompress(throughPrograms(decrypt, stored)), reusedBlocks.bytes);
   }
 
-  /** Throws if the repository was emptied, unmounted or replaced since it was opened. */
+  /** Reads the marker again. Throws if the repository was emptied, unmounted or replaced since it was opened. */
   async assertPresent(): Promise<void> {
     const marker = await readMarker(this.store, this.location);
     if (marker instanceof Error) throw marker;
-    if (marker.id === this.id) return;
-    throw new Error(`${this.location} has a new ${markerKey}, and is opened again`);
+    if (marker.id !== this.id) {
+      throw new Error(`${this.location} has a new ${markerKey}, and is opened again`);
+    }
+    this.#marker = marker;
   }
 
   #decrypt(): readonly Command[] {
@@ -296,7 +319,7 @@ export class Repository {
 
   #getParts({ name, parts, cache }: Download, onPart?: (bytes: number) => void): Chunks {
     return mapAhead(parts, partsInFlight, async (part, index) => {
-      const path = cache === undefined ? null : `${cache}/${padded(index)}`;
+      const path = cache === undefined ? null : `${cache}/${basename(name)}.${padded(index)}`;
       let content = path === null ? null : await unlessMissing(Deno.readFile(path));
       if (content === null || await checksumOf(content) !== part.sha256) {
         content = await this.readPart(this.partKey(name, index), part);

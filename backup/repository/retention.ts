@@ -4,6 +4,9 @@ import {
   type Backup,
   type Catalog,
   intactOf,
+  isFull,
+  isUnreadable,
+  type Lineage,
   lineageOf,
   type Segment,
   successorsIn,
@@ -12,71 +15,123 @@ import {
 import { ownHistories } from "./ownership.ts";
 import type { History } from "./records.ts";
 
-/** A backup stays if either rule keeps it. 0 disables a rule, and with both disabled everything stays. */
+/** A backup stays if any rule keeps it. 0 disables a rule, and with the first two disabled everything stays. */
 export interface RetentionPolicy {
+  /** Counts full backups. Their differential backups stay with them. */
   readonly keepCount: number;
   /** Every point within this many days stays recoverable. */
   readonly keepDays: number;
+  /** The first full backup of a month, in UTC, stays for this many further months. */
+  readonly keepMonths?: number;
 }
 
 const dayMs = 86_400_000;
 /** A listing that began before a merge may lack its result, so the sources stay this long. */
 const supersededMs = 5 * 60_000;
 
-/** `history` is the one that this cluster writes. Backups come first in the result. */
-export function expiredIn(
-  catalog: Catalog,
-  { history, policy, now }: {
-    readonly history: History;
-    readonly policy: RetentionPolicy;
-    readonly now: number;
-  },
-): readonly (Backup | Segment)[] {
-  if (policy.keepCount === 0 && policy.keepDays === 0) return [];
-  const newest = lineageOf(catalog, history).backups.at(-1);
-  if (newest === undefined) return [];
+interface RetentionOptions {
+  /** The one that this cluster writes. */
+  readonly history: History;
+  readonly policy: RetentionPolicy;
+  readonly now: number;
+  /** The names of the bases of unfinished differential backups. */
+  readonly reserved?: readonly string[];
+}
+
+export interface Expiry {
+  /** In the order of removal: differential backups, full backups, and binary logs. */
+  readonly expired: readonly (Backup | Segment)[];
+  /** The backups that stay without the binary logs after them. */
+  readonly monthly: readonly Backup[];
+}
+
+export const noExpiry: Expiry = { expired: [], monthly: [] };
+
+export function expiryOf(catalog: Catalog, options: RetentionOptions): Expiry {
+  const { history, policy, now, reserved = [] } = options;
+  if (policy.keepCount === 0 && policy.keepDays === 0) return noExpiry;
+  const current = lineageOf(catalog, history);
+  const newest = current.backups.at(-1);
+  if (newest === undefined) return noExpiry;
   const own = ownHistories(catalog, history, now);
   const isForeign = (backup: Backup) =>
     catalog.histories.find(({ number }) => number === backup.history)?.cluster !== history.cluster;
   const candidates = catalog.backups.filter((backup) => own.has(backup.history))
     .sort((a, b) => Number(isForeign(a)) - Number(isForeign(b)) || b.takenAt - a.takenAt);
   const intact = candidates.filter(({ damaged }) => !damaged);
-  const kept = new Set([newest, ...intact.slice(0, policy.keepCount)]);
-  const cutoff = now - policy.keepDays * dayMs;
+  const full = intact.filter(isFull);
+  const counted = new Set(full.slice(0, policy.keepCount).map(({ name }) => name));
   const lineages = catalog.histories.map((history) => lineageOf(catalog, history));
-  for (const { history: line, backups } of lineages) {
-    const next = catalog.histories.find((history) =>
-      history.number > line.number && own.has(history.number)
-    );
-    // The oldest point to keep needs the last backup before it. Other clusters' histories keep the backups they need.
-    const from = own.has(line.number) ? Math.max(cutoff, line.createdAt) : line.createdAt;
-    const inWindow = policy.keepDays > 0 && (next?.createdAt ?? now) > cutoff;
-    const needed = own.has(line.number)
-      ? inWindow
-      : !backups.some((backup) => backup.history === line.number);
-    const base = backups.findLast(({ takenAt }) => takenAt <= from);
-    if (needed && base !== undefined) kept.add(base);
-  }
-  for (const backup of policy.keepDays > 0 ? intact : []) {
-    if (backup.takenAt > cutoff) kept.add(backup);
-  }
-  const needed = new Set<string>();
-  for (const { backups, segments } of lineages) {
-    const bases = backups.filter((backup) => kept.has(backup) || !own.has(backup.history));
-    for (const { name, gtids } of segments) {
-      if (bases.some((backup) => !contains(backup.gtids, gtids))) needed.add(name);
-    }
-  }
-  // A damaged backup stays until a newer one exists, so that its remains can still be salvaged.
-  const isReplaced = (backup: Backup) => !backup.damaged || backup.takenAt < newest.takenAt;
-  // The last segment may still be growing.
-  const open = lineageOf(catalog, history).segments.at(-1)?.name;
-  return [
-    ...candidates.filter((backup) => !kept.has(backup) && isReplaced(backup)),
-    ...catalog.segments.filter(({ name, history }) =>
-      own.has(history) && !needed.has(name) && name !== open
-    ),
+  const cutoff = policy.keepDays > 0 ? now - policy.keepDays * dayMs : Infinity;
+  const wanted = [
+    newest,
+    // The next differential backup may be about to reserve it.
+    ...full.filter((backup) => backup.history === history.number).slice(0, 1),
+    ...intact.filter(({ name, base, takenAt }) => counted.has(base ?? name) || takenAt > cutoff),
+    ...oldestNeeded(lineages, own, cutoff),
+    // A damaged backup stays until a newer one exists, so that its remains can still be salvaged.
+    ...candidates.filter(({ damaged, takenAt }) => damaged && takenAt >= newest.takenAt),
+    ...catalog.backups.filter(({ name, history }) => !own.has(history) || reserved.includes(name)),
   ];
+  const kept = new Set(wanted.flatMap(({ name, base }) => [name, base ?? name]));
+  const readable = full.filter((backup) => !isUnreadable(catalog, backup));
+  const monthly = firstOfEachMonth(readable, options).filter(({ name }) => !kept.has(name));
+  const backups = candidates.filter((backup) => !kept.has(backup.name) && !monthly.includes(backup))
+    .sort((a, b) => Number(isFull(a)) - Number(isFull(b)));
+  const needed = segmentsAfter(lineages, kept);
+  // The last segment may still be growing.
+  const open = current.segments.at(-1)?.name;
+  const segments = catalog.segments.filter(({ name, history }) =>
+    own.has(history) && !needed.has(name) && name !== open
+  );
+  return { expired: [...backups, ...segments], monthly };
+}
+
+/** The oldest point to keep needs the last backup before it. Other clusters' histories keep the backups they need. */
+function oldestNeeded(
+  lineages: readonly Lineage[],
+  own: ReadonlySet<number>,
+  cutoff: number,
+): readonly Backup[] {
+  return lineages.flatMap(({ history: { number, createdAt }, backups }) => {
+    const lastBefore = (time: number) => backups.findLast(({ takenAt }) => takenAt <= time) ?? [];
+    if (!own.has(number)) {
+      return backups.some(({ history }) => history === number) ? [] : lastBefore(createdAt);
+    }
+    const next = lineages.find(({ history }) => history.number > number && own.has(history.number));
+    const endedAt = next?.history.createdAt ?? Infinity;
+    return endedAt > cutoff ? lastBefore(Math.max(cutoff, createdAt)) : [];
+  });
+}
+
+/** Prefers a backup that has all tables. */
+function firstOfEachMonth(
+  backups: readonly Backup[],
+  { policy: { keepMonths = 0 }, now }: RetentionOptions,
+): readonly Backup[] {
+  if (keepMonths === 0) return [];
+  const isPartial = ({ excluded = [] }: Backup) => excluded.length > 0;
+  const preferred = backups.filter(({ takenAt }) => monthOf(now) - monthOf(takenAt) <= keepMonths)
+    .sort((a, b) => Number(isPartial(a)) - Number(isPartial(b)) || a.takenAt - b.takenAt);
+  const months = Map.groupBy(preferred, ({ takenAt }) => monthOf(takenAt));
+  return [...months.values()].flatMap((month) => month.slice(0, 1));
+}
+
+function monthOf(time: number): number {
+  const date = new Date(time);
+  return 12 * date.getUTCFullYear() + date.getUTCMonth();
+}
+
+/** The names of the segments that a restore from one of the named backups may replay. */
+function segmentsAfter(
+  lineages: readonly Lineage[],
+  names: ReadonlySet<string>,
+): ReadonlySet<string> {
+  return new Set(lineages.flatMap(({ backups, segments }) => {
+    const starts = backups.filter(({ name }) => names.has(name));
+    return segments.filter(({ gtids }) => starts.some((backup) => !contains(backup.gtids, gtids)))
+      .map(({ name }) => name);
+  }));
 }
 
 /** The sources of merged segments, and damaged segments whose transactions have all been archived again. */

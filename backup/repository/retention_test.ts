@@ -11,16 +11,17 @@ import {
   segment,
   upTo,
 } from "../../tests/fakes/catalog.ts";
-import { expiredIn, replacedIn } from "./retention.ts";
+import { expiryOf, replacedIn } from "./retention.ts";
 
 function expired(
   all: Catalog,
   [keepCount, keepDays]: readonly [number, number],
   own = all.histories.at(-1)!,
 ) {
-  return expiredIn(all, { history: own, policy: { keepCount, keepDays }, now: 40 * day }).map((
-    { name },
-  ) => name);
+  return expiryOf(all, { history: own, policy: { keepCount, keepDays }, now: 40 * day }).expired
+    .map((
+      { name },
+    ) => name);
 }
 
 const steady = catalog({
@@ -90,4 +91,35 @@ Deno.test("a damaged segment is removed only once it is completely replaced", ()
   const damaged = [segment(2, 5, { damaged: true }), segment(6, 9, { damaged: true })];
   const replaced = replacedIn(catalog({ segments: [...damaged, segment(2, 8)] }), 0);
   assert.deepEqual(replaced.map(({ name }) => name), ["s2-5"]);
+});
+
+const weekly = {
+  ...steady,
+  backups: [10, 20, 30].flatMap((last) => [
+    backup(last),
+    backup(last + 2, { base: `b${last}` }),
+    backup(last + 4, { base: `b${last}` }),
+  ]),
+};
+
+Deno.test("keep-count counts full backups, and a base is removed after its differential ones", () => {
+  assert.deepEqual(expired(weekly, [2, 0]), ["b14", "b12", "b10", "s2-9", "s10-19"]);
+});
+
+Deno.test("keep-days keeps the base of its oldest backup, and the binary logs since that base", () => {
+  assert.deepEqual(expired(weekly, [0, 15]), ["b22", "b14", "b12", "b10", "s2-9", "s10-19"]);
+});
+
+Deno.test("the first full backup of a month stays without binary logs, for keep-months", () => {
+  const policy = { keepCount: 1, keepDays: 0, keepMonths: 1 };
+  const namesAt = (date: string) => {
+    const { expired, monthly } = expiryOf(weekly, {
+      history: history(1),
+      policy,
+      now: Date.parse(date),
+    });
+    return [monthly, expired].map((items) => items.map(({ name }) => name).join(" "));
+  };
+  assert.deepEqual(namesAt("1970-02-28"), ["b10", "b24 b22 b14 b12 b20 s2-9 s10-19 s20-29"]);
+  assert.deepEqual(namesAt("1970-03-01"), ["", "b24 b22 b14 b12 b20 b10 s2-9 s10-19 s20-29"]);
 });

@@ -102,9 +102,9 @@ async function compareData(
 /** What the failure makes unrecoverable. A problem of this host, such as a full disk, has no effect. */
 async function effectOf(
   failure: unknown,
-  { backup, segments, gtids }: Plan,
+  { backup, base, segments, gtids }: Plan,
   repository: Repository,
-): Promise<Pick<Drill, "limit" | "unreadable">> {
+): Promise<Pick<Drill, "limit" | "unreadable" | "backup">> {
   const replayed = subtract(gtids, backup.gtids);
   if (failure instanceof ReplayFailure) {
     const { gtid, at } = failure.transaction;
@@ -116,6 +116,9 @@ async function effectOf(
   if (failure instanceof DamagedPages) return { unreadable: true };
   if (!(failure instanceof DamagedObject)) return {};
   if (failure.key.startsWith(keys.backupDirectory(backup))) return { unreadable: true };
+  if (base !== undefined && failure.key.startsWith(keys.backupDirectory(base))) {
+    return { unreadable: true, backup: base.name };
+  }
   for await (const piece of piecesOf(repository, segments, replayed)) {
     if (!failure.key.startsWith(piece.key)) continue;
     return {

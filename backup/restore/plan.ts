@@ -18,10 +18,12 @@ import { openPieces, piecesOf, type StoredPiece } from "../archive/pieces.ts";
 import { statementsOf, summarizeStatements } from "../archive/statements.ts";
 import {
   type Backup,
+  baseOf,
   beginningOf,
   type Catalog,
   chainFrom,
   isReadable,
+  isUnreadable,
   type Lineage,
   lineageOf,
   originOf,
@@ -36,7 +38,7 @@ import { usableSizes } from "../repository/damage_marks.ts";
 import { latestHistory, rivalOf } from "../repository/ownership.ts";
 import { DamagedObject, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
-import { failedDrills, isUnreadable } from "./ranges.ts";
+import { failedDrills } from "./ranges.ts";
 import {
   allTables,
   describeSelection,
@@ -69,6 +71,8 @@ export interface ShownTransaction {
 export interface Plan {
   readonly history: number;
   readonly backup: Backup;
+  /** The full backup that a differential one needs. */
+  readonly base?: Backup | undefined;
   /** The restored server must have exactly this set. */
   readonly gtids: GtidSet;
   readonly segments: readonly Segment[];
@@ -112,6 +116,7 @@ export async function planRestore(
   return {
     history: history.number,
     ...route,
+    base: route.backup.base === undefined ? undefined : baseOf(catalog, route.backup),
     gtids,
     transactions: Number(count(wanted)),
     logBytes,
@@ -350,7 +355,10 @@ async function edgesOf(
     count(segment.before) + count(intersect(segment.gtids, gtids));
   const last = keeping.toSorted((a, b) => Number(reach(a) - reach(b))).slice(-1);
   const kept = (await Array.fromAsync(piecesOf(repository, last, gtids))).at(-1);
-  const next = segments.find((segment) => !contains(gtids, segment.gtids));
+  // After a monthly backup, the next archived transaction is not the next one that was committed.
+  const next = segments.find((segment) =>
+    !contains(gtids, segment.gtids) && contains(gtids, segment.before)
+  );
   return {
     lastKept: await show(repository, kept, "last"),
     firstLeftOut: next === undefined

@@ -3,11 +3,13 @@ import { contains, type GtidSet, intersect, isEmpty, parse } from "../../mysql/g
 import {
   type Backup,
   type Catalog,
+  isUnreadable,
   keysNeeded,
   type Lineage,
   lineageOf,
   type Range,
   rangesOf,
+  unresolvedDrills,
 } from "../repository/catalog.ts";
 import type { Drill } from "../repository/records.ts";
 
@@ -57,21 +59,9 @@ function rangesIn(lineage: Lineage, catalog: Catalog): readonly ListedRange[] {
   });
 }
 
-/** A drill that passes later from the same backup shows that the cause was not in the repository. */
-function unresolved({ drills }: Catalog): readonly Drill[] {
-  return drills.filter(({ ok, backup, endedAt }) =>
-    !ok && !drills.some((later) => later.ok && later.backup === backup && later.endedAt > endedAt)
-  );
-}
-
-/** True if a drill found wrong content in the objects of this backup. */
-export function isUnreadable(catalog: Catalog, { name }: Backup): boolean {
-  return unresolved(catalog).some(({ backup, unreadable }) => unreadable && backup === name);
-}
-
 /** The drills that failed at transactions which a replay from `backup` to `target` also applies. */
 export function failedDrills(catalog: Catalog, backup: Backup, target?: GtidSet): readonly Drill[] {
-  return unresolved(catalog).filter(({ limit }) => {
+  return unresolvedDrills(catalog).filter(({ limit }) => {
     const failed = parse(limit?.gtids ?? "");
     return !contains(backup.gtids, failed) && !isEmpty(intersect(failed, target ?? failed));
   });
@@ -79,6 +69,8 @@ export function failedDrills(catalog: Catalog, backup: Backup, target?: GtidSet)
 
 /** The applier errors that a replay from one of the backups would meet. */
 export function applierErrorsOf(catalog: Catalog): readonly string[] {
-  const records = catalog.backups.flatMap((backup) => failedDrills(catalog, backup));
+  const records = catalog.backups.flatMap((backup) =>
+    backup.monthly ? [] : failedDrills(catalog, backup)
+  );
   return [...new Set(records.filter(({ applier }) => applier).map(({ message }) => message))];
 }

@@ -6,7 +6,7 @@ import { contains, emptySet, formatLine, isEmpty, parse, union } from "../../mys
 import { plural } from "../../lib/text.ts";
 import { fixedOptions } from "../physical/fixed_settings.ts";
 import { realDirectories } from "../files/real_directories.ts";
-import { syncDirectory } from "../files/trees.ts";
+import { sizeOf, syncDirectory } from "../files/trees.ts";
 import { abbreviateNames } from "../physical/copy_losses.ts";
 import { readInventory } from "../physical/inventory.ts";
 import { assertDecryptable, installKeys, loadKeys } from "../physical/keyring.ts";
@@ -191,12 +191,12 @@ async function clearWork({ work, directory }: Run, neededBytes: number): Promise
 /** The directory for the downloaded parts; undefined if they do not fit beside the unpacked backup. */
 async function prepareCache(
   { work, reporter }: Run,
-  { backup }: Plan,
+  plan: Plan,
 ): Promise<string | undefined> {
   const cache = `${work}/${cacheName}`;
   const kept = (await realDirectories.list(cache) ?? []).length;
-  const remaining = backup.storedBytes * Math.max(0, 1 - kept / backup.objects);
-  if (await realDirectories.freeBytes(work) < backup.bytes + remaining + reservedBytes) {
+  const remaining = Math.max(0, downloadBytes(plan) - (kept > 0 ? await sizeOf(cache) : 0));
+  if (await realDirectories.freeBytes(work) < plan.backup.bytes + remaining + reservedBytes) {
     reporter.report(
       "There is no space to keep the download, so it starts again if it is interrupted",
     );
@@ -205,6 +205,10 @@ async function prepareCache(
   if (kept > 0) reporter.report("Continuing the interrupted download");
   await Deno.mkdir(cache, { recursive: true, mode: 0o700 });
   return cache;
+}
+
+function downloadBytes({ backup, base }: Plan): number {
+  return backup.dataBytes + (base?.dataBytes ?? 0);
 }
 
 async function download(run: Run, plan: Plan): Promise<RestoreState> {
@@ -218,16 +222,18 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
     gtids: formatLine(plan.gtids),
     phase: "downloading",
   });
-  reporter.report(`Downloading the backup ${backup.name}`);
+  const withBase = backup.base === undefined ? "" : ` and its base ${backup.base}`;
+  reporter.report(`Downloading the backup ${backup.name}${withBase}`);
   let bytesDone = 0;
   const validFlags = await downloadBackup(repository, {
     name: backup.name,
     mysqld: run.host.mysqld,
     into: work,
     cache: run.singleAttempt ? undefined : await prepareCache(run, plan),
+    warn: run.allowDamaged ? (message) => reporter.report(`Warning: ${message}`) : undefined,
     onPart: (bytes) => {
       signal.throwIfAborted();
-      reporter.progress("download", bytesDone += bytes, backup.storedBytes);
+      reporter.progress("download", bytesDone += bytes, downloadBytes(plan));
     },
   });
   await realDirectories.removeTree(`${work}/${cacheName}`);

@@ -33,6 +33,7 @@ export function backup(last: number, more: Partial<Backup> = {}): Backup {
     method: "clone",
     serverVersion: "8.4.0",
     settings: null,
+    dataBytes: 1,
     ...{ recipients: [], bytes: 1, objects: 1, storedBytes: 1, damaged: false },
     ...more,
   };

@@ -332,9 +332,13 @@ const repository = {
     .doc("Cron schedule of restore drills."),
   timeZone: text("time-zone", "UTC", timeZoneFormat).reload().shared()
     .doc("Zone of both schedules."),
-  keepCount: count("keep-count", 2, [0, 10_000]).reload().shared().doc("Backups that always stay."),
+  keepCount: count("keep-count", 2, [0, 10_000]).reload().shared().doc(
+    "Full backups that always stay.",
+  ),
   keepDays: quantity("keep-days", 7, [0, 36_500, units.days]).reload().shared()
     .doc("Days that stay recoverable.", "With keep-count also 0, nothing is deleted."),
+  keepMonths: count("keep-months", 0, [0, 1_200]).reload().shared()
+    .doc("Months that monthly backups stay.", "The binary logs between them are not kept."),
   archiveIntervalMs: ms("archive-interval", 5_000, [200]).reload().shared()
     .doc("Interval between binary log uploads."),
   holdMegabytes: quantity("hold-limit-mb", 51_200, [0, 100_000_000, units.megabytes]).reload()

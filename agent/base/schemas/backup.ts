@@ -10,6 +10,8 @@ export type RepositoryJobKind = v.InferOutput<typeof jobKindSchema>;
 /** The content of the repository, as the leader last read it. */
 export const overviewSchema = v.object({
   id: v.string(),
+  /** Of the repository. Format 3 has differential backups. */
+  format: v.optional(v.number()),
   history: v.object({ number: v.number(), reason: v.string(), createdAt: time }),
   ranges: list(
     v.object({
@@ -25,10 +27,22 @@ export const overviewSchema = v.object({
     name: v.string(),
     history: v.number(),
     takenAt: time,
+    /** Absent up to xenon 0.6.0, whose backups are all full. */
+    kind: v.optional(v.picklist(["full", "differential"])),
+    /** The full backup that a differential one needs. */
+    base: v.optional(v.string()),
+    /** Why it is not a differential backup. */
+    fullReason: v.optional(v.string()),
+    /** It remains only as a monthly backup, without the binary logs after it. */
+    monthly: v.optional(v.boolean()),
     source: v.string(),
+    /** The member that ran the job. */
+    takenBy: v.optional(v.string()),
     bytes: v.number(),
     storedBytes: v.number(),
     damaged: v.boolean(),
+    /** It counts as damaged because its base is damaged or missing. */
+    baseDamaged: v.optional(v.boolean()),
     serverVersion: v.optional(v.string()),
     /** The tables whose rows it lacks. */
     excluded: v.optional(list(v.string())),
@@ -128,7 +142,12 @@ export const testParamsSchema = v.object({
 /** The repository's ID; null if the location has none. */
 export const testedSchema = v.object({ repository: v.nullable(v.string()) });
 
-export const startParamsSchema = v.object({ kind: v.optional(jobKindSchema, "backup") });
+export const startParamsSchema = v.object({
+  kind: v.optional(jobKindSchema, "backup"),
+  /** Rules out a differential backup. */
+  full: v.optional(v.boolean()),
+});
+export type StartParams = Readonly<v.InferOutput<typeof startParamsSchema>>;
 export const startedSchema = v.object({ node: v.string(), job: v.number() });
 export type Started = Readonly<v.InferOutput<typeof startedSchema>>;
 
@@ -138,6 +157,9 @@ export const jobParamsSchema = v.object({
   name: v.pipe(v.string(), v.regex(/^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ$/)),
   repository: v.string(),
   history: v.pipe(v.number(), v.safeInteger()),
+  full: v.optional(v.boolean()),
+  /** The member to copy, if this one cannot copy itself. */
+  donor: v.optional(v.string()),
 });
 
 export type JobParams = Readonly<v.InferOutput<typeof jobParamsSchema>>;

@@ -2,6 +2,7 @@
 import type { LocalLog } from "../../../backup/archive/archiver.ts";
 import { type Damage, noDamage } from "../../../backup/repository/catalog.ts";
 import { leaseMsMin } from "../../../backup/repository/ownership.ts";
+import { formats } from "../../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { contains, formatLine, intersect, isEmpty, parse, union } from "../../../mysql/gtid.ts";
@@ -49,7 +50,7 @@ export class LeaderArchive implements AsyncDisposable {
   #maintainAt = 0;
   /** Searched for once, even if the archive cannot be read there. */
   #lastUnapplied = "";
-  #keepFormat = true;
+  #membersFormat: number = formats.first;
   #maintaining: Promise<void> | null = null;
   /** When the newest committed set that is completely archived was read. */
   #caughtUpAt: number;
@@ -102,10 +103,11 @@ export class LeaderArchive implements AsyncDisposable {
     this.#changes.made++;
   }
 
-  /** Every member reads the current format. */
-  allowUpgrade(): void {
-    if (this.#keepFormat) this.#maintainAt = 0;
-    this.#keepFormat = false;
+  /** The newest format that every member is known to read. */
+  setMembersFormat(format: number): void {
+    const known = Math.max(this.#membersFormat, this.overview?.format ?? formats.first);
+    if (format > known) this.#maintainAt = 0;
+    this.#membersFormat = format;
   }
 
   /** True if the next round should start soon. */
@@ -172,7 +174,7 @@ export class LeaderArchive implements AsyncDisposable {
       repository: id,
       history: history.number,
       policy: config.repository,
-      keepFormat: this.#keepFormat,
+      membersFormat: this.#membersFormat,
     };
     this.#maintaining = runInWorker(settings, { task: "maintain", params }, {
       signal,

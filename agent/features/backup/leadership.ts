@@ -1,5 +1,5 @@
 /** The leader's part of point-in-time recovery during one term: the archive and the schedule. */
-import { formatVersion } from "../../../backup/repository/records.ts";
+import { formats } from "../../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { callEach, isError } from "../../base/schemas/calls.ts";
 import { LeaderArchive, type LeaderArchiveOptions, type LeaderPosition } from "./leader_archive.ts";
@@ -89,16 +89,33 @@ export class Leadership {
     const answers = await callEach(peers, servers.map(({ id }) => id), call);
     const states = answers.map(({ id, ...answer }) =>
       "ok" in answer
-        ? { id, format: answer.ok.format ?? 1, unconfigured: answer.ok.repository === null }
-        : { id, format: 1, unconfigured: isError(answer.failed, "methodNotFound") }
+        ? {
+          id,
+          format: answer.ok.format ?? formats.first,
+          unconfigured: answer.ok.repository === null,
+        }
+        : { id, format: null, unconfigured: isError(answer.failed, "methodNotFound") }
     );
-    if (states.length > 0 && states.every(({ format }) => format >= formatVersion)) {
-      this.archive.allowUpgrade();
+    if (states.length > 0) {
+      this.archive.setMembersFormat(
+        Math.min(...states.map(({ format }) => format ?? formats.first)),
+      );
     }
-    const nodes = states.filter(({ unconfigured }) => unconfigured).map(({ id }) => id).join(", ");
-    this.#unconfigured.error = nodes === ""
-      ? null
-      : `archiving would stop after a failover to ${nodes}: ` +
-        "add the [repository] section there and run xenon config reload";
+    const hasDifferentials = this.archive.overview?.format === formats.differential;
+    const outdated = states.filter(({ format }) => hasDifferentials && format === formats.merging);
+    const unconfigured = states.filter(({ unconfigured }) => unconfigured);
+    this.#unconfigured.error = failoverRisk(
+      unconfigured,
+      "add the [repository] section there and run xenon config reload",
+    ) ??
+      failoverRisk(
+        outdated,
+        "upgrade xenon there, or on the primary run: xenon backup differential off",
+      );
   }
+}
+
+function failoverRisk(members: readonly { readonly id: string }[], fix: string): string | null {
+  const nodes = members.map(({ id }) => id).join(", ");
+  return nodes === "" ? null : `archiving would stop after a failover to ${nodes}: ${fix}`;
 }

@@ -85,6 +85,7 @@ async function backUp(context: JobContext): Promise<string> {
     // A copy that is older than the request might not close a gap in the archive.
     await catchUp(context);
     const { settings: server } = await observeSettings((sql) => query(context, sql));
+    const [own] = await query(context, "SELECT @@GLOBAL.server_uuid AS uuid");
     await realDirectories.removeTree(staging);
     return await copy(context, staging, async (path, facts) => {
       await untilLeader(
@@ -92,7 +93,9 @@ async function backUp(context: JobContext): Promise<string> {
         "The copy has transactions that the primary has not committed",
         (committed) => missingFrom(committed, facts.gtids),
       );
-      const bytes = await upload(context, settings, { path, facts, server });
+      const takenBy = context.config.server.id;
+      const serverUuid = facts.source === takenBy ? String(own?.uuid) : undefined;
+      const bytes = await upload(context, settings, { path, facts, server, takenBy, serverUuid });
       return bytes === null
         ? exists
         : `Stored the backup ${params.name} (${Math.ceil(bytes / 1e6)} MB)`;
@@ -106,7 +109,7 @@ async function backUp(context: JobContext): Promise<string> {
 async function upload(
   { config, location, peers, task, params }: JobContext,
   settings: RepositorySettings,
-  backup: Pick<Upload, "path" | "facts" | "server">,
+  backup: Pick<Upload, "path" | "facts" | "server" | "takenBy" | "serverUuid">,
 ): Promise<number | null> {
   await task.save({ step: "upload", checkpoint: null });
   task.report("Uploading the copy, and computing its checksums");
@@ -149,7 +152,11 @@ async function copy(
     },
   }, {
     ...task,
-    request: { to: staging, from: local ? base.host.self : null, method: "auto" },
+    request: {
+      to: staging,
+      from: local ? base.host.self : context.params.donor ?? null,
+      method: "auto",
+    },
     // A backup state in the status would suspend the purge of binary logs for an hour, as a rebuild does.
     save: (step) => task.save({ ...step, backupState: "NONE" }),
   });

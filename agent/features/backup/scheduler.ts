@@ -2,7 +2,11 @@
  * Runs on the leader and starts backups and restore drills on a replica. A scheduled backup is named after its
  * scheduled time and the repository accepts each name once, so a failover cannot duplicate it.
  */
-import { chooseDonor, type DonorCandidate } from "../../../backup/physical/donor.ts";
+import {
+  chooseDonor,
+  type DonorCandidate,
+  hasTrustedDonor,
+} from "../../../backup/physical/donor.ts";
 import { backupName, timeOfName } from "../../../backup/local/directory.ts";
 import { seriesOf } from "../../../backup/restore/ranges.ts";
 import { serialQueue } from "../../../lib/serial_queue.ts";
@@ -17,6 +21,7 @@ import {
   type RepositoryJobKind,
   type RepositoryStatus,
   type Started,
+  type StartParams,
 } from "../../base/schemas/backup.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 
@@ -50,6 +55,7 @@ const unreachableMs = 30_000;
 /** Another member may still archive the missing transactions from its own log. */
 const gapGraceMs = 30_000;
 const versionsEveryMs = 30_000;
+const sameMemberTries = 2;
 const anyDonor = { self: "", from: null };
 const kinds = ["backup", "drill"] as const;
 
@@ -113,16 +119,16 @@ export class BackupScheduler {
       const retryMs = Math.min(retryMsMax, firstRetryMs * 2 ** ((failure?.count ?? 0) - 1));
       const due = this.#due(kind, overview, now);
       if (due === null || now < (failure?.at ?? -Infinity) + retryMs) continue;
-      return await this.start(kind, overview, due).then(() => {}, () => {});
+      return await this.start({ kind }, overview, due).then(() => {}, () => {});
     }
   }
 
   /** Starts a job now. Throws if one is already running or no member can run it. */
-  start(kind: RepositoryJobKind, overview: Overview, at: number): Promise<Started> {
-    return this.#inTurn(() => this.#start(kind, overview, at));
+  start(request: StartParams, overview: Overview, at: number): Promise<Started> {
+    return this.#inTurn(() => this.#start(request, overview, at));
   }
 
-  async #start(kind: RepositoryJobKind, overview: Overview, at: number): Promise<Started> {
+  async #start({ kind, full }: StartParams, overview: Overview, at: number): Promise<Started> {
     let node = "the cluster";
     try {
       const members = this.#polled.members = await this.#options.members();
@@ -137,9 +143,19 @@ export class BackupScheduler {
       const series = kind === "backup"
         ? newestSeries(members)
         : seriesOf(ownBackups(overview).at(-1)?.serverVersion ?? "");
-      node = this.#choose(availableMembers(members, jobs, series), series);
+      const available = availableMembers(members, jobs, series);
+      const same = kind === "backup"
+        ? this.#sameMembers(ofSeries(available, series), overview)
+        : null;
+      node = same?.node ?? this.#choose(available, series);
       const name = backupName(new Date(at));
-      const params = { name, repository: overview.id, history: overview.history.number };
+      const params = {
+        name,
+        repository: overview.id,
+        history: overview.history.number,
+        ...full && { full },
+        ...same && { donor: same.donor },
+      };
       const job = await this.#options.submit(node, jobNames[kind], params);
       this.#followsRepair = kind === "backup" && this.#isRepaired(overview);
       this.#running = { node, kind, job, name, heardAt: this.#options.date() };
@@ -220,6 +236,22 @@ export class BackupScheduler {
       if (kind === undefined) continue;
       this.#running = { node, kind, job: job.number, name: null, heardAt: this.#options.date() };
     }
+  }
+
+  /**
+   * The members of the last full backup, if they are healthy replicas and do not keep failing.
+   * Two servers have few equal pages, so a copy of another member needs a full backup.
+   */
+  #sameMembers(members: readonly DonorCandidate[], overview: Overview) {
+    const last = ownBackups(overview).findLast(({ base }) => base === undefined);
+    if (last?.takenBy === undefined) return null;
+    const { source: donor, takenBy: node } = last;
+    if ((this.#failures.get("backup")?.count ?? 0) >= sameMemberTries) return null;
+    const healthy = members.filter((member) =>
+      !member.status?.hasNoLeader && hasTrustedDonor([member], anyDonor.self)
+    );
+    const replicas = healthy.filter(({ status }) => status?.role !== "LEADER").map(({ id }) => id);
+    return replicas.includes(node) && replicas.includes(donor) ? { node, donor } : null;
   }
 
   /** Each retry uses the next replica. The primary is used only if no replica is healthy. */

@@ -11,6 +11,9 @@ class Cluster {
   readonly down = new Set<string>();
   readonly jobs: { node: string; kind: string; name: string; state: JobSummary["state"] }[] = [];
   names = ["2026-07-01T02-00-00Z"];
+  origin: { source: string; takenBy?: string } = { source: "b" };
+  /** Of the last job. */
+  donor: string | undefined;
   gap = "";
   drills = "";
   lastDrill: Overview["lastDrill"] = null;
@@ -36,15 +39,17 @@ class Cluster {
         const own = all.filter((job) => job.node === node) as unknown as JobSummary[];
         return Promise.resolve(this.down.has(node) ? null : own);
       },
-      submit: (node, kind, { name }) =>
-        Promise.resolve(this.jobs.push({ node, kind, name, state: "running" })),
+      submit: (node, kind, { name, donor }) => {
+        this.donor = donor;
+        return Promise.resolve(this.jobs.push({ node, kind, name, state: "running" }));
+      },
       previous,
       ended: () => {},
     });
   }
 
   get overview(): Overview {
-    const backup = { history: 1, source: "b", bytes: 1, storedBytes: 1, damaged: false };
+    const backup = { history: 1, ...this.origin, bytes: 1, storedBytes: 1, damaged: false };
     return {
       id: "id",
       history: { number: 1, reason: "first", createdAt: 0 },
@@ -139,8 +144,8 @@ Deno.test("during a restart, a backup waits for a free replica without a failure
 
 Deno.test("a request that meets a starting backup is refused once that job exists", async () => {
   const { scheduler, overview, now } = new Cluster();
-  const first = scheduler.start("backup", overview, now);
-  await assert.rejects(scheduler.start("drill", overview, now), /already running on b/);
+  const first = scheduler.start({ kind: "backup" }, overview, now);
+  await assert.rejects(scheduler.start({ kind: "drill" }, overview, now), /already running on b/);
   await first;
 });
 
@@ -167,7 +172,7 @@ Deno.test("a drill that is due waits for the backup, and runs once", async () =>
   const cluster = Object.assign(new Cluster(), { drills: "0 2 * * *" });
   await cluster.pass(60);
   await assert.rejects(
-    cluster.scheduler.start("drill", cluster.overview, cluster.now),
+    cluster.scheduler.start({ kind: "drill" }, cluster.overview, cluster.now),
     /already running on b/,
   );
   for (const _ of [1, 2]) {
@@ -225,4 +230,28 @@ Deno.test("a failed backup is reported across failovers until another one succee
   // The previous leader started this backup.
   cluster.end("done");
   assert.equal(status().lastBackupError, null);
+});
+
+Deno.test("backups stay on the member of the base, until it has failed twice", async () => {
+  const cluster = new Cluster();
+  cluster.origin = { source: "c", takenBy: "c" };
+  for (const expected of ["c", "c", "b"]) {
+    await cluster.pass(60);
+    assert.equal(cluster.jobs.at(-1)?.node, expected);
+    cluster.end("failed");
+  }
+});
+
+Deno.test("the members of the base are used only while they are healthy replicas", async () => {
+  const cases = [
+    { origin: { source: "b", takenBy: "c" }, down: "", expected: ["c", "b"] },
+    { origin: { source: "c", takenBy: "c" }, down: "c", expected: ["b", undefined] },
+    { origin: { source: "a", takenBy: "a" }, down: "", expected: ["b", undefined] },
+  ];
+  for (const { origin, down, expected } of cases) {
+    const cluster = Object.assign(new Cluster(), { origin });
+    cluster.down.add(down);
+    await cluster.pass(5);
+    assert.deepEqual([cluster.jobs[0]?.node, cluster.donor], expected);
+  }
 });

@@ -18,10 +18,10 @@ import { callMs, type ServiceOptions } from "./service_options.ts";
 import { backupWarnings } from "./warnings.ts";
 import type {
   BackupStatus,
-  RepositoryJobKind,
   RepositoryStatus,
   RepositorySummary,
   Started,
+  StartParams,
 } from "../../base/schemas/backup.ts";
 import { callOrNull, callOrThrow } from "../peer_calls.ts";
 import type { AgentContext } from "../context.ts";
@@ -145,15 +145,15 @@ export class BackupService implements AsyncDisposable {
       "backup.status": () => ({ ...this.status(), format: formatVersion }),
       "backup.test": (params) =>
         refusing(() => checkAccess(this.#options.config, params, this.#abort.signal)),
-      "backup.start": ({ kind }) => refusing(() => this.#startJob(kind)),
+      "backup.start": (params) => refusing(() => this.#startJob(params)),
     });
   }
 
-  async #startJob(kind: RepositoryJobKind): Promise<Started> {
+  async #startJob(params: StartParams): Promise<Started> {
     const { config, leader, peers } = this.#options;
     if (repositorySettings(config) === null) throw new Error(notConfigured);
     if (leader() !== "" && leader() !== config.server.id) {
-      const call = { method: "backup.start", params: { kind }, deadlineMs: startMs } as const;
+      const call = { method: "backup.start", params, deadlineMs: startMs } as const;
       return await callOrThrow(peers, leader(), call);
     }
     const { archive, scheduler } = this.#leadership ?? {};
@@ -161,7 +161,7 @@ export class BackupService implements AsyncDisposable {
     if (!archive?.overview || scheduler === undefined) {
       throw new Error("No primary has opened the repository yet: check xenon cluster status");
     }
-    return await scheduler.start(kind, archive.overview, Date.now());
+    return await scheduler.start(params, archive.overview, Date.now());
   }
 
   async #round(): Promise<number | void> {

@@ -2,6 +2,7 @@
 import { describeReason } from "../../../backup/archive/choose_history.ts";
 import { abbreviateNames } from "../../../backup/physical/copy_losses.ts";
 import { formatTime } from "../../../backup/restore/target.ts";
+import { plural } from "../../../lib/text.ts";
 import type { CheckName, Finding } from "../../base/schemas/checks.ts";
 import type { BackupStatus, Overview, RepositoryStatus } from "../../base/schemas/backup.ts";
 
@@ -90,6 +91,11 @@ function ofContents(
   const { number, reason, createdAt } = history;
   const hasBackup = backups.some((backup) => backup.history === number);
   const excluded = backups.at(-1)?.excluded ?? [];
+  const missing = missingObjects.slice(0, 3).join(", ");
+  const orphans = backups.filter(({ baseDamaged }) => baseDamaged).length;
+  const effect = orphans === 0
+    ? ""
+    : `, and ${plural(orphans, "differential backup")} cannot be restored without the base`;
   return [
     [
       "backup_partial",
@@ -112,7 +118,7 @@ function ofContents(
     [
       "repository_damaged",
       missingObjects.length > 0 &&
-      `repository objects are missing or damaged (${missingObjects.slice(0, 3).join(", ")}): ` +
+      `repository objects are missing or damaged (${missing})${effect}: ` +
         "remove any lifecycle rule of the bucket, and run: xenon backup verify",
     ],
     [
@@ -124,7 +130,7 @@ function ofContents(
     [
       "restore_drill_failed",
       lastDrill?.ok === false &&
-      `the restore drill on ${lastDrill.node} failed: ${lastDrill.message}. Fix that and run: xenon backup drill`,
+      `the restore drill on ${lastDrill.node} failed: ${lastDrill.message}${effect}. Fix that and run: xenon backup drill`,
     ],
   ] as const;
 }

@@ -71,6 +71,7 @@ export class WorkerTasks {
     });
     return result === null ? null : {
       ...overviewOf(repository.id, result, round.damage),
+      format: repository.format,
       behind: result.behind,
       logError: result.logError,
     };
@@ -130,9 +131,8 @@ export class WorkerTasks {
   async upload(task: JobParams & Omit<Upload, "onPart">): Promise<
     { storedBytes: number | null; isChecked: boolean } | { damaged: string }
   > {
-    let bytesDone = 0;
-    const onPart = (bytes: number) =>
-      this.#emit({ step: "upload", bytesDone: bytesDone += bytes, bytesTotal: null });
+    let storedBytes = 0;
+    const onPart = (bytes: number) => void (storedBytes += bytes);
     const repository = await this.#open(task.repository, true);
     try {
       const { record, isChecked } = await uploadBackup(repository, { ...task, onPart }, {
@@ -140,7 +140,7 @@ export class WorkerTasks {
         report: (report) => this.#emit({ report }),
         progress: (progress) => this.#emit({ step: "upload", ...progress }),
       });
-      return { storedBytes: record === null ? null : bytesDone, isChecked };
+      return { storedBytes: record === null ? null : storedBytes, isChecked };
     } catch (error) {
       if (error instanceof DamagedPages) return { damaged: error.file };
       throw error;

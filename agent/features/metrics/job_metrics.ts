@@ -40,6 +40,7 @@ export function backupMetrics({ repository, accessError }: BackupStatus): readon
   const overview = repository?.overview ?? null;
   const drill = overview?.lastDrill ?? null;
   const backup = overview?.backups.findLast(({ damaged }) => !damaged);
+  const base = overview?.backups.find(({ name }) => name === (backup?.base ?? backup?.name));
   const seconds = (at: number | null | undefined) =>
     typeof at === "number" ? Math.round(at / 1_000) : null;
   return [
@@ -72,6 +73,26 @@ export function backupMetrics({ repository, accessError }: BackupStatus): readon
       "xenon_backup_timestamp_seconds",
       "When the newest backup was taken.",
       seconds(backup?.takenAt),
+    ),
+    gauge(
+      "xenon_backup_differential",
+      "1 if the newest backup is differential, 0 if it is full.",
+      backup === undefined ? null : backup.base !== undefined,
+    ),
+    gauge(
+      "xenon_backup_stored_bytes",
+      "Stored size of the newest backup, without its base.",
+      backup?.storedBytes ?? null,
+    ),
+    gauge(
+      "xenon_backup_base_timestamp_seconds",
+      "When the newest backup's base was taken. A full backup is its own base.",
+      seconds(base?.takenAt),
+    ),
+    gauge(
+      "xenon_backup_base_stored_bytes",
+      "Stored size of the newest backup's base.",
+      base?.storedBytes ?? null,
     ),
     gauge(
       "xenon_backup_due_timestamp_seconds",

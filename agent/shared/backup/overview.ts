@@ -1,10 +1,14 @@
 /** Summarizes a catalog for the status, and decides whether the newest point can be restored from a backup. */
 import type { RoundResult } from "../../../backup/archive/archiver.ts";
 import { entriesMax } from "../../../backup/physical/inventory.ts";
-import { failedDrills, isUnreadable, listedRanges } from "../../../backup/restore/ranges.ts";
+import { failedDrills, listedRanges } from "../../../backup/restore/ranges.ts";
 import {
+  type Backup,
+  baseOf,
   type Catalog,
   type Damage,
+  isFull,
+  isUnreadable,
   keysNeeded,
   lineageOf,
 } from "../../../backup/repository/catalog.ts";
@@ -21,22 +25,9 @@ export function contentsOf(catalog: Catalog): Pick<Overview, "ranges" | "backups
   ).at(-1);
   return {
     ranges: listedRanges(catalog),
-    backups: catalog.backups.toSorted((a, b) => a.takenAt - b.takenAt).map((backup) => {
-      const { name, history, takenAt, source, bytes, storedBytes, serverVersion } = backup;
-      const damaged = backup.damaged || isUnreadable(catalog, backup);
-      const excluded = (backup.excluded ?? []).map(describeTable);
-      return {
-        name,
-        history,
-        takenAt,
-        source,
-        bytes,
-        storedBytes,
-        damaged,
-        serverVersion,
-        excluded,
-      };
-    }),
+    backups: catalog.backups.toSorted((a, b) => a.takenAt - b.takenAt).map((backup) =>
+      summaryOf(catalog, backup)
+    ),
     lastDrill: drill === undefined ? null : {
       endedAt: drill.endedAt,
       node: drill.node,
@@ -44,6 +35,29 @@ export function contentsOf(catalog: Catalog): Pick<Overview, "ranges" | "backups
       seconds: drill.seconds,
       message: drill.message,
     },
+  };
+}
+
+function summaryOf(catalog: Catalog, backup: Backup): Overview["backups"][number] {
+  const { name, history, takenAt, source, takenBy, bytes, storedBytes, serverVersion } = backup;
+  const { base, fullReason, monthly } = backup;
+  const isDamaged = (item: Backup | undefined) =>
+    item === undefined || item.damaged || isUnreadable(catalog, item);
+  return {
+    name,
+    history,
+    takenAt,
+    kind: isFull(backup) ? "full" : "differential",
+    ...base !== undefined && { base, baseDamaged: isDamaged(baseOf(catalog, backup)) },
+    ...fullReason !== undefined && { fullReason },
+    ...monthly && { monthly },
+    source,
+    ...takenBy !== undefined && { takenBy },
+    bytes,
+    storedBytes,
+    damaged: isDamaged(backup),
+    serverVersion,
+    excluded: (backup.excluded ?? []).map(describeTable),
   };
 }
 
@@ -60,11 +74,12 @@ export function overviewOf(
   const failed = newest === undefined ? [] : failedDrills(catalog, newest, covered);
   const rival = rivalOf(catalog, history);
   const { number, reason, createdAt } = history;
+  const listed = new Set(backups.slice(-listedMax).flatMap(({ name, base }) => [name, base]));
   return {
     id,
     history: { number, reason, createdAt },
     ranges: ranges.slice(-listedMax),
-    backups: backups.slice(-listedMax).map((backup) => ({
+    backups: backups.filter(({ name }) => listed.has(name)).map((backup) => ({
       ...backup,
       excluded: backup.excluded?.slice(0, entriesMax),
     })),

@@ -38,11 +38,11 @@ Deno.test("merging changes no plan and no search result, and needs fewer objects
   });
   const before = await observe();
   assert.deepEqual(before.found.map(({ matches }) => matches.length), [1, 1, 65]);
-  await maintainAt(repository, 0, { keepFormat: true });
+  await maintainAt(repository, 0, { membersFormat: 1 });
   assert.deepEqual([repository.format, archive.keys("binlog/").length], [1, 65]);
   await archive.assertRestores(repository, () => mergeAll(repository));
   // One piece for each of the two files, and that of the open segment.
-  assert.deepEqual([repository.format, archive.keys("binlog/").length], [2, 3]);
+  assert.deepEqual([repository.format, archive.keys("binlog/").length], [3, 3]);
   assert.deepEqual(await observe(), before);
   s3.requests = 0;
   await find(repository, { table: "absent" });

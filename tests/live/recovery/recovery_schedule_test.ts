@@ -64,6 +64,8 @@ Deno.test("a repository is added to a running cluster", async (t) => {
     "with a member down, each scheduled time has one backup, and old ones expire",
     async () => {
       await other.kill();
+      // keep-count would not remove a backup within a week otherwise.
+      await primary.xenonOk("backup", "differential", "off");
       const first = (await untilRepository(primary, () => true)).overview!.backups[0]!.name;
       reconfigure(
         primary,

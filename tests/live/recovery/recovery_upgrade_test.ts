@@ -78,7 +78,7 @@ async function upgrade(encrypted: boolean): Promise<void> {
     );
   }
   const repository = await Repository.open(settings);
-  await maintainAt(repository, 0, { keepFormat: true });
+  await maintainAt(repository, 0, { membersFormat: 1 });
   // A member with the old release still archives, and does not notice a replaced key file.
   const reopened = await old.Repository.open(settings);
   await shell(`cd ${directory}; cp b key`, "");

@@ -21,7 +21,7 @@ export async function maintainRepository(cluster: Cluster, s3: S3Mock, url: stri
   }
   const { overview } = await untilArchived(primary);
   assert.equal(overview?.backups.length, 1);
-  await waitFor(async () => (await open(keyFile)).format === 2, "The format was not upgraded");
+  await waitFor(async () => (await open(keyFile)).format === 3, "The format was not upgraded");
 
   const copy = new Archiver(await open(keyFile));
   const log = { paths: [], executed: overview!.covered, purged: "" };

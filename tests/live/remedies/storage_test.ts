@@ -26,10 +26,10 @@ interface Scene {
   advised(node: ClusterNode, name: string): Promise<string | undefined>;
 }
 
-/** The repository is checked after each backup. */
+/** The repository is checked after each backup, and a full one makes the earlier ones expire. */
 async function backUp(node: ClusterNode): Promise<void> {
   await untilRepository(node, ({ running }) => !running);
-  await node.xenonOk("backup", "now");
+  await node.xenonOk("backup", "now", "--full");
 }
 
 const steps: Readonly<Record<string, (scene: Scene) => Promise<unknown>>> = {

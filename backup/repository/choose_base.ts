@@ -1,0 +1,98 @@
+/** Decides whether a copy is stored as a differential backup, and on which full backup. */
+import { timeOfName } from "../local/directory.ts";
+import { type Backup, baseOf, type Catalog, isFull, isUnreadable } from "./catalog.ts";
+import { CatalogReader, missingObjectsOf } from "./catalog_reader.ts";
+import { changedShare } from "./changed_share.ts";
+import { type BackupRecord, backupSchema, DamagedObject, formats, keys } from "./records.ts";
+import type { Repository } from "./repository.ts";
+import type { Chunks } from "./streams.ts";
+
+/** A week, less a margin for daylight saving time. */
+const baseAgeMsMax = (7 * 24 - 2) * 3_600_000;
+const changedShareMax = 0.5;
+
+type NewBackup = Pick<BackupRecord, "name" | "history" | "source" | "serverUuid" | "recipients">;
+
+export interface Base {
+  readonly name: string;
+  readonly changedShare: number;
+  readonly hashes: () => Chunks;
+}
+
+/**
+ * The base, or the reason for a full backup. The base is protected from retention for as long as
+ * `directory` exists.
+ */
+export async function reserveBase(
+  repository: Repository,
+  backup: NewBackup & Pick<BackupRecord, "directory" | "bytes"> & { readonly path: string },
+): Promise<Base | string> {
+  if (repository.format < formats.differential) {
+    return repository.wantsDifferentials
+      ? "differential backups start once every member has reported a version that supports them"
+      : 'differential backups are off; "xenon backup differential on" enables them';
+  }
+  const reader = new CatalogReader(repository);
+  const base = chooseBase(await reader.read(), backup);
+  if (typeof base === "string") return base;
+  const { name } = base;
+  if ((await missingObjectsOf(repository, base)).length > 0) return damaged(base);
+  const record = await repository.read(backupSchema, keys.backup(name));
+  const parts = record?.hashes;
+  if (parts === undefined) return `the full backup ${name} has no block hashes`;
+  const hashes = () => repository.download(keys.blockHashes(base), parts);
+  const share = await changedShare(backup, hashes()).catch((error) => {
+    if (error instanceof DamagedObject) return null;
+    throw error;
+  });
+  if (share === null) return `the block hashes of ${name} are missing or damaged`;
+  if (share > changedShareMax) return describeChanges({ name, changedShare: share });
+
+  // Retention removes a base only after it has read a newer full backup, and then looks for this
+  // object. So it finds the object, or the check below finds that backup.
+  const reservation = keys.baseReservation({ directory: backup.directory, base: name });
+  await repository.store.put(reservation, new Uint8Array());
+  const newest = newestFull(await reader.read(), backup.history);
+  if (newest?.name === name) return { name, changedShare: share, hashes };
+  return `another backup has just replaced the full backup ${name}`;
+}
+
+export function describeChanges({ name, changedShare }: Omit<Base, "hashes">): string {
+  return `about ${Math.round(100 * changedShare)}% of the data differs from ${name}`;
+}
+
+/** The part of the decision that needs only the catalog. */
+function chooseBase(catalog: Catalog, backup: NewBackup): Backup | string {
+  const base = newestFull(catalog, backup.history);
+  if (base === undefined) return `history ${backup.history} has no full backup`;
+  const { name, source, serverUuid, takenAt } = base;
+  if (isUnreadable(catalog, base)) return damaged(base);
+  const orphan = catalog.backups.find((other) =>
+    baseOf(catalog, other) === undefined && other.history === base.history &&
+    other.takenAt > takenAt
+  );
+  if (orphan !== undefined) return `the full backup ${orphan.base} is missing`;
+  // With equal keys, whatever decrypts a differential backup also decrypts its base.
+  if (new Set(base.recipients).symmetricDifference(new Set(backup.recipients)).size > 0) {
+    return `the keys have changed since the full backup ${name}`;
+  }
+  if (timeOfName(backup.name) - timeOfName(name) > baseAgeMsMax) {
+    return `the full backup ${name} is a week old`;
+  }
+  if (source !== backup.source) return `the full backup ${name} is from another member, ${source}`;
+  if (serverUuid !== backup.serverUuid) {
+    return `${source} was rebuilt after the full backup ${name}`;
+  }
+  const drill = catalog.drills.findLast(({ applier }) => !applier);
+  if (drill?.ok === false && drill.endedAt > takenAt) return "the last restore drill failed";
+  return base;
+}
+
+function newestFull({ backups }: Catalog, history: number): Backup | undefined {
+  return backups.filter((backup) => backup.history === history && isFull(backup))
+    .sort((a, b) => a.takenAt - b.takenAt).at(-1);
+}
+
+function damaged({ name }: Backup): string {
+  return `the full backup ${name} is damaged`;
+}

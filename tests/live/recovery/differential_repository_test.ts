@@ -1,0 +1,263 @@
+/** Differential backups in a repository: the choice of the kind, damage, retention and earlier releases. */
+import assert from "node:assert/strict";
+import { backupWarnings } from "../../../agent/features/backup/warnings.ts";
+import { overviewOf } from "../../../agent/shared/backup/overview.ts";
+import type { maintain } from "../../../backup/archive/maintenance.ts";
+import { hashedBytes } from "../../../backup/repository/block_hashes.ts";
+import { totalBytes } from "../../../backup/repository/catalog.ts";
+import { readCatalog, verifyObjects } from "../../../backup/repository/catalog_reader.ts";
+import { type BackupRecord, keys } from "../../../backup/repository/records.ts";
+import { Repository } from "../../../backup/repository/repository.ts";
+import { markerKey } from "../../../backup/repository/store.ts";
+import { run } from "../../../lib/process.ts";
+import { program } from "../../lab/checkout.ts";
+import { skippable, whyMissing } from "../../programs.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
+import { releasedProgram, unpackRelease, whyReleaseMissing } from "../support/releases.ts";
+import { latest, plan } from "./recovery_lab.ts";
+import { patienceMs, shell } from "./repository_steps.ts";
+import { dayMs, maintainAt } from "./synthetic_archive.ts";
+import { beforeChanges, keepOne, SyntheticBackups } from "./synthetic_backups.ts";
+
+/** The scene has one full backup. */
+function test(
+  name: string,
+  body: (scene: SyntheticBackups, base: BackupRecord) => Promise<void>,
+  missing: string | null = null,
+): void {
+  Deno.test(skippable(name, missing ?? whyMissing("age") ?? whyMissing("zstd")), async () => {
+    using scene = await SyntheticBackups.start();
+    await body(scene, await scene.backUp());
+  });
+}
+
+async function corrupt(repository: Repository, name: string): Promise<void> {
+  const key = repository.partKey(name, 0);
+  await repository.store.put(key, (await repository.store.get(key))!.map((byte) => byte ^ 1));
+}
+
+async function problemsIn(repository: Repository): Promise<string> {
+  const results = await Array.fromAsync(verifyObjects(repository, await readCatalog(repository)));
+  return results.flatMap(({ problem }) => problem ?? []).join("\n");
+}
+
+test("only the changed blocks are stored, and the manual's script restores them", async (scene) => {
+  for (const name of ["gone", "shop-2/a", "shop.txt", "Z", "😀", "～", "x".repeat(200)]) {
+    scene.files.set(name, scene.content(3 * hashedBytes + 7));
+  }
+  const base = await scene.backUp({ full: true });
+  scene.files.delete("gone");
+  scene.files.set("new", scene.content(100));
+  for (const block of [0, 1, 63, 79]) scene.files.get("shop/orders")![block * hashedBytes]! ^= 1;
+  const backup = await scene.backUp();
+  assert.equal(backup.base, base.name);
+  assert.equal(Math.floor(totalBytes(backup.parts) / hashedBytes), 4);
+  await scene.assertRestores(backup.name);
+
+  const manual = await Deno.readTextFile(new URL("../../../docs/backup.md", import.meta.url));
+  const [, script = ""] = /## Restore without xenon.*?```sh\n(.*?)```/s.exec(manual) ?? [];
+  const env = {
+    REPOSITORY: `${scene.directory}/repository`,
+    KEY: `${scene.directory}/key`,
+    HISTORY: "000001",
+    BACKUP: base.directory,
+  };
+  for (const [{ name }, CHANGES] of [[base, ""], [backup, backup.directory]] as const) {
+    using work = new TemporaryDirectory();
+    await shell(script, "", { ...env, CHANGES, WORK: work.path });
+    await scene.assertHolds(work.path, name);
+  }
+});
+
+test(
+  "each reason for a full backup is stated, and the next one is differential",
+  async (scene, first) => {
+    assert.equal(first.fullReason, "history 1 has no full backup");
+    const repository = await scene.open();
+    const origin = { source: "a", serverUuid: "" };
+    const failedDrill = () => ({
+      endedAt: scene.primary.now,
+      node: "a",
+      ok: false,
+      seconds: 1,
+      message: "",
+    });
+    const causes: Record<string, (base: BackupRecord) => unknown> = {
+      "a was rebuilt": () => origin.serverUuid = "new",
+      "from another member, a": () => origin.source = "b",
+      "a week old": () => scene.primary.now += 7 * dayMs,
+      "about 75% of the data": () =>
+        scene.files.get("shop/orders")!.set(scene.content(60 * hashedBytes)),
+      "keys have changed": () => shell(`age-keygen >> ${scene.settings.keyFile}`, ""),
+      "the keys have changed": () => shell(`age-keygen > ${scene.settings.keyFile}`, ""),
+      "hashes of .* damaged": (base) => corrupt(repository, keys.blockHashes(base)),
+      "is damaged": (base) => repository.store.remove(repository.partKey(keys.backupData(base), 0)),
+      "is missing": (base) => repository.store.remove(keys.backup(base.name)),
+      "drill failed": (base) => repository.write(keys.drill(base.name), failedDrill()),
+    };
+    let base = first;
+    for (const [reason, cause] of Object.entries(causes)) {
+      await cause(base);
+      base = await scene.backUp(origin);
+      assert.match(base.fullReason ?? "differential", new RegExp(reason));
+      const next = await scene.backUp(origin);
+      assert.equal(next.base, base.name, next.fullReason);
+      await scene.assertRestores(next.name);
+    }
+  },
+);
+
+for (const loss of ["corrupt data", "lost record"]) {
+  test(`the ${loss} of a base makes its differential backups unusable`, async (scene, earlier) => {
+    const base = await scene.backUp({ full: true });
+    const backup = await scene.backUp();
+    const repository = await scene.open();
+    if (loss === "corrupt data") await corrupt(repository, keys.backupData(base));
+    else await repository.store.remove(keys.backup(base.name));
+    await assert.rejects(scene.assertRestores(backup.name), new RegExp(base.name));
+    assert.match(await problemsIn(repository), new RegExp(base.name));
+    assert.equal((await plan(repository, latest)).backup.name, earlier.name);
+
+    const { damage } = await scene.list();
+    const overview = overviewOf("", await scene.primary.archive(repository, { damage }), damage);
+    const idle = {
+      error: null,
+      lastBackupError: null,
+      nextBackupAt: null,
+      backupDueAt: null,
+      running: null,
+    };
+    const status = {
+      repository: { ...idle, location: "", lagSeconds: 0, overview },
+      committed: "",
+      accessError: null,
+    };
+    const [warning] = backupWarnings(status, { now: Date.now(), archiveIntervalMs: 0 });
+    assert.match(warning!.message, /1 differential backup cannot be restored/);
+
+    assert.deepEqual(await scene.maintain(keepOne), []);
+    assert.equal((await scene.backUp()).base, undefined);
+    await scene.maintain(keepOne);
+    assert.equal(await problemsIn(repository), "");
+  });
+}
+
+test("damaged changes and hashes leave the base usable", async (scene, base) => {
+  const repository = await scene.open();
+  await corrupt(repository, keys.backupData(await scene.backUp()));
+  await corrupt(repository, keys.blockHashes(base));
+  assert.match(await problemsIn(repository), /hashes\.zst\.age.*\n.*changes\.zst\.age/);
+  assert.equal((await plan(repository, latest)).backup.name, base.name);
+  await scene.backUp();
+  await scene.maintain({ keepCount: 2, keepDays: 0 });
+  assert.equal(await problemsIn(repository), "");
+});
+
+test("changes that are applied to another base fail the checksums", async (scene) => {
+  const backup = await scene.backUp();
+  scene.files.get("shop/orders")![0]! ^= 1;
+  const other = await scene.backUp({ full: true });
+  await (await scene.open()).write(keys.backupRecord(backup), { ...backup, base: other.name });
+  await assert.rejects(scene.assertRestores(backup.name), /do not have the checksums/);
+});
+
+test("another attempt downloads neither the base nor the changes again", async (scene) => {
+  const { name } = await scene.backUp();
+  using cache = new TemporaryDirectory();
+  await scene.assertRestores(name, { cache: cache.path });
+  await Deno.remove(`${scene.directory}/repository/backups`, { recursive: true });
+  await scene.assertRestores(name, { cache: cache.path });
+});
+
+test("a scheduled backup is stored once, whatever its kind", async (scene) => {
+  const { name } = await scene.backUp();
+  await assert.rejects(scene.backUp({ name, full: true }), /exists/);
+});
+
+for (const object of ["/base.", "/changes.", "/differentials/"]) {
+  test(
+    `a new primary backs up and applies retention before ${object} is written`,
+    async (scene, base) => {
+      const repository = beforeChanges(await scene.open(), async (key) => {
+        if (!key.includes(object)) return;
+        await scene.backUp({ source: "b" });
+        await scene.maintain(keepOne);
+      });
+      const backup = await scene.backUp({}, repository);
+      assert.equal(backup.base, object === "/base." ? undefined : base.name);
+      await scene.assertRestores(backup.name);
+    },
+  );
+}
+
+test("an abandoned upload keeps its base for a day", async (scene, base) => {
+  let changes = 0;
+  const repository = beforeChanges(await scene.open(), () => assert.ok(++changes < 3, "killed"));
+  await assert.rejects(scene.backUp({}, repository), /killed/);
+  const { directory } = await scene.backUp({ full: true });
+  assert.deepEqual(await scene.maintain(keepOne), []);
+  scene.primary.now += 2 * dayMs;
+  await scene.maintain(keepOne);
+  assert.deepEqual(await scene.maintain(keepOne), [base.name]);
+  for await (const { key } of repository.store.list("backups/")) assert.ok(key.includes(directory));
+});
+
+test("the format waits for all members, and follows the operator's choice", async (scene) => {
+  await (await scene.open()).store.remove(markerKey);
+  const repository = await Repository.open(scene.settings, { create: true });
+  await maintainAt(repository, 0, { membersFormat: 2 });
+  assert.match((await scene.backUp()).fullReason!, /once every member/);
+  await (await scene.open()).setDifferentials(false);
+  await maintainAt(repository, 0);
+  assert.match((await scene.backUp()).fullReason!, /xenon backup differential on/);
+  await repository.setDifferentials(true);
+  assert.match((await scene.backUp()).fullReason!, /has no block hashes/);
+  assert.ok((await scene.backUp()).base);
+});
+
+test(
+  "earlier releases refuse the repository until differential backups are off",
+  async (scene, base) => {
+    const backup = await scene.backUp();
+    const xenon = async (command: readonly string[], ...args: readonly string[]) => {
+      const access = [
+        "--repository",
+        `${scene.directory}/repository`,
+        "--key-file",
+        `${scene.directory}/key`,
+      ];
+      const result = await run([...command, "backup", ...args, ...access], {
+        deadlineMs: patienceMs,
+      });
+      return result.stdoutTail + result.stderrTail;
+    };
+    for (const version of ["0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const) {
+      assert.match(
+        await xenon(await releasedProgram(version), "verify"),
+        /has format 3 .* upgrade xenon/,
+      );
+    }
+    assert.match(await xenon(program, "list"), new RegExp(`differential +\\| ${base.name}`));
+    assert.match(await xenon(program, "differential", "off"), /are off/);
+    for (const version of ["0.4.0", "0.5.0", "0.6.0"] as const) {
+      const old = await releasedProgram(version);
+      assert.match(await xenon(old, "verify"), /all intact/);
+      assert.deepEqual((await xenon(old, "list")).match(/(?<=^\| )\d\S+/gm), [base.name]);
+    }
+
+    const sources = `${scene.directory}/old`;
+    await unpackRelease("0.6.0", sources);
+    const old: { Repository: typeof Repository; maintain: typeof maintain } = {
+      ...await import(`${sources}/backup/repository/repository.ts`),
+      ...await import(`${sources}/backup/archive/maintenance.ts`),
+    };
+    const options = { history: 1, policy: keepOne, now: Date.now() + 30 * dayMs };
+    const { error, damage } = await old.maintain(
+      await old.Repository.open(scene.settings),
+      options,
+    );
+    assert.deepEqual([error, damage.objects], [null, []]);
+    await scene.assertRestores(backup.name);
+  },
+  await whyReleaseMissing("0.6.0"),
+);

@@ -1,0 +1,56 @@
+/** Restores and drills that start from a differential backup of a real server. */
+import assert from "node:assert/strict";
+import { contentsOf } from "../../../agent/shared/backup/overview.ts";
+import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
+import { keys } from "../../../backup/repository/records.ts";
+import { runDrill } from "../../../backup/restore/drill.ts";
+import { assertSameData } from "../../../lab/safety.ts";
+import { labRestoreHost } from "../../lab/archived_server.ts";
+import { findMysqld } from "../../lab/checkout.ts";
+import { sequence } from "../../lab/profile/full_binlog.ts";
+import { createTable, inserts, latest, RecoveryLab } from "./recovery_lab.ts";
+
+Deno.test("a differential backup of a server restores, and a drill finds damage in its base", async () => {
+  await using lab = new RecoveryLab(await findMysqld());
+  const repository = await lab.repository();
+  await repository.setDifferentials(true);
+  const server = await lab.server();
+  await server.sql(
+    ...createTable,
+    `INSERT INTO shop.orders (note) SELECT HEX(RANDOM_BYTES(1000)) FROM ${sequence(4)}`,
+    "CREATE TABLE shop.old LIKE shop.orders",
+  );
+  await server.archive(repository);
+  await server.backUp(repository);
+  await server.sql(...inserts(3), "RENAME TABLE shop.old TO shop.new");
+  await server.backUp(repository);
+  await server.sql(...inserts(3));
+  const { catalog: { backups: [base, backup] } } = await server.archive(repository);
+  assert.equal(backup!.base, base!.name, backup!.fullReason);
+  {
+    await using restored = await lab.restore(repository, latest);
+    await assertSameData([server.sandbox, restored]);
+  }
+
+  const damagedAfterDrill = async (name: string) => {
+    await runDrill({
+      name,
+      repository,
+      node: "lab",
+      history: 1,
+      checksums: null,
+      directory: lab.restoreDirectory(),
+      host: await labRestoreHost(lab.mysqld),
+      memoryBytes: 2 ** 26,
+      signal: new AbortController().signal,
+      reporter: { report() {}, progress() {} },
+    });
+    return contentsOf(await readCatalog(repository)).backups.map(({ damaged }) => damaged);
+  };
+  const key = repository.partKey(keys.backupData(base!), 0);
+  const content = (await repository.store.get(key))!;
+  await repository.store.put(key, content.with(100, content[100]! ^ 1));
+  assert.deepEqual(await damagedAfterDrill("first"), [true, true]);
+  await repository.store.put(key, content);
+  assert.deepEqual(await damagedAfterDrill("second"), [false, false]);
+});
