@@ -84,6 +84,11 @@ export interface RepositoryCommands {
   list(context: CommandContext, flags: RepositoryFlags): Promise<Output>;
   find(context: CommandContext, options: FindOptions): Promise<Output>;
   verify(context: CommandContext, flags: RepositoryFlags): Promise<Outcome>;
+  differential(
+    context: CommandContext,
+    flags: RepositoryFlags,
+    state: "on" | "off",
+  ): Promise<Outcome>;
   claim(context: CommandContext, flags: RepositoryFlags, cluster: string): Promise<Outcome>;
 }
 

@@ -65,7 +65,7 @@ export function rebuild(cluster: ClusterDocument, node: string): Action {
 
 export const backup: Action = {
   title: "Back up now",
-  description: "Takes a full backup from a replica and stores it in the repository.",
+  description: "Takes a backup from a replica and stores it in the repository.",
   path: "/backup",
   confirm: "Start the backup",
   fields: [],

@@ -1,5 +1,6 @@
 /** `xenon backup`. */
-import { jobNames } from "../../agent/base/schemas/backup.ts";
+import { Argument } from "@commander-js/extra-typings";
+import { jobNames, type StartParams } from "../../agent/base/schemas/backup.ts";
 import { createCluster } from "../../agent/shared/cluster/agents.ts";
 import { withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
@@ -51,14 +52,26 @@ export const backupCommand = group({
     command({
       name: "now",
       description: "Take a backup into the repository now, on a replica",
-      examples: ["xenon backup now"],
-      run: (context) => startJob(context, "backup"),
+      examples: ["xenon backup now", "xenon backup now --full"],
+      options: (line) => line.option("--full", "Take a full backup, even if little has changed"),
+      run: (context, { full }) => startJob(context, { kind: "backup", ...full && { full } }),
+    }),
+    command({
+      name: "differential",
+      description: "Turn differential backups on or off for the repository",
+      examples: ["xenon backup differential on"],
+      options: (line) =>
+        withRepositoryOptions(line).addArgument(
+          new Argument("<state>", "The new state").choices(["on", "off"] as const),
+        ),
+      run: async (context, options, [state]) =>
+        (await context.services.loadRepository()).differential(context, options, state),
     }),
     command({
       name: "drill",
       description: "Test a restore of the newest point now, on a replica",
       examples: ["xenon backup drill"],
-      run: (context) => startJob(context, "drill"),
+      run: (context) => startJob(context, { kind: "drill" }),
     }),
     command({
       name: "verify",
@@ -83,11 +96,11 @@ export const backupCommand = group({
   ],
 });
 
-async function startJob(context: CommandContext, kind: "backup" | "drill"): Promise<Outcome> {
+async function startJob(context: CommandContext, params: StartParams): Promise<Outcome> {
   const cluster = await openCluster(context);
   const call = {
     method: "backup.start",
-    params: { kind },
+    params,
     deadlineMs: changeDeadlineMs(context),
     next: "see xenon backup list",
   } as const;

@@ -36,6 +36,7 @@ import { optionalConfig } from "../lookup.ts";
 import { applierErrorsOf } from "../../backup/restore/ranges.ts";
 import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
 
+export { differential } from "./differential.ts";
 export { setup } from "./setup.ts";
 
 const progressEveryMs = 5_000;
@@ -225,6 +226,9 @@ export function listOutput({ location, catalog, damage, status }: Listing): Outp
     ...backups.flatMap(({ name, excluded = [] }) =>
       excluded.length === 0 ? [] : [`The backup ${name} lacks the rows of ${excluded.join(", ")}`]
     ),
+    ...backups.filter(({ baseDamaged }) => baseDamaged).map(({ name, base }) =>
+      `The backup ${name} cannot be restored, because its base ${base} is missing or damaged`
+    ),
     ...applierErrors.map((message) =>
       `Warning: ${message}; a restore past it may need a later backup`
     ),
@@ -235,7 +239,7 @@ export function listOutput({ location, catalog, damage, status }: Listing): Outp
   return {
     above: `Repository: ${location}\n`,
     table: {
-      header: ["Backup", "Taken", "History", "Source", "Size", "Stored", "State"],
+      header: ["Backup", "Taken", "History", "Source", "Size", "Stored", "State", "Kind", "Base"],
       rows: backups.map((backup) => [
         backup.name,
         formatTime(backup.takenAt),
@@ -244,6 +248,8 @@ export function listOutput({ location, catalog, damage, status }: Listing): Outp
         formatBytes(backup.bytes),
         formatBytes(backup.storedBytes),
         stateOf(backup),
+        backup.monthly ? "monthly" : backup.kind ?? "full",
+        backup.base ?? "",
       ]),
     },
     below: joinLines(lines.map(withoutControls)),

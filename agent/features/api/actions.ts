@@ -101,7 +101,7 @@ export const actions = {
       return { job, messages: [`The rebuild of ${node} has started as job ${job.number}`] };
     }),
 
-  backup: (context, { kind, dryRun }) =>
+  backup: (context, { kind, full, dryRun }) =>
     act(context, dryRun, async ({ view }) => {
       const { cluster } = context;
       const leader = view?.role === "LEADER" ? view.id : cluster.local;
@@ -115,7 +115,7 @@ export const actions = {
       const started = await callPeer(cluster, leader, {
         ...call,
         method: "backup.start",
-        params: { kind },
+        params: { kind, ...full && { full } },
       });
       const { node, job: number } = resultOf(leader, started);
       return {

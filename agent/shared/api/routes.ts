@@ -157,7 +157,11 @@ export const routes = {
     ...action,
     path: "/backup",
     summary: "Start a backup to the repository, or a restore drill",
-    input: input({ kind: v.optional(jobKindSchema, "backup"), dryRun }),
+    input: input({
+      kind: v.optional(jobKindSchema, "backup"),
+      full: v.optional(v.boolean()),
+      dryRun,
+    }),
   },
   cancelJob: {
     ...action,
