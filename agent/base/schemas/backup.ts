@@ -157,9 +157,9 @@ export const jobParamsSchema = v.object({
   name: v.pipe(v.string(), v.regex(/^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ$/)),
   repository: v.string(),
   history: v.pipe(v.number(), v.safeInteger()),
-  full: v.optional(v.boolean()),
+  full: v.exactOptional(v.boolean()),
   /** The member to copy, if this one cannot copy itself. */
-  donor: v.optional(v.string()),
+  donor: v.exactOptional(v.string()),
 });
 
 export type JobParams = Readonly<v.InferOutput<typeof jobParamsSchema>>;
