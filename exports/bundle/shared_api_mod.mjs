@@ -742,6 +742,10 @@ var spans = {
     from: "9.1.0",
     source: notes("9.1.0")
   },
+  "cascades in the binary log": {
+    from: "9.6.0",
+    source: "the row event flag USE_SQL_FOREIGN_KEY_F"
+  },
   "GTIDs in the undo log": {
     from: "8.0.17",
     source: "storage/innobase/clone/clone0repl.cc"
@@ -2873,6 +2877,8 @@ var jobKindSchema = v9.picklist([
 ]);
 var overviewSchema = v9.object({
   id: v9.string(),
+  /** Of the repository. Format 3 has differential backups. */
+  format: v9.optional(v9.number()),
   history: v9.object({
     number: v9.number(),
     reason: v9.string(),
@@ -2890,10 +2896,25 @@ var overviewSchema = v9.object({
     name: v9.string(),
     history: v9.number(),
     takenAt: time,
+    /** Absent up to xenon 0.6.0, whose backups are all full. */
+    kind: v9.optional(v9.picklist([
+      "full",
+      "differential"
+    ])),
+    /** The full backup that a differential one needs. */
+    base: v9.optional(v9.string()),
+    /** Why it is not a differential backup. */
+    fullReason: v9.optional(v9.string()),
+    /** It remains only as a monthly backup, without the binary logs after it. */
+    monthly: v9.optional(v9.boolean()),
     source: v9.string(),
+    /** The member that ran the job. */
+    takenBy: v9.optional(v9.string()),
     bytes: v9.number(),
     storedBytes: v9.number(),
     damaged: v9.boolean(),
+    /** It counts as damaged because its base is damaged or missing. */
+    baseDamaged: v9.optional(v9.boolean()),
     serverVersion: v9.optional(v9.string()),
     /** The tables whose rows it lacks. */
     excluded: v9.optional(list(v9.string()))
@@ -2996,7 +3017,9 @@ var testedSchema = v9.object({
   repository: v9.nullable(v9.string())
 });
 var startParamsSchema = v9.object({
-  kind: v9.optional(jobKindSchema, "backup")
+  kind: v9.optional(jobKindSchema, "backup"),
+  /** Rules out a differential backup. */
+  full: v9.optional(v9.boolean())
 });
 var startedSchema = v9.object({
   node: v9.string(),
@@ -3006,7 +3029,10 @@ var jobParamsSchema = v9.object({
   /** The scheduled time, or the time of the request. */
   name: v9.pipe(v9.string(), v9.regex(/^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ$/)),
   repository: v9.string(),
-  history: v9.pipe(v9.number(), v9.safeInteger())
+  history: v9.pipe(v9.number(), v9.safeInteger()),
+  full: v9.exactOptional(v9.boolean()),
+  /** The member to copy, if this one cannot copy itself. */
+  donor: v9.exactOptional(v9.string())
 });
 
 // agent/base/schemas/rpc.ts
@@ -4422,6 +4448,17 @@ var auditEntrySchema = v21.object({
   error: v21.nullable(v21.string()),
   /** Repeated denials are merged into one entry. */
   count: v21.number()
+});
+var undoRecordParams = v21.object({
+  gtid: v21.string(),
+  phase: v21.picklist([
+    "started",
+    "stopped",
+    "finished"
+  ]),
+  pending: v21.number(),
+  restored: v21.number(),
+  conflicts: v21.number()
 });
 var auditEntriesMax = 1e3;
 var auditParams = v21.object({
@@ -6254,6 +6291,7 @@ var methods = {
     minutes: v33.number()
   })),
   "audit.read": inspect(auditParams, auditPageSchema),
+  "undo.record": admin(undoRecordParams, none),
   "adoption.step": admin(stepSchema, stepResultSchema),
   "gtid.violations": read(none, violationsSchema),
   "gtid.anonymous": read(none, anonymousSchema),
@@ -6893,6 +6931,7 @@ var routes = {
     summary: "Start a backup to the repository, or a restore drill",
     input: input({
       kind: v36.optional(jobKindSchema, "backup"),
+      full: v36.optional(v36.boolean()),
       dryRun: dryRun2
     })
   },
