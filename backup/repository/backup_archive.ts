@@ -75,7 +75,8 @@ export async function unpackArchive(
   if (reader.state === "unknown") return { validFlags: [], differs: false };
   let listed = 0n;
   for await (const file of (await openManifest(into)).files()) listed += fingerprintOf(file);
-  return { validFlags: await pages.validFlags(), differs: listed !== unpacked };
+  const hasChecksums = listed !== 0n;
+  return { validFlags: await pages.validFlags(), differs: hasChecksums && listed !== unpacked };
 }
 
 /** Checks the pages and computes the checksum of each file below `data/`. */

@@ -161,7 +161,7 @@ Deno.test("a repeated download fetches only the parts that its cache lacks", asy
     Array.fromAsync(copied(repository.downloadLarge({ name: "x", parts, cache }, () => {})));
   s3.intercept = ({ url }, serve) => url.endsWith("2") ? s3Error(403, "AccessDenied") : serve();
   await assert.rejects(download(), /AccessDenied/);
-  await Deno.truncate(`${cache}/000001`, 10);
+  await Deno.truncate(`${cache}/x.000001`, 10);
   s3.intercept = ({ url }, serve) => url.endsWith("0") ? s3Error(403, "AccessDenied") : serve();
   assert.ok(data.equals(Buffer.concat(await download())));
 });
