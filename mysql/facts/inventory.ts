@@ -42,20 +42,23 @@ const accountsMax = 5;
 /** Host names contain letters; IPv6 addresses also contain colons. */
 const namedAccountsQuery =
   "SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS account FROM mysql.user WHERE " +
-  `Host REGEXP '[a-z]' AND Host NOT LIKE '%:%' AND Host <> 'localhost' LIMIT ${accountsMax}`;
+  "Host REGEXP '[a-z]' AND Host NOT LIKE '%:%' AND Host <> 'localhost' " +
+  `ORDER BY User, Host LIMIT ${accountsMax}`;
 
 const tablesMax = 5;
+/** Every member must list the same tables, because doctor merges only equal warnings. */
+const firstTables = `ORDER BY t.TABLE_SCHEMA, t.TABLE_NAME LIMIT ${tablesMax}`;
 /** Application tables only. */
 const keylessTablesQuery = "SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS name " +
   "FROM information_schema.TABLES t LEFT JOIN information_schema.TABLE_CONSTRAINTS c " +
   "ON c.TABLE_SCHEMA = t.TABLE_SCHEMA AND c.TABLE_NAME = t.TABLE_NAME " +
   "AND c.CONSTRAINT_TYPE IN ('PRIMARY KEY', 'UNIQUE') " +
   "WHERE t.TABLE_TYPE = 'BASE TABLE' AND c.CONSTRAINT_NAME IS NULL AND t.TABLE_SCHEMA NOT IN " +
-  `(${systemSchemasSql}) LIMIT ${tablesMax}`;
+  `(${systemSchemasSql}) ${firstTables}`;
 
 /** Before 8.0 the system tables are MyISAM. */
 const otherEnginesQuery = "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ENGINE AS engine " +
-  `FROM information_schema.TABLES WHERE TABLE_SCHEMA <> 'mysql' AND ${outsideInnodb} LIMIT ${tablesMax}`;
+  `FROM information_schema.TABLES t WHERE TABLE_SCHEMA <> 'mysql' AND ${outsideInnodb} ${firstTables}`;
 
 /** Null if the server does not report how its variables were set. */
 export function originsQuery(version: Version): string | null {

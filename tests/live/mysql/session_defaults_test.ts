@@ -89,4 +89,12 @@ async function findsWhatOthersLeft(connection: Connection): Promise<void> {
   for (const sql of statements) await own.query(sql, { deadlineMs: 20_000 });
   const { keylessTables, namedAccounts } = await readServerInventory(own, 20_000, 20_000);
   assert.deepEqual([keylessTables, namedAccounts], [["shop.log"], ["'app'@'web1.example'"]]);
+  // The order of creation differs between members.
+  for (const name of "fedcba") {
+    await own.query(`CREATE DATABASE ${name}`, { deadlineMs: 20_000 });
+    await own.query(`CREATE TABLE ${name}.t (n INT) ENGINE=MyISAM`, { deadlineMs: 20_000 });
+  }
+  const sorted = await readServerInventory(own, 20_000, 20_000);
+  assert.deepEqual(sorted.otherEngines?.map(({ schema }) => schema), [..."abcde"]);
+  assert.deepEqual(sorted.keylessTables, ["a.t", "b.t", "c.t", "d.t", "e.t"]);
 }
