@@ -1,4 +1,7 @@
-/** Reports the data that a copy method would lose, with the remedy. */
+/**
+ * Reports the data that a copy method would lose, with the remedy. A remedy names a method but not
+ * the option --method, which `backup now` and `join` do not have.
+ */
 import {
   describeTable,
   type EngineTable,
@@ -105,7 +108,7 @@ function engineProblem(inventory: Inventory, { method, seeds }: CopyKind): strin
 
 function engineAlternative(inventory: Inventory, seeds: CopyKind["seeds"]): string {
   if (seeds) return ", or load a dump into this cluster first";
-  return uncopiedTables(inventory, "xtrabackup").length === 0 ? ", or use --method=xtrabackup" : "";
+  return uncopiedTables(inventory, "xtrabackup").length === 0 ? ", or set up XtraBackup" : "";
 }
 
 function discardProblem(inventory: Inventory, { method, discardsOld }: CopyKind): string | null {
@@ -140,7 +143,7 @@ function encryptionProblem(
 
 function encryptionRemedy(kind: CopyKind): string {
   if (!canClone(kind)) return "copy it with a tool that manages keys, or turn the encryption off";
-  if (kind.purpose === "rebuild") return "use --method=clone";
+  if (kind.purpose === "rebuild") return "use the clone method";
   return "it is backed up only by clone, with a file keyring, into a [repository] that was created with a key-file; " +
     "otherwise use a backup tool that manages keys, or turn the encryption off";
 }
@@ -154,7 +157,7 @@ function externalProblem(
   if (externalFiles.length === 0 || (method === "clone" && purpose === "rebuild")) return null;
   const move = `ALTER TABLE ${quoteTable({ schema: "db", name: "t" })} TABLESPACE=`;
   const remedy = purpose === "rebuild" && canClone(kind)
-    ? "use --method=clone"
+    ? "use the clone method"
     : `use another backup tool, or move their tables on the primary with "${move}innodb_system" ` +
       `and "${move}innodb_file_per_table" and drop the empty general tablespaces`;
   const files = abbreviateNames(externalFiles);

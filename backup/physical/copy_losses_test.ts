@@ -16,3 +16,18 @@ Deno.test("--discard-old is refused for the tables that the donor's lock does no
   assert.equal(discardProblems(mixed), "");
   assert.match(discardProblems(["CSV"]), /omit --discard-old/);
 });
+
+Deno.test("a remedy names the other method, but no option that the command may lack", () => {
+  const inventory = {
+    ...plainInventory,
+    tables: [{ schema: "s", name: "t", engine: "MyISAM" }],
+    encryptedTablespaces: ["mysql"],
+    externalFiles: ["/disk/t.ibd"],
+  };
+  const ofClone = inventoryProblems(inventory, { method: "clone", purpose: "backup" }).join();
+  const ofStream = inventoryProblems(inventory, { method: "xtrabackup", purpose: "rebuild" })
+    .join();
+  assert.match(ofClone, /or set up XtraBackup/);
+  assert.match(ofStream, /use the clone method.*use the clone method/);
+  assert.doesNotMatch(ofClone + ofStream, /--method/);
+});
