@@ -33,11 +33,15 @@ const openName = new RegExp(
 const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "agent/features/settings/server_variables.ts": "SET PERSIST",
   "backup/physical/clone/clone.ts": "the plugin clone",
+  "backup/physical/clone/local_clone.ts": "the plugin clone",
+  "backup/physical/clone/statement.ts": "the plugin clone",
   "backup/table_import/expressions.ts": "expressions in the data dictionary",
   "backup/table_import/histograms.ts": "histograms",
   "backup/table_import/json.ts": "the function JSON_TABLE",
   "backup/undo/dependencies.ts": "expressions in the data dictionary",
   "backup/undo/report.ts": "expressions in the data dictionary",
+  // By a versioned comment.
+  "cmd/restore/next_steps.ts": "SET PERSIST",
   "mysql/operations/clone_donor.ts": "the plugin clone",
   "mysql/operations/upstream.ts": "the applier's current transaction",
 };

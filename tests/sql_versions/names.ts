@@ -48,6 +48,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     performance_schema_digests_size update_time event_scheduler`),
   ...list(`
     function procedure real returns time_zone_id time_zone_transition time_zone_transition_type use`),
+  ...list(`engines local sleep support`),
   ...list(`enabled_ssl slave_master_info table_schema user_name user_password`),
   ...list(
     `member_state replication_group_members schema_name schemata log_error_verbosity uninstall warn off_permissive on_permissive`,
@@ -151,6 +152,10 @@ export const limited: Readonly<Record<string, Capability>> = {
   clone: "the plugin clone",
   clone_progress: "the plugin clone",
   clone_ssl_ca: "the plugin clone",
+  clone_status: "the plugin clone",
+  pid: "the plugin clone",
+  destination: "the plugin clone",
+  innodb_directories: "the data dictionary",
   stage: "the plugin clone",
   estimate: "the plugin clone",
   backup_admin: "dynamic privileges",
