@@ -10,6 +10,10 @@ import { createXtrabackupMethod } from "./xtrabackup_method.ts";
 import { Receiving } from "../../../backup/physical/xtrabackup/receiving.ts";
 import { Sending } from "../../../backup/physical/xtrabackup/sending.ts";
 import { readGroup } from "../../../mysql/server/server_location.ts";
+import type { LocalServer } from "../../../backup/physical/clone/local_clone.ts";
+import { Connection } from "../../../mysql/client/client.ts";
+
+const connectMs = 5_000;
 
 /** The copy methods, in order of preference. */
 export function copyMethods(
@@ -28,9 +32,18 @@ export function copyMethods(
       admit,
       position,
       variables,
+      local: localServer(context),
     }),
     createXtrabackup(context),
   ];
+}
+
+function localServer({ self, endpoint, mysqlServer }: AgentContext): LocalServer {
+  return {
+    id: self,
+    connect: () => Connection.connect({ ...endpoint, connectMs, programName: "xenon-job" }),
+    process: () => mysqlServer.identify(),
+  };
 }
 
 function createXtrabackup(

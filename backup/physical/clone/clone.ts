@@ -3,28 +3,27 @@
  *
  * Plain CLONE INSTANCE erases the recipient's data first; with DATA DIRECTORY it does not. A
  * temporary "scratch" server therefore receives the clone into a separate directory, and the real
- * server's data is not involved.
+ * server's data is not involved. A member that backs itself up tries `local_clone.ts` first.
  */
 import { Connection } from "../../../mysql/client/client.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { formatAddress, messageOf } from "../../../lib/text.ts";
-import { integer, rowsOf, text } from "../../../mysql/sql/rows.ts";
+import { integer, rowsOf } from "../../../mysql/sql/rows.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
-import { takesConnections } from "../../../mysql/server/reach.ts";
 import type { SourceTransport } from "../../../mysql/replication/source_tls.ts";
 import { type CloneOffer, versionProblem } from "./offer.ts";
 import {
   type Copied,
   type CopyControl,
-  CopyInterrupted,
   type CopyMethod,
-  type CopyProgress,
   type CopyRequest,
   DonorUnreachable,
 } from "../copy_method.ts";
 import { EarlyCopy, untilReady } from "../early_copy.ts";
 import { isolateServer, type Isolation } from "../../temporary/isolation.ts";
+import { cloneLocally, endLocalClone, type LocalServer } from "./local_clone.ts";
 import { startScratchServer } from "./scratch_server.ts";
+import { cloneOnce } from "./statement.ts";
 import { stallTimer, waitUnless } from "../../../lib/clock.ts";
 import { after, stopwatch } from "../../../lib/real_clock.ts";
 import { killServerIn } from "../../temporary/server.ts";
@@ -51,32 +50,19 @@ export interface CloneOptions {
   readonly position?: (donor: string) => Promise<string>;
   /** Of the real server. */
   readonly variables: () => Promise<ServerVariables>;
+  /** This member, if it can be the donor. */
+  readonly local?: LocalServer;
 }
 
 const connectMs = 5_000;
 /** The account reaches the donor by replication. This is the timeout without progress. */
 const admittedMs = 30_000;
 const admittedPollMs = 100;
-const pollMs = 500;
-/**
- * Timeout without progress if the donor is unreachable: a tenth of the copy's duration so far,
- * within these limits. MySQL resumes a clone for five minutes.
- */
-const unreachableMs = { min: 10_000, max: 300_000 };
-/** Timeout without progress if the donor is reachable. A clone waits five minutes for DDL. */
-const stalledMs = 600_000;
-/** The longest timer possible: the copy has no overall timeout. */
-const copyMsMax = 2_147_483_000;
-/** ER_TOO_MANY_CONCURRENT_CLONES on the donor. The recipient reports it only in its error text. */
-const tooManyClones = /Clone Donor Error: 3634\b/;
-/** ER_NET_READ_ERROR to ER_NET_WRITE_INTERRUPTED, on the connection to the donor. */
-const networkErrors = [1158, 1159, 1160, 1161];
 const donorBusyRetryMs = 2_000;
-/** Length limit for server error texts. */
-const shownMax = 300;
 
 /** Creates the method for one job. */
 export function createClone(options: CloneOptions): CopyMethod {
+  const { local } = options;
   let isolation: Isolation | null = null;
   const early = new EarlyCopy(async (asked, control) => {
     const { workDirectory, owner, inPlace: sharesKeys = false, externalTablespaces = false } =
@@ -94,14 +80,19 @@ export function createClone(options: CloneOptions): CopyMethod {
     check: (request, control) => check(options, request, control),
     begin: (request, start) => void early.begin(request, start),
     copy: async (request, control) => {
+      const own = local?.id === request.donor.id
+        ? await cloneLocally(local, request, control)
+        : null;
+      if (own !== null) return own;
       const copied = await early.follow(request, control);
       // Not earlier: a running server would overwrite the new key with the keys in its memory.
       await isolation?.storeKeys();
       return copied;
     },
-    abandon: async ({ workDirectory }) => {
+    abandon: async ({ workDirectory, target, inPlace }) => {
       await early.end();
       await killServerIn(workDirectory);
+      if (local !== undefined && !inPlace) await endLocalClone(local, target);
     },
   };
 }
@@ -218,105 +209,14 @@ async function copy(
   });
   for (const sql of settings) await receiver.query(sql, { deadlineMs: connectMs });
   const attempt = { receiver, watcher, clone, request, control };
-  for (let waited = false; await cloneOnce(attempt) === "donor busy"; waited = true) {
+  for (let waited = false;; waited = true) {
+    const copied = await cloneOnce(attempt);
+    if (copied !== "donor busy") return copied;
     if (!waited) {
       control.report(`Waiting for another clone from ${donor.id}, such as a backup, to end`);
     }
     await waitUnless(signal, { after }, donorBusyRetryMs);
   }
-  const done = await progressOf(watcher);
-  control.progress(done);
-  return { gtids: null, bytes: done.bytesDone };
-}
-
-/** A donor serves only one clone at a time, and refuses another before any data is sent. */
-async function cloneOnce(
-  { receiver, watcher, clone, request, control }: {
-    readonly receiver: Connection;
-    readonly watcher: Connection;
-    readonly clone: string;
-    readonly request: CopyRequest;
-    readonly control: CopyControl;
-  },
-): Promise<"cloned" | "donor busy"> {
-  const cloning = receiver.query(clone, { deadlineMs: copyMsMax });
-  const watch = new AbortController();
-  const signal = AbortSignal.any([control.signal, watch.signal]);
-  const monitoring = monitorProgress(watcher, request, control, signal);
-  try {
-    await untilReady(Promise.race([cloning, monitoring]).then(() => {}), control.signal);
-    return "cloned";
-  } catch (error) {
-    control.signal.throwIfAborted();
-    const errorText = reasonOf(error);
-    if (tooManyClones.test(errorText)) return "donor busy";
-    const message = `Cannot clone ${request.donor.id}: ${errorText}`;
-    const isLost = error instanceof CopyInterrupted ||
-      error instanceof DatabaseError && networkErrors.includes(error.errno) ||
-      !await takesConnections(request.donor.mysql, connectMs);
-    throw isLost ? new CopyInterrupted(message, "any") : new Error(message);
-  } finally {
-    watch.abort();
-    // Killing the scratch server, which follows, also ends the statement.
-    cloning.catch(() => {});
-  }
-}
-
-/** Reports progress. Rejects if the donor is unreachable or stalls, or on abort. */
-async function monitorProgress(
-  watcher: Connection,
-  request: CopyRequest,
-  control: CopyControl,
-  signal: AbortSignal,
-): Promise<never> {
-  const startedAt = performance.now();
-  let bytes = -1;
-  let movedAt = performance.now();
-  let reachedAt = performance.now();
-  for (;;) {
-    await waitUnless(signal, { after }, pollMs);
-    const progress = await progressOf(watcher);
-    const now = performance.now();
-    // The final sync transfers nothing, and takes as long as the disk needs.
-    if (progress.bytesDone !== bytes || await isSyncing(watcher)) {
-      bytes = progress.bytesDone;
-      movedAt = now;
-      reachedAt = now;
-      control.progress(progress);
-      continue;
-    }
-    if (await takesConnections(request.donor.mysql, connectMs)) reachedAt = performance.now();
-    const silence = `sent no data for ${Math.round((now - movedAt) / 1_000)} s`;
-    const { min, max } = unreachableMs;
-    if (now - reachedAt > Math.min(max, Math.max(min, (movedAt - startedAt) / 10))) {
-      throw new CopyInterrupted(`the donor's MySQL server is unreachable and ${silence}`, "any");
-    }
-    if (now - movedAt > stalledMs) throw new CopyInterrupted(`the donor ${silence}`, "any");
-  }
-}
-
-async function isSyncing(watcher: Connection): Promise<boolean> {
-  const sql = "SELECT 1 FROM performance_schema.clone_progress " +
-    "WHERE STAGE = 'FILE SYNC' AND STATE = 'In Progress'";
-  return (await watcher.query(sql, { deadlineMs: stalledMs })).length > 0;
-}
-
-async function progressOf(watcher: Connection): Promise<CopyProgress> {
-  const sql = "SELECT COALESCE(SUM(DATA), 0) AS bytes, COALESCE(SUM(ESTIMATE), 0) AS estimate " +
-    "FROM performance_schema.clone_progress WHERE STAGE IN ('FILE COPY', 'PAGE COPY', 'REDO COPY')";
-  const [row = {}] = rowsOf(await watcher.query(sql, { deadlineMs: stalledMs }));
-  const estimate = Number(text(row, "estimate", "0"));
-  const bytesDone = Number(text(row, "bytes", "0"));
-  return { bytesDone, bytesTotal: estimate > 0 ? Math.max(estimate, bytesDone) : null };
-}
-
-/** The statement contains the password, so only the server's own error text is shown. */
-function reasonOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  const serverText = error instanceof DatabaseError ? error.detail : error.message;
-  return /IDENTIFIED/i.test(serverText)
-    ? "the server rejected the statement"
-    : serverText.slice(0, shownMax);
 }
 
 /** The SET statements to run first, and the CLONE statement, which contains the password. Manual: "CLONE Statement". */

@@ -62,7 +62,7 @@ async function recover(
   });
 
   await t.step("a backup includes it, and leaves the server's keyring alone", async () => {
-    await node.xenonOk("backup", "now");
+    assert.match(await node.xenonOk("backup", "now"), /Not using CLONE LOCAL: .*keyring/);
     await untilBackups(node, 2);
     assert.deepEqual(keys(), original);
     if (withoutKeyring !== undefined) {

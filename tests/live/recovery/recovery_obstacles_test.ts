@@ -28,7 +28,10 @@ const lacking = "shop.in-MEMORY (MEMORY), shop.busy (MyISAM), shop.late (MyISAM)
 Deno.test("backups and restores continue, and report what they leave out", async (t) => {
   using repository = new TemporaryDirectory();
   const edit = (config: string) => withoutSsh(config) + repositorySection(repository.path);
-  await using cluster = await startCluster({ edit, size: 1, bootstrap: false });
+  using tablespaces = new TemporaryDirectory();
+  // This rules out CLONE LOCAL, so a temporary server receives the copy, and the test can pause it.
+  const serverLines = [`innodb_directories=${tablespaces.path}`];
+  await using cluster = await startCluster({ edit, serverLines, size: 1, bootstrap: false });
   const primary = await bootstrapAlone(cluster);
   const complete = (await untilBackups(primary, 1)).overview!.backups[0]!.name;
 
