@@ -1,5 +1,6 @@
 /** The interfaces through which commands do I/O. cmd/real implements them; tests use fakes. */
 
+import type { StagingCopy } from "../mysql/operations/staging_copy.ts";
 import type { Config } from "../agent/base/config/config_shape.ts";
 import type { FileFindings, FoundConfig } from "../agent/base/config/config.ts";
 import type { NodeReplication } from "../agent/base/schemas/replication.ts";
@@ -183,6 +184,8 @@ export interface Setup {
   configuredSocket?(defaultsFile?: string, mysqld?: string): Promise<string | null>;
   /** Tests a login without changing anything. */
   tryLogin(location: MysqlLocation, account: MysqlLogin): Promise<LoginResult>;
+  /** Disables the scheduled events of the server of this configuration. */
+  prepareStaging(config: Config): Promise<StagingCopy>;
 }
 
 /** The socket takes precedence over the port. */

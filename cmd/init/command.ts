@@ -26,8 +26,8 @@ import type { CommandContext, Environment, SecretSource, Setup } from "../ports.
 import { planTls } from "../tls/certificates.ts";
 import { tolerateCarrierLoss } from "./carrier.ts";
 import { placeBeside } from "./private_files.ts";
-import { readRestored, restoredPath } from "./restored.ts";
 import { describeServer, loginError } from "./server.ts";
+import { inheritFromRestore, prepareConfiguredStaging, prepareStaging } from "./staging.ts";
 
 export const initCommand = command({
   name: "init",
@@ -38,6 +38,7 @@ export const initCommand = command({
   examples: [
     "xenon init --invite 10.0.0.2,10.0.0.3",
     "xenon init",
+    "xenon init --staging --invite 10.0.1.2,10.0.1.3",
     "xenon init --address 192.168.0.109 --vip 192.168.0.11/24 --repluser rep --replpwd -",
     "xenon init --config /etc/xenon/xenon.toml --address 10.0.0.1 --repluser rep " +
     "--replpwd-file /etc/xenon/replication.passwd",
@@ -73,6 +74,7 @@ function initOptions(line: CommandLine) {
       )
         .choices(["standard", "fast"] as const).default("standard" as const),
     )
+    .option("--staging", "After a restore, leave out the repository and disable scheduled events")
     .option("--force", "Overwrite an existing configuration", false).addOption(outputOption());
 }
 
@@ -83,9 +85,12 @@ async function runInit(context: CommandContext, options: InitRequest): Promise<O
   const { env, services } = context;
   const { invite, force } = options;
   const path = newConfigPath(context);
-  await (await services.openSetup()).requireAccess?.(path);
-  const exists = !force && await env.readText(path) !== undefined;
+  const setup = await services.openSetup();
+  await setup.requireAccess?.(path);
+  const text = force ? undefined : await env.readText(path);
+  const exists = text !== undefined;
   if (invite !== undefined) {
+    if (exists && options.staging) await prepareConfiguredStaging({ path, text }, { setup, env });
     if (!exists) await writeConfig(path, options, context);
     env.report(
       exists ? `Using the existing ${path}; other options do not change it` : `Wrote ${path}`,
@@ -109,9 +114,8 @@ async function writeConfig(
   const setup = await services.openSetup();
   const addresses = await setup.addresses();
   const prompting = { setup, env, addresses };
-  const restored = await readRestored(env, path);
+  const restored = await inheritFromRestore(env, path, options);
   if (restored !== null) {
-    env.report(`Using the login, repository and settings in ${restoredPath(path)}`);
     if (options.mysqlAdmin !== undefined && options.mysqlPasswdFile === undefined) {
       env.report(
         "Warning: ignoring --mysql-admin, which needs --mysql-passwd-file after a restore",
@@ -130,7 +134,8 @@ async function writeConfig(
   const network = networkSettings(request, addresses);
   const replication = await replicationOf(request, env);
   const server = await describeServer(options, { setup, env });
-  if (options.invite && !server.loggedIn) throw loginError(server, "repeat the command");
+  const needsServer = options.invite || options.staging;
+  if (needsServer && !server.loggedIn) throw loginError(server, "repeat the command");
   const { address, vip, secretFile } = request;
   const names = vip === undefined ? [address] : [address, vip.address];
   const tls = await planTls({ wanted: request.tls, names, secretFile, setup }, context);
@@ -145,6 +150,8 @@ async function writeConfig(
   });
   const toml = render(settings);
   for (const file of files) await file.write();
+  // Before the configuration exists, so that the same command can be repeated after a failure.
+  if (options.staging) await prepareStaging({ path, text: toml }, { setup, env });
   const messages = [...server.messages, ...await tls.write()];
   const secret = await env.readText(request.secretFile);
   if (secret === undefined) {

@@ -55,6 +55,7 @@ async function init(line: string, host: Host = {}) {
     findServer: () => Promise.resolve(server),
     configuredSocket: () => Promise.resolve(host.socket ?? null),
     tryLogin: (location, login) => Promise.resolve(welcome(location, login)),
+    prepareStaging: () => Promise.resolve({ disabled: ["`shop`.`mail`"], hasFederated: true }),
   };
   const services = {
     openAuthority: () => {
@@ -352,4 +353,45 @@ Deno.test("init takes a stopped server's socket from the option file that is nam
     const unnamed = await init(`${flags} ${server}`, { socket: "/s" });
     assert.doesNotMatch(unnamed.written["/etc/xenon/xenon.toml"]!, /socket = "\/s"/);
   }
+});
+
+const afterRestore: Host = {
+  welcome: () => ({ kind: "in", lacks: [] }),
+  files: {
+    "/etc/xenon/restored.json": JSON.stringify({
+      gtids: "",
+      login: { mysqlAdmin: "xenon_admin", mysqlPasswdFile: "/m" },
+      settings: {
+        "mysql.variables": "max_connections=500",
+        "repository.url": "/backup",
+        "repository.key-file": "/etc/xenon/backup.key",
+        "repository.keep-days": 90,
+      },
+    }),
+  },
+};
+
+Deno.test("init --staging takes everything from a restore except the repository", async () => {
+  const { written, said } = await init(`${flags} --staging`, afterRestore);
+  assert.deepEqual(configOf(written).mysql.variables, { max_connections: "500" });
+  assert.doesNotMatch(written["/etc/xenon/xenon.toml"]!, /repository|backup/);
+  assert.match(said.join(), /backup\.key.*Disabled 1 scheduled event: `shop`.`mail`.*FEDERATED/);
+});
+
+Deno.test("init --staging writes nothing without a restore or a running server", async () => {
+  const stopped = await init(`${flags} --staging`, { ...afterRestore, welcome: () => silent });
+  assert.match(stopped.stderr, /Cannot log in to MySQL/);
+  const unrestored = await init(`${flags} --staging`, { ...afterRestore, files: {} });
+  assert.match(unrestored.stderr, /no record of a restore/);
+  assert.deepEqual([stopped.written, unrestored.written], [{}, {}]);
+});
+
+Deno.test("init --staging starts no agent on a configuration with a repository", async () => {
+  const { written, said } = await init(flags, afterRestore);
+  assert.match(said.join(), /take over the repository \/backup.*--staging/);
+  const host = { ...afterRestore, files: { ...afterRestore.files, ...written } };
+  const { stderr } = await init("--staging --invite 10.0.0.2", host);
+  assert.match(stderr, /names the repository \/backup.*--force/s);
+  const forced = await init(`${flags} --staging --force`, host);
+  assert.doesNotMatch(forced.written["/etc/xenon/xenon.toml"]!, /repository/);
 });

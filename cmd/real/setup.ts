@@ -2,6 +2,7 @@
 import { dirname } from "node:path";
 import { describe } from "../../agent/base/schemas/checks.ts";
 import { loopbackOnly } from "../../agent/shared/checks/remedies.ts";
+import { connectAsAgent } from "../../agent/features/server/database.ts";
 import { chooseRunning } from "../../agent/features/server/server.ts";
 import { hostAddresses } from "../../agent/features/vip/kernel_address.ts";
 import { isWritable } from "../../agent/base/host/files.ts";
@@ -15,6 +16,7 @@ import { firstPoll } from "../../mysql/facts/read_facts.ts";
 import { whyIneligible } from "../../mysql/eligibility.ts";
 import { parseVersion, type VersionRead } from "../../mysql/version.ts";
 import { probeLogin } from "../../mysql/client/login_probe.ts";
+import { prepareStagingCopy } from "../../mysql/operations/staging_copy.ts";
 import { CommandError } from "../exit.ts";
 import { packagedConfig } from "../lookup.ts";
 import type { FoundServer, LoginResult, MysqlLocation, MysqlLogin, Setup } from "../ports.ts";
@@ -22,6 +24,7 @@ import { escapeControls } from "../output/escape.ts";
 
 const answerBytesMax = 1_024;
 const secretBytes = 32;
+const statementMs = 60_000;
 
 export function openSetup(): Setup {
   return {
@@ -42,6 +45,10 @@ export function openSetup(): Setup {
     findServer,
     configuredSocket,
     tryLogin,
+    async prepareStaging(config) {
+      await using connection = await connectAsAgent(config, {});
+      return await prepareStagingCopy((sql) => connection.query(sql, { deadlineMs: statementMs }));
+    },
   };
 }
 

@@ -44,6 +44,7 @@ import { onSignals, stopSignals } from "../real/terminal.ts";
 import { resolveWhen } from "../when.ts";
 import { checkCopy } from "./check_copy.ts";
 import { copyToPrimary } from "./copy.ts";
+import { datadirLines } from "./next_steps.ts";
 import type { RestoreOptions } from "./options.ts";
 import { prepareInit } from "./prepare_init.ts";
 
@@ -329,23 +330,5 @@ export function serverLines(clientFile: string, directory: string | null): strin
     `Connect:       mysql --defaults-file=${quoteShell(clientFile)}`,
     `Copy a table:  xenon restore --copy SCHEMA.TABLE${dir}`,
     `Remove it:     xenon restore --stop${dir}`,
-  ];
-}
-
-function datadirLines(directory: string, isHandedOver: boolean): string[] {
-  const steps = isHandedOver
-    ? [
-      "On this host, start MySQL, and run: xenon init --invite OTHER_HOSTS",
-      "On each other host, run: xenon join",
-    ]
-    : [
-      "On this host, start MySQL and the agent, and run: xenon cluster add THIS_HOST --alone",
-      "On each other host, run: xenon mysql rebuildme --from THIS_HOST",
-      "On this host, run: xenon cluster add OTHER_HOSTS",
-    ];
-  return [
-    `The restored data is in ${directory}, with the accounts and passwords of the old cluster.`,
-    "To make a new cluster of it:",
-    ...steps.map((step, index) => `  ${index + 1}. ${step}`),
   ];
 }

@@ -142,6 +142,11 @@ export function restoreEvents(
   return { statements, unknown };
 }
 
+/** Keeps the event's character set, unless the server would then misread its name. */
+export function disableEvent(event: EventRow): readonly Statement[] {
+  return alter(isPlain(event) ? event : { ...event, characterSet: "utf8mb4" }, "DISABLE");
+}
+
 /** The next note; null if nothing changed. Events with an unknown state are omitted. */
 export function nextNote(
   events: readonly EventRow[],
