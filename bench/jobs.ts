@@ -2,10 +2,14 @@
  * The time and peak memory of the jobs that grow with the data, under writes.
  *
  *   make bench-jobs BENCH='--profile wideGigabytes=1,tables=3000 --jobs clone,rebuild'
+ *   make bench-jobs BENCH='--backups 10'
  *
- * It needs age, zstd, and disk space for five copies of the data. `manual`, `restore` and `drill` need
- * an earlier `backup`. `--jobs backup,manual,backup` compares the second backup with the manual method.
- * Without `join`, `clone`, `rebuild` and `verify`, the cluster has two members instead of three.
+ * It needs age, zstd, and disk space for five copies of the data. `manual`, `restore`, `drill` and
+ * `differential` need an earlier `backup`, and `changes` needs wideGigabytes. Without `join`, `clone`,
+ * `rebuild` and `verify`, the cluster has two members instead of three.
+ *
+ * `--backups GIGABYTES` compares full and differential backups, their restores and the manual method.
+ * It uses one member, and space for 3.5 copies.
  */
 import { parseArgs } from "node:util";
 import * as v from "valibot";
@@ -22,22 +26,35 @@ import { pause, stopwatch } from "../lib/real_clock.ts";
 import { run } from "../lib/process.ts";
 import { quoteString } from "../mysql/sql/quote.ts";
 import { messageOf } from "../lib/text.ts";
+import { contains, parse } from "../mysql/gtid.ts";
+import { backupTable, backupTableJobs, changeRows, type JobResult } from "./backup_table.ts";
 import { caughtUpAfter, formatTimeline, timeline } from "./job_timeline.ts";
 import { rebuildManually } from "./manual_rebuild.ts";
 import { conditions, print } from "./measure.ts";
 import { descendantsOf } from "./process_use.ts";
 
+interface Outcome {
+  /** Printed below the job's row. */
+  readonly details: string;
+  /** The duration in the agent's log, which excludes the setup of the repository. */
+  readonly ms?: number;
+  readonly storedBytes?: number;
+}
+
 const deadlineMs = 24 * 3_600_000;
-const sampleMs = 2_000;
-/** Each returns the text to print below its row. */
-const jobs: Readonly<Record<string, () => Promise<string>>> = {
+const sampleMs = 500;
+/** A string stands for the details. */
+const jobs: Readonly<Record<string, () => Promise<Outcome | string>>> = {
   doctor,
   join,
   clone,
   rebuild,
-  backup,
+  backup: () => backup("--full"),
   manual,
-  restore: () => xenon(replica, "restore", "--latest", "--dir", restored),
+  restore,
+  changes,
+  differential: () => backup(),
+  "restore-differential": restore,
   drill,
   verify: () => xenon(replica, "cluster", "verify"),
 };
@@ -45,19 +62,26 @@ const { values } = parseArgs({
   args: Deno.args,
   options: {
     profile: { type: "string", default: "wideGigabytes=1,tables=3000,connections" },
-    jobs: { type: "string", default: Object.keys(jobs).join() },
+    jobs: {
+      type: "string",
+      default: "doctor,join,clone,rebuild,backup,manual,restore,drill,verify",
+    },
+    backups: { type: "string" },
   },
 });
-const selected = values.jobs.split(",");
+const isAlone = values.backups !== undefined;
+const properties = isAlone ? `wideGigabytes=${values.backups}` : values.profile;
+const selected = isAlone ? backupTableJobs : values.jobs.split(",");
 if (!selected.every((name) => Object.hasOwn(jobs, name))) {
   throw new RangeError(`--jobs accepts ${Object.keys(jobs).join(", ")}`);
 }
 
 const joins = selected.includes("join");
 const onlyBackups = selected.every((name) => !/join|clone|rebuild|verify/.test(name));
-const profile = parseProfile(values.profile);
+const replicas = joins || onlyBackups ? 1 : 2;
+const profile = parseProfile(properties);
 await using cluster = await startCluster({
-  size: joins || onlyBackups ? 2 : 3,
+  size: isAlone ? 1 : 1 + replicas,
   profile,
   serverLines: ["innodb_buffer_pool_size=256M"],
   // The manual clone logs in as root.
@@ -69,10 +93,10 @@ const nodes = [
   ...cluster.nodes,
   ...joins ? [await cluster.startNode({ template: undefined })] : [],
 ];
-const [replica, other] = nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];
+const [replica = primary, other = primary] = nodes.filter((node) => node !== primary);
 const keyFile = `${cluster.directory}/backup.key`;
 const manualArchive = `${cluster.directory}/manual.tar.zst.age`;
-const results: { readonly name: string; readonly times: readonly number[] }[] = [];
+const results: JobResult[] = [];
 const restored = `${cluster.directory}/restore`;
 cluster.startWorkload({ endpoint: primary.mysql, everyMs: 200 });
 print("| Job | Seconds | CPU seconds | Load | Agent, MB | Command or worker, MB |");
@@ -81,14 +105,9 @@ for (const name of selected) {
   await removeRestore(restored);
   await realDirectories.removeFile(manualArchive);
 }
-for (const [index, { name, times }] of results.entries()) {
-  const baseline = results[index - 1];
-  if (name !== "backup" || baseline?.name !== "manual") continue;
-  const [seconds, cpu] = times.map((ms, at) => (ms / baseline.times[at]!).toFixed(2));
-  print(`Backup / manual method: ${seconds} in seconds, ${cpu} in CPU seconds`);
-}
+if (selected.includes("backup")) print(backupTable(results));
 print(`${cluster.ledger.acknowledged.length} writes, ${cluster.serverKills()} kills of mysqld`);
-print(await conditions(await findMysqld(), values.profile));
+print(await conditions(await findMysqld(), properties));
 // On larger data this takes longer than the jobs, and only `drill` and `verify` compare checksums.
 const { gigabytes = 0, wideGigabytes = 0, tables = 0 } = profile;
 if (gigabytes + wideGigabytes <= 1 && tables <= 3_000) {
@@ -134,7 +153,7 @@ async function shell(script: string, ...args: readonly string[]): Promise<void> 
 }
 
 /** CLONE LOCAL and `tar | zstd | age`, without any check. */
-async function manual(): Promise<string> {
+async function manual(): Promise<Outcome> {
   const copy = `${cluster.directory}/manual`;
   await using connection = await replica.root();
   const elapsed = stopwatch();
@@ -142,27 +161,51 @@ async function manual(): Promise<string> {
   const cloned = `Cloned after ${(elapsed() / 1_000).toFixed(1)} s`;
   const script = 'tar -cC "$0" . | zstd | age -e -i "$1" >"$2"; sync "$2"; rm -r "$0"';
   await shell(script, copy, keyFile, manualArchive);
-  return cloned;
+  return { details: cloned, storedBytes: (await Deno.stat(manualArchive)).size };
 }
 
 /** The first backup starts as soon as there is a repository. */
-async function backup(): Promise<string> {
-  const steps = () => nodes.map(stepsOn).find((text) => text.includes("Stored the backup")) ?? "";
-  if (results.some(({ name }) => name === "backup")) {
-    await xenon(replica, "backup", "now");
-    return steps();
+async function backup(...options: readonly string[]): Promise<Outcome> {
+  const earlier = (await repositoryStatus())?.overview?.backups.at(-1)?.name;
+  if (earlier === undefined) await addRepository();
+  else await xenon(replica, "backup", "now", ...options);
+  for (;; await pause(sampleMs)) {
+    const repository = await repositoryStatus();
+    if (repository?.lastBackupError) throw new Error(repository.lastBackupError);
+    const newest = repository?.overview?.backups.at(-1);
+    if (newest === undefined || newest.name === earlier || repository?.running) continue;
+    const steps = timeline(nodes.find(({ id }) => id === newest.source)!.logPath);
+    const details = formatTimeline(steps).join("\n");
+    return { details, ms: 1_000 * steps.at(-1)!.seconds, storedBytes: newest.storedBytes };
   }
+}
+
+async function repositoryStatus() {
+  return v.parse(backupStatusSchema, await primary.call("backup.status")).repository;
+}
+
+async function addRepository(): Promise<void> {
   await shell('age-keygen -o "$0"', keyFile);
   const url = await Deno.makeTempDir({ dir: cluster.directory });
   const section =
     `[repository]\nurl = "${url}"\nkey-file = "${keyFile}"\nschedule = ""\ndrill-schedule = ""\n`;
   for (const { configPath } of nodes) Deno.writeTextFileSync(configPath, section, { append: true });
   await xenon(replica, "config", "reload", "--all");
-  for (;; await pause(sampleMs)) {
-    const { repository } = v.parse(backupStatusSchema, await primary.call("backup.status"));
-    if (repository?.lastBackupError) throw new Error(repository.lastBackupError);
-    if (repository?.overview?.backups.length === 1 && repository.running === null) return steps();
-  }
+}
+
+/** Returns when the changes are archived, so that the next job has the machine to itself. */
+async function changes(): Promise<string> {
+  await using connection = await primary.root();
+  const summary = await changeRows(connection);
+  const executed = parse(await primary.executed());
+  const isArchived = async () =>
+    contains(parse((await repositoryStatus())?.overview?.covered ?? ""), executed);
+  await cluster.waitFor(isArchived, "the changes are not archived", deadlineMs);
+  return summary;
+}
+
+function restore(): Promise<string> {
+  return xenon(replica, "restore", "--latest", "--dir", restored);
 }
 
 /** A drill also passes if the server was too busy for a comparison. */
@@ -198,15 +241,17 @@ async function measure(name: string): Promise<void> {
   const beforeMs = sample();
   const timer = setInterval(sample, sampleMs);
   const elapsed = stopwatch();
-  const details = await jobs[name]!().catch((error) => {
+  const returned = await jobs[name]!().catch((error) => {
     Deno.exitCode = 1;
     name += " FAILED";
     return messageOf(error);
   });
   clearInterval(timer);
-  const times = [elapsed(), sample() - beforeMs];
-  results.push({ name, times });
-  const seconds = times.map((ms) => (ms / 1_000).toFixed(1));
+  const outcome: Outcome = typeof returned === "string" ? { details: returned } : returned;
+  const { details, ms = elapsed(), storedBytes } = outcome;
+  const processorMs = sample() - beforeMs;
+  results.push({ name, ms, processorMs, peakMb: peak.other, storedBytes });
+  const seconds = [ms, processorMs].map((time) => (time / 1_000).toFixed(1));
   const load = loads.reduce((sum, one) => sum + one) / loads.length;
   const row = [name, ...seconds, ...[load, peak.agent, peak.other].map(Math.round)];
   print(`| ${row.join(" | ")} |\n${details}`);
