@@ -11,11 +11,11 @@ export interface JobResult {
   readonly storedBytes?: number | undefined;
 }
 
-/** In this order, at most one copy of the data exists beside the server's. */
+/** Each restore directly follows its backup, so that both have little to replay. */
 export const backupTableJobs = [
   "backup",
-  "manual",
   "restore",
+  "manual",
   "changes",
   "differential",
   "restore-differential",
