@@ -78,6 +78,7 @@ async function backUp(context: JobContext): Promise<string> {
       await copy(context, staging).catch(() => {});
       throw new Error("The agent was restarted during the backup");
     }
+    task.report("Checking the repository and this server");
     const probe = { signal: task.signal, silenceMs: probeMs };
     const exists = `The repository already has the backup ${params.name}`;
     if (await runInWorker(settings, { task: "probe", params }, probe)) return exists;
