@@ -14,14 +14,19 @@ import { ArchivedServer } from "../../lab/archived_server.ts";
 import { cacheDirectory, findMysqld } from "../../lab/checkout.ts";
 import { must } from "../../lab/hosts/cleanup.ts";
 import { skippable, whyNoNamespaces } from "../../programs.ts";
-import { connectAsXenon } from "../support/lab.ts";
+import { connectAsXenon, TemporaryDirectory } from "../support/lab.ts";
 
 const owner = { uid: Deno.uid()!, gid: Deno.gid()! };
 
 async function startServer(
-  prepare?: (dataDirectory: string) => Promise<void>,
+  prepare: (dataDirectory: string) => Promise<void>,
+  lines: readonly string[] = [],
 ): Promise<ArchivedServer> {
-  const extraLines = ["plugin-load-add=mysql_clone.so", "plugin-load-add=semisync_source.so"];
+  const extraLines = [
+    "plugin-load-add=mysql_clone.so",
+    "plugin-load-add=semisync_source.so",
+    ...lines,
+  ];
   const options = { mysqld: await findMysqld(), cacheDirectory, serverId: 1, extraLines };
   return await ArchivedServer.start(options, prepare);
 }
@@ -94,7 +99,14 @@ async function holdClones(server: ArchivedServer): Promise<void> {
 }
 
 Deno.test("a local clone ends with its job", async (t) => {
-  await using server = await startServer();
+  // The copy must have its own system tablespace and logs, wherever the server keeps them.
+  using outside = new TemporaryDirectory();
+  const move = 'cd "$0"; mv ibdata1 undo_* "#innodb_redo" "$1"';
+  const variables = ["innodb_data_home_dir", "innodb_undo_directory", "innodb_log_group_home_dir"];
+  await using server = await startServer(
+    async (data) => void await must(["sh", "-ec", move, data, outside.path]),
+    variables.map((name) => `${name}=${outside.path}`),
+  );
   await server.sql("CREATE DATABASE shop", "SET GLOBAL super_read_only = ON");
 
   await t.step("the copy has the server's transactions, and no session remains", async () => {
