@@ -3,7 +3,7 @@ import type { ClusterDocument, Job } from "../agent/shared/api/schemas.ts";
 import type { Overview, RepositoryStatus } from "../agent/base/schemas/backup.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
-import { bytes, dateTime, duration } from "./format.ts";
+import { bytes, capitalize, dateTime, duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { backup } from "./operations.ts";
 import { Card, Fact, Loaded, Problem, State } from "./widgets.tsx";
