@@ -71,11 +71,16 @@ export async function stageTable(
     movedRows: await create("moved", writableColumns(table)),
   };
   const read = [{ name: numberColumn, type: "int" }, ...columns];
+  let inserting: Promise<unknown> = Promise.resolve();
   for await (const batch of readLiterals({ source: decoder, primary }, table.images, read)) {
     const percent = Math.floor(100 * imageOf(batch[0]!) / table.roles.length);
     progress(`Sending the values of ${tableLabel(table)} to the primary: ${percent}%`);
-    await insertImages(primary, staged, batch);
+    // The next batch is read meanwhile, and an error is thrown after that.
+    await inserting;
+    inserting = insertImages(primary, staged, batch);
+    inserting.catch(() => {});
   }
+  await inserting;
   await verifyValues(servers, staged, columns);
   return staged;
 }
@@ -85,14 +90,15 @@ function imageOf(row: string): number {
   return parseInt(row.slice(2, 13));
 }
 
-async function insertImages(primary: TableReader, table: StagedTable, batch: readonly string[]) {
+/** Queues its statements at once, so that they run before the next batch replaces their variables. */
+function insertImages(primary: TableReader, table: StagedTable, batch: readonly string[]) {
   const targetOf = (row: string) => isOldImage(table, imageOf(row)) ? table.oldRows : table.newRows;
-  for (const [target, rows] of Map.groupBy(batch, targetOf)) {
+  return Promise.all([...Map.groupBy(batch, targetOf)].map(([target, rows]) => {
     const numbered = rows.map((row) =>
       `(${table.changeOf[imageOf(row)]}${row.slice(row.indexOf(","))}`
     );
-    await primary.query(`INSERT INTO ${target} VALUES ${numbered}`, writeMs);
-  }
+    return primary.query(`INSERT INTO ${target} VALUES ${numbered}`, writeMs);
+  }));
 }
 
 async function verifyValues(

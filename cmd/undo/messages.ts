@@ -26,6 +26,8 @@ const reasonTexts: Readonly<Record<ConflictReason, string>> = {
   children: "other rows reference it",
   rejected: "MySQL does not accept the old values",
 };
+/** An error line has no room for a longer list of tables. */
+const listCharactersMax = 300;
 const shownColumnsMax = 5;
 const shownCharactersMax = 40;
 
@@ -111,6 +113,10 @@ export function adviceFor({ reason, tables }: UndoRefusal, gtid: string): string
   if (reason === "readOnly") return "see xenon status";
   if (reason === "running") return "wait for it";
   if (reason === "unknown" || reason === "empty") return "look the GTID up with xenon backup find";
+  if (reason === "gap" && tables.length === 0) {
+    return "choose an earlier time from xenon backup list, and copy the old rows into another schema: " +
+      "xenon restore --time TIME --copy SCHEMA.TABLE --into OTHER_SCHEMA";
+  }
   const restore = restoreAdvice(gtid, tables);
   if (reason !== "trigger") return restore;
   return `drop the trigger until the undo has finished, or ${restore}`;
@@ -125,9 +131,10 @@ export function restoreAdvice(gtid: string, tables: readonly TableName[]): strin
   const quoted = (name: string) => /^[\w$]+$/.test(name) ? name : quoteIdentifier(name);
   const suffix = `before_${gtid.split(":").at(-1)}`;
   const commands = [...Map.groupBy(tables, ({ schema }) => schema)].map(([schema, own]) => {
-    const names = own.map(({ name }) => `${quoted(schema)}.${quoted(name)}`);
+    const names = own.map(({ name }) => `${quoted(schema)}.${quoted(name)}`).join();
+    const copied = names.length > listCharactersMax ? quoted(schema) : names;
     const into = `${schema.slice(0, 63 - suffix.length)}_${suffix}`;
-    return `${restore} --copy ${quoteShell(names.join())} --into ${quoteShell(into)}`;
+    return `${restore} --copy ${quoteShell(copied)} --into ${quoteShell(into)}`;
   });
   const general = `${restore} --copy SCHEMA.TABLE --into ${suffix}`;
   return `copy the old rows into another schema: ${commands.join(" && ") || general}`;

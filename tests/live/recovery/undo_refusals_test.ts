@@ -44,6 +44,11 @@ const refusals: Readonly<Record<string, Refused>> = {
     mistake: "SET gtid_next = '00000000-0000-4000-8000-000000000009:1'; BEGIN; COMMIT",
     tables: [],
   },
+  "a row of 34 MB": {
+    reason: "size",
+    setup: "ALTER TABLE t MODIFY note LONGTEXT",
+    mistake: "INSERT INTO t (id, note) VALUES (3, REPEAT('x', 34 << 20))",
+  },
   "MyISAM": { reason: "engine", setup: "ALTER TABLE t ENGINE = MyISAM" },
   "no key": { reason: "key", setup: "ALTER TABLE t DROP PRIMARY KEY" },
   "a system table": {
