@@ -73,7 +73,7 @@ async function afterFailover({ lab, server }: Scene): Promise<void> {
     Promise.resolve(batch === 1 && interrupt.abort(new Error("Ctrl-C")));
   await assert.rejects(undo(lab, server, gtid, { signal: interrupt.signal, pace }), /Ctrl-C/);
   assert.deepEqual([...Deno.readDirSync(`${lab.directory}/undo`)], []);
-  await using successor = await lab.server();
+  const successor = await lab.server();
   await successor.sql("SET GLOBAL binlog_transaction_compression = ON");
   await catchUp(successor, server);
   await successor.sql(`${mistake} WHERE id = 7`);
