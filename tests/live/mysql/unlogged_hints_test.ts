@@ -1,6 +1,7 @@
 /** What a real server's performance_schema shows of sessions that set sql_log_bin. */
 import assert from "node:assert/strict";
 import { openForWrites } from "../../../lab/sandbox.ts";
+import { waitFor } from "../../../lab/wait.ts";
 import { tableLabel } from "../../../mysql/verify/table.ts";
 import {
   readActivity,
@@ -14,6 +15,8 @@ import { testWithSeries } from "../support/series.ts";
 
 const limit = { deadlineMs: 60_000 };
 const forget = "TRUNCATE performance_schema.events_statements_summary_by_digest";
+const unfinished = "SELECT 1 FROM performance_schema.events_statements_current " +
+  "WHERE SQL_TEXT = 'DO 0' AND END_EVENT_ID IS NULL";
 
 Deno.test("hints of unlogged writes", () => run());
 for (const series of ["5.7", "8.0"] as const) {
@@ -27,7 +30,9 @@ async function run(mysqld?: string): Promise<void> {
   await using client = await connectAsXenon(server.sandbox);
   const query = (sql: string) => agent.query(sql, limit);
   const execute = async (...statements: readonly string[]) => {
-    for (const sql of statements) await client.query(sql, limit);
+    // The server records a statement after it has sent the result, and before it starts the next.
+    for (const sql of [...statements, "DO 0"]) await client.query(sql, limit);
+    await waitFor(async () => (await query(unfinished)).length === 0);
   };
   const names = ["emptied", "inserted", "routine", "updated"];
   await execute(
