@@ -4,6 +4,8 @@ import type { Random } from "../../sim/random.ts";
 export interface RandomTable {
   readonly name: string;
   readonly statements: readonly string[];
+  /** The columns that accept values, except `id`. */
+  readonly columns: readonly { readonly name: string; readonly values: readonly string[] }[];
   /** Expressions that together show every value of a row. */
   readonly shown: readonly string[];
   /** Each index on an expression. */
@@ -39,7 +41,7 @@ const moments = ["2020-01-01", "2020-09-14", "2021-12-31"].flatMap((day) =>
   times.map((time) => `'${day} ${time}'`)
 );
 
-function some<T>(random: Random, list: readonly T[], least = 1): readonly T[] {
+export function some<T>(random: Random, list: readonly T[], least = 1): readonly T[] {
   const keyed = list.map((item) => ({ item, key: random.unit() })).sort((a, b) => a.key - b.key);
   return keyed.slice(0, least + random.below(list.length - least + 1)).map(({ item }) => item);
 }
@@ -255,5 +257,5 @@ export function randomTable(random: Random, name: string, parent?: string): Rand
     return `INSERT INTO ${name} (${given.map(({ name }) => name)}) VALUES (${values})`;
   });
   const create = `CREATE TABLE ${name} (${[...items, ...later].join(",\n")}) ${options}`;
-  return { name, statements: [create, ...inserts], shown, indexed };
+  return { name, statements: [create, ...inserts], columns, shown, indexed };
 }

@@ -1,0 +1,240 @@
+/**
+ * Undoes generated mistakes while clients write, and compares the rows by bytes with a twin schema.
+ * The twin gets all later work, but the mistake only in the rows that are meant to conflict, because
+ * those must stay as they are.
+ *
+ * XENON_MISTAKES sets the number of mistakes for each MySQL series, and XENON_SEED their content.
+ */
+import assert from "node:assert/strict";
+import type { Repository } from "../../../backup/repository/repository.ts";
+import { UndoRefusal } from "../../../backup/undo/refusal.ts";
+import { SafetyError } from "../../../lab/safety.ts";
+import { connectAsRoot } from "../../../lab/sandbox.ts";
+import { pause } from "../../../lib/real_clock.ts";
+import type { ArchivedServer } from "../../lab/archived_server.ts";
+import { findMysqld } from "../../lab/checkout.ts";
+import { Random } from "../../sim/random.ts";
+import { testWithSeries } from "../support/series.ts";
+import { labZone } from "./copy_steps.ts";
+import {
+  type Change,
+  changeOf,
+  clientColumns,
+  type Mistake,
+  randomMistake,
+} from "./random_mistakes.ts";
+import { RecoveryLab } from "./recovery_lab.ts";
+import { gtidsOf, undo } from "./undo_steps.ts";
+
+const seed = Number(Deno.env.get("XENON_SEED") ?? 1);
+const mistakeCount = Number(Deno.env.get("XENON_MISTAKES") ?? 6);
+const schemas = ["shop", "twin"] as const;
+const limits = { deadlineMs: 120_000 };
+const writeEveryMs = 50;
+/** Fixed times give both schemas the same automatic timestamps. */
+const timestamps = { setup: 1_700_000_000, mistake: 1_700_000_100, later: 1_700_000_200 };
+
+const globalSettings = [
+  "time_zone = 'Lab', GLOBAL binlog_row_metadata = MINIMAL",
+  "time_zone = '+00:00', GLOBAL binlog_row_metadata = FULL",
+  "time_zone = '-03:30', GLOBAL binlog_row_metadata = MINIMAL",
+];
+const logSettings = [
+  "binlog_row_image = FULL",
+  "binlog_transaction_compression = ON",
+  "binlog_rows_query_log_events = ON",
+];
+
+/** Something that permits a refusal. An undo that is not refused must still be exact. */
+interface Obstacle {
+  readonly cascades?: true;
+  readonly logSetting?: string;
+  readonly ddl?: string;
+}
+
+const obstacles: readonly Obstacle[] = [
+  { cascades: true },
+  { logSetting: "binlog_row_image = MINIMAL" },
+  { logSetting: "binlog_format = STATEMENT" },
+  { ddl: "ALTER TABLE t0 MODIFY hits INT NOT NULL DEFAULT 0 FIRST" },
+  { ddl: "CREATE TRIGGER counts BEFORE UPDATE ON t0 FOR EACH ROW SET NEW.hits = NEW.hits + 1" },
+];
+
+interface Site {
+  readonly lab: RecoveryLab;
+  readonly server: ArchivedServer;
+  readonly repository: Repository;
+}
+
+class Interruption extends Error {}
+
+await testWithSeries(
+  `generated mistakes are undone exactly (seed ${seed})`,
+  { series: ["8.0"] },
+  async (t, [older]) => {
+    assert.ok(
+      mistakeCount >= 1 && Number.isInteger(seed),
+      "XENON_MISTAKES and XENON_SEED must be numbers",
+    );
+    const random = new Random(seed);
+    for (const mysqld of [await findMysqld(), older!]) {
+      await using lab = new RecoveryLab(mysqld);
+      const site = { lab, server: await lab.server(), repository: await lab.repository() };
+      const { major, minor } = site.server.sandbox.version;
+      await site.server.sql(...labZone);
+      await site.server.archive(site.repository);
+      for (let number = 1; number <= mistakeCount; number++) {
+        // At most a third may be refused.
+        const obstacle = number % 3 === 0 ? random.pick(obstacles) : null;
+        await t.step(
+          `MySQL ${major}.${minor}, mistake ${number}`,
+          () => undoAndCompare(site, random.fork(), obstacle),
+        );
+      }
+    }
+  },
+);
+
+function session(schema: string, phase: keyof typeof timestamps): readonly string[] {
+  return [`USE ${schema}`, `SET timestamp = ${timestamps[phase]}`];
+}
+
+/** Creates both schemas, and returns the GTID of the mistake. */
+async function commitMistake(
+  server: ArchivedServer,
+  { setup, changes }: Mistake,
+  logSetting: string,
+) {
+  for (const schema of schemas) {
+    await server.sql(
+      `DROP DATABASE IF EXISTS ${schema}`,
+      `CREATE DATABASE ${schema} CHARACTER SET utf8mb4`,
+      ...session(schema, "setup"),
+      ...setup,
+    );
+  }
+  const kept = changes.filter(({ conflicts }) => conflicts).flatMap(({ mistake }) => mistake);
+  await server.sql(...session("twin", "mistake"), ...kept);
+  const all = changes.flatMap(({ mistake }) => mistake);
+  return await gtidsOf(
+    server,
+    ...session("shop", "mistake"),
+    `SET ${logSetting}`,
+    "BEGIN",
+    ...all,
+    "COMMIT",
+  );
+}
+
+async function writeLater(server: ArchivedServer, changes: readonly Pick<Change, "later">[]) {
+  const statements = changes.flatMap(({ later = [] }) => later);
+  if (statements.length === 0) return;
+  for (const schema of schemas) await server.sql(...session(schema, "later"), ...statements);
+}
+
+async function undoAndCompare(
+  site: Site,
+  random: Random,
+  obstacle: Obstacle | null,
+): Promise<void> {
+  const { lab, server, repository } = site;
+  const logsCascades = server.sandbox.version.major >= 9;
+  const mistake = randomMistake(random, obstacle?.cascades ?? (logsCascades && random.chance(0.5)));
+  const { changes } = mistake;
+  await server.sql(`SET GLOBAL ${random.pick(globalSettings)}`);
+  const gtid = await commitMistake(
+    server,
+    mistake,
+    obstacle?.logSetting ?? random.pick(logSettings),
+  );
+  if (random.chance(0.5)) await server.archive(repository);
+  const afterPlan = changes.filter(() => random.chance(0.4));
+  await writeLater(server, changes.filter((change) => !afterPlan.includes(change)));
+  if (obstacle?.ddl) await writeLater(server, [{ later: [obstacle.ddl] }]);
+
+  const interruptedBatch = random.chance(0.3) ? 2 + random.below(4) : null;
+  let batch = 0;
+  const pace = async () => {
+    await writeLater(server, afterPlan.splice(0));
+    if (++batch === interruptedBatch) throw new Interruption();
+  };
+  const run = () => undo(lab, server, gtid, { repository, pace });
+  const runToEnd = () =>
+    run().catch((error) => error instanceof Interruption ? run() : Promise.reject(error));
+
+  const before = await rowsOf(server, "shop", mistake, []);
+  try {
+    const { tables, conflicts } = await whileClientsWrite(server, changes, runToEnd);
+    assertSameRows(
+      await rowsOf(server, "shop", mistake),
+      await rowsOf(server, "twin", mistake),
+      changes,
+    );
+    assert.equal(totalConflicts(tables), totalConflicts(changes), "reported conflicts");
+    assert.equal(conflicts.length, totalConflicts(changes), "saved conflicts");
+  } catch (error) {
+    if (!(error instanceof UndoRefusal) || obstacle === null) throw error;
+    assertSameRows(await rowsOf(server, "shop", mistake, []), before, changes);
+  }
+}
+
+function totalConflicts(list: readonly Pick<Change, "conflicts">[]): number {
+  return list.reduce((sum, { conflicts = 0 }) => sum + conflicts, 0);
+}
+
+/** Fails if a client gets an error, such as a deadlock. */
+async function whileClientsWrite<T>(
+  server: ArchivedServer,
+  changes: readonly Change[],
+  work: () => Promise<T>,
+): Promise<T> {
+  let ended = false;
+  const result = work().finally(() => ended = true);
+  const clients = changes.flatMap(({ concurrent }) => concurrent ?? []).map(async (statement) => {
+    await using connection = await connectAsRoot(server.sandbox);
+    const round = schemas.flatMap((schema) => [...session(schema, "later"), statement]);
+    while (!ended) {
+      for (const sql of round) await connection.query(sql, limits);
+      await pause(writeEveryMs);
+    }
+  });
+  await Promise.allSettled([result, ...clients]);
+  await Promise.all(clients);
+  return await result;
+}
+
+/** One line for each row: its table, its id and its other values. */
+async function rowsOf(
+  server: ArchivedServer,
+  schema: string,
+  { tables }: Mistake,
+  more = clientColumns,
+) {
+  const lines = new Set<string>();
+  for (const { name, shown } of tables) {
+    const [check] = await server.sql(`CHECK TABLE ${schema}.${name}`);
+    assert.equal(check?.["Msg_text"], "OK");
+    const values = [...shown, ...more].map((sql, at) => `${sql} AS v${at}`);
+    for (const row of await server.sql(`SELECT ${values} FROM ${schema}.${name}`)) {
+      lines.add(JSON.stringify([name, ...Object.values(row)]));
+    }
+  }
+  return lines;
+}
+
+function assertSameRows(
+  found: Set<string>,
+  expected: Set<string>,
+  changes: readonly Change[],
+): void {
+  const [first] = found.symmetricDifference(expected);
+  if (first === undefined) return;
+  const [, id] = JSON.parse(first);
+  throw new SafetyError([
+    "Unexpected rows:",
+    ...found.difference(expected).values().take(3),
+    "Missing rows:",
+    ...expected.difference(found).values().take(3),
+    JSON.stringify(changeOf(changes, Number(id))),
+  ].join("\n"));
+}
