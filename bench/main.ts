@@ -14,6 +14,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   readme: ["production/readme.ts", "The table of the README; needs root and sysbench"],
   sites: ["sites.ts", "A site switch beside a switchover, and a standby beside a plain replica"],
   throughput: ["throughput.ts", "Write throughput beside Group Replication; needs sysbench"],
+  undo: ["undo.ts", "Time and memory of xenon undo, by rows and by database size"],
   verify: ["verify.ts", "cluster verify beside pt-table-checksum; needs XENON_MYSQLD of 8.0"],
   warm: ["warm.ts", "Reads on a new primary with and without warming; needs root"],
 };

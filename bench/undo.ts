@@ -1,0 +1,158 @@
+/**
+ * The time and peak memory of `xenon undo`, beside the time of the mistaken UPDATE.
+ *
+ *   make bench-undo BENCH='--gigabytes 1,10 --rows 100000,1000000 --runs 3 --members 1'
+ *
+ * For each of --gigabytes, it undoes 1,000 rows that are spread over a table of that size, --runs
+ * times. Beside the first of these tables, it undoes an UPDATE without WHERE for each of --rows.
+ *
+ * The data is the cached `wideGigabytes` of bench-jobs, and each member needs space for a copy. There
+ * is no repository, which would start a backup, so the undo reads the primary's binary log.
+ */
+import { parseArgs } from "node:util";
+import { type ClusterNode, outputOf } from "../lab/cluster_node.ts";
+import { median } from "../lab/ledger.ts";
+import { assertSafe, catchUp } from "../lab/safety.ts";
+import { stopwatch } from "../lib/real_clock.ts";
+import { count, formatLine, parse, subtract } from "../mysql/gtid.ts";
+import { findMysqld } from "../tests/lab/checkout.ts";
+import { sequence } from "../tests/lab/profile/full_binlog.ts";
+import { startCluster } from "../tests/lab/start_cluster.ts";
+import { conditions, positiveInteger, print, table } from "./measure.ts";
+import { descendantsOf } from "./process_use.ts";
+
+interface Mistake {
+  readonly update: string;
+  /** Returns one value, which depends on every updated row. */
+  readonly checksum: string;
+}
+
+const limits = { deadlineMs: 3_600_000 };
+const sampleMs = 500;
+const spreadRows = 1_000;
+const { values } = parseArgs({
+  args: Deno.args,
+  options: {
+    gigabytes: { type: "string", default: "1,10" },
+    rows: { type: "string", default: "100000,1000000" },
+    runs: { type: "string", default: "3" },
+    members: { type: "string", default: "1" },
+  },
+});
+const sizes = values.gigabytes.split(",").map(Number);
+if (!sizes.every((size) => size >= 0.01)) throw new RangeError("--gigabytes must be at least 0.01");
+const rowCounts = values.rows.split(",").map((text) => positiveInteger("--rows", text));
+const runs = positiveInteger("--runs", values.runs);
+const members = positiveInteger("--members", values.members);
+
+const columns = ["Data, GB", "Rows", "Mistake, s", "Undo, s", "Ratio"];
+print(table([...columns, "Command, MB", "Temporary server, MB"], []));
+for (const [index, gigabytes] of sizes.entries()) {
+  await using cluster = await startCluster({
+    size: members,
+    profile: { wideGigabytes: gigabytes },
+    serverLines: ["innodb_buffer_pool_size=256M", "loose_innodb_redo_log_capacity=100M"],
+  });
+  const primary = await cluster.waitForPrimary();
+  const results = [];
+  for (let run = 0; run < runs; run++) {
+    results.push(await measure(primary, cluster.nodes, await spreadMistake(primary, run)));
+  }
+  report(gigabytes, spreadRows, results);
+  for (const rows of index === 0 ? rowCounts : []) {
+    const mistake = await wholeTableMistake(primary, rows);
+    report(gigabytes, rows, [await measure(primary, cluster.nodes, mistake)]);
+  }
+}
+print(await conditions(await findMysqld(), `--members ${members} --runs ${runs}`));
+
+/** Returns the first value of the result. */
+async function query(node: ClusterNode, sql: string): Promise<unknown> {
+  await using connection = await node.root();
+  const [row = {}] = await connection.query(sql, limits);
+  return Object.values(row)[0];
+}
+
+/** Each run takes other rows. */
+async function spreadMistake(primary: ClusterNode, run: number): Promise<Mistake> {
+  const total = Number(await query(primary, "SELECT MAX(id) + 1 FROM production.wide"));
+  const step = Math.floor(total / spreadRows);
+  const ids = Array.from({ length: spreadRows }, (_, at) => (at * step + run) % total);
+  return {
+    update: `UPDATE production.wide SET body = REVERSE(body) WHERE id IN (${ids})`,
+    checksum: `SELECT SUM(CRC32(CONCAT(id, body))) FROM production.wide WHERE id IN (${ids})`,
+  };
+}
+
+async function wholeTableMistake(primary: ClusterNode, rows: number): Promise<Mistake> {
+  const name = "production.customers";
+  await primary.sql(
+    `DROP TABLE IF EXISTS ${name}`,
+    `CREATE TABLE ${name} (id INT PRIMARY KEY, name VARCHAR(50), email VARCHAR(100),
+      balance DECIMAL(12,2), changed TIMESTAMP(6) DEFAULT NOW(6) ON UPDATE NOW(6))`,
+  );
+  for (let first = 0; first < rows; first += 10 ** 5) {
+    await query(
+      primary,
+      `INSERT INTO ${name} (id, name, email, balance)
+      SELECT ${first} + n, CONCAT('Customer ', n), CONCAT(UUID(), '@example.com'), n / 100
+      FROM ${sequence(5)} WHERE ${first} + n < ${rows} ORDER BY n`,
+    );
+  }
+  return {
+    update: `UPDATE ${name} SET email = 'nobody@example.com'`,
+    checksum: `SELECT SUM(CRC32(CONCAT_WS(',', id, name, email, balance, changed))) FROM ${name}`,
+  };
+}
+
+async function measure(primary: ClusterNode, nodes: readonly ClusterNode[], mistake: Mistake) {
+  const checksum = await query(primary, mistake.checksum);
+  const before = parse(await primary.executed());
+  const elapsed = stopwatch();
+  await query(primary, mistake.update);
+  const mistakeMs = elapsed();
+  const committed = subtract(parse(await primary.executed()), before);
+  if (count(committed) !== 1n) throw new Error("Another transaction committed with the mistake");
+  await catchUp(primary.sandbox, nodes.map(({ sandbox }) => sandbox), limits.deadlineMs / 1_000);
+  const use = await runUndo(primary, formatLine(committed));
+  assertSafe(await query(primary, mistake.checksum) === checksum, "the restored rows differ");
+  return { mistakeMs, ...use };
+}
+
+async function runUndo(primary: ClusterNode, gtid: string) {
+  const earlier = new Set(descendantsOf(Deno.pid).map(({ pid }) => pid));
+  const peak = { commandMb: 0, serverMb: 0 };
+  const timer = setInterval(() => {
+    for (const { pid, name, peakMb } of descendantsOf(Deno.pid)) {
+      const kind = name.startsWith("deno") ? "commandMb" : "serverMb";
+      if (!earlier.has(pid)) peak[kind] = Math.max(peak[kind], peakMb);
+    }
+  }, sampleMs);
+  const elapsed = stopwatch();
+  try {
+    outputOf(await primary.xenon(["undo", gtid, "--yes"], limits));
+    return { undoMs: elapsed(), ...peak };
+  } finally {
+    clearInterval(timer);
+  }
+}
+
+/** The median times, and the highest memory. */
+function report(
+  gigabytes: number,
+  rows: number,
+  results: readonly Awaited<ReturnType<typeof measure>>[],
+): void {
+  const mistakeMs = median(results.map(({ mistakeMs }) => mistakeMs));
+  const undoMs = median(results.map(({ undoMs }) => undoMs));
+  const cells = [
+    gigabytes,
+    rows,
+    (mistakeMs / 1_000).toFixed(2),
+    (undoMs / 1_000).toFixed(1),
+    (undoMs / mistakeMs).toFixed(1),
+    Math.max(...results.map(({ commandMb }) => commandMb)).toFixed(0),
+    Math.max(...results.map(({ serverMb }) => serverMb)).toFixed(0),
+  ];
+  print(`| ${cells.join(" | ")} |`);
+}
