@@ -55,6 +55,10 @@ systemctl  install systemd
 zsh        install zsh
 '
 
+# The drivers for the manual's client recipes. They are installed only for make test-all, which sets THOROUGH.
+drivers='golang-go golang-github-go-sql-driver-mysql-dev php-cli php-mysql
+python3-sqlalchemy python3-pymysql python3-cryptography'
+
 main() {
   wanted=$*
   if [ -z "$wanted" ] && [ "$(id -u)" = 0 ]; then way=install; else way=unpack; fi
@@ -88,6 +92,10 @@ list_missing() {
     if [ "$how" = unpack ] || [ "$how" = "$way" ]; then
       command -v "$program" >/dev/null || echo "$program $how $names"
     fi
+  done
+  [ "$way" = install ] && [ "${THOROUGH:-}" = 1 ] || return 0
+  for driver in $drivers; do
+    dpkg-query --status "$driver" 2>/dev/null | grep -q ' ok installed$' || echo "$driver install $driver"
   done
 }
 

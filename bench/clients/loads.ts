@@ -93,7 +93,8 @@ export function connectingLoad(target: Target): Load {
   });
 }
 
-function periodicLoad(everyMs: number, send: (number: number) => Promise<void>): Load {
+/** Calls `send` with a new number at each interval, even if earlier requests are still running. */
+export function periodicLoad(everyMs: number, send: (number: number) => Promise<void>): Load {
   const results = new Results();
   const running = new Set<Promise<unknown>>();
   let next = ++loadCount * numbersPerLoad;
