@@ -6,6 +6,9 @@
 # this repository, or into $XENON_MYSQL_CACHE. They come from the archive that this machine already
 # uses, are verified with its own Debian keyring, and run through their own loader, so neither root
 # nor a matching libc is needed. Progress goes to stderr; the last line of stdout is the path.
+#
+# With --router, it unpacks MySQL Router and its server into a directory beside that one, for the
+# benchmarks, and prints the path of mysqlrouter.
 set -eu
 
 repository=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
@@ -15,6 +18,13 @@ clients="innochecksum mysql mysqladmin mysqlbinlog mysqldump"
 lock_wait_seconds=1800
 
 main() {
+  if [ "${1:-}" = --router ]; then
+    cache=$cache-router
+    packages="$packages mysql-router"
+    clients="$clients mysqlrouter"
+    fill_cache
+    print_and_exit "$cache/bin/mysqlrouter"
+  fi
   if [ -n "${XENON_MYSQLD:-}" ]; then
     usable "$XENON_MYSQLD" ||
       fail "XENON_MYSQLD must be the mysqld of MySQL 8.0 or later:" \
@@ -25,16 +35,20 @@ main() {
   for candidate in "$installed" /usr/sbin/mysqld "$cache/bin/mysqld"; do
     if usable "$candidate"; then print_and_exit "$candidate"; fi
   done
+  fill_cache
+  print_and_exit "$cache/bin/mysqld"
+}
+
+fill_cache() {
   check_tools
   mkdir -p "$cache"
   cache=$(CDPATH='' cd -- "$cache" && pwd)
   take_lock
   # Another run may have finished while this one waited.
-  if usable "$cache/bin/mysqld"; then print_and_exit "$cache/bin/mysqld"; fi
+  if usable "$cache/bin/mysqld"; then return; fi
   download
   unpack
   publish
-  print_and_exit "$cache/bin/mysqld"
 }
 
 say() { printf 'fetch_mysql: %s\n' "$*" >&2; }
@@ -262,4 +276,4 @@ exec "\$loader" --library-path "\$libraries" "\$prefix/usr/bin/$1" "\$@"
 WRAPPER
 }
 
-main
+main "$@"

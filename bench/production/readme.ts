@@ -6,6 +6,10 @@
  *
  * `--runs 1 --with connections=8` is a short trial. The exit code is 1 if a system did not finish,
  * a write was lost or checksums differ.
+ *
+ * The clients of xenon use its virtual IP. Those of the group poll every member every 10 ms, except in
+ * the rows "at one address", where they use MySQL Router with its defaults. Router is downloaded from
+ * Debian. It accepts only 512 connections by default, so the idle ones bypass it.
  */
 import { parseArgs } from "node:util";
 import { findMysqld } from "../../tests/lab/checkout.ts";
@@ -19,6 +23,8 @@ import type { Sandbox } from "../../lab/sandbox.ts";
 import { waitFor } from "../../lab/wait.ts";
 import { Workload } from "../../lab/workload.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
+import { pause } from "../../lib/real_clock.ts";
+import { routerPollMs, startRouter } from "../clients/router.ts";
 import { disturbancesMatching } from "../disturbances/list.ts";
 import { GroupLocator } from "../group_replication.ts";
 import { conditions, positiveInteger, print, table } from "../measure.ts";
@@ -49,6 +55,13 @@ interface Outcome {
   readonly failovers: number;
 }
 
+interface Clients {
+  /** Default: 200 ms to connect and 500 ms to read. */
+  readonly timeoutMs?: number;
+  /** Default: the virtual IP, or the writable member of the group. */
+  readonly endpoint?: string | undefined;
+}
+
 type Fault = (system: System, primary: Sandbox) => Promise<unknown>;
 
 const systems = { xenon: startXenon, "Group Replication": startGroup };
@@ -73,6 +86,14 @@ const rows: readonly Row[] = [
       const { ms, errors } = await inject(trial, (system) => system.switchOver(), driverTimeouts);
       return [ms, errors];
     },
+    summarize: medianAndRange,
+  },
+  {
+    titles: [
+      "Write downtime of a switchover at one address, ms",
+      "Client errors in a switchover at one address",
+    ],
+    measure: switchAtOneAddress,
     summarize: medianAndRange,
   },
   {
@@ -167,6 +188,19 @@ function medianAndRange(results: readonly number[]): string {
   return `${Math.round(median(results))} (${Math.min(...results)} to ${Math.max(...results)})`;
 }
 
+/** Router runs only meanwhile, so that its polls do not affect the other rows. */
+async function switchAtOneAddress(trial: Trial): Promise<readonly number[]> {
+  const { system } = trial;
+  await using router = system.cluster
+    ? null
+    : await startRouter(await primaryOf(system), system.login);
+  // Otherwise every switchover would begin at the same point between two polls.
+  await pause(Math.random() * routerPollMs);
+  const clients = { ...driverTimeouts, endpoint: router?.endpoint };
+  const { ms, errors } = await inject(trial, () => system.switchOver(), clients);
+  return [ms, errors];
+}
+
 async function disturb(trial: Trial): Promise<number> {
   let total = 0;
   for (const { apply } of disturbances) {
@@ -182,15 +216,13 @@ async function disturb(trial: Trial): Promise<number> {
   return total;
 }
 
-/**
- * Applies a fault under writes, and brings every member back. By default, the writers have timeouts of
- * 200 ms to connect and 500 ms to read.
- */
-async function inject(trial: Trial, fault: Fault, timeouts = {}): Promise<Outcome> {
+/** Applies a fault under writes, and brings every member back. */
+async function inject(trial: Trial, fault: Fault, clients: Clients = {}): Promise<Outcome> {
   const { system, ledger, system: { all, cluster, network } } = trial;
   const { primary, login: account } = await prepare(trial);
   const electionsBefore = await system.failovers();
-  const locator = cluster ? new FixedLocator(cluster.vipEndpoint) : new GroupLocator(all);
+  const { endpoint = cluster?.vipEndpoint, ...timeouts } = clients;
+  const locator = endpoint ? new FixedLocator(endpoint) : new GroupLocator(all);
   await using workload = new Workload({
     writers: 8,
     everyMs: 40,

@@ -26,10 +26,19 @@ export const program: readonly string[] = isBuilt
 export async function findMysqld(): Promise<string> {
   const given = Deno.env.get("XENON_MYSQLD");
   if (given !== undefined && given !== "") return given;
-  const result = await run([`${root}packaging/fetch_mysql.sh`], { deadlineMs: fetchMs });
+  return await fetchMysql("a MySQL server", []);
+}
+
+/** The path of Debian's mysqlrouter. The first call on a machine downloads it. */
+export function findRouter(): Promise<string> {
+  return fetchMysql("MySQL Router", ["--router"]);
+}
+
+async function fetchMysql(what: string, args: readonly string[]): Promise<string> {
+  const result = await run([`${root}packaging/fetch_mysql.sh`, ...args], { deadlineMs: fetchMs });
   const path = result.stdoutTail.trimEnd().split("\n").at(-1) ?? "";
   if (succeeded(result) && path !== "") return path;
-  throw new Error(`Cannot find a MySQL server: ${describeResult(result)}\n${result.stderrTail}`);
+  throw new Error(`Cannot find ${what}: ${describeResult(result)}\n${result.stderrTail}`);
 }
 
 /** The command that runs a main module as the executable would. */
