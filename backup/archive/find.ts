@@ -53,6 +53,8 @@ export interface Match {
   readonly tables: number;
   /** Whether it changed only rows, and the binary log has their old and new values. */
   readonly reversible: boolean;
+  /** Of the server that logged it. */
+  readonly serverVersion: string;
 }
 
 export interface Found {
@@ -142,6 +144,7 @@ async function matchesIn(
       history,
       statement: summarizeStatements(statements),
       ...changesOf(all),
+      serverVersion: file.serverVersion,
     });
     if (found.length > search.limit + 1) found.shift();
   }

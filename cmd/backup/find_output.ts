@@ -3,7 +3,9 @@ import { joinLines } from "../../agent/shared/cluster/text.ts";
 import type { Found, Match } from "../../backup/archive/find.ts";
 import { type Catalog, gapsOf, lineageOf } from "../../backup/repository/catalog.ts";
 import { formatTime } from "../../backup/restore/target.ts";
+import { has } from "../../mysql/capabilities.ts";
 import { formatLine } from "../../mysql/gtid.ts";
+import { parseVersion } from "../../mysql/version.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import type { Output } from "../output/formats.ts";
 
@@ -93,6 +95,12 @@ function describeEnd(endsAt: number, now: number): string {
   return `The archive ends at ${time} (${age} ago). Later commits are not archived yet.`;
 }
 
+/** As far as the binary log shows. The undo itself also checks the tables. */
+function suitsUndo({ reversible, serverVersion }: Match): boolean {
+  const read = parseVersion(serverVersion);
+  return reversible && read.ok && has(read.version, "expressions in the data dictionary");
+}
+
 /** Only a single match is named, because the last of several is rarely the mistake. */
 function hintsFor({ matches, limited }: Found, history: number | undefined): readonly string[] {
   const [first] = matches;
@@ -100,7 +108,7 @@ function hintsFor({ matches, limited }: Found, history: number | undefined): rea
   const isSingle = matches.length === 1 && !limited;
   const gtid = isSingle ? first.gtid : "GTID";
   // The cluster may have abandoned the transactions of an earlier history.
-  const canUndo = matches.some((match) => match.reversible && match.history === history);
+  const canUndo = matches.some((match) => suitsUndo(match) && match.history === history);
   return [
     ...isSingle
       ? []

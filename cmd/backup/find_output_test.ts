@@ -12,6 +12,7 @@ function update(number: number, updated: number, more: Partial<Match> = {}): Mat
     rows: { inserted: 0, updated, deleted: 0, complete: true },
     tables: 1,
     reversible: true,
+    serverVersion: "8.4.2",
     ...more,
   };
 }
@@ -29,6 +30,7 @@ Deno.test("the hint names a transaction only if no other matches", () => {
   const restore = `xenon restore --before ${uuid}:7`;
   assert.deepEqual(hintsOf([update(7, 9)]), [`xenon undo ${uuid}:7`, restore]);
   assert.deepEqual(hintsOf([update(7, 9, { reversible: false })]), [restore]);
+  assert.deepEqual(hintsOf([update(7, 9, { serverVersion: "5.7.44-log" })]), [restore]);
   const general = ["xenon undo GTID", "xenon restore --before GTID"];
   assert.deepEqual(hintsOf([update(7, 9), update(8, 1)]), general);
   assert.deepEqual(hintsOf([update(7, 9)], true), general);
