@@ -23,6 +23,8 @@ export interface Mistake {
 /** Each change has this many values of `id` and `code`. The upper half starts unused. */
 const rangeSize = 10_000;
 const unused = rangeSize / 2;
+/** The second column of a composite key. */
+const region = "'é'''";
 
 /** Builds the statements for one range. */
 class Rows {
@@ -80,8 +82,10 @@ class Rows {
     );
   }
 
+  /** By the whole key. A range also locks gaps, and can deadlock with any transaction that inserts. */
   incrementFirst(): string {
-    return `UPDATE ${this.#table.name} SET hits = hits + 1 WHERE id = ${this.#first}`;
+    const key = `id = ${this.#first} AND region = ${region}`;
+    return `UPDATE ${this.#table.name} SET hits = hits + 1 WHERE ${key}`;
   }
 
   delete(): string {
@@ -182,7 +186,7 @@ function extendedTable(random: Random, name: string, key: string): RandomTable {
   const table = randomTable(random, name);
   const [create = "", ...inserts] = table.statements;
   const added = `code INT UNIQUE, mark VARCHAR(9) COLLATE utf8mb4_general_ci,
-    region VARCHAR(9) NOT NULL DEFAULT 'é''', hits INT NOT NULL DEFAULT 0,
+    region VARCHAR(9) NOT NULL DEFAULT ${region}, hits INT NOT NULL DEFAULT 0,
     touched TIMESTAMP(6) NULL ${random.pick(["", "DEFAULT NOW(6) ON UPDATE NOW(6)"])}, ${key}`;
   return {
     ...table,
