@@ -85,7 +85,7 @@ export async function findChanges(
 
 /** Links the images of each row. `lastOfKey` leads from a key's first image to the row that has it in the end. */
 async function linkImages(decoder: TableReader, table: Table) {
-  const { roles, verbs } = table;
+  const { roles } = table;
   const next = new Uint32Array(roles.length);
   const previous = new Uint32Array(roles.length);
   const lastOfKey = new Uint32Array(roles.length);
@@ -96,7 +96,7 @@ async function linkImages(decoder: TableReader, table: Table) {
   for (let image = 1; image < roles.length; image++) {
     if (roles.at(image) === imageRole.before) link(image, image + 1);
   }
-  if (verbs.size === 1 && !verbs.has("UPDATE")) return { next, previous, lastOfKey };
+  if (changesRowsOnce(table)) return { next, previous, lastOfKey };
   for await (const [list] of decoder.connection.streamBytes(repeatedKeysQuery(table))) {
     const images: readonly number[] = JSON.parse(`[${list}]`);
     for (let at = 1; at < images.length; at++) {
@@ -109,6 +109,13 @@ async function linkImages(decoder: TableReader, table: Table) {
     if (!isOldImage(table, images.at(-1)!)) lastOfKey[images[0]!] = images.at(-1)!;
   }
   return { next, previous, lastOfKey };
+}
+
+/** Whether that is certain without sorting the images. */
+function changesRowsOnce({ verbs, ascends, key, columns }: Table): boolean {
+  if (verbs.size > 1) return false;
+  return !verbs.has("UPDATE") || ascends && key.columns.includes(columns[0]!) &&
+      !key.columns.some(({ isUpdated }) => isUpdated);
 }
 
 /** Lists the images of each key that has several. */

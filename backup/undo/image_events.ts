@@ -45,6 +45,12 @@ export function locateValues(
   return at;
 }
 
+/** The first value of an image, read as an integer. Equal values of any type give equal numbers. */
+export function firstNumber(images: Buffer, offsets: Uint32Array): number {
+  const bytes = Math.min(6, offsets[1]! - offsets[0]!);
+  return bytes === 0 ? 0 : images.readUIntLE(offsets[0]!, bytes);
+}
+
 /** Compares a column of two images that `locateValues` has read. */
 export function isSameValue(
   images: Buffer,

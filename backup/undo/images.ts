@@ -14,6 +14,7 @@ import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import { type EventPart, visitEvents } from "../archive/transaction_events.ts";
 import {
   binlogStatement,
+  firstNumber,
   hidesCascades,
   imagesOf,
   insertEvents,
@@ -39,6 +40,8 @@ export interface LoggedTable extends TableName {
   /** By column: whether an update has changed it. */
   readonly updated: boolean[];
   hidesCascades: boolean;
+  /** The first column is a number that rises with each update, so all of them had another value in it. */
+  ascends: boolean;
 }
 
 interface OpenTable {
@@ -46,6 +49,8 @@ interface OpenTable {
   readonly columns: readonly LoggedColumn[];
   readonly map: Buffer;
   readonly pending: Uint8Array[];
+  /** The first column of the last update. */
+  lastNumber: number;
 }
 
 export const imageSchema = "images";
@@ -139,11 +144,18 @@ class ImageCollector {
       verbs: new Set(),
       updated: Array(width).fill(false),
       hidesCascades: false,
+      ascends: true,
     };
     table.roles.push(imageRole.none);
     table.sizes.push(0);
     if (columns === null) this.#refuse("value", `${tableLabel(table)} has an unknown column type`);
-    const open = { table, columns: columns ?? [], map: renamedMap(map, table.images), pending: [] };
+    const open = {
+      table,
+      columns: columns ?? [],
+      map: renamedMap(map, table.images),
+      pending: [],
+      lastNumber: -1,
+    };
     this.#tables.set(key, open);
     return open;
   }
@@ -185,6 +197,9 @@ class ImageCollector {
       }
       read(imageRole.before, before);
       read(imageRole.after, after);
+      const number = firstNumber(images, before);
+      table.ascends &&= number > open.lastNumber;
+      open.lastNumber = number;
       for (let column = 0; column < table.width; column++) {
         table.updated[column] ||= !isSameValue(images, before, after, column);
       }

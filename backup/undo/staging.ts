@@ -10,7 +10,7 @@ import { runDdlBytes, writeMs } from "../table_import/session.ts";
 import { toBytes } from "../table_import/sql.ts";
 import { type ChangedTable, isOldImage } from "./changes.ts";
 import { UndoRefusal } from "./refusal.ts";
-import { exactForms, longMs, numberColumn } from "./sql.ts";
+import { exactForms, hasExactOrder, longMs, numberColumn } from "./sql.ts";
 import type { Column, Table } from "./tables.ts";
 
 export interface StagedTable extends ChangedTable {
@@ -101,13 +101,17 @@ function insertImages(primary: TableReader, table: StagedTable, batch: readonly 
   }));
 }
 
+/** The literals of integers, decimals and times are always exact. */
 async function verifyValues(
   { decoder, primary }: Servers,
   table: StagedTable,
   columns: readonly Column[],
 ): Promise<void> {
-  const values = columns.flatMap((column) => exactForms(column, "i"))
+  const values = columns.filter(({ type }) => !hasExactOrder(type)).flatMap((column) =>
+    exactForms(column, "i")
+  )
     .map((form) => `IFNULL(CRC32(${form}), 1)`);
+  if (values.length === 0) return;
   const checksum = async (server: TableReader, name: string) => {
     const sum = `IFNULL(SUM(CRC32(CONCAT_WS(',', ${values}))), 0)`;
     const [row = {}] = await server.query(`SELECT ${sum} AS sum FROM ${name} AS i`, longMs);

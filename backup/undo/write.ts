@@ -66,6 +66,10 @@ function currentRows({ table, kind }: Step): string {
   return `${stagedRows(table, kind)} STRAIGHT_JOIN ${rowWithKey(table, "n")}`;
 }
 
+function rowsWithOldKey({ table }: Step): string {
+  return `${stagedRows(table, "deleted")} STRAIGHT_JOIN ${rowWithKey(table, "o")}`;
+}
+
 function saveStatement(step: Step): string {
   const { table, columns, numbers } = step;
   const values = writableColumns(table).map((column) =>
@@ -94,7 +98,9 @@ async function updateRows({ primary, settings }: Plan, step: Step): Promise<void
     ...columns.map(({ name }) => `t.${name} = o.${name}`),
     ...kept.map(({ name }) => `t.${name} = t.${name}`),
   ];
-  const sql = `UPDATE ${currentRows(step)} SET ${assignments} WHERE ${hasNumber("n", numbers)}`;
+  const rows = table.key.columns.some(({ isUpdated }) => isUpdated)
+    ? `${currentRows(step)} SET ${assignments} WHERE ${hasNumber("n", numbers)}`
+    : `${rowsWithOldKey(step)} SET ${assignments} WHERE ${hasNumber("o", numbers)}`;
   // Unlike INSERT, an UPDATE with a join validates dates, and converts a TIMESTAMP to local time and back.
   const converts = [...columns, ...kept].some(({ type }) => /^(date|timestamp)/.test(type));
   if (converts) {
@@ -104,7 +110,7 @@ async function updateRows({ primary, settings }: Plan, step: Step): Promise<void
     );
   }
   try {
-    await primary.query(sql, writeMs);
+    await primary.query(`UPDATE ${rows}`, writeMs);
   } finally {
     if (converts && primary.connection.usable) await primary.query(settings);
   }
@@ -115,8 +121,7 @@ async function readBack(primary: TableReader, step: Step): Promise<void> {
   const { table, kind, moves, numbers } = step;
   const columns = moves || kind === "deleted" ? writableColumns(table) : step.columns;
   const moved = `STRAIGHT_JOIN ${table.movedRows} AS m ON m.${numberColumn} = o.${numberColumn}`;
-  const rows = `${stagedRows(table, "deleted")} STRAIGHT_JOIN ${rowWithKey(table, "o")} ` +
-    `${moves ? moved : ""} WHERE ${hasNumber("o", numbers)} ` +
+  const rows = `${rowsWithOldKey(step)} ${moves ? moved : ""} WHERE ${hasNumber("o", numbers)} ` +
     `AND IF(${same(columns, "t", moves ? "m" : "o")}, TRUE, FALSE)`;
   if (await countRows(primary, rows) !== numbers.length) throw unexpectedRows(step);
 }
