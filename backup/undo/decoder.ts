@@ -18,8 +18,8 @@ import type { WorkDirectory } from "./work_files.ts";
 
 const startMs = 300_000;
 const emptyServerBytes = 128 * 2 ** 20;
-/** The errors for an event whose column types differ from those of its table. */
-const conversionErrors = [1677, 13146];
+/** ER_UNKNOWN_ERROR, which BINLOG returns if the column types of an event differ from its table's. */
+const conversionError = 1105;
 
 /** The BINLOG statements of a transaction, one in each file. */
 export class StatementFiles {
@@ -116,7 +116,7 @@ export async function decodeImages(
     );
   }
   await statements.runOn(decoder, progress).catch((error) => {
-    if (!(error instanceof DatabaseError && conversionErrors.includes(error.errno))) throw error;
+    if (!(error instanceof DatabaseError && error.errno === conversionError)) throw error;
     throw new UndoRefusal("ddl", "a column has another type than in the binary log");
   });
   for (const table of tables) {

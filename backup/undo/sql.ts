@@ -23,6 +23,11 @@ export function exactForms({ name, type }: Column, alias: string): readonly stri
   return type === "json" ? [...forms, jsonTypes(value)] : forms;
 }
 
+/** The value to assign to a column. MySQL may copy an ENUM or SET by its text, which can be ambiguous. */
+export function copied({ name, type }: Column, alias: string): string {
+  return /^(enum|set)\(/.test(type) ? `CAST(${alias}.${name} AS UNSIGNED)` : `${alias}.${name}`;
+}
+
 export function hasExactOrder(type: string): boolean {
   return /^((tiny|small|medium|big)?int|decimal|date|time|year)/.test(type);
 }

@@ -9,9 +9,18 @@ import { writeMs } from "../table_import/session.ts";
 import { type Finding, stagedRows } from "./inspect.ts";
 import type { Obstacle } from "./order.ts";
 import type { Plan } from "./plan.ts";
-import { equal, hasNoNull, hasNumber, numberColumn, references, rowWithKey, same } from "./sql.ts";
+import {
+  copied,
+  equal,
+  hasNoNull,
+  hasNumber,
+  numberColumn,
+  references,
+  rowWithKey,
+  same,
+} from "./sql.ts";
 import { affected, writableColumns } from "./staging.ts";
-import type { Reference } from "./tables.ts";
+import type { Column, Reference } from "./tables.ts";
 
 /** Changes that one statement can undo. */
 interface Step extends Finding {
@@ -46,7 +55,7 @@ export async function writeRows(
   for (const [, changes] of [...levels].sort(([one], [other]) => one - other)) {
     const steps = stepsOf(changes);
     for (const step of steps) {
-      if (step.moves) await primary.query(saveStatement(step), writeMs);
+      if (step.moves) await saveRows(primary, step);
       if (step.moves || step.kind === "inserted") await deleteRows(primary, step);
     }
     for (const step of steps.filter(({ kind }) => kind !== "inserted")) {
@@ -70,13 +79,25 @@ function rowsWithOldKey({ table }: Step): string {
   return `${stagedRows(table, "deleted")} STRAIGHT_JOIN ${rowWithKey(table, "o")}`;
 }
 
-function saveStatement(step: Step): string {
-  const { table, columns, numbers } = step;
-  const values = writableColumns(table).map((column) =>
-    `${columns.includes(column) ? "o" : "t"}.${column.name}`
+/** The saved rows are compared too, because the read-back relies on them. */
+async function saveRows(primary: TableReader, step: Step): Promise<void> {
+  const { table, numbers } = step;
+  const columns = writableColumns(table);
+  const sourceOf = (column: Column) => step.columns.includes(column) ? "o" : "t";
+  const values = columns.map((column) => copied(column, sourceOf(column)));
+  await primary.query(
+    `INSERT INTO ${table.movedRows} SELECT n.${numberColumn}, ${values} ` +
+      `FROM ${currentRows(step)} WHERE ${hasNumber("n", numbers)}`,
+    writeMs,
   );
-  return `INSERT INTO ${table.movedRows} SELECT n.${numberColumn}, ${values} ` +
-    `FROM ${currentRows(step)} WHERE ${hasNumber("n", numbers)}`;
+  const isSame = columns.map((column) => same([column], "m", sourceOf(column))).join(" AND ");
+  const saved = `${currentRows(step)} ${joinSaved(step)} ` +
+    `WHERE ${hasNumber("n", numbers)} AND IF(${isSame}, TRUE, FALSE)`;
+  if (await countRows(primary, saved) !== numbers.length) throw unexpectedRows(step);
+}
+
+function joinSaved({ table }: Step): string {
+  return `STRAIGHT_JOIN ${table.movedRows} AS m ON m.${numberColumn} = o.${numberColumn}`;
 }
 
 async function deleteRows(primary: TableReader, step: Step): Promise<void> {
@@ -87,7 +108,8 @@ async function deleteRows(primary: TableReader, step: Step): Promise<void> {
 
 function insertStatement({ table, moves, numbers }: Step): string {
   const names = writableColumns(table).map(({ name }) => name);
-  return `INSERT INTO ${quoteTable(table)} (${names}) SELECT ${names} ` +
+  const values = writableColumns(table).map((column) => copied(column, "o"));
+  return `INSERT INTO ${quoteTable(table)} (${names}) SELECT ${values} ` +
     `FROM ${moves ? table.movedRows : table.oldRows} AS o WHERE ${hasNumber("o", numbers)}`;
 }
 
@@ -95,7 +117,7 @@ async function updateRows({ primary, settings }: Plan, step: Step): Promise<void
   const { table, columns, numbers } = step;
   const kept = table.columns.filter((column) => column.isAutomatic && !columns.includes(column));
   const assignments = [
-    ...columns.map(({ name }) => `t.${name} = o.${name}`),
+    ...columns.map((column) => `t.${column.name} = ${copied(column, "o")}`),
     ...kept.map(({ name }) => `t.${name} = t.${name}`),
   ];
   const rows = table.key.columns.some(({ isUpdated }) => isUpdated)
@@ -120,8 +142,8 @@ async function updateRows({ primary, settings }: Plan, step: Step): Promise<void
 async function readBack(primary: TableReader, step: Step): Promise<void> {
   const { table, kind, moves, numbers } = step;
   const columns = moves || kind === "deleted" ? writableColumns(table) : step.columns;
-  const moved = `STRAIGHT_JOIN ${table.movedRows} AS m ON m.${numberColumn} = o.${numberColumn}`;
-  const rows = `${rowsWithOldKey(step)} ${moves ? moved : ""} WHERE ${hasNumber("o", numbers)} ` +
+  const moved = moves ? joinSaved(step) : "";
+  const rows = `${rowsWithOldKey(step)} ${moved} WHERE ${hasNumber("o", numbers)} ` +
     `AND IF(${same(columns, "t", moves ? "m" : "o")}, TRUE, FALSE)`;
   if (await countRows(primary, rows) !== numbers.length) throw unexpectedRows(step);
 }
