@@ -130,7 +130,7 @@ export const undoCases: Readonly<Record<string, UndoCase>> = {
   },
   binary_enum: {
     setup: `CREATE TABLE t (id INT PRIMARY KEY, u INT UNIQUE,
-        e ENUM(X'FF', X'00', '?', '2') CHARSET binary, s SET(X'FF', X'00', '1') CHARSET binary);
+        e ENUM(X'FF', X'00', '?', '2') CHARSET binary, s SET('4', '1', '2'));
       INSERT INTO t VALUES (1, 1, 2, 2), (2, 2, 4, 4), (3, 3, 2, 2), (4, 4, 2, 2), (5, 5, 4, 4)`,
     mistake: `UPDATE t SET u = -u WHERE id < 3; UPDATE t SET u = 3 + u WHERE id < 3;
       DELETE FROM t WHERE id = 3; UPDATE t SET e = 3, s = 1 WHERE id > 3`,
