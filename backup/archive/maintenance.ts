@@ -66,7 +66,7 @@ class Maintenance {
     const history = catalog.histories.find(({ number }) => number === options.history);
     const own = history === undefined ? new Set<number>() : ownHistories(catalog, history, now);
     const isOwn = (item: { readonly history: number }) => own.has(item.history);
-    const reserved = await reservedBases(repository, catalog);
+    const reserved = await reservedBases(repository, catalog, now);
     const { expired, monthly } = history === undefined
       ? noExpiry
       : expiryOf(catalog, { ...options, history, reserved });

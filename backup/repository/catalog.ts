@@ -131,14 +131,12 @@ export function baseOf({ backups }: Pick<Catalog, "backups">, backup: Backup): B
 }
 
 /** A drill that passes later from the same data shows that the cause was not in the repository. */
-export function unresolvedDrills({ drills, backups }: Catalog): readonly Drill[] {
-  const hasRead = (drill: Drill, full: string | undefined) =>
-    backups.some(({ name, base }) => name === drill.backup && base === full);
+export function unresolvedDrills({ drills }: Catalog): readonly Drill[] {
   return drills.filter(({ ok, backup, unreadable, endedAt }) =>
     !ok &&
     !drills.some((later) =>
       later.ok && later.endedAt > endedAt &&
-      (later.backup === backup || (unreadable && hasRead(later, backup)))
+      (later.backup === backup || (unreadable && later.base === backup))
     )
   );
 }

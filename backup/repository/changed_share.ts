@@ -9,7 +9,7 @@ const samplesMax = 2_000;
 /** Its multiples are evenly spread, and follow no pattern that many similar files could share. */
 const goldenRatio = (1 + Math.sqrt(5)) / 2;
 
-interface Copy {
+export interface Copy {
   /** The directory that holds `data/`. */
   readonly path: string;
   readonly bytes: number;

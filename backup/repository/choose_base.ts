@@ -2,8 +2,8 @@
 import { timeOfName } from "../local/directory.ts";
 import { type Backup, baseOf, type Catalog, isFull, isUnreadable } from "./catalog.ts";
 import { CatalogReader, missingObjectsOf } from "./catalog_reader.ts";
-import { changedShare } from "./changed_share.ts";
-import { type BackupRecord, backupSchema, DamagedObject, formats, keys } from "./records.ts";
+import { changedShare, type Copy } from "./changed_share.ts";
+import { type BackupRecord, backupSchema, formats, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import type { Chunks } from "./streams.ts";
 
@@ -12,6 +12,9 @@ const baseAgeMsMax = (7 * 24 - 2) * 3_600_000;
 const changedShareMax = 0.5;
 
 type NewBackup = Pick<BackupRecord, "name" | "history" | "source" | "serverUuid" | "recipients">;
+
+/** Why a backup has to be a full one. The catalog stores it unencrypted. */
+type FullReason = string;
 
 export interface Base {
   readonly name: string;
@@ -25,44 +28,51 @@ export interface Base {
  */
 export async function reserveBase(
   repository: Repository,
-  backup: NewBackup & Pick<BackupRecord, "directory" | "bytes"> & { readonly path: string },
-): Promise<Base | string> {
+  backup: NewBackup & Copy & Pick<BackupRecord, "directory">,
+): Promise<Base | FullReason> {
   if (repository.format < formats.differential) {
     return repository.wantsDifferentials
       ? "differential backups start once every member has reported a version that supports them"
       : 'differential backups are off; "xenon backup differential on" enables them';
   }
   const reader = new CatalogReader(repository);
-  const base = chooseBase(await reader.read(), backup);
+  const full = chooseBase(await reader.read(), backup);
+  if (typeof full === "string") return full;
+  const { name } = full;
+  // A full backup reads no earlier data, so it can succeed whatever the cause is.
+  const base = await compareWith(repository, full, backup)
+    .catch(() => `the record or the block hashes of ${name} cannot be read`);
   if (typeof base === "string") return base;
-  const { name } = base;
-  if ((await missingObjectsOf(repository, base)).length > 0) return damaged(base);
-  const record = await repository.read(backupSchema, keys.backup(name));
-  const parts = record?.hashes;
-  if (parts === undefined) return `the full backup ${name} has no block hashes`;
-  const hashes = () => repository.download(keys.blockHashes(base), parts);
-  const share = await changedShare(backup, hashes()).catch((error) => {
-    if (error instanceof DamagedObject) return null;
-    throw error;
-  });
-  if (share === null) return `the block hashes of ${name} are missing or damaged`;
-  if (share > changedShareMax) return describeChanges({ name, changedShare: share });
+  if (base.changedShare > changedShareMax) return describeChanges(base);
 
   // Retention removes a base only after it has read a newer full backup, and then looks for this
   // object. So it finds the object, or the check below finds that backup.
   const reservation = keys.baseReservation({ directory: backup.directory, base: name });
   await repository.store.put(reservation, new Uint8Array());
   const newest = newestFull(await reader.read(), backup.history);
-  if (newest?.name === name) return { name, changedShare: share, hashes };
-  return `another backup has just replaced the full backup ${name}`;
+  return newest?.name === name ? base : `another backup has just replaced the full backup ${name}`;
 }
 
-export function describeChanges({ name, changedShare }: Omit<Base, "hashes">): string {
+/** The part of the decision that reads the objects of the full backup. */
+async function compareWith(
+  repository: Repository,
+  full: Backup,
+  copy: Copy,
+): Promise<Base | FullReason> {
+  const { name } = full;
+  if ((await missingObjectsOf(repository, full)).length > 0) return damaged(full);
+  const { hashes: parts } = await repository.require(backupSchema, keys.backup(name));
+  if (parts === undefined) return `the full backup ${name} has no block hashes`;
+  const hashes = () => repository.download(keys.blockHashes(full), parts);
+  return { name, hashes, changedShare: await changedShare(copy, hashes()) };
+}
+
+export function describeChanges({ name, changedShare }: Base): string {
   return `about ${Math.round(100 * changedShare)}% of the data differs from ${name}`;
 }
 
 /** The part of the decision that needs only the catalog. */
-function chooseBase(catalog: Catalog, backup: NewBackup): Backup | string {
+function chooseBase(catalog: Catalog, backup: NewBackup): Backup | FullReason {
   const base = newestFull(catalog, backup.history);
   if (base === undefined) return `history ${backup.history} has no full backup`;
   const { name, source, serverUuid, takenAt } = base;

@@ -23,18 +23,22 @@ export async function removeItems(
   }
 }
 
-/** The names of the full backups that unfinished differential backups need. Call it after reading the catalog. */
+/** The names of the full backups that running uploads need. Call it after reading the catalog. */
 export async function reservedBases(
   { store }: Repository,
   catalog: Catalog,
+  now: number,
 ): Promise<readonly string[]> {
   const finished = new Set(catalog.backups.map(({ directory }) => directory));
-  const bases: string[] = [];
-  for await (const { key } of store.list("backups/")) {
-    const [, directory = "", base] = /^backups\/([^/]+)\/base\.([^/]+)$/.exec(key) ?? [];
-    if (base !== undefined && !finished.has(directory)) bases.push(base);
+  const running = new Set<string>();
+  const bases = new Map<string, string>();
+  for await (const { key, modifiedAt } of store.list("backups/")) {
+    const [, directory = "", object = ""] = key.split("/");
+    if (!finished.has(directory) && now - modifiedAt <= abandonedMs) running.add(directory);
+    const [, base] = /^base\.(.+)/.exec(object) ?? [];
+    if (base !== undefined) bases.set(directory, base);
   }
-  return bases;
+  return [...running].flatMap((directory) => bases.get(directory) ?? []);
 }
 
 /** Precedes the removal of the binary logs after these backups, which would otherwise look like a gap. */
@@ -55,9 +59,10 @@ export async function removeLeftovers(
   { now, shared }: { readonly now: number; readonly shared: boolean },
 ): Promise<void> {
   const failed = new Set(catalog.drills.filter(({ ok }) => !ok).map(({ backup }) => backup));
-  for (const { name, backup } of shared ? [] : catalog.drills.slice(0, -drillsKept)) {
+  const disputed = catalog.backups.filter(({ name }) => failed.has(name));
+  for (const { name, backup, base } of shared ? [] : catalog.drills.slice(0, -drillsKept)) {
     // These results decide which ranges of the backup are listed.
-    if (failed.has(backup) && catalog.backups.some((listed) => listed.name === backup)) continue;
+    if (disputed.some((listed) => listed.name === backup || listed.name === base)) continue;
     await repository.store.remove(keys.drill(name));
   }
   // The data of an unreadable record would look abandoned.

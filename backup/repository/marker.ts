@@ -85,8 +85,9 @@ export async function deriveMarker(
 ): Promise<Marker> {
   const id = sha256Of(JSON.stringify(await firstRecord(store, "histories", historySchema)));
   const isEncrypted = await hasEncryptedData(store);
-  const differential = await firstRecord(store, "differentials", backupSchema) !== null ||
-    (await firstRecord(store, "backups", backupSchema))?.hashes !== undefined;
+  // A full backup has block hashes only if differential backups were on.
+  const newestFull = await firstRecord(store, "backups", backupSchema, { descending: true });
+  const differential = newestFull?.hashes !== undefined;
   const common = { format: formats.first, id, differential };
   if (isEncrypted === false) return { ...common, recipient: null };
   const record = await firstRecord(store, "backups", backupSchema) ??
@@ -114,9 +115,10 @@ export async function firstRecord<Schema extends v.GenericSchema>(
   store: Store,
   kind: string,
   schema: Schema,
+  { descending = false } = {},
 ): Promise<v.InferOutput<Schema> | null> {
   const keys = await Array.fromAsync(store.list(`catalog/${kind}/`), ({ key }) => key);
-  for (const key of keys.sort()) {
+  for (const key of descending ? keys.sort().reverse() : keys.sort()) {
     const content = await store.get(key);
     try {
       if (content !== null) return decodeRecord(schema, key, content);

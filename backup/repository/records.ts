@@ -132,6 +132,8 @@ export const drillSchema = v.object({
   message: v.string(),
   /** The backup that it started from, or its base if that is `unreadable`. */
   backup: v.optional(name),
+  /** The full backup that it also read, if it started from a differential one. */
+  base: v.optional(name),
   /** No drill ran: the applier of `node` stopped at `limit`, as a replay would. */
   applier: v.optional(v.boolean()),
   /** That backup's objects have wrong content. */

@@ -60,8 +60,17 @@ export function expiryOf(catalog: Catalog, options: RetentionOptions): Expiry {
     .sort((a, b) => Number(isForeign(a)) - Number(isForeign(b)) || b.takenAt - a.takenAt);
   const intact = candidates.filter(({ damaged }) => !damaged);
   const full = intact.filter(isFull);
-  const counted = new Set(full.slice(0, policy.keepCount).map(({ name }) => name));
   const lineages = catalog.histories.map((history) => lineageOf(catalog, history));
+  // A backup that a drill could not read stays for --allow-damaged, but replaces no other backup.
+  const isSound = (backup: Backup) => !isUnreadable(catalog, backup);
+  const soundFull = full.filter(isSound);
+  const soundLineages = lineages.map((line) => ({
+    ...line,
+    backups: line.backups.filter(isSound),
+  }));
+  const counted = new Set(
+    [full, soundFull].flatMap((list) => list.slice(0, policy.keepCount)).map(({ name }) => name),
+  );
   const cutoff = policy.keepDays > 0 ? now - policy.keepDays * dayMs : Infinity;
   const wanted = [
     newest,
@@ -69,13 +78,13 @@ export function expiryOf(catalog: Catalog, options: RetentionOptions): Expiry {
     ...full.filter((backup) => backup.history === history.number).slice(0, 1),
     ...intact.filter(({ name, base, takenAt }) => counted.has(base ?? name) || takenAt > cutoff),
     ...oldestNeeded(lineages, own, cutoff),
+    ...oldestNeeded(soundLineages, own, cutoff),
     // A damaged backup stays until a newer one exists, so that its remains can still be salvaged.
     ...candidates.filter(({ damaged, takenAt }) => damaged && takenAt >= newest.takenAt),
     ...catalog.backups.filter(({ name, history }) => !own.has(history) || reserved.includes(name)),
   ];
   const kept = new Set(wanted.flatMap(({ name, base }) => [name, base ?? name]));
-  const readable = full.filter((backup) => !isUnreadable(catalog, backup));
-  const monthly = firstOfEachMonth(readable, options).filter(({ name }) => !kept.has(name));
+  const monthly = firstOfEachMonth(soundFull, options).filter(({ name }) => !kept.has(name));
   const backups = candidates.filter((backup) => !kept.has(backup.name) && !monthly.includes(backup))
     .sort((a, b) => Number(isFull(a)) - Number(isFull(b)));
   const needed = segmentsAfter(lineages, kept);

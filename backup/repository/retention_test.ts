@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { parse } from "../../mysql/gtid.ts";
-import { type Catalog, lineageOf, rangesOf } from "./catalog.ts";
+import { type Catalog, isUnreadable, lineageOf, rangesOf } from "./catalog.ts";
 import {
   backup,
   catalog,
@@ -122,4 +122,18 @@ Deno.test("the first full backup of a month stays without binary logs, for keep-
   };
   assert.deepEqual(namesAt("1970-02-28"), ["b10", "b24 b22 b14 b12 b20 s2-9 s10-19 s20-29"]);
   assert.deepEqual(namesAt("1970-03-01"), ["", "b24 b22 b14 b12 b20 b10 s2-9 s10-19 s20-29"]);
+});
+
+const drill = { name: "", node: "a", seconds: 1, message: "" };
+const failedOnBase = { ...drill, endedAt: 25 * day, ok: false, backup: "b20", unreadable: true };
+
+Deno.test("a base that a drill could not read does not replace the backups before it", () => {
+  const all = { ...weekly, drills: [failedOnBase] };
+  assert.deepEqual(expired(all, [2, 0]), ["s2-9"]);
+  assert.deepEqual(expired(all, [0, 15]), ["b22", "b12", "s2-9"]);
+});
+
+Deno.test("a drill that has read a base still counts after its differential backup has expired", () => {
+  const passed = { ...drill, endedAt: 26 * day, ok: true, backup: "b24", base: "b20" };
+  assert.equal(isUnreadable({ ...steady, drills: [failedOnBase, passed] }, backup(20)), false);
 });

@@ -57,7 +57,11 @@ export async function runDrill(options: DrillOptions): Promise<Drill> {
   const drill = { endedAt: Date.now(), node, seconds, ok: failure === null, message };
   await repository.write(keys.drill(options.name), {
     ...drill,
-    ...plan !== null && { backup: plan.backup.name, ...await effectOf(failure, plan, repository) },
+    ...plan !== null && {
+      backup: plan.backup.name,
+      base: plan.backup.base,
+      ...await effectOf(failure, plan, repository),
+    },
     // The catalog is not encrypted, so statements and the server's log stay in the job.
     ...failure instanceof ServerFailure && { message: `${failure.summary}; see xenon jobs there` },
     ...failure instanceof DamagedPages &&

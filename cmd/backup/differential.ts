@@ -20,7 +20,8 @@ export async function differential(
   if (state === "on") await assertMembersReady(context, repository);
   await repository.setDifferentials(state === "on");
   const effect = state === "on"
-    ? "Turn them off before a rollback to xenon 0.6.0 or earlier"
+    ? "Turn them off before a rollback to xenon 0.6.0 or earlier.\n" +
+      "Full backups are now weekly, so repository.keep-count keeps that many weeks"
     : "The existing ones stay until they expire";
   return success(`Differential backups are ${state} in ${repository.location}. ${effect}\n`);
 }

@@ -32,7 +32,7 @@ export class Leadership {
   readonly archive: LeaderArchive;
   readonly scheduler: BackupScheduler;
   readonly #options: ServiceOptions;
-  #unconfigured = { nextAt: 0, error: null as string | null };
+  #memberCheck = { nextAt: 0, error: null as string | null };
 
   constructor(options: ServiceOptions, { key, previous, onJobEnded, ...start }: LeadershipStart) {
     const { config, members, peers } = this.#options = options;
@@ -64,14 +64,14 @@ export class Leadership {
 
   /** Names the members that could not archive after a failover. */
   get accessError(): string | null {
-    return this.#unconfigured.error;
+    return this.#memberCheck.error;
   }
 
   /** Starts the jobs that are due. */
   async runDuties(): Promise<void> {
     if (this.archive.current !== null) await this.scheduler.round(this.archive.current);
     const { clock, degraded, members } = this.#options;
-    const due = clock.now() >= this.#unconfigured.nextAt;
+    const due = clock.now() >= this.#memberCheck.nextAt;
     if (!due && !degraded()) return;
     const all = await members();
     if (due) await this.#checkMembers(all);
@@ -83,7 +83,7 @@ export class Leadership {
   /** Finds members without [repository], which cannot report that themselves, and members with an older format. */
   async #checkMembers(members: readonly DonorCandidate[]): Promise<void> {
     const { clock, peers } = this.#options;
-    this.#unconfigured.nextAt = clock.now() + checkMembersEveryMs;
+    this.#memberCheck.nextAt = clock.now() + checkMembersEveryMs;
     const servers = members.filter(({ status }) => status?.role !== "WITNESS");
     const call = { method: "backup.status", params: {}, deadlineMs: callMs } as const;
     const answers = await callEach(peers, servers.map(({ id }) => id), call);
@@ -104,7 +104,7 @@ export class Leadership {
     const hasDifferentials = this.archive.overview?.format === formats.differential;
     const outdated = states.filter(({ format }) => hasDifferentials && format === formats.merging);
     const unconfigured = states.filter(({ unconfigured }) => unconfigured);
-    this.#unconfigured.error = failoverRisk(
+    this.#memberCheck.error = failoverRisk(
       unconfigured,
       "add the [repository] section there and run xenon config reload",
     ) ??

@@ -90,7 +90,7 @@ test(
         scene.files.get("shop/orders")!.set(scene.content(60 * hashedBytes)),
       "keys have changed": () => shell(`age-keygen >> ${scene.settings.keyFile}`, ""),
       "the keys have changed": () => shell(`age-keygen > ${scene.settings.keyFile}`, ""),
-      "hashes of .* damaged": (base) => corrupt(repository, keys.blockHashes(base)),
+      "hashes of .* cannot be read": (base) => corrupt(repository, keys.blockHashes(base)),
       "is damaged": (base) => repository.store.remove(repository.partKey(keys.backupData(base), 0)),
       "is missing": (base) => repository.store.remove(keys.backup(base.name)),
       "drill failed": (base) => repository.write(keys.drill(base.name), failedDrill()),
@@ -106,6 +106,23 @@ test(
     }
   },
 );
+
+test("a base that the storage refuses to return causes a full backup", async (scene) => {
+  const repository = await scene.open();
+  const get = repository.store.get.bind(repository.store);
+  // S3 answers like this for an object in an archival storage class.
+  const refuse = () => Promise.reject(new Error("HTTP 403 InvalidObjectState"));
+  repository.store.get = (key) => key.startsWith("backups/") ? refuse() : get(key);
+  assert.match((await scene.backUp({}, repository)).fullReason!, /cannot be read/);
+});
+
+test("a damaged record that the index hides causes a full backup", async (scene, base) => {
+  await scene.maintain(keepOne);
+  const path = `${scene.directory}/repository/${keys.backup(base.name)}`;
+  Deno.writeFileSync(path, Deno.readFileSync(path).fill(0));
+  Deno.utimeSync(path, 0, 0);
+  assert.match((await scene.backUp()).fullReason!, /cannot be read/);
+});
 
 for (const loss of ["corrupt data", "lost record"]) {
   test(`the ${loss} of a base makes its differential backups unusable`, async (scene, earlier) => {
@@ -197,9 +214,23 @@ test("an abandoned upload keeps its base for a day", async (scene, base) => {
   const { directory } = await scene.backUp({ full: true });
   assert.deepEqual(await scene.maintain(keepOne), []);
   scene.primary.now += 2 * dayMs;
-  await scene.maintain(keepOne);
   assert.deepEqual(await scene.maintain(keepOne), [base.name]);
   for await (const { key } of repository.store.list("backups/")) assert.ok(key.includes(directory));
+});
+
+test("a differential backup with a damaged record does not stop retention", async (scene, base) => {
+  await (await scene.open()).store.put(keys.backupRecord(await scene.backUp()), new Uint8Array(1));
+  await scene.backUp({ full: true });
+  scene.primary.now += 2 * dayMs;
+  assert.deepEqual(await scene.maintain(keepOne), [base.name]);
+});
+
+test("differential backups stay off when repository.json is written again", async (scene) => {
+  await scene.backUp();
+  await (await scene.open()).setDifferentials(false);
+  await scene.backUp();
+  await (await scene.open()).store.remove(markerKey);
+  assert.equal((await Repository.open(scene.settings, { create: true })).wantsDifferentials, false);
 });
 
 test("the format waits for all members, and follows the operator's choice", async (scene) => {
