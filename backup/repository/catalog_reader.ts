@@ -1,5 +1,6 @@
 /** Reads the catalog of a repository, and compares it with the objects that exist. */
 import { Buffer } from "node:buffer";
+import { randomInt } from "node:crypto";
 import * as v from "valibot";
 import {
   type Backup,
@@ -14,7 +15,7 @@ import {
   splitSuperseded,
 } from "./catalog.ts";
 import { markOf, setMark, usableSizes } from "./damage_marks.ts";
-import type { Store, StoredObject } from "./store.ts";
+import type { Bytes, Store, StoredObject } from "./store.ts";
 import {
   backupSchema,
   claimSchema,
@@ -35,6 +36,8 @@ import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 
 const requestsInFlight = 8;
 const namedObjectsMax = 20;
+const partsInFlight = 4;
+const sampledPartsMax = 16;
 
 type Entry = Partial<Catalog>;
 
@@ -253,15 +256,11 @@ export async function* verifyObjects(
       await Array.fromAsync(store.list(storeDirectoryOf(item)), ({ key }) => key),
     );
     const objects = await objectsOf(repository, item, { withHashes: item === nextBase });
-    yield* mapAhead(objects, 4, async ([key, part]) => {
+    yield* mapAhead(objects, partsInFlight, async ([key, part]) => {
       const marked = present.has(markOf(key));
       let warning: string | null = null;
       try {
-        const content = await repository.readPart(key, part).catch((error) => {
-          if (!(error instanceof WrongChecksum)) throw error;
-          // A second read rules out a faulty transfer.
-          return repository.readPart(key, part);
-        });
+        const content = await readWithRetry(repository, key, part);
         if (marked) warning = await setMark(store, key, false);
         // After a change of the key file, xenon 0.3.0 used keys that the catalog does not name.
         if (key.endsWith(".000000") && isReadable(item, repository.recipients)) {
@@ -278,6 +277,32 @@ export async function* verifyObjects(
       }
     });
   }
+}
+
+/** Downloads a few parts of a backup, which are all of a small one, and marks those with a wrong checksum. */
+export async function isSampleIntact(repository: Repository, backup: Backup): Promise<boolean> {
+  const objects = await objectsOf(repository, backup);
+  const first = randomInt(Math.max(0, objects.length - sampledPartsMax) + 1);
+  const sample = objects.slice(first, first + sampledPartsMax);
+  const results = mapAhead(sample, partsInFlight, async ([key, part]) => {
+    try {
+      await readWithRetry(repository, key, part);
+      return true;
+    } catch (error) {
+      if (!(error instanceof WrongChecksum)) throw error;
+      await setMark(repository.store, key, true);
+      return false;
+    }
+  });
+  return !(await Array.fromAsync(results)).includes(false);
+}
+
+/** A second read rules out a faulty transfer as the cause of a wrong checksum. */
+function readWithRetry(repository: Repository, key: string, part: Part): Promise<Bytes> {
+  return repository.readPart(key, part).catch((error) => {
+    if (!(error instanceof WrongChecksum)) throw error;
+    return repository.readPart(key, part);
+  });
 }
 
 // Copies of the catalog's records in a few files, which save a request for each record. The listing of the catalog

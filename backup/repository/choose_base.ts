@@ -1,7 +1,7 @@
 /** Decides whether a copy is stored as a differential backup, and on which full backup. */
 import { timeOfName } from "../local/directory.ts";
 import { type Backup, baseOf, type Catalog, isFull, isUnreadable } from "./catalog.ts";
-import { CatalogReader, missingObjectsOf } from "./catalog_reader.ts";
+import { CatalogReader, isSampleIntact, missingObjectsOf } from "./catalog_reader.ts";
 import { changedShare, type Copy } from "./changed_share.ts";
 import { type BackupRecord, backupSchema, formats, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
@@ -41,7 +41,7 @@ export async function reserveBase(
   const { name } = full;
   // A full backup reads no earlier data, so it can succeed whatever the cause is.
   const base = await compareWith(repository, full, backup)
-    .catch(() => `the record or the block hashes of ${name} cannot be read`);
+    .catch(() => `the record, data or block hashes of ${name} cannot be read`);
   if (typeof base === "string") return base;
   if (base.changedShare > changedShareMax) return describeChanges(base);
 
@@ -63,6 +63,7 @@ async function compareWith(
   if ((await missingObjectsOf(repository, full)).length > 0) return damaged(full);
   const { hashes: parts } = await repository.require(backupSchema, keys.backup(name));
   if (parts === undefined) return `the full backup ${name} has no block hashes`;
+  if (!await isSampleIntact(repository, full)) return damaged(full);
   const hashes = () => repository.download(keys.blockHashes(full), parts);
   return { name, hashes, changedShare: await changedShare(copy, hashes()) };
 }

@@ -60,6 +60,8 @@ export interface PlanRequest {
   readonly serverVersion?: string;
   /** What the primary had committed at some moment after the target time. */
   readonly committed?: GtidSet;
+  /** Avoids the backups that need this object, whose damage the repository has not recorded. */
+  readonly damagedKey?: string;
 }
 
 export interface ShownTransaction {
@@ -93,7 +95,10 @@ export async function planRestore(
 ): Promise<Plan> {
   const listed = await readCatalog(repository);
   const damage = await findDamage(repository, listed);
-  const catalog = withDamage(listed, damage);
+  const avoided = listed.backups
+    .filter((backup) => request.damagedKey?.startsWith(keys.backupDirectory(backup)))
+    .map(({ name }) => name);
+  const catalog = withDamage(listed, { ...damage, names: [...damage.names, ...avoided] });
   const history = historyFor(catalog, request);
   const lineage = lineageOf(catalog, history);
   const explain = (problem: string) => refusal(problem, lineage, damage.objects);

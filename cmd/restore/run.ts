@@ -194,9 +194,26 @@ async function restoreInto(
     // Those of `checkCopy` have their own advice.
     if (error instanceof Refusal) throw error;
     const state = await readState(`${directory}/${workName}`).catch(() => null);
+    if (error instanceof DamagedObject && error.key.startsWith("backups/")) {
+      throw new CommandError(error.message, { next: await adviceAfterDamage(context, error) });
+    }
     const next = adviceAfter(error, directory, state?.phase === "replaying" ? state.request : null);
     throw new CommandError(messageOf(signal.aborted ? signal.reason : error), { next });
   }
+}
+
+/** Several backups may share the damaged object. A restore records no damage, because it only reads the repository. */
+async function adviceAfterDamage(
+  { settings, request }: Restoring,
+  { key }: DamagedObject,
+): Promise<string> {
+  const other = await Repository.open(settings, { withoutMarker: true })
+    .then((repository) => planRestore(repository, { ...request, backup: null, damagedKey: key }))
+    .catch(() => null);
+  const verify = 'run "xenon backup verify" to record the damage';
+  return other === null
+    ? `${verify}, then choose a target that xenon backup list shows`
+    : `repeat the command with --backup ${other.backup.name}, and afterwards ${verify}`;
 }
 
 /** `replaying` is the request of a restore whose replay can be continued, or null. */

@@ -9,12 +9,13 @@ import { readCatalog, verifyObjects } from "../../../backup/repository/catalog_r
 import { type BackupRecord, keys } from "../../../backup/repository/records.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import { markerKey } from "../../../backup/repository/store.ts";
+import { planRestore } from "../../../backup/restore/plan.ts";
 import { run } from "../../../lib/process.ts";
 import { program } from "../../lab/checkout.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { releasedProgram, unpackRelease, whyReleaseMissing } from "../support/releases.ts";
-import { latest, plan } from "./recovery_lab.ts";
+import { latest, plan, requestFor } from "./recovery_lab.ts";
 import { patienceMs, shell } from "./repository_steps.ts";
 import { dayMs, maintainAt } from "./synthetic_archive.ts";
 import { beforeChanges, keepOne, SyntheticBackups } from "./synthetic_backups.ts";
@@ -124,6 +125,13 @@ test("a damaged record that the index hides causes a full backup", async (scene,
   assert.match((await scene.backUp()).fullReason!, /cannot be read/);
 });
 
+test("wrong content in a base causes a full backup, and is recorded", async (scene, base) => {
+  await scene.backUp();
+  await corrupt(await scene.open(), keys.backupData(base));
+  assert.match((await scene.backUp()).fullReason ?? "differential", /is damaged/);
+  assert.deepEqual((await scene.list()).backups.map(({ damaged }) => damaged), [true, true, false]);
+});
+
 for (const loss of ["corrupt data", "lost record"]) {
   test(`the ${loss} of a base makes its differential backups unusable`, async (scene, earlier) => {
     const base = await scene.backUp({ full: true });
@@ -132,6 +140,8 @@ for (const loss of ["corrupt data", "lost record"]) {
     if (loss === "corrupt data") await corrupt(repository, keys.backupData(base));
     else await repository.store.remove(keys.backup(base.name));
     await assert.rejects(scene.assertRestores(backup.name), new RegExp(base.name));
+    const avoiding = { ...requestFor(latest), damagedKey: keys.backupData(base) };
+    assert.equal((await planRestore(repository, avoiding)).backup.name, earlier.name);
     assert.match(await problemsIn(repository), new RegExp(base.name));
     assert.equal((await plan(repository, latest)).backup.name, earlier.name);
 

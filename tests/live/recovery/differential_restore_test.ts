@@ -5,12 +5,14 @@ import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { keys } from "../../../backup/repository/records.ts";
 import { runDrill } from "../../../backup/restore/drill.ts";
 import { assertSameData } from "../../../lab/safety.ts";
+import { run } from "../../../lib/process.ts";
 import { labRestoreHost } from "../../lab/archived_server.ts";
-import { findMysqld } from "../../lab/checkout.ts";
+import { findMysqld, program } from "../../lab/checkout.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { createTable, inserts, latest, RecoveryLab } from "./recovery_lab.ts";
+import { patienceMs } from "./repository_steps.ts";
 
-Deno.test("a differential backup of a server restores, and a drill finds damage in its base", async () => {
+Deno.test("a differential backup of a server restores, and a drill and a restore handle damage", async () => {
   await using lab = new RecoveryLab(await findMysqld());
   const repository = await lab.repository();
   await repository.setDifferentials(true);
@@ -53,4 +55,27 @@ Deno.test("a differential backup of a server restores, and a drill finds damage 
   assert.deepEqual(await damagedAfterDrill("first"), [true, true]);
   await repository.store.put(key, content);
   assert.deepEqual(await damagedAfterDrill("second"), [false, false]);
+
+  const directory = lab.restoreDirectory();
+  const restore = (...more: readonly string[]) => {
+    const options = [
+      "--repository",
+      repository.location,
+      "--mysqld",
+      lab.mysqld,
+      "--dir",
+      directory,
+    ];
+    return run([...program, "restore", "--latest", ...options, ...more], {
+      deadlineMs: patienceMs,
+    });
+  };
+  // With differential backups off, the next backup is a full one.
+  await repository.setDifferentials(false);
+  await server.backUp(repository);
+  const newest = (await readCatalog(repository)).backups.at(-1)!;
+  const newestKey = repository.partKey(keys.backupData(newest), 0);
+  await repository.store.put(newestKey, (await repository.store.get(newestKey))!.reverse());
+  assert.match((await restore()).stderrTail, new RegExp(`with --backup ${backup!.name}`));
+  assert.match((await restore("--backup", backup!.name)).stdoutTail, /The restored data is in/);
 });

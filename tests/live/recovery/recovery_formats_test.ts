@@ -65,7 +65,9 @@ Deno.test({
     const restored = await lab.server(async (data) =>
       void await shell(`rm -r ${data}; mv ${work}/data ${data}`, "")
     );
-    await shell(replay, lab.mysqld, { ...env, SOCKET: restored.sandbox.socket });
+    // mysqlbinlog rejects this common option.
+    await Deno.writeTextFile(`${work}/my.cnf`, "[client]\ndefault-character-set=latin1\n");
+    await shell(replay, lab.mysqld, { ...env, MYSQL_HOME: work!, SOCKET: restored.sandbox.socket });
     await assertSameData([server.sandbox, restored.sandbox], { catchUpSeconds: 1 });
   },
 });
