@@ -81,7 +81,8 @@ export function expiryOf(catalog: Catalog, options: RetentionOptions): Expiry {
     ...oldestNeeded(soundLineages, own, cutoff),
     // A damaged backup stays until a newer one exists, so that its remains can still be salvaged.
     ...candidates.filter(({ damaged, takenAt }) => damaged && takenAt >= newest.takenAt),
-    ...catalog.backups.filter(({ name, history }) => !own.has(history) || reserved.includes(name)),
+    ...intact.filter(({ name }) => reserved.includes(name)),
+    ...catalog.backups.filter(({ history }) => !own.has(history)),
   ];
   const kept = new Set(wanted.flatMap(({ name, base }) => [name, base ?? name]));
   const monthly = firstOfEachMonth(soundFull, options).filter(({ name }) => !kept.has(name));

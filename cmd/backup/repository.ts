@@ -177,7 +177,8 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
     );
   }
   throw new CommandError(`${damaged} of ${plural(objects, "object")} failed the verification`, {
-    next: "take a new backup with xenon backup now",
+    next:
+      "take a new backup with xenon backup now; retention then deletes the damaged backups before it",
   });
 }
 

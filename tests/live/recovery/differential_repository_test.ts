@@ -228,6 +228,17 @@ test("an abandoned upload keeps its base for a day", async (scene, base) => {
   for await (const { key } of repository.store.list("backups/")) assert.ok(key.includes(directory));
 });
 
+test("an abandoned upload does not keep a damaged base", async (scene, base) => {
+  let changes = 0;
+  const repository = beforeChanges(await scene.open(), () => assert.ok(++changes < 3, "killed"));
+  await assert.rejects(scene.backUp({}, repository), /killed/);
+  await corrupt(await scene.open(), keys.backupData(base));
+  assert.match(await problemsIn(await scene.open()), /checksum is wrong/);
+  await scene.backUp();
+  await scene.maintain({ keepCount: 2, keepDays: 7 });
+  assert.equal(await problemsIn(await scene.open()), "");
+});
+
 test("a differential backup with a damaged record does not stop retention", async (scene, base) => {
   await (await scene.open()).store.put(keys.backupRecord(await scene.backUp()), new Uint8Array(1));
   await scene.backUp({ full: true });
