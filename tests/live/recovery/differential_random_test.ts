@@ -11,8 +11,10 @@ import { type Location, settingsOf } from "../../../backup/repository/settings.t
 import { messageOf } from "../../../lib/text.ts";
 import { formatLine } from "../../../mysql/gtid.ts";
 import { S3Mock } from "../../lab/s3_mock.ts";
+import { findS3Server, S3Server } from "../../lab/s3_server.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { Random } from "../../sim/random.ts";
+import { whyNotNow } from "../support/thorough.ts";
 import { plan } from "./recovery_lab.ts";
 import { dayMs } from "./synthetic_archive.ts";
 import { beforeChanges, SyntheticBackups } from "./synthetic_backups.ts";
@@ -35,6 +37,21 @@ Deno.test(
   async () => {
     await using s3 = new S3Mock();
     await run(new Random(seed + 1), settingsOf(s3.options()).location);
+  },
+);
+
+const weed = whyNotNow === null
+  ? await findS3Server("seaweedfs")
+  : { program: "", missing: whyNotNow };
+
+Deno.test(
+  skippable(
+    `every listed point restores from SeaweedFS, seed ${seed}`,
+    weed.missing ?? whyMissing("age"),
+  ),
+  async () => {
+    await using s3 = await S3Server.start(weed.program);
+    await run(new Random(seed + 2), settingsOf(s3.options("random")).location);
   },
 );
 

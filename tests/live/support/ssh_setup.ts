@@ -41,21 +41,26 @@ export class SshSetup implements AsyncDisposable {
   }
 
   static async open(
-    options: NetworkOptions & { readonly serverLines?: readonly string[] } = {},
+    options: NetworkOptions & {
+      readonly serverLines?: readonly string[];
+      readonly mysqld?: string;
+    } = {},
   ): Promise<SshSetup> {
+    const mysqld = options.mysqld ?? await findMysqld();
+    const hasClone = has(await versionOf(mysqld), "the plugin clone");
     const cluster = await startCluster({
       hosts: "namespace",
       ...options,
       edit: (config, node) => config + backupSection(node),
       // The stand-in for xtrabackup copies with that plugin.
       serverLines: [
-        ...canClone ? ["require_secure_transport=ON", "plugin_load_add=mysql_clone.so"] : [],
+        ...hasClone ? ["require_secure_transport=ON", "plugin_load_add=mysql_clone.so"] : [],
         ...options.serverLines ?? [],
       ],
     });
     try {
-      if (usesRealTool) installRealTool(toolDirectoryOf(cluster.directory));
-      else installStandin(toolDirectoryOf(cluster.directory), await findMysqld());
+      if (await hasRealTool(mysqld)) installRealTool(toolDirectoryOf(cluster.directory));
+      else installStandin(toolDirectoryOf(cluster.directory), mysqld);
       const copies = new SshSetup(cluster, await SshKeys.make(`${cluster.directory}/keys`));
       await copies.#start();
       return copies;
