@@ -96,8 +96,8 @@ async function exercise(t: Deno.TestContext, plain: RepositoryOptions): Promise<
   await t.step("a missing key and a newer format are refused", async () => {
     await assert.rejects(open({ keyFile: "" }), /is encrypted: set key-file/);
     await assert.rejects(open({ keyFile: `${keys.path}/none` }), /Cannot use the key file/);
-    await repository.write("repository.json", { format: 3 });
-    await assert.rejects(open(), /has format 3 .* upgrade xenon/);
+    await repository.write("repository.json", { format: 4 });
+    await assert.rejects(open(), /has format 4 .* upgrade xenon/);
   });
 }
 
