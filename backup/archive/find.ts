@@ -16,6 +16,7 @@ import { indexedStatements } from "./statement_index.ts";
 import {
   type CountedStatement,
   type Statement,
+  statementsMax,
   statementsOf,
   summarizeStatements,
   totalRows,
@@ -87,9 +88,11 @@ export async function findTransactions(
     repository.assertKeysFor(segments);
   }
   const candidates = segments.filter(inTime).filter((segment) => {
-    const statements = indexedStatements(repository, segment)
-      ?.filter(({ rowsMax }) => hasEnoughRows(rowsMax, search));
-    if (statements === undefined) return true;
+    const index = indexedStatements(repository, segment);
+    if (index === null) return true;
+    const mayBeIncomplete = index.filter(({ table }) => table === null).length >= statementsMax;
+    if (mayBeIncomplete) return true;
+    const statements = index.filter(({ rowsMax }) => hasEnoughRows(rowsMax, search));
     return (statements.length > 0 || hasEnoughRows(0, search)) &&
       matching(statements, search) !== null;
   });
@@ -133,7 +136,7 @@ async function matchesIn(
   for (const transaction of file.transactions()) {
     const { at } = transaction;
     if (at < search.since || at > search.until || !holds(piece.gtids, transaction)) continue;
-    const all = await statementsOf(file, transaction);
+    const all = await statementsOf(file, transaction, (one) => matching([one], search) !== null);
     // Comparing names costs more than this.
     if (!hasEnoughRows(totalRows(all), search)) continue;
     const statements = matching(all, search);

@@ -42,14 +42,17 @@ const comments = /\/\*(?!!).*?\*\/|(?:#|--\s)[^\n]*/gs;
 const removesRows =
   /^(truncate|drop (tables?|database|schema)|alter .* ((drop|truncate|exchange) partition|discard))\b/;
 const unknownTable: TableMap = { database: "", table: "", columns: null };
-const statementsMax = 1_000;
+/** The number of SQL statements from which the list of a transaction may be incomplete. */
+export const statementsMax = 1_000;
 const utf8 = new TextDecoder();
 
+/** Beyond `statementsMax`, it keeps up to as many SQL statements for which `isWanted` is true. */
 export async function statementsOf(
   file: LogFile,
   transaction: Transaction,
+  isWanted: (statement: Statement) => boolean = () => false,
 ): Promise<readonly CountedStatement[]> {
-  const collector = new Collector();
+  const collector = new Collector(isWanted);
   await visitEvents(file, transaction, (part) => collector.add(part));
   return collector.statements;
 }
@@ -66,11 +69,17 @@ function addRows(a: number | null, b: number | null): number | null {
 class Collector {
   readonly #found = new Map<string, CountedStatement>();
   readonly #tables = new Map<number, TableMap>();
+  readonly #isWanted: (statement: Statement) => boolean;
+  #sqlCount = 0;
   /** DDL is logged without BEGIN. */
   #begun = false;
   /** These two belong to the current row event. */
   #table = unknownTable;
   #counter: RowCounter | null = null;
+
+  constructor(isWanted: (statement: Statement) => boolean) {
+    this.#isWanted = isWanted;
+  }
 
   get statements(): readonly CountedStatement[] {
     return [...this.#found.values()];
@@ -127,9 +136,12 @@ class Collector {
   }
 
   /** Row summaries need no such limit, because they are bounded by the number of tables. */
-  #keepSql(statement: Omit<CountedStatement, "table" | "verb">): void {
-    if (this.#found.size >= statementsMax) return;
-    this.#found.set(statement.text, { ...statement, table: null, verb: null });
+  #keepSql(sql: Omit<CountedStatement, "table" | "verb">): void {
+    if (this.#sqlCount >= 2 * statementsMax) return;
+    const statement = { ...sql, table: null, verb: null };
+    if (this.#sqlCount >= statementsMax && !this.#isWanted(statement)) return;
+    if (!this.#found.has(sql.text)) this.#sqlCount++;
+    this.#found.set(sql.text, statement);
   }
 }
 

@@ -114,6 +114,23 @@ async function showUnknownCounts(site: Site): Promise<void> {
   }
 }
 
+async function findLateStatement(site: Site): Promise<void> {
+  await commit(site, "CREATE TABLE early (id INT)", "CREATE TABLE late (id INT)");
+  const inserts = upTo(1_000).map((id) => `INSERT INTO early VALUES (${id})`);
+  const { gtid } = await commit(
+    site,
+    "SET binlog_format = STATEMENT",
+    "BEGIN",
+    ...inserts,
+    "DELETE FROM late",
+    "COMMIT",
+  );
+  // A segment gets its index when it is complete.
+  for (const insert of inserts.slice(0, piecesPerSegment)) await commit(site, insert);
+  const { matches } = await find(site.repository, { table: "shop.late", minRows: 1 });
+  assert.deepEqual(matches.map(({ gtid }) => gtid), [gtid]);
+}
+
 async function filterByRows(site: Site): Promise<void> {
   const { repository } = site;
   await commit(site, ...["a", "b"].map((name) => `CREATE TABLE ${name} (id INT PRIMARY KEY)`));
@@ -153,6 +170,7 @@ async function countRows(t: Deno.TestContext, mysqld: string): Promise<void> {
   const steps = {
     "every column type is counted in every format": countEveryType,
     "a transaction with unknown counts passes the filter": showUnknownCounts,
+    "a table is found after 1,000 other statements": findLateStatement,
     "the filter skips segments by their index, and reads those of 0.6.0": filterByRows,
   };
   for (const [name, step] of Object.entries(steps)) {
