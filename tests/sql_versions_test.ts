@@ -40,6 +40,7 @@ const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "backup/table_import/json.ts": "the function JSON_TABLE",
   "backup/undo/dependencies.ts": "expressions in the data dictionary",
   "backup/undo/report.ts": "expressions in the data dictionary",
+  "backup/undo/tables.ts": "expressions in the data dictionary",
   // By a versioned comment.
   "cmd/restore/next_steps.ts": "SET PERSIST",
   "mysql/operations/clone_donor.ts": "the plugin clone",

@@ -16,6 +16,9 @@ const batchRows = 1_000;
 const batchBytes = 4 * 2 ** 20;
 /** Each waits for one second. */
 const lockAttempts = 60;
+/** If the command is suspended or loses its host, MySQL ends the session, which releases its locks. */
+const limitIdleTime = "SET @idle_seconds = @@wait_timeout, SESSION wait_timeout = 10";
+const resetIdleTime = "SET SESSION wait_timeout = @idle_seconds";
 /** ER_LOCK_WAIT_TIMEOUT, ER_LOCK_DEADLOCK and ER_LOCK_NOWAIT. */
 const lockErrors = [1205, 1213, 3572];
 const conflictErrors: Readonly<Record<number, ConflictReason>> = {
@@ -45,11 +48,32 @@ export function* pendingBatches({ order, states, tables }: Plan) {
   if (batch.changes.length > 0) yield batch;
 }
 
+/** Finds the conflicts without locking a row. */
+export async function previewBatch(plan: Plan, batch: readonly number[]): Promise<void> {
+  for (const [change, { kind, hasNewKey }] of await inspect(plan, batch, "")) {
+    if (kind !== "updated" || hasNewKey || plan.dependencies.hasNeeds(change)) continue;
+    plan.plainUpdates[change] = 1;
+  }
+}
+
+/**
+ * Plain updates get their own transaction. A client that waits for one of those rows may have locked
+ * the gap before it, and an insert into that gap would be a deadlock.
+ */
+export async function restoreBatch(plan: Plan, batch: readonly number[]): Promise<void> {
+  await plan.primary.query(limitIdleTime);
+  const isPlain = (change: number) => plan.plainUpdates[change] === 1;
+  for (const part of [batch.filter(isPlain), batch.filter((change) => !isPlain(change))]) {
+    if (part.length > 0) await restoreOrDivide(plan, part);
+  }
+  await plan.primary.query(resetIdleTime);
+}
+
 /**
  * A batch that fails is divided until the cause is one group. Only that waits for a client's row lock,
  * because InnoDB would end a deadlock by rolling back the smaller transaction: the client's.
  */
-export async function restoreBatch(plan: Plan, batch: readonly number[]): Promise<void> {
+async function restoreOrDivide(plan: Plan, batch: readonly number[]): Promise<void> {
   const { primary, states, order, tables } = plan;
   const pending = () => batch.filter((change) => states.of(change) === "pending");
   const parts = halves(batch, order);
@@ -62,7 +86,7 @@ export async function restoreBatch(plan: Plan, batch: readonly number[]): Promis
       const reason = error instanceof ForeignKeyViolation ? error.obstacle : conflictErrors[errno];
       if (reason === undefined && !lockErrors.includes(errno)) throw error;
       if (parts !== null) {
-        for (const part of parts) await restoreBatch(plan, part);
+        for (const part of parts) await restoreOrDivide(plan, part);
       } else if (reason !== undefined) {
         for (const change of pending()) states.set(change, reason);
       } else if (attempt === lockAttempts) {

@@ -5,7 +5,6 @@ import { quoteTable } from "../../mysql/facts/engines.ts";
 import { versionOf } from "../../mysql/server/server.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { realDirectories } from "../files/real_directories.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { runDdlBytes } from "../table_import/session.ts";
 import { isolateServer } from "../temporary/isolation.ts";
@@ -14,10 +13,9 @@ import { imageSchema } from "./images.ts";
 import { UndoRefusal } from "./refusal.ts";
 import { longMs, numberColumn } from "./sql.ts";
 import type { Table } from "./tables.ts";
-import type { WorkDirectory } from "./work_files.ts";
+import { checkSpaceForCopy, type WorkDirectory } from "./work_files.ts";
 
 const startMs = 300_000;
-const emptyServerBytes = 128 * 2 ** 20;
 /** ER_UNKNOWN_ERROR, which BINLOG returns if the column types of an event differ from its table's. */
 const conversionError = 1105;
 
@@ -31,12 +29,9 @@ export class StatementFiles {
     this.#directory = directory;
   }
 
-  get bytes(): number {
-    return this.#bytes;
-  }
-
   add(statement: Buffer): void {
     this.#bytes += statement.length;
+    checkSpaceForCopy(this.#directory, this.#bytes);
     Deno.writeFileSync(this.#path(this.#count++), statement, { createNew: true, mode: 0o600 });
   }
 
@@ -58,13 +53,7 @@ export class StatementFiles {
 export async function startDecoder(
   { host, signal }: { readonly host: RestoreHost; readonly signal: AbortSignal },
   { path, owner }: WorkDirectory,
-  rowBytes: number,
 ): Promise<TemporaryServer> {
-  const neededBytes = emptyServerBytes + rowBytes;
-  if (await realDirectories.freeBytes(path) < neededBytes) {
-    const megabytes = Math.ceil(neededBytes / 2 ** 20);
-    throw new Error(`${path} needs ${megabytes} MB of free space: name another place with --dir`);
-  }
   const place = { workDirectory: path, owner };
   const isolation = await isolateServer(host.variables, { ...place, sharesKeys: false });
   const options = [

@@ -58,7 +58,6 @@ export const imageSchema = "images";
 const statementBytes = 2 ** 18;
 const rowMegabytesMax = 32;
 const rowBytesMax = rowMegabytesMax * 2 ** 20;
-const executeLoadQuery = 18;
 
 /** Returns the tables in the order of their first change. */
 export async function collectImages(
@@ -91,7 +90,7 @@ class ImageCollector {
   visit({ type, bodyBytes, offset, bytes }: EventPart): number | null {
     const verb = rowVerbOf(type);
     if (type === eventType.query) this.#checkStatement(readQuery(bytes));
-    else if (type === executeLoadQuery) this.#checkStatement({ text: "", database: "" });
+    else if (type === eventType.loadQuery) this.#checkStatement({ text: "", database: "" });
     if (verb === undefined && type !== eventType.tableMap) return null;
     if (offset === 0) this.#body = Buffer.allocUnsafe(bodyBytes);
     this.#body.set(bytes, offset);

@@ -18,6 +18,8 @@ export interface Finding {
   readonly state: State;
   /** The columns of an updated row that must be set back. */
   readonly columns: readonly Column[];
+  /** The transaction has updated the key that identifies the row. */
+  readonly hasNewKey: boolean;
   /** The number of rows that are in the way, or of parents that are missing. */
   readonly obstacles: Readonly<Record<Obstacle, number>>;
 }
@@ -66,6 +68,10 @@ function stateOf({ dependencies, states }: Plan, change: number, finding: Findin
   const isPending = (need: Need) => states.of(need.change) === "pending";
   const removed = (obstacle: Obstacle) =>
     needs(obstacle).filter(isPending).reduce((sum) => sum + 1, 0);
+  // No row has the new key, and the one with the old key got that from the transaction.
+  const isOldKeyTaken = finding.hasNewKey &&
+    needs("duplicate").some((need) => states.of(need.change) !== "alreadyRestored");
+  if (finding.state === "alreadyRestored" && isOldKeyTaken) return "missing";
   // The row that looks like the deleted one may be another, which is about to get its old key.
   const isOtherRow = finding.kind === "deleted" && removed("duplicate") > 0;
   if (finding.state !== "pending" && !isOtherRow) return finding.state;
@@ -87,9 +93,17 @@ function parseFinding(table: StagedTable, kind: ChangeKind, fields: string): Fin
     if (holding(holds.laterValue).some(({ isAutomatic }) => !isAutomatic)) state = "changed";
     else if (columns.length === 0) state = "alreadyRestored";
   }
-  return { table, kind, state, columns, obstacles: { duplicate, parent, children } };
+  const hasNewKey = kind === "updated" &&
+    table.compared.some((one, at) =>
+      table.key.columns.includes(one) && values[at] !== holds.unchanged
+    );
+  return { table, kind, state, columns, hasNewKey, obstacles: { duplicate, parent, children } };
 }
 
+/**
+ * Selects one list, which the driver reads faster than many rows. An entry such as "17:pending:-n:0:0:0"
+ * has the change, the state of its row, a letter of `holds` for each compared column, and the obstacles.
+ */
 function findingsQuery(table: StagedTable, kind: ChangeKind, numbers: readonly number[]): string {
   const side = kind === "deleted" ? "o" : "n";
   const values = (kind === "updated" ? table.compared : []).map((column) =>

@@ -9,7 +9,7 @@ import { findDependencies, KeyMatcher, markDisplaced } from "./dependencies.ts";
 import type { History } from "./history.ts";
 import type { LoggedTable } from "./images.ts";
 import type { Dependencies, Order } from "./order.ts";
-import { type Servers, type StagedTable, stageTable } from "./staging.ts";
+import { type Servers, type StagedTable, stageTable, type StagingOptions } from "./staging.ts";
 import { States } from "./states.ts";
 import { readFingerprint, readTable, type Table } from "./tables.ts";
 
@@ -24,13 +24,14 @@ export interface Plan extends Servers {
   readonly dependencies: Dependencies;
   readonly order: Order;
   readonly states: States;
+  /** By change: 1 if it updates a row under the same key and needs no other change. The preview sets it. */
+  readonly plainUpdates: Uint8Array;
 }
 
-interface PlanOptions extends Pick<Plan, "gtid" | "history" | "primary"> {
+interface PlanOptions extends Pick<Plan, "gtid" | "history" | "primary">, StagingOptions {
   readonly logged: readonly LoggedTable[];
   /** Returns a session on a server that has the images of these tables. */
   readonly decode: (tables: readonly Table[]) => Promise<TableReader>;
-  readonly progress: (line: string) => void;
 }
 
 const undoSettings = setSession([
@@ -89,7 +90,7 @@ export async function createPlan(options: PlanOptions): Promise<Plan> {
   checkWrites(changed, order, states);
 
   const servers = { decoder, primary };
-  const tables = await Array.fromAsync(changed, (table) => stageTable(servers, table, progress));
+  const tables = await Array.fromAsync(changed, (table) => stageTable(servers, table, options));
   // Generated columns are computed as for the server's clients.
   await primary.query(forTable);
   // DELETE resolves an alias only with a default database.
@@ -104,5 +105,6 @@ export async function createPlan(options: PlanOptions): Promise<Plan> {
     dependencies,
     order,
     states,
+    plainUpdates: new Uint8Array(count),
   };
 }

@@ -14,7 +14,7 @@ import { openLogFile } from "../../mysql/binary_log/files.ts";
 import { GtidCollector, gtidOf, holds, type LogFile } from "../../mysql/binary_log/log_file.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { count, type GtidSet, subtract } from "../../mysql/gtid.ts";
-import { createPrivateFile, writeAll } from "./work_files.ts";
+import { checkSpaceForCopy, createPrivateFile, writeAll } from "./work_files.ts";
 
 export interface LogRequest {
   readonly directory: string;
@@ -24,14 +24,18 @@ export interface LogRequest {
 }
 
 const limits = { deadlineMs: 24 * 3_600_000, silenceMs: 60_000, eventBytesMax: Infinity };
-const heartbeats = [27, 41];
+const heartbeatTypes = [27, 41];
+const spaceCheckBytes = 2 ** 24;
 
 export class LogDownload {
   readonly #request: LogRequest;
   readonly #received = new GtidCollector();
   readonly #decoder = new GtidDecoder();
   readonly #paths: string[] = [];
+  /** The number of wanted transactions that have not begun. */
   #left: bigint;
+  #writtenBytes = 0;
+  #checkedBytes = 0;
   #file: Deno.FsFile | null = null;
   #keeps: "nothing" | "statements" | "everything" = "nothing";
   /** It is written before the first event of its transaction that is kept. */
@@ -45,9 +49,20 @@ export class LogDownload {
   /** Closes the connection. */
   static async run(connection: Connection, request: LogRequest): Promise<LogDownload> {
     const download = new LogDownload(request);
+    // The connection would report an error of the local disk as its own.
+    let failure: unknown = null;
+    const isLast = (event: Uint8Array) => {
+      try {
+        return download.#add(event);
+      } catch (error) {
+        failure = error;
+        return true;
+      }
+    };
     try {
       const excluded = subtract(await prepareDump(connection), request.wanted);
-      await connection.readDump(dumpRequest(excluded), (event) => download.#add(event), limits);
+      await connection.readDump(dumpRequest(excluded), isLast, limits);
+      if (failure !== null) throw failure;
       return download;
     } finally {
       connection.destroy();
@@ -78,11 +93,19 @@ export class LogDownload {
       if (this.#keeps === "everything") return true;
       this.#startFile(event);
     } else if (this.#isKept(type, event)) {
-      if (this.#gtidEvent !== null) writeAll(this.#file!, this.#gtidEvent);
-      this.#gtidEvent = null;
-      writeAll(this.#file!, event);
+      this.#write(event);
     }
     return false;
+  }
+
+  #write(event: Uint8Array): void {
+    if (this.#gtidEvent !== null) writeAll(this.#file!, this.#gtidEvent);
+    this.#gtidEvent = null;
+    writeAll(this.#file!, event);
+    this.#writtenBytes += event.length;
+    if (this.#writtenBytes - this.#checkedBytes < spaceCheckBytes) return;
+    this.#checkedBytes = this.#writtenBytes;
+    checkSpaceForCopy(this.#request.directory, this.#writtenBytes);
   }
 
   #startFile(format: Uint8Array): void {
@@ -108,7 +131,7 @@ export class LogDownload {
   }
 
   #isKept(type: number, event: Uint8Array): boolean {
-    if (this.#keeps === "nothing" || heartbeats.includes(type)) return false;
+    if (this.#keeps === "nothing" || heartbeatTypes.includes(type)) return false;
     if (this.#keeps === "everything" || type === eventType.payload) return true;
     return type === eventType.query &&
       !readQuery(event.subarray(headerBytes, 2 ** 16)).text.startsWith("BEGIN");

@@ -3,8 +3,9 @@ import { Buffer } from "node:buffer";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
 import { type ChangeKind, changesOf, kindOf } from "./changes.ts";
+import { stagedRows } from "./inspect.ts";
 import type { Plan } from "./plan.ts";
-import { numberColumn, same } from "./sql.ts";
+import { hasNumber, numberColumn, rowWithKey, same } from "./sql.ts";
 import type { StagedTable } from "./staging.ts";
 import { type ConflictReason, isConflict } from "./states.ts";
 import type { Column } from "./tables.ts";
@@ -23,9 +24,13 @@ export interface SampleValue {
   readonly column: string;
   readonly isKey: boolean;
   readonly isChanged: boolean;
+  /** It is a TIMESTAMP. */
+  readonly isUtc: boolean;
   /** The beginning of the value. */
   readonly before: string | null;
   readonly after: string | null;
+  /** The current value, if that causes the conflict. */
+  readonly later?: string | null | undefined;
 }
 
 export interface Sample extends TableName {
@@ -53,7 +58,8 @@ export function countChanges({ tables, states }: Plan): readonly TableCounts[] {
 }
 
 /** A few pending changes and conflicts of each table. */
-export async function* readSamples({ tables, states, decoder }: Plan): AsyncGenerator<Sample> {
+export async function* readSamples(plan: Plan): AsyncGenerator<Sample> {
+  const { tables, states, decoder } = plan;
   for (const table of tables) {
     const changes = [
       ...changesOf(table).filter((change) => states.of(change) === "pending").take(samplesMax),
@@ -68,6 +74,7 @@ export async function* readSamples({ tables, states, decoder }: Plan): AsyncGene
     const rows = decoder.connection.streamBytes(imagesQuery(table, changes, selected));
     for await (const [change, ...row] of rows) {
       const state = states.of(Number(change));
+      const later = state === "changed" ? await readLaterValues(plan, table, Number(change)) : null;
       yield {
         schema: table.schema,
         name: table.name,
@@ -77,12 +84,43 @@ export async function* readSamples({ tables, states, decoder }: Plan): AsyncGene
           column: column.label,
           isKey: table.key.columns.includes(column),
           isChanged: String(row[3 * at + 2]) === "0",
+          isUtc: column.type.startsWith("timestamp"),
+          later: later?.get(column),
           before: row[3 * at]?.toString() ?? null,
           after: row[3 * at + 1]?.toString() ?? null,
         })),
       };
     }
   }
+}
+
+/** The values on the primary that prevent this change from being undone. */
+async function readLaterValues(
+  { primary, settings }: Plan,
+  table: StagedTable,
+  change: number,
+): Promise<ReadonlyMap<Column, string | null>> {
+  const kind = kindOf(table, change);
+  const selected = table.compared.flatMap((column, at) => {
+    const accepted = [same([column], "t", "n")];
+    if (kind === "updated") accepted.push(same([column], "o", "n"), same([column], "t", "o"));
+    return [
+      `${accepted.join(" OR ")} AS accepted${at}`,
+      `LEFT(${readable(column, "t")}, ${sampleCharacters}) AS value${at}`,
+    ];
+  });
+  await primary.query("SET SESSION time_zone = '+00:00'");
+  const [row = {}] = await primary.query(
+    `SELECT ${selected} FROM ${stagedRows(table, kind)} STRAIGHT_JOIN ${rowWithKey(table, "n")} ` +
+      `WHERE ${hasNumber("n", [change])}`,
+  );
+  await primary.query(settings);
+  const values = new Map<Column, string | null>();
+  for (const [at, column] of table.compared.entries()) {
+    if (column.isAutomatic || String(row[`accepted${at}`]) !== "0") continue;
+    values.set(column, row[`value${at}`]?.toString() ?? null);
+  }
+  return values;
 }
 
 /** One line of JSON for each conflict, with the whole row before and after the transaction. */

@@ -19,7 +19,7 @@ export function exactForms({ name, type }: Column, alias: string): readonly stri
   if (type.startsWith("timestamp")) return [`UNIX_TIMESTAMP(${value})`];
   if (hasExactOrder(type)) return [value];
   // CAST yields NULL for a value that exceeds max_allowed_packet.
-  const forms = [importedValue(value, type).select, `(${value} <=> NULL)`];
+  const forms = [importedValue(value, type).select, `(${value} IS NULL)`];
   return type === "json" ? [...forms, jsonTypes(value)] : forms;
 }
 
@@ -28,6 +28,7 @@ export function copied({ name, type }: Column, alias: string): string {
   return /^(enum|set)\(/.test(type) ? `CAST(${alias}.${name} AS UNSIGNED)` : `${alias}.${name}`;
 }
 
+/** Whether MySQL compares and sorts values of this type without collation, padding or rounding. */
 export function hasExactOrder(type: string): boolean {
   return /^((tiny|small|medium|big)?int|decimal|date|time|year)/.test(type);
 }

@@ -28,6 +28,13 @@ export interface Servers {
   readonly primary: TableReader;
 }
 
+export interface StagingOptions {
+  readonly progress: (line: string) => void;
+  readonly checkPrimaryDisk: () => Promise<void>;
+}
+
+const diskCheckBytes = 2 ** 24;
+
 /** The keys of which the transaction may have changed a column. Their columns are staged. */
 export function affected<Key extends { readonly columns: readonly Column[] }>(
   table: Table,
@@ -47,7 +54,7 @@ export function writableColumns({ columns }: Table): readonly Column[] {
 export async function stageTable(
   servers: Servers,
   table: ChangedTable,
-  progress: (line: string) => void,
+  { progress, checkPrimaryDisk }: StagingOptions,
 ): Promise<StagedTable> {
   const { decoder, primary } = servers;
   const compared = writableColumns(table).filter((column) => mayDiffer(table, column));
@@ -72,9 +79,15 @@ export async function stageTable(
   };
   const read = [{ name: numberColumn, type: "int" }, ...columns];
   let inserting: Promise<unknown> = Promise.resolve();
+  let uncheckedBytes = 0;
   for await (const batch of readLiterals({ source: decoder, primary }, table.images, read)) {
     const percent = Math.floor(100 * imageOf(batch[0]!) / table.roles.length);
     progress(`Sending the values of ${tableLabel(table)} to the primary: ${percent}%`);
+    for (const row of batch) uncheckedBytes += table.sizes.at(imageOf(row));
+    if (uncheckedBytes >= diskCheckBytes) {
+      await checkPrimaryDisk();
+      uncheckedBytes = 0;
+    }
     // The next batch is read meanwhile, and an error is thrown after that.
     await inserting;
     inserting = insertImages(primary, staged, batch);
@@ -107,9 +120,8 @@ async function verifyValues(
   table: StagedTable,
   columns: readonly Column[],
 ): Promise<void> {
-  const values = columns.filter(({ type }) => !hasExactOrder(type)).flatMap((column) =>
-    exactForms(column, "i")
-  )
+  const values = columns.filter(({ type }) => !hasExactOrder(type))
+    .flatMap((column) => exactForms(column, "i"))
     .map((form) => `IFNULL(CRC32(${form}), 1)`);
   if (values.length === 0) return;
   const checksum = async (server: TableReader, name: string) => {

@@ -108,7 +108,18 @@ export async function readFingerprint(primary: TableReader, table: TableName): P
     (await showCreate(primary, table)).replace(/ AUTO_INCREMENT=\d+/g, ""),
     await listChildren(primary, table),
     await readTriggers(primary, table),
+    await sumTablespaceIds(primary, table),
   ]);
+}
+
+/** TRUNCATE replaces the tablespace of a table or partition, unless that is a shared one. */
+function sumTablespaceIds(primary: TableReader, { schema, name }: TableName) {
+  const withSuffix = (suffix: string) => quoteString(`${schema}/${name}${suffix}`);
+  // The suffix of a partition starts with "#".
+  return primary.query(
+    "SELECT SUM(SPACE) FROM information_schema.INNODB_TABLESPACES_BRIEF " +
+      `WHERE NAME = ${withSuffix("")} OR NAME BETWEEN ${withSuffix("#")} AND ${withSuffix("$")}`,
+  );
 }
 
 /** `names` are quoted. */

@@ -1,7 +1,8 @@
 /**
  * Reverses the row changes of one transaction on the primary, and keeps later work. A temporary server
  * decodes the row images. Their values go into temporary tables on the primary, from which small
- * transactions set the rows back.
+ * transactions set the rows back. The files of these steps are, in order: history, images, decoder,
+ * changes, dependencies, staging, and then inspect and write for each of the batches.
  */
 import type { Connection } from "../../mysql/client/client.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
@@ -10,12 +11,11 @@ import type { Repository } from "../repository/repository.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { dropLeftoverAccounts } from "../table_import/import_tables.ts";
 import { prepareSource } from "../table_import/session.ts";
-import { pendingBatches, restoreBatch } from "./batches.ts";
+import { pendingBatches, previewBatch, restoreBatch } from "./batches.ts";
 import { checkLaterStatements, lockPrimary } from "./checks.ts";
 import { decodeImages, startDecoder, StatementFiles } from "./decoder.ts";
 import { History } from "./history.ts";
 import { collectImages, type LoggedTable } from "./images.ts";
-import { inspect } from "./inspect.ts";
 import { createPlan, type Plan } from "./plan.ts";
 import { UndoRefusal, withoutValues } from "./refusal.ts";
 import {
@@ -40,6 +40,8 @@ export interface UndoOptions {
   readonly signal: AbortSignal;
   /** The lines contain no row values. */
   readonly progress: (line: string) => void;
+  /** Is called repeatedly while large temporary tables grow, and throws if their disk is nearly full. */
+  readonly checkPrimaryDisk: () => Promise<void>;
 }
 
 /** One for the statements, and one for each download of the binary log. */
@@ -66,7 +68,7 @@ export class Undo implements AsyncDisposable {
 
   /** Finds out what `apply` would do. It changes and locks no row. */
   static async prepare(options: UndoOptions): Promise<Undo> {
-    const { gtid, signal, progress } = options;
+    const { signal, progress } = options;
     const resources = new AsyncDisposableStack();
     const adopt = (connection: Connection) => closeOnAbort(connection, signal, resources);
     const connect = async () => adopt(await options.connect());
@@ -85,7 +87,7 @@ export class Undo implements AsyncDisposable {
       });
       const decode = async (tables: readonly Table[]) => {
         progress("Starting a temporary server");
-        const server = resources.use(await startDecoder(options, work, statements.bytes));
+        const server = resources.use(await startDecoder(options, work));
         // Row events change the settings of the session that applies them.
         const applier = await TableReader.open(adopt(await server.connect()));
         await decodeImages(applier, tables, statements, progress);
@@ -94,10 +96,10 @@ export class Undo implements AsyncDisposable {
         await decoder.query("SET SESSION sort_buffer_size = 33554432");
         return decoder;
       };
-      const plan = await createPlan({ gtid, history, primary, logged, decode, progress });
+      const plan = await createPlan({ ...options, history, primary, logged, decode });
       for (const { changes, percent } of pendingBatches(plan)) {
         progress(`Looking for conflicts: ${percent}%`);
-        await inspect(plan, changes, "");
+        await previewBatch(plan, changes);
       }
       return new Undo(options, plan, committedAt, resources);
     } catch (error) {
@@ -122,7 +124,7 @@ export class Undo implements AsyncDisposable {
   apply(pace: (line: string) => Promise<void>): Promise<void> {
     const plan = this.#plan;
     return this.#reporting(async () => {
-      // The operator may have taken long to decide, and TRUNCATE changes no fingerprint.
+      // The operator may have taken long to decide, and not every TRUNCATE changes a fingerprint.
       await checkLaterStatements(plan.history, plan.gtid, plan.tables);
       for (const { changes, percent } of pendingBatches(plan)) {
         await pace(`Restoring the rows: ${percent}%`);

@@ -1,4 +1,5 @@
 /** The private files of an undo, which hold row values. */
+import { statfsSync } from "node:fs";
 import { makeOpenDirectory } from "../../lib/files.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import type { Owner } from "../files/directories.ts";
@@ -11,6 +12,8 @@ export interface WorkDirectory {
   readonly path: string;
   readonly owner: Owner;
 }
+
+const emptyServerBytes = 128 * 2 ** 20;
 
 /** Removes what a killed run has left in `directory`. */
 export async function openWorkDirectory(
@@ -31,6 +34,13 @@ export async function openWorkDirectory(
   await realDirectories.make(path, owner);
   await Deno.chmod(path, 0o700);
   return { path, owner };
+}
+
+/** Each step copies the files of the step before it, and MySQL may use the same disk. */
+export function checkSpaceForCopy(directory: string, writtenBytes: number): void {
+  const { bavail, bsize } = statfsSync(directory);
+  if (bavail * bsize >= emptyServerBytes + writtenBytes) return;
+  throw new Error(`${directory} has too little free space: name another place with --dir`);
 }
 
 export function createPrivateFile(path: string): Deno.FsFile {

@@ -7,13 +7,13 @@ import { callPeer } from "../../agent/base/schemas/calls.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { callOrThrow } from "../../agent/procedures/calls.ts";
 import { gather } from "../../agent/procedures/gather.ts";
-import { statusesOf } from "../../agent/shared/cluster/gather.ts";
+import { askStatus, statusesOf } from "../../agent/shared/cluster/gather.ts";
 import { temporaryName } from "../../backup/table_import/plan.ts";
 import { newPassword } from "../../mysql/accounts/new_password.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { quoteAccount } from "../../mysql/sql/quote.ts";
 import { findConfig, readConfig } from "../lookup.ts";
-import { isDelayed } from "../../agent/shared/cluster/conditions.ts";
+import { hasWarning, isDelayed } from "../../agent/shared/cluster/conditions.ts";
 import { changeDeadlineMs, queryDeadlineMs } from "../calls/connect.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, CommandContext, Screen } from "../ports.ts";
@@ -80,6 +80,19 @@ export async function connectToPrimary(
   const connections = await Array.fromAsync({ length: count }, connect);
   await connections[0]!.query(`ALTER USER ${quoteAccount(user, "%")} ACCOUNT LOCK`, { deadlineMs });
   return connections;
+}
+
+/** Asking all members would delay each check if one of them is unreachable. */
+export async function checkPrimaryDisk(context: Writing, cluster: Cluster): Promise<void> {
+  const ask = async (node: string) => {
+    const answer = await askStatus(cluster, node, queryDeadlineMs(context));
+    return "ok" in answer ? answer.ok : null;
+  };
+  const leader = (await ask(cluster.local))?.leader;
+  const primary = leader ? await ask(leader) : null;
+  if (primary !== null && hasWarning(primary, "disk_nearly_full")) {
+    throw new Error("the primary's disk is too full for the temporary tables");
+  }
 }
 
 function lags({ mysql }: NodeStatus): boolean {

@@ -63,23 +63,38 @@ export function planLines(
   return lines;
 }
 
-function sampleLine({ kind, values }: Sample): string {
-  const current = ({ column, before, after }: SampleValue) =>
-    `${column} ${shown(kind === "deleted" ? before : after)}`;
-  const key = values.filter(({ isKey }) => isKey).map(current).join(", ");
-  const details = kind === "updated"
-    ? values.filter(({ isChanged }) => isChanged).map((one) =>
-      `${current(one)} -> ${shown(one.before)}`
-    )
-    : values.filter(({ isKey }) => !isKey).map(current);
+function sampleLine(sample: Sample): string {
+  const { kind, conflict, values } = sample;
+  const key = values.filter(({ isKey }) => isKey).map((one) => lastLogged(sample, one)).join(", ");
+  const details = detailsOf(sample);
   if (details.length > shownColumnsMax) details.splice(shownColumnsMax, Infinity, "...");
-  const action = { inserted: "delete", updated: "update", deleted: "insert" }[kind];
+  const verb = { inserted: "delete", updated: "update", deleted: "insert" }[kind];
+  const action = conflict === null ? verb : `cannot ${verb}`;
   const line = [`${action} ${key}`, details.join(", ")].filter(Boolean).join(": ");
   return `    ${line.replace(/[\p{Cc}\p{Cf}]/gu, "?")}`;
 }
 
-function shown(value: string | null): string {
+function detailsOf(sample: Sample): string[] {
+  const { kind, conflict, values } = sample;
+  if (conflict === "changed") {
+    return values.filter(({ later }) => later !== undefined)
+      .map((one) => `${one.column} is now ${shown(one, "later")}`);
+  }
+  if (kind === "updated") {
+    return values.filter(({ isChanged }) => isChanged)
+      .map((one) => `${lastLogged(sample, one)} -> ${shown(one, "before")}`);
+  }
+  return values.filter(({ isKey }) => !isKey).map((one) => lastLogged(sample, one));
+}
+
+function lastLogged({ kind }: Sample, value: SampleValue): string {
+  return `${value.column} ${shown(value, kind === "deleted" ? "before" : "after")}`;
+}
+
+function shown(column: SampleValue, time: "before" | "after" | "later"): string {
+  const value = column[time] ?? null;
   if (value === null) return "NULL";
+  if (column.isUtc) return `"${value}" UTC`;
   const short = truncate(value, shownCharactersMax);
   return /^-?[\d.]+$/.test(value) ? short : JSON.stringify(short);
 }
@@ -111,7 +126,9 @@ export function resultOutput(result: UndoResult): Output {
 /** The next step after a refusal. */
 export function adviceFor({ reason, tables }: UndoRefusal, gtid: string): string {
   if (reason === "readOnly") return "see xenon status";
-  if (reason === "running") return "wait for it";
+  if (reason === "running") {
+    return "wait for it, or KILL that session if its command no longer runs";
+  }
   if (reason === "unknown" || reason === "empty") return "look the GTID up with xenon backup find";
   if (reason === "gap" && tables.length === 0) {
     return "choose an earlier time from xenon backup list, and copy the old rows into another schema: " +
@@ -119,7 +136,8 @@ export function adviceFor({ reason, tables }: UndoRefusal, gtid: string): string
   }
   const restore = restoreAdvice(gtid, tables);
   if (reason !== "trigger") return restore;
-  return `drop the trigger until the undo has finished, or ${restore}`;
+  return "stop the table's writers, save SHOW CREATE TRIGGER, and drop the trigger until the undo " +
+    `has finished, or ${restore}`;
 }
 
 /** One command for each schema, because tables of different schemas may have the same name. */

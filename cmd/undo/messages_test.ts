@@ -15,7 +15,14 @@ Deno.test("names and values cannot control the terminal", () => {
     restored: 0,
     alreadyRestored: 0,
   };
-  const values = [{ column: text, isKey: true, isChanged: true, before: text, after: null }];
+  const values = [{
+    column: text,
+    isKey: true,
+    isChanged: true,
+    isUtc: false,
+    before: text,
+    after: null,
+  }];
   const lines = planLines(
     { gtid: "a:1", committedAt: 0, tables: [{ ...name, ...counts, conflicts: 0, reasons: {} }] },
     [{ ...name, kind: "updated", conflict: null, values }],

@@ -18,7 +18,13 @@ import { findConfig, readConfig } from "../lookup.ts";
 import { isForPrograms, type Output } from "../output/formats.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { onSignals, stopSignals } from "../real/terminal.ts";
-import { connectToPrimary, throttled, whileAnyLags, type Writing } from "../restore/primary.ts";
+import {
+  checkPrimaryDisk,
+  connectToPrimary,
+  throttled,
+  whileAnyLags,
+  type Writing,
+} from "../restore/primary.ts";
 import { hostFor } from "../restore/run.ts";
 import { adviceFor, planLines, restoreAdvice, resultOutput, total } from "./messages.ts";
 import type { UndoFlags } from "./options.ts";
@@ -72,7 +78,7 @@ async function run(context: Undoing): Promise<Output> {
 
   await using resources = new AsyncDisposableStack();
   const connections = await connectToPrimary(context, cluster, resources, connectionsMax);
-  await using prepared = await Undo.prepare({
+  const prepared = await Undo.prepare({
     gtid,
     repository,
     connect: () => Promise.resolve(connections.shift()!),
@@ -80,7 +86,14 @@ async function run(context: Undoing): Promise<Output> {
     directory,
     signal,
     progress: (line) => screen.progress(line),
+    checkPrimaryDisk: () => checkPrimaryDisk(context, cluster),
   });
+  // An error would hide what the undo has changed.
+  resources.defer(() =>
+    prepared[Symbol.asyncDispose]().catch((error) =>
+      screen.line(`Warning: cannot remove the temporary server: ${messageOf(error)}`)
+    )
+  );
   const plan = { gtid, committedAt: prepared.committedAt, dryRun, tables: prepared.counts() };
   if (!isForPrograms(context.format)) {
     for (const line of planLines(plan, await prepared.samples())) screen.line(line);
@@ -145,8 +158,11 @@ async function apply(context: Undoing, prepared: Undo): Promise<void> {
     const stopped = record("stopped");
     await callPeer(cluster, cluster.local, stopped);
     const rows = plural(stopped.params.restored, "restored row");
+    const again = `run "xenon undo ${gtid}" again`;
     throw new CommandError(`The undo stopped after ${rows}: ${messageOf(error)}`, {
-      next: `run "xenon undo ${gtid}" again, which continues with the remaining rows`,
+      next: error instanceof UndoRefusal
+        ? `${again}; if that is refused, ${adviceFor(error, gtid)}`
+        : `${again}, which continues with the remaining rows`,
     });
   }
   const answer = await callPeer(cluster, cluster.local, record("finished"));

@@ -88,7 +88,8 @@ export const everywhere: ReadonlySet<string> = new Set([
   // xenon undo.
   ...list(`
     auto_increment bool create_time delay_key_write dynamic force int is_nullable key myisam primary
-    row_format unique_constraint_catalog unsigned image is_old new_image number old_image other t`),
+    row_format unique_constraint_catalog unsigned image is_old new_image number old_image other t
+    between idle_seconds`),
 ]);
 
 /** mysqld options that are not variables. */
@@ -145,6 +146,7 @@ export const limited: Readonly<Record<string, Capability>> = {
   buckets: "histograms",
   json_table: "the function JSON_TABLE",
   json_merge_preserve: "the function JSON_TABLE",
+  innodb_tablespaces_brief: "the data dictionary",
   no_merge: "the data dictionary",
   ordinality: "the function JSON_TABLE",
   log_status: "the table log_status",

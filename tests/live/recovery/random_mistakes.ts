@@ -24,7 +24,6 @@ export interface Mistake {
 const rangeSize = 10_000;
 const unused = rangeSize / 2;
 /** The second column of a composite key. */
-const region = "'é'''";
 
 /** Builds the statements for one range. */
 class Rows {
@@ -82,10 +81,9 @@ class Rows {
     );
   }
 
-  /** By the whole key. A range also locks gaps, and can deadlock with any transaction that inserts. */
+  /** If the key has further columns, this is a range, which also locks gaps. */
   incrementFirst(): string {
-    const key = `id = ${this.#first} AND region = ${region}`;
-    return `UPDATE ${this.#table.name} SET hits = hits + 1 WHERE ${key}`;
+    return `UPDATE ${this.#table.name} SET hits = hits + 1 WHERE id = ${this.#first}`;
   }
 
   delete(): string {
@@ -186,7 +184,7 @@ function extendedTable(random: Random, name: string, key: string): RandomTable {
   const table = randomTable(random, name);
   const [create = "", ...inserts] = table.statements;
   const added = `code INT UNIQUE, mark VARCHAR(9) COLLATE utf8mb4_general_ci,
-    region VARCHAR(9) NOT NULL DEFAULT ${region}, hits INT NOT NULL DEFAULT 0,
+    region VARCHAR(9) NOT NULL DEFAULT 'é''', hits INT NOT NULL DEFAULT 0,
     touched TIMESTAMP(6) NULL ${random.pick(["", "DEFAULT NOW(6) ON UPDATE NOW(6)"])}, ${key}`;
   return {
     ...table,

@@ -65,6 +65,11 @@ export const undoCases: Readonly<Record<string, UndoCase>> = {
       day = NULL, at = NOW(), ts = NOW(), tm = 1, l = 'x', w = 'x', bin = 'x', j = '1.5',
       g = POINT(0, 0), big = 1, z = 1, id = id + 10`,
   },
+  vector: {
+    setup: `CREATE TABLE t (id INT PRIMARY KEY, v /*!90000 VECTOR(1), other */ BLOB);
+      INSERT INTO t (id, v) VALUES (1, X'0000803F'), (2, X'00000040')`,
+    mistake: "DELETE FROM t WHERE id = 1; UPDATE t SET v = NULL",
+  },
   timestamp_key: {
     setup: `SET time_zone = '+00:00';
       CREATE TABLE t (id TIMESTAMP PRIMARY KEY, a INT); CREATE TABLE d LIKE t;
@@ -119,6 +124,12 @@ export const undoCases: Readonly<Record<string, UndoCase>> = {
     setup: plain,
     mistake: "UPDATE t SET id = id + 1 ORDER BY id DESC",
     later: "DELETE FROM t WHERE b = 1",
+    conflicts: ["missing"],
+  },
+  shifted_and_last_deleted: {
+    setup: plain,
+    mistake: "UPDATE t SET id = id + 1 ORDER BY id DESC",
+    later: "DELETE FROM t WHERE b = 4",
     conflicts: ["missing"],
   },
   swapped_values: {

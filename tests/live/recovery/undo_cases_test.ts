@@ -1,5 +1,6 @@
 /** Undoes one transaction with many kinds of mistakes, and compares each with a schema that never had it. */
 import assert from "node:assert/strict";
+import { planLines } from "../../../cmd/undo/messages.ts";
 import { quoteIdentifier } from "../../../mysql/sql/quote.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
@@ -47,6 +48,12 @@ await testUndo("mistakes are undone exactly", ["8.0", "8.4"], async ({ t, lab, s
       before: { id: "1", a: "a", b: "1", u: "1" },
       after: null,
     });
+  });
+
+  await t.step("the preview has the later value of a conflict, and marks UTC", () => {
+    const lines = planLines({ gtid, committedAt: 0, tables: first.planned }, first.samples);
+    assert.ok(lines.includes('    cannot update id 1: a is now "X"'));
+    assert.ok(lines.includes('    update id "2020-09-13 21:30:00" UTC: a 0 -> 1'));
   });
 
   await t.step("a second run keeps later work that equals the mistake", async () => {

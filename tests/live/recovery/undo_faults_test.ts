@@ -1,5 +1,6 @@
 /** An undo beside clients, DDL, interruptions and incomplete logs. */
 import assert from "node:assert/strict";
+import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { connectAsXenon } from "../support/lab.ts";
@@ -12,10 +13,13 @@ const mistake = "UPDATE shop.t SET a = 0";
 await testUndo("an undo does no harm", ["8.0"], async (scene) => {
   const steps = {
     "it keeps the work of clients that hold locks": besideClients,
+    "it causes no deadlock for a client that locks a range": besideRange,
     "it continues on another server after an interruption": afterFailover,
+    "it releases its locks if the command hangs": whileSuspended,
     "it stops at DDL": duringDdl,
+    "it stops at a TRUNCATE between two batches": duringTruncate,
     "it reads the archive and the binary log, and refuses a gap": fromArchive,
-    "it restores a value near max_allowed_packet": largeValue,
+    "it restores a value near max_allowed_packet, unless the disk is full": largeValue,
   };
   for (const [name, step] of Object.entries(steps)) {
     await scene.server.sql(
@@ -66,6 +70,39 @@ async function besideClients({ lab, server }: Scene): Promise<void> {
   assert.deepEqual(await server.sql("SELECT c.id FROM shop.p, shop.c"), [{ id: 1 }]);
 }
 
+/** Opens connections that wait for `hook` before each statement with this beginning. */
+function pausingAt(server: ArchivedServer, start: string, hook: () => Promise<unknown>) {
+  return async () => {
+    const connection = await connectAsXenon(server.sandbox);
+    const query = connection.query.bind(connection);
+    connection.query = async (sql, options) => {
+      if (sql.startsWith(start)) await hook();
+      return await query(sql, options);
+    };
+    return connection;
+  };
+}
+
+/** The client locks the gap of the deleted row, and then needs an updated row. */
+async function besideRange({ lab, server }: Scene): Promise<void> {
+  const gtid = await commit(
+    server,
+    `${mistake} WHERE id BETWEEN 6 AND 99`,
+    "DELETE FROM shop.t WHERE id = 5",
+  );
+  let client: Promise<string> | undefined;
+  const connect = pausingAt(server, "INSERT INTO `shop`.`t`", async () => {
+    let hasEnded = false;
+    client = server.sql("UPDATE shop.t SET b = 'later' WHERE id BETWEEN 5 AND 6")
+      .then(() => "committed", String).finally(() => hasEnded = true);
+    const waits = "SELECT 1 FROM performance_schema.data_lock_waits";
+    while (!hasEnded && (await server.sql(waits)).length === 0) await server.sql("DO SLEEP(0.05)");
+  });
+  await undo(lab, server, gtid, { connect });
+  assert.equal(await client, "committed");
+  assert.deepEqual(await wrongRows(server), []);
+}
+
 async function afterFailover({ lab, server }: Scene): Promise<void> {
   const gtid = await gtidsOf(server, "SET binlog_transaction_compression = ON", mistake);
   const interrupt = new AbortController();
@@ -95,6 +132,31 @@ async function duringDdl({ lab, server }: Scene): Promise<void> {
   };
   await assert.rejects(undo(lab, server, gtid, { confirm }), { reason: "ddl" });
   assert.deepEqual(await server.sql("SELECT 1 FROM shop.t"), []);
+}
+
+async function duringTruncate({ lab, server }: Scene): Promise<void> {
+  await server.sql(
+    "USE shop",
+    "CREATE TABLE `É-p` (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2",
+    "INSERT INTO `É-p` SELECT id FROM t",
+  );
+  for (const table of ["shop.t", "shop.`É-p`"]) {
+    const gtid = await commit(server, `DELETE FROM ${table}`);
+    const pace = (batch: number) => server.sql(batch === 1 ? `TRUNCATE ${table}` : "DO 0");
+    await assert.rejects(undo(lab, server, gtid, { pace }), { reason: "ddl" });
+    assert.deepEqual(await server.sql(`SELECT 1 FROM ${table}`), []);
+  }
+}
+
+/** As after Ctrl-Z or the loss of its host, the command sends nothing until a client has its row. */
+async function whileSuspended({ lab, server }: Scene): Promise<void> {
+  const gtid = await commit(server, mistake);
+  const write = () =>
+    server.sql("UPDATE shop.t SET a = -1 WHERE id = 1").catch(() => assert.fail("It stays locked"));
+  const connect = pausingAt(server, "COMMIT", write);
+  await assert.rejects(undo(lab, server, gtid, { connect }), DatabaseError);
+  await undo(lab, server, gtid);
+  assert.deepEqual(await wrongRows(server), [1]);
 }
 
 async function fromArchive({ lab, server }: Scene): Promise<void> {
@@ -132,6 +194,9 @@ async function largeValue({ lab, server }: Scene): Promise<void> {
     "UPDATE shop.t SET b = REPEAT(RANDOM_BYTES(1000), 17000) WHERE id = 1",
   );
   const before = await server.sql("CHECKSUM TABLE shop.t");
-  await undo(lab, server, await commit(server, "UPDATE shop.t SET b = 'x' WHERE id < 3"));
+  const gtid = await commit(server, "UPDATE shop.t SET b = 'x' WHERE id < 3");
+  const checkPrimaryDisk = () => Promise.reject(new Error("nearly full"));
+  await assert.rejects(undo(lab, server, gtid, { checkPrimaryDisk }), /nearly full/);
+  await undo(lab, server, gtid);
   assert.deepEqual(await server.sql("CHECKSUM TABLE shop.t"), before);
 }

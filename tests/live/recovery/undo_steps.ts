@@ -40,6 +40,7 @@ export async function undo(
     directory: `${lab.directory}/undo`,
     signal: new AbortController().signal,
     progress() {},
+    checkPrimaryDisk: () => Promise.resolve(),
     ...steps,
   });
   const planned = prepared.counts();
