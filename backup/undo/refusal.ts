@@ -17,6 +17,7 @@ export type RefusalReason =
   | "system"
   | "engine"
   | "key"
+  | "documentId"
   | "trigger"
   | "cascade"
   | "movedKey"

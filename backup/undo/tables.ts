@@ -73,6 +73,12 @@ export async function readTable(primary: TableReader, logged: LoggedTable): Prom
     throw new UndoRefusal("engine", `${label} uses ${described.engine} instead of InnoDB`);
   }
   const columns = await readColumns(primary, logged);
+  if (columns.some((column) => column.label === "FTS_DOC_ID")) {
+    throw new UndoRefusal(
+      "documentId",
+      `${label} has an FTS_DOC_ID column, whose values a full-text index cannot use again`,
+    );
+  }
   const created = await showCreate(primary, logged);
   const uniqueKeys = uniqueKeysOf(created, columns);
   const key = uniqueKeys.find(({ isPlain, columns }) =>

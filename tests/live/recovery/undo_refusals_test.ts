@@ -51,6 +51,12 @@ const refusals: Readonly<Record<string, Refused>> = {
   },
   "MyISAM": { reason: "engine", setup: "ALTER TABLE t ENGINE = MyISAM" },
   "no key": { reason: "key", setup: "ALTER TABLE t DROP PRIMARY KEY" },
+  "an FTS_DOC_ID column": {
+    reason: "documentId",
+    setup: "DROP TABLE t; CREATE TABLE t (FTS_DOC_ID BIGINT UNSIGNED PRIMARY KEY, note TEXT, " +
+      "FULLTEXT (note)); INSERT INTO t VALUES (1, 'word')",
+    mistake: "DELETE FROM t",
+  },
   "a system table": {
     reason: "system",
     mistake: "INSERT INTO mysql.time_zone VALUES (9, 'N')",
