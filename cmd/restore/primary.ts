@@ -105,8 +105,9 @@ export const whileAllVotersLag: LagRule = (replicas) => {
   return voting.every(lags) ? voting : [];
 };
 
+/** Agents up to 0.6.0 report a delay only if nothing else prevents a promotion. */
 export const whileAnyLags: LagRule = (replicas) =>
-  replicas.filter((replica) => lags(replica) && !isDelayed(replica));
+  replicas.filter((replica) => lags(replica) && !replica.mysql.delaySeconds && !isDelayed(replica));
 
 /** Returns a function that shows a line of progress, and waits for lagging replicas. */
 export function throttled(

@@ -3,7 +3,7 @@ import type { NodeStatus } from "../../agent/base/schemas/status.ts";
 import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { contextOf } from "../../tests/fakes/commands.ts";
 import { createFakeScreen } from "../../tests/fakes/screen.ts";
-import { checkPrimaryDisk, throttled, whileAnyLags } from "./primary.ts";
+import { checkPrimaryDisk, connectToPrimary, throttled, whileAnyLags } from "./primary.ts";
 
 const [replica = "", , primary = ""] = guideNodes;
 
@@ -11,7 +11,10 @@ const [replica = "", , primary = ""] = guideNodes;
 function writingWith(changes: Readonly<Record<string, Partial<NodeStatus>>>) {
   const up = (id: string) => ({ kind: "up", status: statusOf(id, changes[id]) } as const);
   const cluster = createFakeCluster({ [replica]: up(replica), [primary]: up(primary) });
-  const context = contextOf(cluster, { sleep: () => Promise.reject(new Error("it waits")) });
+  const context = contextOf(cluster, {
+    sleep: () => Promise.reject(new Error("it waits")),
+    readText: () => Promise.resolve(`[server]\nendpoint = "${replica}"`),
+  });
   const { signal } = new AbortController();
   return [{ ...context, screen: createFakeScreen(), signal }, cluster] as const;
 }
@@ -23,10 +26,24 @@ Deno.test("an undo waits for a lagging replica, unless that is delayed or stoppe
   await assert.rejects(pace({ mysql }), /it waits/);
   await pace({ mysql: { ...mysql, applierRunning: false } });
   await pace({ mysql, ineligible: { message: "", reasons: [{ name: "replica_delayed" }] } });
+  const disabled = { message: "", reasons: [{ name: "disabled" }] };
+  await assert.rejects(pace({ mysql, ineligible: disabled }), /it waits/);
+  await pace({ mysql: { ...mysql, delaySeconds: 3_600 }, ineligible: disabled });
 });
 
 Deno.test("only the primary's full disk stops the temporary tables", async () => {
   const full = { warnings: [{ name: "disk_nearly_full", message: "" }] };
   await checkPrimaryDisk(...writingWith({ [replica]: full }));
   await assert.rejects(checkPrimaryDisk(...writingWith({ [primary]: full })), /too full/);
+});
+
+Deno.test("the primary of a read-only or standby cluster is refused before any change", async () => {
+  const mysql = { ...statusOf(primary).mysql, option: "READONLY" } as const;
+  const [context, cluster] = writingWith({ [primary]: { mysql } });
+  await using resources = new AsyncDisposableStack();
+  await assert.rejects(connectToPrimary(context, cluster, resources, 1), {
+    message: /accepts no writes/,
+    next: /standby cluster/,
+  });
+  assert.deepEqual(cluster.calls.filter(({ method }) => method !== "node.status"), []);
 });

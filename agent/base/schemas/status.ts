@@ -104,6 +104,8 @@ const mysqlSchema = v.object({
   applierRunning: v.boolean(),
   /** The lag in whole seconds, as text like in SHOW REPLICA STATUS; empty while unknown. */
   secondsBehind: name,
+  /** SOURCE_DELAY. Absent if it is 0, and up to xenon 0.6.0. */
+  delaySeconds: v.exactOptional(count),
   lastError: text,
   sourceLogFile: name,
   sourceLogPosition: count,

@@ -315,6 +315,7 @@ function mysqlOf(context: SnapshotContext): NodeStatus["mysql"] {
     receiverRunning: leading || replication?.receiver === "running",
     applierRunning: leading || replication?.applier === "running",
     secondsBehind: leading ? "0" : String(context.lagSeconds ?? replication?.lagSeconds ?? ""),
+    ...replication?.delaySeconds ? { delaySeconds: replication.delaySeconds } : {},
     lastError: replication?.receiverError || replication?.applierError || "",
     sourceLogFile: log?.file ?? "",
     sourceLogPosition: log?.position ?? 0,
