@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { DonorCandidate } from "../../../backup/physical/donor.ts";
 import type { JobSummary } from "../../base/schemas/jobs.ts";
 import { timeOfName } from "../../../backup/local/directory.ts";
+import { formats } from "../../../backup/repository/records.ts";
 import { BackupScheduler, type SchedulerOptions } from "./scheduler.ts";
 import type { Overview } from "../../base/schemas/backup.ts";
 
@@ -14,6 +15,7 @@ class Cluster {
   origin: { source: string; takenBy?: string } = { source: "b" };
   /** Of the last job. */
   donor: string | undefined;
+  format: number = formats.differential;
   gap = "";
   drills = "";
   lastDrill: Overview["lastDrill"] = null;
@@ -52,6 +54,7 @@ class Cluster {
     const backup = { history: 1, ...this.origin, bytes: 1, storedBytes: 1, damaged: false };
     return {
       id: "id",
+      format: this.format,
       history: { number: 1, reason: "first", createdAt: 0 },
       backups: this.names.map((name) => ({
         ...backup,
@@ -253,5 +256,16 @@ Deno.test("the members of the base are used only while they are healthy replicas
     cluster.down.add(down);
     await cluster.pass(5);
     assert.deepEqual([cluster.jobs[0]?.node, cluster.donor], expected);
+  }
+});
+
+Deno.test("without differential backups, each retry uses the next replica", async () => {
+  const cluster = new Cluster();
+  cluster.format = formats.merging;
+  cluster.origin = { source: "c", takenBy: "c" };
+  for (const expected of ["b", "c"]) {
+    await cluster.pass(60);
+    assert.deepEqual([cluster.jobs.at(-1)?.node, cluster.donor], [expected, undefined]);
+    cluster.end("failed");
   }
 });
