@@ -178,8 +178,7 @@ export class BinlogPurger {
     const logs = await administration.binaryLogs();
     const { expired, removable: unretained, forSpace, ...forecast } = await this.#retention(logs);
     const absent = reports.filter((member) => member.absent).map(({ id }) => id);
-    this.#unreachable = absent[0] ?? null;
-    this.#options.reportFindings("purge", keptForMember(this.#unreachable, forecast.leftMs));
+    this.#reportAbsent(absent, forecast.leftMs);
     const { archived, released } = releasable(
       logs,
       this.#options.archiveHold(),
@@ -222,6 +221,15 @@ export class BinlogPurger {
       bytes,
     });
     this.#logEarly(due, { archived, replicated, expired });
+  }
+
+  /** A member may only be restarting, so the warning waits for a second round if there is time. */
+  #reportAbsent(absent: readonly string[], leftMs: number): void {
+    const stillAbsent = absent.find((id) => id === this.#unreachable);
+    this.#unreachable = stillAbsent ?? absent[0] ?? null;
+    const hasTime = leftMs > fillingIntervals * this.#options.config.raft.purgeBinlogIntervalMs;
+    const waits = stillAbsent === undefined && hasTime;
+    this.#options.reportFindings("purge", waits ? [] : keptForMember(this.#unreachable, leftMs));
   }
 
   #logEarly(

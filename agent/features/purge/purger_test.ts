@@ -268,6 +268,26 @@ Deno.test("files stay for a standby, unless it is gone or the disk is short of s
   assert.deepEqual(await after({ disk: { freeBytes: 0, totalBytes: 1_000 } }), ["45", true]);
 });
 
+Deno.test("a short absence causes no forecast, unless little time is left", async () => {
+  const world = new World();
+  const gigabyte = 2 ** 30;
+  world.files = world.files.map((file, index) => ({
+    ...file,
+    bytes: gigabyte,
+    writtenAt: world.clock.now() - (4 - index) * 3_600_000,
+  }));
+  const warningWithout = async (member: string, free: number) => {
+    world.stopped = member;
+    world.disk = { freeBytes: free * gigabyte, totalBytes: 1_000 * gigabyte };
+    await world.rounds.round();
+    return world.warning;
+  };
+  assert.equal(await warningWithout("b", 20), "");
+  assert.equal(await warningWithout("c", 20), "");
+  assert.match(await warningWithout("c", 20), /can be kept for c/);
+  assert.match(await warningWithout("b", 1), /no longer kept for b/);
+});
+
 Deno.test("an absent member is given up only when the disk is about to fill", async () => {
   const world = new World();
   const gigabyte = 2 ** 30;
