@@ -27,11 +27,16 @@ export function withoutOptionValue(line: string): string {
   return line.replace(/(unknown (?:variable|option) '[^='\n]*=).*/, `$1${redacted}'`);
 }
 
-/**
- * Why mysqld aborted a start, from the text of `explainEnd`. `option` is set if an option is the cause.
- * Null if it did not abort.
- */
-export function abortCause(explained: string): { error: string; option?: string } | null {
+export interface AbortCause {
+  readonly error: string;
+  /** Set if an option is the cause. */
+  readonly option?: string;
+  /** The socket's lock file names a running process. After a crash, that may be a reused pid. */
+  readonly isSocketLocked?: boolean;
+}
+
+/** Why mysqld aborted a start, from the text of `explainEnd`. Null if it did not abort. */
+export function abortCause(explained: string): AbortCause | null {
   const lines = explained.split("\n").filter((line) => line.includes("[ERROR]"));
   if (lines.length === 0 || !/Aborting|defaults handling/.test(explained)) return null;
   const [, error, option] = /(unknown (?:variable|option)) '(?:--)?([\w.-]+)/.exec(explained) ??
@@ -39,5 +44,8 @@ export function abortCause(explained: string): { error: string; option?: string 
   if (error && option) return { error: `${error} ${option}`, option };
   const first = lines[0]!.replace(/^.*?(?=\[ERROR\] )/, "");
   const known = unknownTextStart(first) ?? first.length;
-  return { error: first.slice(0, known) + first.slice(known).replace(/(?<!\w)['"{].*/, redacted) };
+  return {
+    error: first.slice(0, known) + first.slice(known).replace(/(?<!\w)['"{].*/, redacted),
+    isSocketLocked: /Another process with pid \d+ is using unix socket file/.test(explained),
+  };
 }

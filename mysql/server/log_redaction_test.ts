@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { redactErrorLog } from "./log_redaction.ts";
+import { abortCause, redactErrorLog } from "./log_redaction.ts";
 
 const entry = (text: string) => `2026-01-02T03:04:05.678901Z 12 [ERROR] [MY-010584] [Repl] ${text}`;
 
@@ -47,4 +47,10 @@ Deno.test("an unknown option keeps its name, and no level is trusted", () => {
     entry("unknown variable 'a_b=(redacted)"),
     system.replace("PRIVATE", "(redacted)"),
   ]);
+});
+
+Deno.test("a start that fails on the lock file of the socket is recognized", () => {
+  const causeOf = (text: string) => abortCause([text, "Aborting"].map(entry).join("\n"));
+  assert.ok(causeOf("Another process with pid 19977 is using unix socket file.")?.isSocketLocked);
+  assert.equal(causeOf("Could not create unix socket lock file /s.lock.")?.isSocketLocked, false);
 });

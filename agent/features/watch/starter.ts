@@ -6,7 +6,7 @@ import {
   type RestartHistory,
   restartWaitMs,
 } from "../../../mysql/server/restart.ts";
-import { abortCause } from "../../../mysql/server/log_redaction.ts";
+import { type AbortCause, abortCause } from "../../../mysql/server/log_redaction.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { Reason } from "../../../raft/reason.ts";
 import { isManaged } from "../../../raft/state.ts";
@@ -41,7 +41,7 @@ export class Starter {
   #restarts: RestartHistory = noRestarts;
   #restartAt = -Infinity;
   #starting = false;
-  #aborted: ReturnType<typeof abortCause> = null;
+  #aborted: AbortCause | null = null;
   /** Who started the server; null until it is found or started. */
   #startedBy: "agent" | "other" | null = null;
 
@@ -80,11 +80,10 @@ export class Starter {
     if (this.#aborted === null) return [];
     const { error, option } = this.#aborted;
     const command = "xenon mysql start";
-    const what = option ? "that option in my.cnf" : "what its error log reports";
     return [{
       name: option ? "option_invalid" : "start_failed",
       message: `the last start of MySQL failed (${error})`,
-      fix: `correct ${what}, and run "${command}"`,
+      fix: `${remedyFor(this.#aborted)}, and run "${command}"`,
       command,
     }];
   }
@@ -154,4 +153,11 @@ export class Starter {
       throw error;
     }
   }
+}
+
+function remedyFor({ option, isSocketLocked }: AbortCause): string {
+  if (option) return "correct that option in my.cnf";
+  if (!isSocketLocked) return "correct what its error log reports";
+  return "if no other MySQL server uses the same socket, delete the stale lock file beside that socket " +
+    "(such as mysqld.sock.lock)";
 }
