@@ -226,9 +226,12 @@ export async function findDamage(repository: Repository, catalog: Catalog): Prom
   };
 }
 
-interface Verified {
+export interface Verified {
   readonly bytes: number;
   readonly problem: string | null;
+  /** The name of the backup or segment whose data has the problem. */
+  readonly owner?: string;
+  readonly isMissing?: boolean;
   /** Why the result could not be recorded. */
   readonly warning: string | null;
 }
@@ -246,7 +249,12 @@ export async function* verifyObjects(
     yield { bytes: 0, problem: message, warning: null };
   }
   for (const key of await missingBases(repository, catalog)) {
-    yield { bytes: 0, problem: new DamagedObject(key, "is missing").message, warning: null };
+    yield {
+      bytes: 0,
+      problem: new DamagedObject(key, "is missing").message,
+      isMissing: true,
+      warning: null,
+    };
   }
   const { store } = repository;
   // The hashes of earlier backups are never read again.
@@ -273,7 +281,14 @@ export async function* verifyObjects(
         if (error instanceof WrongChecksum && !expired && !marked) {
           warning = await setMark(store, key, true);
         }
-        return { bytes: part.bytes, problem: expired ? null : error.message, warning };
+        const problem = expired ? null : error.message;
+        return {
+          bytes: part.bytes,
+          problem,
+          owner: item.name,
+          isMissing: !present.has(key),
+          warning,
+        };
       }
     });
   }

@@ -16,6 +16,7 @@ import {
   CatalogReader,
   findDamage,
   readCatalog,
+  type Verified,
   verifyObjects,
 } from "../../backup/repository/catalog_reader.ts";
 import { claimFor } from "../../backup/repository/ownership.ts";
@@ -30,6 +31,7 @@ import type { Output } from "../output/formats.ts";
 import { markerKey } from "../../backup/repository/store.ts";
 import type { CommandContext, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
+import { damageAdvice } from "./damage_advice.ts";
 import { findOutput } from "./find_output.ts";
 import { type FindOptions, type RepositoryFlags, settingsFor } from "./repository_options.ts";
 import { optionalConfig } from "../lookup.ts";
@@ -154,18 +156,19 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
   );
   let objects = 0;
   let bytesDone = 0;
-  let damaged = 0;
-  for await (const { bytes, problem, warning } of verifyObjects(repository, catalog)) {
+  const failures: Verified[] = [];
+  for await (const result of verifyObjects(repository, catalog)) {
+    const { bytes, problem, warning } = result;
     if (screen.detached) {
       throw new CommandError("The verification was interrupted", { next: "run it again" });
     }
     objects++;
     if (problem !== null) screen.line(problem);
-    if (problem !== null) damaged++;
+    if (problem !== null) failures.push(result);
     if (warning !== null) screen.line(warning);
     screen.progress(`Verified ${formatBytes(bytesDone += bytes)} of ${formatBytes(total)}`);
   }
-  if (damaged === 0) {
+  if (failures.length === 0) {
     if (repository.keyFile !== null) repository.assertKeysFor(items);
     if (!hasMarker) {
       throw new CommandError(`All objects except ${markerKey} are intact`, {
@@ -176,9 +179,9 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
       `Verified ${plural(objects, "object")} (${formatBytes(bytesDone)}): all intact\n`,
     );
   }
-  throw new CommandError(`${damaged} of ${plural(objects, "object")} failed the verification`, {
-    next:
-      "take a new backup with xenon backup now; retention then deletes the damaged backups before it",
+  const share = `${failures.length} of ${plural(objects, "object")}`;
+  throw new CommandError(`${share} failed the verification`, {
+    next: damageAdvice(catalog, failures, settings.location.kind),
   });
 }
 

@@ -113,7 +113,7 @@ export const checks = {
   repository_missing: ["note", "The cluster has no backup repository"],
   repository_state: ["note", "The last backup, the archive's lag and the last drill"],
   repository_unusable: ["warning", "A node cannot use the backup repository"],
-  repository_damaged: ["warning", "Repository objects are missing"],
+  repository_damaged: ["warning", "Repository objects are missing or damaged"],
   repository_shared: ["warning", "Two clusters have archived into one repository"],
   repository_key_missing: ["warning", "The key file does not decrypt all backups"],
   repository_maintenance_failed: ["warning", "Retention or merging failed"],

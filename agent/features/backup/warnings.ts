@@ -118,8 +118,8 @@ function ofContents(
     [
       "repository_damaged",
       missingObjects.length > 0 &&
-      `repository objects are missing or damaged (${missing})${effect}: ` +
-        "remove any lifecycle rule of the bucket, and run: xenon backup verify",
+      `repository objects are missing or damaged (${missing})${effect}. ` +
+        "To see whether a new backup is needed, run: xenon backup verify",
     ],
     [
       "archive_new_history",

@@ -10,6 +10,7 @@ import { type BackupRecord, keys } from "../../../backup/repository/records.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import { markerKey } from "../../../backup/repository/store.ts";
 import { planRestore } from "../../../backup/restore/plan.ts";
+import { damageAdvice } from "../../../cmd/backup/damage_advice.ts";
 import { run } from "../../../lib/process.ts";
 import { program } from "../../lab/checkout.ts";
 import { skippable, whyMissing } from "../../programs.ts";
@@ -40,6 +41,36 @@ async function corrupt(repository: Repository, name: string): Promise<void> {
 async function problemsIn(repository: Repository): Promise<string> {
   const results = await Array.fromAsync(verifyObjects(repository, await readCatalog(repository)));
   return results.flatMap(({ problem }) => problem ?? []).join("\n");
+}
+
+async function warningsIn(scene: SyntheticBackups): Promise<string> {
+  const repository = await scene.open();
+  const { damage } = await scene.list();
+  const overview = overviewOf("", await scene.primary.archive(repository, { damage }), damage);
+  const idle = {
+    error: null,
+    lastBackupError: null,
+    nextBackupAt: null,
+    backupDueAt: null,
+    running: null,
+  };
+  const status = {
+    repository: { ...idle, location: "", lagSeconds: 0, overview },
+    committed: "",
+    accessError: null,
+  };
+  const warnings = backupWarnings(status, { now: Date.now(), archiveIntervalMs: 0 });
+  return warnings.map(({ message }) => message).join("\n");
+}
+
+async function backupCommand(
+  { directory }: SyntheticBackups,
+  xenon: readonly string[],
+  ...args: readonly string[]
+): Promise<string> {
+  const access = ["--repository", `${directory}/repository`, "--key-file", `${directory}/key`];
+  const result = await run([...xenon, "backup", ...args, ...access], { deadlineMs: patienceMs });
+  return result.stdoutTail + result.stderrTail;
 }
 
 test("only the changed blocks are stored, and the manual's script restores them", async (scene) => {
@@ -145,22 +176,7 @@ for (const loss of ["corrupt data", "lost record"]) {
     assert.match(await problemsIn(repository), new RegExp(base.name));
     assert.equal((await plan(repository, latest)).backup.name, earlier.name);
 
-    const { damage } = await scene.list();
-    const overview = overviewOf("", await scene.primary.archive(repository, { damage }), damage);
-    const idle = {
-      error: null,
-      lastBackupError: null,
-      nextBackupAt: null,
-      backupDueAt: null,
-      running: null,
-    };
-    const status = {
-      repository: { ...idle, location: "", lagSeconds: 0, overview },
-      committed: "",
-      accessError: null,
-    };
-    const [warning] = backupWarnings(status, { now: Date.now(), archiveIntervalMs: 0 });
-    assert.match(warning!.message, /1 differential backup cannot be restored/);
+    assert.match(await warningsIn(scene), /1 differential backup cannot be restored/);
 
     assert.deepEqual(await scene.maintain(keepOne), []);
     assert.equal((await scene.backUp()).base, undefined);
@@ -168,6 +184,41 @@ for (const loss of ["corrupt data", "lost record"]) {
     assert.equal(await problemsIn(repository), "");
   });
 }
+
+test("the advice for a damaged base ends its warning", async (scene, base) => {
+  const verify = () => backupCommand(scene, program, "verify");
+  await scene.backUp();
+  await corrupt(await scene.open(), keys.backupData(base));
+  assert.match(await verify(), /next: take a new backup/);
+  const { name } = await scene.backUp();
+  const advice = `${await warningsIn(scene)}\n${await verify()}`;
+  assert.doesNotMatch(advice, /lifecycle|backup now/);
+  assert.match(advice, new RegExp(`xenon backup verify.*${name} is intact`, "s"));
+  await scene.maintain({ keepCount: 2, keepDays: 7, keepMonths: 12 });
+  assert.equal(await warningsIn(scene), "");
+  assert.match(await verify(), /all intact/);
+});
+
+test("the advice for other damage depends on the object and the storage", async (scene) => {
+  const repository = await scene.open();
+  const advice = async (storage: "directory" | "s3") => {
+    const catalog = await readCatalog(repository);
+    const results = await Array.fromAsync(verifyObjects(repository, catalog));
+    return damageAdvice(catalog, results.filter(({ problem }) => problem !== null), storage);
+  };
+  await scene.primary.addPieces(repository, 1);
+  const segment = (await readCatalog(repository)).segments.at(-1)!;
+  const piece = keys.piece(segment, segment.pieces - 1);
+  await corrupt(repository, piece);
+  assert.match(await advice("s3"), /^take a new backup/);
+  await repository.store.remove(repository.partKey(piece, 0));
+  assert.match(await advice("s3"), /^remove any lifecycle rule.*take a new backup/);
+  assert.match(await advice("directory"), /^take a new backup/);
+  await scene.backUp();
+  assert.match(await advice("directory"), /^no new backup is needed/);
+  await repository.store.put(keys.backupRecord(await scene.backUp()), new Uint8Array(1));
+  assert.match(await advice("directory"), /^delete the records/);
+});
 
 test("damaged changes and hashes leave the base usable", async (scene, base) => {
   const repository = await scene.open();
@@ -271,30 +322,23 @@ test(
   "earlier releases refuse the repository until differential backups are off",
   async (scene, base) => {
     const backup = await scene.backUp();
-    const xenon = async (command: readonly string[], ...args: readonly string[]) => {
-      const access = [
-        "--repository",
-        `${scene.directory}/repository`,
-        "--key-file",
-        `${scene.directory}/key`,
-      ];
-      const result = await run([...command, "backup", ...args, ...access], {
-        deadlineMs: patienceMs,
-      });
-      return result.stdoutTail + result.stderrTail;
-    };
     for (const version of ["0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const) {
       assert.match(
-        await xenon(await releasedProgram(version), "verify"),
+        await backupCommand(scene, await releasedProgram(version), "verify"),
         /has format 3 .* upgrade xenon/,
       );
     }
-    assert.match(await xenon(program, "list"), new RegExp(`differential +\\| ${base.name}`));
-    assert.match(await xenon(program, "differential", "off"), /are off/);
+    assert.match(
+      await backupCommand(scene, program, "list"),
+      new RegExp(`differential +\\| ${base.name}`),
+    );
+    assert.match(await backupCommand(scene, program, "differential", "off"), /are off/);
     for (const version of ["0.4.0", "0.5.0", "0.6.0"] as const) {
       const old = await releasedProgram(version);
-      assert.match(await xenon(old, "verify"), /all intact/);
-      assert.deepEqual((await xenon(old, "list")).match(/(?<=^\| )\d\S+/gm), [base.name]);
+      assert.match(await backupCommand(scene, old, "verify"), /all intact/);
+      assert.deepEqual((await backupCommand(scene, old, "list")).match(/(?<=^\| )\d\S+/gm), [
+        base.name,
+      ]);
     }
 
     const sources = `${scene.directory}/old`;
