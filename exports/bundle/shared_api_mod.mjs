@@ -3852,6 +3852,8 @@ var mysqlSchema = v16.object({
   applierRunning: v16.boolean(),
   /** The lag in whole seconds, as text like in SHOW REPLICA STATUS; empty while unknown. */
   secondsBehind: name3,
+  /** SOURCE_DELAY. Absent if it is 0, and up to xenon 0.6.0. */
+  delaySeconds: v16.exactOptional(count5),
   lastError: text4,
   sourceLogFile: name3,
   sourceLogPosition: count5,
