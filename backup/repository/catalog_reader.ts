@@ -298,18 +298,18 @@ export async function* verifyObjects(
 export async function isSampleIntact(repository: Repository, backup: Backup): Promise<boolean> {
   const objects = await objectsOf(repository, backup);
   const first = randomInt(Math.max(0, objects.length - sampledPartsMax) + 1);
-  const sample = objects.slice(first, first + sampledPartsMax);
-  const results = mapAhead(sample, partsInFlight, async ([key, part]) => {
+  let isIntact = true;
+  // Parallel downloads would double the peak memory of a backup.
+  for (const [key, part] of objects.slice(first, first + sampledPartsMax)) {
     try {
       await readWithRetry(repository, key, part);
-      return true;
     } catch (error) {
       if (!(error instanceof WrongChecksum)) throw error;
       await setMark(repository.store, key, true);
-      return false;
+      isIntact = false;
     }
-  });
-  return !(await Array.fromAsync(results)).includes(false);
+  }
+  return isIntact;
 }
 
 /** A second read rules out a faulty transfer as the cause of a wrong checksum. */
