@@ -57,6 +57,7 @@ export async function startOnce(
     "--server-id=4294967295",
     `--relay-log=${workDirectory}/relay`,
     "--performance-schema=OFF",
+    "--innodb-buffer-pool-load-at-startup=OFF",
     ...readOnlyStartOptions(version),
   ];
   await runServer({ ...options, options: [...own, ...options.options] }, {
