@@ -13,7 +13,7 @@ import { type FileObserver, type TarFile, TarReader } from "./tar_reader.ts";
 export const hashedBytes = 16_384;
 const hashBytes = 32;
 const zeros = Buffer.alloc(hashedBytes);
-const hashOfZeros = createHash("sha256").update(zeros).digest();
+const hashOfZeros = createHash("sha256").update(zeros).digest("hex");
 
 export interface Block {
   readonly file: TarFile;
@@ -70,18 +70,18 @@ export async function* recordingHashes(archive: Chunks, path: string): Chunks {
   const splitter = new BlockSplitter();
   let offset = 0;
   for await (const chunk of archive) {
-    const entries: Uint8Array[] = [];
+    let hex = "";
     for (const span of splitter.split(chunk)) {
       if (span.file !== null) {
         const { file, index, content } = span;
         if (index === 0) {
-          entries.push(Buffer.from(`${JSON.stringify([file.path, offset, file.bytes])}\n`));
+          hex += Buffer.from(`${JSON.stringify([file.path, offset, file.bytes])}\n`).toHex();
         }
-        entries.push(hashOf(content));
+        hex += hashOf(content);
       }
       offset += span.content.length;
     }
-    const bytes = Buffer.concat(entries);
+    const bytes = Uint8Array.fromHex(hex);
     for (let done = 0; done < bytes.length;) done += output.writeSync(bytes.subarray(done));
     yield chunk;
   }
@@ -113,7 +113,7 @@ export class BaseBlocks implements AsyncDisposable {
     if (file?.path !== path || index < file.read || index >= file.blocks) return null;
     await this.#reader.skip((index - file.read) * hashBytes);
     file.read = index + 1;
-    const isSame = hashOf(content).equals(await this.#reader.exactly(hashBytes));
+    const isSame = hashOf(content) === (await this.#reader.exactly(hashBytes)).toHex();
     return isSame ? file.offset + index * hashedBytes : null;
   }
 
@@ -144,8 +144,9 @@ export function comparePaths(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a.replaceAll("/", "\0")), Buffer.from(b.replaceAll("/", "\0")));
 }
 
-/** Unused pages and redo logs are zeros, and a comparison is much faster than a hash. */
-function hashOf(content: Uint8Array): Buffer {
+/** In hexadecimal, because a string costs less CPU time than a buffer. */
+function hashOf(content: Uint8Array): string {
+  // Unused pages and redo logs are zeros, and a comparison is much faster than a hash.
   const isEmpty = content[0] === 0 && zeros.equals(content);
-  return isEmpty ? hashOfZeros : createHash("sha256").update(content).digest();
+  return isEmpty ? hashOfZeros : createHash("sha256").update(content).digest("hex");
 }
