@@ -4,6 +4,7 @@ import type { SuccessorsAnswer } from "../../agent/base/schemas/cluster.ts";
 import { encodeKeys, toReleased } from "../../agent/base/schemas/released_keys.ts";
 import { callOrThrow } from "../../agent/procedures/calls.ts";
 import { gatherWithLeader } from "../../agent/procedures/gather.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
 import {
   askCandidates,
   askTarget,
@@ -14,13 +15,14 @@ import {
 } from "../../agent/shared/cluster/switchover.ts";
 import { joinLines, oneLine, timeOf } from "../../agent/shared/cluster/text.ts";
 import { measureTarget, warmTarget } from "../../agent/shared/cluster/warm.ts";
+import type { MemberNames } from "../../lib/member_names.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { outputOption, parseNode, parseTime } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError, exitCodes } from "../exit.ts";
-import { renderSections } from "../output/blocks.ts";
+import { renderSections, withNames } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { resolveAhead, type When } from "../when.ts";
@@ -63,17 +65,17 @@ export const switchoverCommand = command({
         context,
       );
     }
+    const names = memberNamesOf(gathered);
     let plan = await planSwitchover(cluster, gathered, { target: options.to, timing: env });
     if (options.dryRun) {
       await askTarget(cluster, plan);
       const cold = options.warm ? await measureTarget(cluster, plan.to) : [];
-      return dryRunOutput({ ...plan, warnings: [...plan.warnings, ...cold] }, env.columns);
+      return dryRunOutput({ ...plan, warnings: [...plan.warnings, ...cold] }, names, env.columns);
     }
-    await confirmPlan(context, plan, options.yes);
+    await confirmPlan(context, plan, names, options.yes);
     const deadlineMs = changeDeadlineMs(context);
-    if (
-      options.warm && await warmTarget(cluster, plan.to, { report: (line) => env.report(line) })
-    ) {
+    const report = (line: string) => env.report(names.inText(line));
+    if (options.warm && await warmTarget(cluster, plan.to, { report })) {
       const now = await gatherWithLeader(cluster, deadlineMs);
       if (now.view?.leader !== plan.leader) {
         const message = `Cannot switch over: ${plan.leader} is no longer the primary`;
@@ -87,7 +89,7 @@ export const switchoverCommand = command({
     });
     const { leader, to, successors, warnings } = plan;
     return {
-      text: `${message}\n`,
+      text: `${names.inText(message)}\n`,
       table: { header: ["Leader", "Before", "Sentence"], rows: [[to, leader, message]] },
       value: {
         leader,
@@ -105,29 +107,32 @@ export const switchoverCommand = command({
 async function confirmPlan(
   context: CommandContext,
   { leader, to, warnings }: SwitchoverPlan,
+  names: MemberNames,
   yes: boolean,
 ): Promise<void> {
+  const lines = warnings.map(({ message }) => names.inText(`${to}: ${message}`));
   if (yes || !(await context.services.openSetup()).interactive) {
-    for (const { message } of warnings) context.env.report(`Warning: ${to}: ${message}`);
+    for (const line of lines) context.env.report(`Warning: ${line}`);
     return;
   }
-  const lines = warnings.map(({ message }) => `${to}: ${message}\n`).join("");
+  const change = `${names.of(leader)} becomes read-only and ${names.of(to)} becomes the primary`;
   await requireConfirmation(context, {
-    question: `${lines}${leader} becomes read-only and ${to} becomes the primary. Continue?`,
+    question: [...lines, `${change}. Continue?`].join("\n"),
     withoutTerminal: "continue",
-    declined: `${leader} remains the primary`,
+    declined: `${names.of(leader)} remains the primary`,
     next: "preview it with --dry-run",
   });
 }
 
-function dryRunOutput(plan: SwitchoverPlan, columns: number | null): Output {
+function dryRunOutput(plan: SwitchoverPlan, names: MemberNames, columns: number | null): Output {
   const { leader, to, successors, warnings } = plan;
   const { message, lines } = describeSwitchover(plan);
+  const sections = [
+    { title: "Candidates", lines },
+    { title: "Warnings", lines: warnings.map(({ message }) => ({ node: to, message })) },
+  ];
   return {
-    text: renderSections(message, [
-      { title: "Candidates", lines },
-      { title: "Warnings", lines: warnings.map(({ message }) => ({ node: to, message })) },
-    ], columns),
+    text: renderSections(names.inText(message), withNames(sections, names), columns),
     table: {
       header: ["Node", "Could_Lead", "Sentence"],
       rows: lines.map((

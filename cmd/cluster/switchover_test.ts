@@ -6,6 +6,7 @@ import {
   guideNodes,
   statusOf,
 } from "../../tests/fakes/cluster.ts";
+import { hostNames } from "../../tests/fakes/degraded.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import type { Cluster, Services } from "../ports.ts";
 import { run } from "../program.ts";
@@ -33,6 +34,8 @@ interface Place {
   readonly refusal?: string;
   /** The result of warming; without it the agents are too old to warm. */
   readonly warming?: unknown;
+  /** Whether the agents report their host names. */
+  readonly named?: boolean;
   readonly leaderless?: boolean;
   readonly targetDies?: boolean;
   /** After the request there is no leader for this time, and then the target leads. */
@@ -43,7 +46,10 @@ async function switchover(words: string, place: Place = {}) {
   const { successors = [able(first), behind], typed = null, refusal, leaderless = false } = place;
   const up = (id: string): FakeNode => ({
     kind: "up",
-    status: statusOf(id, leaderless ? { leader: "", role: "FOLLOWER" } : {}),
+    status: statusOf(id, {
+      ...leaderless && { leader: "", role: "FOLLOWER" },
+      ...place.named && { names: { cluster: "", host: hostNames[id] ?? "" } },
+    }),
     answers: {
       "raft.orderSwitchover": { date: Date.UTC(2026, 6, 31, 15, 58), order: null },
       "raft.cancelSwitchover": { cancelled: null },
@@ -111,6 +117,14 @@ Deno.test("cluster switchover promotes the best candidate, from any member", asy
   const { code, stdout, asked } = await switchover("--yes");
   assert.deepEqual([code, asked], [0, [first]]);
   assert.equal(stdout, `Switchover complete: ${first} is the primary.\n`);
+});
+
+Deno.test("cluster switchover calls the members by name, except in JSON", async () => {
+  const named = true;
+  assert.match((await switchover("--yes", { named })).stdout, /complete: db1 is the primary/);
+  assert.match((await switchover("", { named, typed: "no" })).stderr, /db3 remains the primary/);
+  assert.doesNotMatch((await switchover("--dry-run", { named })).stdout, /:8801/);
+  assert.doesNotMatch((await switchover("--yes -o json", { named })).stdout, /db\d/);
 });
 
 for (const reason of ["unfit", "unconnected", "list_outdated", "login_failed", "silent"]) {
