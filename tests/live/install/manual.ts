@@ -18,7 +18,7 @@ export function codeBlocks(page: string, heading: string, language = "sh"): read
   return blocks;
 }
 
-/** A reader of the manual, who pastes join tokens and confirms questions. */
+/** A reader of the manual, who pastes join tokens, types a password and confirms questions. */
 export class Operator {
   commands = 0;
   prompts = 0;
@@ -35,24 +35,31 @@ export class Operator {
     this.#hosts = hosts;
   }
 
-  /**
-   * Runs a section's commands. A comment names their hosts by address, or all `members` with "on each
-   * host". Other commands run on the first member.
-   */
+  /** Runs a section's commands. */
   async follow(page: string, heading: string, members: readonly DebianHost[]): Promise<void> {
-    const hostOf = (number: unknown) => this.#hosts.host(Number(number) + this.firstHost - 1);
     for (const line of codeBlocks(page, heading).join("").trim().split(/\n+/)) {
-      const [, comment = ""] = line.split(" # ");
-      const named = [...comment.matchAll(documentedAddress)].map(([, number]) => hostOf(number));
-      const unnamed = comment.includes("on each host") ? members : members.slice(0, 1);
-      const command = line.replace(documentedAddress, (_, number) => hostOf(number).address)
-        .replace("--before GTID", `--before ${this.#gtid}`);
-      for (const host of named.length > 0 ? named : unnamed) await this.type(host, command.trim());
+      await this.enter(line, members);
     }
   }
 
-  /** Runs a command that must succeed. */
-  async type(host: DebianHost, command: string): Promise<void> {
+  /**
+   * Runs a command of the manual, and returns its output on the last host. A comment names its hosts
+   * by address, or all `members` with "on each host". Otherwise it runs on the first member.
+   */
+  async enter(line: string, members: readonly DebianHost[]): Promise<string> {
+    const hostOf = (number: unknown) => this.#hosts.host(Number(number) + this.firstHost - 1);
+    const [, comment = ""] = line.split(" # ");
+    const named = [...comment.matchAll(documentedAddress)].map(([, number]) => hostOf(number));
+    const unnamed = comment.includes("on each host") ? members : members.slice(0, 1);
+    const command = line.replace(documentedAddress, (_, number) => hostOf(number).address)
+      .replace(/(?<=--before |undo )GTID/, this.#gtid).trim();
+    let screen = "";
+    for (const host of named.length > 0 ? named : unnamed) screen = await this.type(host, command);
+    return screen;
+  }
+
+  /** Runs a command that must succeed, and returns what it wrote to the terminal. */
+  async type(host: DebianHost, command: string): Promise<string> {
     this.commands++;
     print(`${host.name}# ${command}`);
     const env = ["env", "--chdir=/root", "DEBIAN_FRONTEND=noninteractive", "NO_COLOR=1"];
@@ -63,13 +70,14 @@ export class Operator {
     const keyboard = terminal.stdin.getWriter();
     const signal = AbortSignal.timeout(commandMs);
     let screen = "";
+    let answeredLength = 0;
     try {
       for await (const text of terminal.stdout.pipeThrough(new TextDecoderStream(), { signal })) {
         screen += text;
-        const answer = this.#answer(host, screen);
+        const answer = this.#answer(host, screen.slice(answeredLength));
         if (answer === undefined) continue;
         this.prompts++;
-        screen += "\n";
+        answeredLength = screen.length;
         await keyboard.write(new TextEncoder().encode(`${answer}\n`));
       }
       assert.equal((await terminal.status).code, 0);
@@ -83,10 +91,12 @@ export class Operator {
     for (const [, address = "", token = ""] of screen.matchAll(/([\d.]+):\d+ +(xenon-join-\S+)/g)) {
       this.#tokens.set(address, token);
     }
+    return screen;
   }
 
   #answer(host: DebianHost, screen: string): string | undefined {
     if (screen.endsWith("Join token: ")) return this.#tokens.get(host.address) ?? "";
+    if (/password: $/i.test(screen)) return "of-the-application";
     return /\(yes\/no\).*$/.test(screen) ? "yes" : undefined;
   }
 }
