@@ -75,7 +75,7 @@ export function describeChanges({ name, changedShare }: Base): string {
 /** The part of the decision that needs only the catalog. */
 function chooseBase(catalog: Catalog, backup: NewBackup): Backup | FullReason {
   const base = newestFull(catalog, backup.history);
-  if (base === undefined) return `history ${backup.history} has no full backup`;
+  if (base === undefined) return "there is no earlier one to compare with";
   const { name, source, serverUuid, takenAt } = base;
   if (isUnreadable(catalog, base)) return damaged(base);
   const orphan = catalog.backups.find((other) =>

@@ -104,7 +104,7 @@ test("only the changed blocks are stored, and the manual's script restores them"
 test(
   "each reason for a full backup is stated, and the next one is differential",
   async (scene, first) => {
-    assert.equal(first.fullReason, "history 1 has no full backup");
+    assert.equal(first.fullReason, "there is no earlier one to compare with");
     const repository = await scene.open();
     const origin = { source: "a", serverUuid: "" };
     const failedDrill = () => ({
