@@ -2908,6 +2908,8 @@ var overviewSchema = v9.object({
     /** It remains only as a monthly backup, without the binary logs after it. */
     monthly: v9.optional(v9.boolean()),
     source: v9.string(),
+    /** It was stored while differential backups were on, and so can be a base. */
+    hasBlockHashes: v9.optional(v9.boolean()),
     /** The member that ran the job. */
     takenBy: v9.optional(v9.string()),
     bytes: v9.number(),

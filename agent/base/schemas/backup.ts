@@ -36,6 +36,8 @@ export const overviewSchema = v.object({
     /** It remains only as a monthly backup, without the binary logs after it. */
     monthly: v.optional(v.boolean()),
     source: v.string(),
+    /** It was stored while differential backups were on, and so can be a base. */
+    hasBlockHashes: v.optional(v.boolean()),
     /** The member that ran the job. */
     takenBy: v.optional(v.string()),
     bytes: v.number(),

@@ -8,7 +8,6 @@ import {
   hasTrustedDonor,
 } from "../../../backup/physical/donor.ts";
 import { backupName, timeOfName } from "../../../backup/local/directory.ts";
-import { formats } from "../../../backup/repository/records.ts";
 import { seriesOf } from "../../../backup/restore/ranges.ts";
 import { serialQueue } from "../../../lib/serial_queue.ts";
 import { messageOf } from "../../../lib/text.ts";
@@ -244,9 +243,8 @@ export class BackupScheduler {
    * Two servers have few equal pages, so a copy of another member needs a full backup.
    */
   #sameMembers(members: readonly DonorCandidate[], overview: Overview) {
-    if ((overview.format ?? formats.first) < formats.differential) return null;
     const last = ownBackups(overview).findLast(({ base }) => base === undefined);
-    if (last?.takenBy === undefined) return null;
+    if (!last?.hasBlockHashes || last.takenBy === undefined) return null;
     const { source: donor, takenBy: node } = last;
     if ((this.#failures.get("backup")?.count ?? 0) >= sameMemberTries) return null;
     const healthy = members.filter((member) =>

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import type { DonorCandidate } from "../../../backup/physical/donor.ts";
 import type { JobSummary } from "../../base/schemas/jobs.ts";
 import { timeOfName } from "../../../backup/local/directory.ts";
-import { formats } from "../../../backup/repository/records.ts";
 import { BackupScheduler, type SchedulerOptions } from "./scheduler.ts";
 import type { Overview } from "../../base/schemas/backup.ts";
 
@@ -15,7 +14,7 @@ class Cluster {
   origin: { source: string; takenBy?: string } = { source: "b" };
   /** Of the last job. */
   donor: string | undefined;
-  format: number = formats.differential;
+  hasBlockHashes = true;
   gap = "";
   drills = "";
   lastDrill: Overview["lastDrill"] = null;
@@ -54,12 +53,12 @@ class Cluster {
     const backup = { history: 1, ...this.origin, bytes: 1, storedBytes: 1, damaged: false };
     return {
       id: "id",
-      format: this.format,
       history: { number: 1, reason: "first", createdAt: 0 },
       backups: this.names.map((name) => ({
         ...backup,
         name,
         serverVersion: this.backupVersion,
+        hasBlockHashes: this.hasBlockHashes,
         takenAt: timeOfName(name),
       })),
       gap: this.gap,
@@ -261,7 +260,7 @@ Deno.test("the members of the base are used only while they are healthy replicas
 
 Deno.test("without differential backups, each retry uses the next replica", async () => {
   const cluster = new Cluster();
-  cluster.format = formats.merging;
+  cluster.hasBlockHashes = false;
   cluster.origin = { source: "c", takenBy: "c" };
   for (const expected of ["b", "c"]) {
     await cluster.pass(60);

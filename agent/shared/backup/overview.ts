@@ -51,6 +51,7 @@ function summaryOf(catalog: Catalog, backup: Backup): Overview["backups"][number
     ...base !== undefined && { base, baseDamaged: isDamaged(baseOf(catalog, backup)) },
     ...fullReason !== undefined && { fullReason },
     ...monthly && { monthly },
+    ...storedBytes > backup.dataBytes && { hasBlockHashes: true },
     source,
     ...takenBy !== undefined && { takenBy },
     bytes,
