@@ -1,4 +1,5 @@
 /** What the benchmarks share for timing writes and printing results. */
+import { writeAllSync } from "../lib/files.ts";
 import { checkoutCommit } from "../tests/lab/checkout.ts";
 import { type Ledger, median } from "../lab/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
@@ -45,5 +46,5 @@ export function table(
 
 export function print(line: string): void {
   const bytes = new TextEncoder().encode(`${line}\n`);
-  for (let done = 0; done < bytes.length;) done += Deno.stdout.writeSync(bytes.subarray(done));
+  writeAllSync(Deno.stdout, bytes);
 }

@@ -120,3 +120,8 @@ async function writeSynced(path: string, bytes: Uint8Array, { mode, owner }: Ato
   if (mode !== undefined) await Deno.chmod(path, mode);
   await file.sync();
 }
+
+/** A file or pipe may take fewer bytes than it is offered. */
+export function writeAllSync(output: Pick<Deno.FsFile, "writeSync">, bytes: Uint8Array): void {
+  for (let done = 0; done < bytes.length;) done += output.writeSync(bytes.subarray(done));
+}

@@ -9,6 +9,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { writeAllSync } from "../lib/files.ts";
 import { allPorts, portsVariable } from "../lab/sandbox.ts";
 import { messageOf } from "../lib/text.ts";
 import { thorough } from "./live/support/thorough.ts";
@@ -192,8 +193,7 @@ function secondsSince(startedAt: number): number {
   return Math.round((performance.now() - startedAt) / 1000);
 }
 
-/** A pipe may take fewer bytes than offered. */
 function print(line: string): void {
   const bytes = new TextEncoder().encode(`${line}\n`);
-  for (let done = 0; done < bytes.length;) done += Deno.stdout.writeSync(bytes.subarray(done));
+  writeAllSync(Deno.stdout, bytes);
 }

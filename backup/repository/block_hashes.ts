@@ -5,6 +5,7 @@
  */
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
+import { writeAllSync } from "../../lib/files.ts";
 import { ByteReader } from "./byte_reader.ts";
 import type { Chunks } from "./streams.ts";
 import { type FileObserver, type TarFile, TarReader } from "./tar_reader.ts";
@@ -82,7 +83,7 @@ export async function* recordingHashes(archive: Chunks, path: string): Chunks {
       offset += span.content.length;
     }
     const bytes = Uint8Array.fromHex(hex);
-    for (let done = 0; done < bytes.length;) done += output.writeSync(bytes.subarray(done));
+    writeAllSync(output, bytes);
     yield chunk;
   }
 }

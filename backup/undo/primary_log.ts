@@ -1,4 +1,5 @@
 /** Downloads transactions from the binary log of the primary, for what the archive lacks. */
+import { writeAllSync } from "../../lib/files.ts";
 import { dumpRequest, prepareDump } from "../../mysql/binary_log/commit_identity.ts";
 import {
   dataViewOf,
@@ -14,7 +15,7 @@ import { openLogFile } from "../../mysql/binary_log/files.ts";
 import { GtidCollector, gtidOf, holds, type LogFile } from "../../mysql/binary_log/log_file.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { count, type GtidSet, subtract } from "../../mysql/gtid.ts";
-import { checkSpaceForCopy, createPrivateFile, writeAll } from "./work_files.ts";
+import { checkSpaceForCopy, createPrivateFile } from "./work_files.ts";
 
 export interface LogRequest {
   readonly directory: string;
@@ -99,9 +100,9 @@ export class LogDownload {
   }
 
   #write(event: Uint8Array): void {
-    if (this.#gtidEvent !== null) writeAll(this.#file!, this.#gtidEvent);
+    if (this.#gtidEvent !== null) writeAllSync(this.#file!, this.#gtidEvent);
     this.#gtidEvent = null;
-    writeAll(this.#file!, event);
+    writeAllSync(this.#file!, event);
     this.#writtenBytes += event.length;
     if (this.#writtenBytes - this.#checkedBytes < spaceCheckBytes) return;
     this.#checkedBytes = this.#writtenBytes;
@@ -114,8 +115,8 @@ export class LogDownload {
     this.#file?.close();
     this.#file = file;
     this.#paths.push(path);
-    writeAll(file, magic);
-    writeAll(file, format);
+    writeAllSync(file, magic);
+    writeAllSync(file, format);
   }
 
   #startTransaction(event: Uint8Array): void {

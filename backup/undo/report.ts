@@ -1,5 +1,6 @@
 /** The counts of an undo, and the row values for its samples and its file of conflicts. */
 import { Buffer } from "node:buffer";
+import { writeAllSync } from "../../lib/files.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
 import { type ChangeKind, changesOf, kindOf } from "./changes.ts";
@@ -9,7 +10,6 @@ import { hasNumber, numberColumn, rowWithKey, same } from "./sql.ts";
 import type { StagedTable } from "./staging.ts";
 import { type ConflictReason, isConflict } from "./states.ts";
 import type { Column } from "./tables.ts";
-import { writeAll } from "./work_files.ts";
 
 export interface TableCounts extends TableName, Readonly<Record<ChangeKind, number>> {
   /** The rows that can be restored, and have not been yet. */
@@ -129,7 +129,7 @@ export async function writeConflicts({ tables, states, decoder }: Plan, file: De
   const write = (text: string) => {
     buffered += text;
     if (buffered.length < partBytes) return;
-    writeAll(file, Buffer.from(buffered));
+    writeAllSync(file, Buffer.from(buffered));
     buffered = "";
   };
   for (const table of tables) {
@@ -149,7 +149,7 @@ export async function writeConflicts({ tables, states, decoder }: Plan, file: De
       }
     }
   }
-  writeAll(file, Buffer.from(buffered));
+  writeAllSync(file, Buffer.from(buffered));
   await file.sync();
 }
 

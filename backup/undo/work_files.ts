@@ -52,7 +52,3 @@ export function checkNewFile(path: string): void {
   createPrivateFile(path).close();
   Deno.removeSync(path);
 }
-
-export function writeAll(file: Deno.FsFile, bytes: Uint8Array): void {
-  for (let done = 0; done < bytes.length;) done += file.writeSync(bytes.subarray(done));
-}

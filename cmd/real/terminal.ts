@@ -1,4 +1,5 @@
 /** Terminal output: outcomes, streaming with a progress line, and full-screen pages. */
+import { writeAllSync } from "../../lib/files.ts";
 import { pause } from "../../lib/real_clock.ts";
 import type { Outcome } from "../exit.ts";
 import { escapeControls, escapeOutput } from "../output/escape.ts";
@@ -21,7 +22,7 @@ export function print(outcome: Pick<Outcome, "stdout" | "stderr">): void {
 export function writeOut(text: string, stream: typeof Deno.stdout = Deno.stdout): boolean {
   const bytes = new TextEncoder().encode(text);
   try {
-    for (let done = 0; done < bytes.length;) done += stream.writeSync(bytes.subarray(done));
+    writeAllSync(stream, bytes);
     return true;
   } catch (error) {
     if (!(error instanceof Deno.errors.BrokenPipe)) throw error;

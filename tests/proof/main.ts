@@ -10,6 +10,7 @@
  * long measurement can be split up. `--mixed` adds 1 MB rows and long transactions.
  */
 import { parseArgs } from "node:util";
+import { writeAllSync } from "../../lib/files.ts";
 import { timingNamed } from "../../lab/node_config.ts";
 import { checkoutCommit, findMysqld } from "../lab/checkout.ts";
 import { whyNoHosts } from "../live/support/hosts.ts";
@@ -163,5 +164,5 @@ function describe(outcome: Outcome): readonly string[] {
 
 function print(line: string): void {
   const bytes = new TextEncoder().encode(`${line}\n`);
-  for (let done = 0; done < bytes.length;) done += Deno.stdout.writeSync(bytes.subarray(done));
+  writeAllSync(Deno.stdout, bytes);
 }

@@ -5,6 +5,7 @@
 import { setPriority } from "node:os";
 import { createInterface } from "node:readline";
 import process from "node:process";
+import { writeAllSync } from "../../../lib/files.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { endOf } from "../../../lib/real_clock.ts";
@@ -67,7 +68,7 @@ function lowerPriority(nice: number): void {
 function send(reply: WorkerReply): void {
   const line = new TextEncoder().encode(`${JSON.stringify(reply)}\n`);
   try {
-    for (let done = 0; done < line.length;) done += Deno.stdout.writeSync(line.subarray(done));
+    writeAllSync(Deno.stdout, line);
   } catch {
     // The agent has exited.
   }
