@@ -180,7 +180,29 @@ tests:
               summary: "The primary of orders changed repeatedly in 30 minutes"
               description: "See the cause of each change: xenon history"
 
-  - name: switchovers do not count as flapping
+  - name: switchovers because of a fault count together with failovers
+    interval: 1m
+    input_series:
+      - series: 'xenon_leadership_changes_total{cluster="orders", instance="a:8801", cause="handed_over"}'
+        values: "0 0 1 2+0x20"
+      - series: 'xenon_automatic_switchovers_total{cluster="orders", instance="a:8801"}'
+        values: "0 0 1 2+0x20"
+      - series: 'xenon_leadership_changes_total{cluster="orders", instance="a:8801", cause="silence"}'
+        values: "0 0 0 0 0 1+0x20"
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: XenonFlapping
+      - eval_time: 12m
+        alertname: XenonFlapping
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              cluster: orders
+            exp_annotations:
+              summary: "The primary of orders changed repeatedly in 30 minutes"
+              description: "See the cause of each change: xenon history"
+
+  - name: planned switchovers do not count as flapping
     interval: 1m
     input_series:
       - series: 'xenon_leadership_changes_total{cluster="orders", instance="a:8801", cause="handed_over"}'

@@ -74,7 +74,11 @@ groups:
           description: "Check the replication lag: xenon cluster status"
 
       - alert: XenonFlapping
-        expr: max by (cluster) (sum without (cause) (increase(xenon_leadership_changes_total{cause!="handed_over"}[30m]))) > 2.5
+        expr: >-
+          max by (cluster) (sum without (cause) (
+            increase(xenon_leadership_changes_total{cause!="handed_over"}[30m])
+            or increase(xenon_automatic_switchovers_total[30m])
+          )) > 2.5
         labels:
           severity: warning
         annotations:

@@ -34,6 +34,7 @@ const causeWaitMs = 60_000;
  */
 export class ChangeCounts {
   readonly #counts = new Map<string, number>(usualCauses.map((cause) => [cause, 0]));
+  #automaticSwitchovers = 0;
   #cluster: string | null = null;
   #countedTerm = 0;
   /** The next change to count, and since when it has been known. */
@@ -47,22 +48,30 @@ export class ChangeCounts {
       this.#next = null;
       return;
     }
-    for (const { term, before, cause: { name } } of changes.toReversed()) {
+    for (const { term, before, cause: { name, automatic } } of changes.toReversed()) {
       if (term <= this.#countedTerm) continue;
       if (this.#next?.term !== term) this.#next = { term, since: at };
       const hasRecord = !campaignCauses.includes(name as CampaignCause);
       if (!hasRecord && at - this.#next.since < causeWaitMs) return;
       this.#countedTerm = term;
       if (before !== null) this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
+      if (automatic) this.#automaticSwitchovers++;
     }
   }
 
-  get metric(): Metric {
-    return counter(
-      "xenon_leadership_changes_total",
-      "Leadership changes by cause, counted within a minute.",
-      [...this.#counts].map(([cause, value]) => ({ value, labels: { cause } })),
-    );
+  get metrics(): readonly Metric[] {
+    return [
+      counter(
+        "xenon_leadership_changes_total",
+        "Leadership changes by cause, counted within a minute.",
+        [...this.#counts].map(([cause, value]) => ({ value, labels: { cause } })),
+      ),
+      counter(
+        "xenon_automatic_switchovers_total",
+        "Switchovers that an agent started because of a fault.",
+        this.#automaticSwitchovers,
+      ),
+    ];
   }
 }
 

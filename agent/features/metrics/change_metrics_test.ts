@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Change } from "../../shared/cluster/changes.ts";
+import { type Change, describeCause } from "../../shared/cluster/changes.ts";
 import { ChangeCounts, lastChangeMetrics } from "./change_metrics.ts";
 import { expose } from "../../transport/http/exposition.ts";
 
@@ -22,7 +22,7 @@ function change(term: number, cause: string, more: Partial<Change> = {}): Change
 
 /** The nonzero counts. */
 function counted(counts: ChangeCounts): Readonly<Record<string, number>> {
-  const { samples } = counts.metric;
+  const samples = counts.metrics[0]?.samples ?? [];
   return Object.fromEntries(
     samples.filter(({ value }) => value > 0).map(({ labels, value }) => [labels?.cause, value]),
   );
@@ -56,6 +56,32 @@ Deno.test("the terms of a different cluster are counted separately", () => {
   counts.observe("d", [change(2, "silence")], 1_000);
   counts.observe("d", [change(3, "handed_over"), change(2, "silence")], 2_000);
   assert.deepEqual(counted(counts), { handed_over: 1 });
+});
+
+Deno.test("switchovers because of a fault are also counted apart from planned ones", () => {
+  const requests = [null, "leave", "disable", "virtual_address", "binlog_missing"];
+  const changes = requests.map((pendingRequest, index) => {
+    const cause = describeCause({
+      kind: "lost",
+      revision: 1,
+      cluster: "c",
+      term: index + 1,
+      node: "a:1",
+      at: "2026-07-31T15:58:00.000Z",
+      reasons: [{ name: "handed_over", node: "b:1" }],
+      message: "",
+      opened: true,
+      downtimeMs: 200,
+      givenUp: "",
+      pendingRequest,
+    });
+    return change(index + 2, cause.name, { cause });
+  });
+  const counts = new ChangeCounts();
+  counts.observe("c", [], 0);
+  counts.observe("c", changes.toReversed(), 1_000);
+  assert.deepEqual(counted(counts), { handed_over: 5 });
+  assert.match(expose(counts.metrics), /^xenon_automatic_switchovers_total 2$/m);
 });
 
 Deno.test("the last change reports the duration of each step", () => {

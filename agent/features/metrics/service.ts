@@ -42,7 +42,7 @@ export function openMetrics(
         ...nodeMetrics({ status, state: node.state, open: node.isWritable() }),
         addressMetric(vip),
         certificateMetric(certificates?.known ?? []),
-        counts.metric,
+        ...counts.metrics,
         ...lastChangeMetrics(changes),
         history.disturbanceLengths.metric,
         ...jobMetrics(jobs.list({ dryRuns: false })),

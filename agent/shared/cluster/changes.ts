@@ -37,6 +37,8 @@ export interface Cause {
   readonly name: string;
   readonly message: string;
   readonly reasons: readonly Link[];
+  /** Set for a switchover that an agent started because of a fault. */
+  readonly automatic?: true;
 }
 
 export interface ChangeDowntime {
@@ -54,6 +56,19 @@ const looksIdle = new Set<unknown>([
   "replicas_unconnected",
   "virtual_ip_unreachable",
 ]);
+
+/** By `Lost.pendingRequest`, the switchovers that follow from an operator's command. */
+const plannedSwitchovers: Readonly<Record<string, string>> = {
+  leave: "its agent was stopping",
+  disable: "it was being disabled",
+};
+
+/** The same for those that an agent starts by itself. */
+const automaticSwitchovers: Readonly<Record<string, string>> = {
+  binlog_missing: "its binary log was deleted",
+  virtual_address: "clients could not reach it at the virtual IP",
+  load_balancer_missing: "a load balancer did not check it",
+};
 
 const forcedCause: Cause = {
   name: "forced_failover",
@@ -158,9 +173,11 @@ function reconstructed(won: readonly Won[], lost: readonly Lost[]): readonly Cha
 
 /** The cause according to the previous leader's own record. */
 export function describeCause(lost: Lost): Cause {
-  const { reasons, node, message } = lost;
+  const { reasons, node, pendingRequest } = lost;
   const name = reasons[0]?.name ?? "unknown";
-  return { name, message: commonCause(lost) ?? `${node}: ${message}`, reasons };
+  const message = commonCause(lost) ?? `${node}: ${lost.message}`;
+  const automatic = name === "handed_over" && (pendingRequest ?? "") in automaticSwitchovers;
+  return { name, message, reasons, ...automatic && { automatic } };
 }
 
 /** Rewords common reasons around the node's name. Null for the others. */
@@ -180,14 +197,8 @@ function commonCause({ node, reasons: [reason], pendingRequest }: Lost): string 
     case "quorum_silent":
       return `${node} lost contact with the majority`;
     case "handed_over": {
-      const asked = {
-        leave: " because its agent was stopping",
-        disable: " because it was being disabled",
-        binlog_missing: " because its binary log was deleted",
-        virtual_address: " because clients could not reach it at the virtual IP",
-        load_balancer_missing: " because a load balancer did not check it",
-      };
-      const suffix = asked[pendingRequest as keyof typeof asked] ?? "";
+      const why = { ...plannedSwitchovers, ...automaticSwitchovers }[pendingRequest ?? ""];
+      const suffix = why === undefined ? "" : ` because ${why}`;
       return `${node} switched over to ${reason.node}${suffix}`;
     }
     default:
