@@ -4,8 +4,10 @@ import { encodeSubmitParams, type JobPage, type JobSummary } from "../agent/base
 import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
 import { askJobs, callError, jobsAdvice } from "../agent/procedures/calls.ts";
 import { formatSeconds } from "../agent/shared/cluster/changes.ts";
+import type { MemberNames } from "../lib/member_names.ts";
 import { type CommandLine, integerBetween, withOutput } from "./arguments.ts";
 import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
+import { readMemberNames } from "./calls/host_names.ts";
 import { callLocal } from "./calls/request.ts";
 import { startWhenFree } from "./calls/start_job.ts";
 import { command, group } from "./command.ts";
@@ -125,6 +127,7 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
   const { context, deadlineMs = queryDeadlineMs(context), quiet = false, omitted = [] } = following;
   const { env, services } = context;
   using screen = await services.openScreen();
+  const names = await readMemberNames(cluster);
   let { number } = following;
   let from = 0;
   let lastResponseAt = env.now();
@@ -137,10 +140,10 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
         screen.line(`(${page.from - from} earlier lines are no longer available)`);
       }
       for (const line of quiet ? [] : linesToShow(page)) {
-        if (!omitted.includes(line)) screen.line(line);
+        if (!omitted.includes(line)) screen.line(names.inText(line));
       }
       from = page.from + page.lines.length;
-      if (page.job.state !== "running") return outcomeOf(page.job);
+      if (page.job.state !== "running") return outcomeOf(page.job, names);
       if (!quiet) screen.progress(progressLine(page.job));
     } else if (env.now() - lastResponseAt > unreachableMsMax) {
       const reason = `no response for ${unreachableMsMax / 1_000} s`;
@@ -175,10 +178,11 @@ async function readPage(
   return "failed" in answer ? null : answer.ok;
 }
 
-function outcomeOf(job: JobSummary): Outcome {
+function outcomeOf(job: JobSummary, names: MemberNames): Outcome {
   if (job.state === "done") return success("");
   const how = job.state === "canceled" ? "was canceled" : "failed";
-  return failure(exitCodes.failed, `Job ${job.number} (${job.kind}) ${how}: ${job.message}`);
+  const reason = names.inText(job.message);
+  return failure(exitCodes.failed, `Job ${job.number} (${job.kind}) ${how}: ${reason}`);
 }
 
 function detachedFrom(number: number | null): Outcome {

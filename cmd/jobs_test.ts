@@ -33,6 +33,7 @@ function agentWith(lines: readonly string[], end: Partial<JobSummary>) {
   const cluster: Cluster = {
     local: "a:1",
     call: (_endpoint, question): Promise<CallResult> => {
+      if (question.method === "node.status") return Promise.resolve(errorResult("refused", "No"));
       asked.push(question);
       if (question.method === "jobs.submit") {
         return Promise.resolve({ ok: { number: 7 } });
@@ -77,6 +78,7 @@ function busyAgent(kind: string, { polls = 3, refusals = 1, job = running } = {}
   return {
     local: "a:1",
     call(_endpoint, { method }) {
+      if (method === "node.status") return Promise.resolve(errorResult("refused", "No"));
       if (method === "jobs.list") {
         const state = polls-- > 0 ? "running" : "done";
         return Promise.resolve({ ok: { jobs: [encodeKeys({ ...job, kind, state })] } });

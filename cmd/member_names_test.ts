@@ -1,12 +1,15 @@
 /** The commands call each member by one name, and keep addresses in commands and in JSON. */
 import assert from "node:assert/strict";
+import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
 import { gatherCluster } from "../agent/shared/cluster/gather.ts";
 import { memberNamesOf } from "../agent/shared/cluster/names.ts";
-import { createFakeCluster, type FakeNode, guideNodes } from "../tests/fakes/cluster.ts";
+import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../tests/fakes/cluster.ts";
 import { contextOf, runLine } from "../tests/fakes/commands.ts";
 import { degradedClusters, hostNames } from "../tests/fakes/degraded.ts";
+import { createFakeScreen } from "../tests/fakes/screen.ts";
 import { checkCluster } from "./doctor/cluster.ts";
 import { shownFindings } from "./doctor/show.ts";
+import { followJob } from "./jobs.ts";
 import { TopView } from "./top.ts";
 
 type Nodes = Readonly<Record<string, FakeNode>>;
@@ -32,6 +35,8 @@ for (const [title, nodes] of Object.entries(degradedClusters)) {
     for (const line of ["status", "why", "why db1", "why db2", "history"]) {
       assertNamed(await printed(line, nodes));
     }
+    const belowTable = (await printed("cluster status -o table", nodes)).split(/^\+.*\n/m).at(-1);
+    assertNamed(belowTable?.replace(/^db\d \(\S+\):/gm, "") ?? "");
     const cluster = createFakeCluster(nodes);
     const { result: gathered } = await cluster.finish(gatherCluster(cluster, 1_500));
     assertNamed(new TopView().page(gathered, { last: null, date: new Date(0), columns: 80 }));
@@ -56,4 +61,26 @@ Deno.test("the names come from this host's files if no agent responds", async ()
   const nodes = Object.fromEntries(guideNodes.map((id) => [id, { kind: "hanging" } as const]));
   assertNamed(await printed("why", nodes));
   assert.match(await printed("why db2", nodes), /^db2 is unreachable/);
+});
+
+Deno.test("a job's lines and its error have the names, and its advice the address", async () => {
+  const [db1 = "", db2 = ""] = guideNodes;
+  const message = `Cannot copy ${db2}: repeat xenon mysql rebuildme --from ${db1}`;
+  const times = { startedAt: "2026-07-31 15:58:00", endedAt: "2026-07-31 15:59:00" };
+  const job = { number: 7, kind: "rebuild", state: "failed", step: "", word: "NONE", ...times };
+  const page = {
+    job: encodeKeys({ ...job, message, progress: null }),
+    from: 0,
+    lines: [`Donor: ${db2} (healthy replica)`, message],
+  };
+  const status = statusOf(db1, { names: { cluster: "", host: "db1", members: hostNames } });
+  const cluster = createFakeCluster({
+    [db1]: { kind: "up", status, answers: { "jobs.read": page } },
+  });
+  const screen = createFakeScreen();
+  const base = contextOf(cluster);
+  const services = { ...base.services, openScreen: () => Promise.resolve(screen) };
+  const { stderr } = await followJob(cluster, { number: 7, context: { ...base, services } });
+  assert.deepEqual(screen.shown, ["Donor: db2 (healthy replica)"]);
+  assert.ok(stderr.endsWith(`Cannot copy db2: repeat xenon mysql rebuildme --from ${db1}\n`));
 });

@@ -5,6 +5,7 @@ import { createCluster } from "../../agent/shared/cluster/agents.ts";
 import { withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../../agent/procedures/gather.ts";
+import { readMemberNames } from "../calls/host_names.ts";
 import { startWhenFree } from "../calls/start_job.ts";
 import { command, group } from "../command.ts";
 import type { Outcome } from "../exit.ts";
@@ -109,6 +110,7 @@ async function startJob(context: CommandContext, params: StartParams): Promise<O
     nodes: async () => (await gather(cluster, readDeadlineMs(context))).view.members,
   };
   const { node, job } = await startWhenFree(cluster, call, blockers, context);
-  context.env.report(`Started job ${job} on ${node}`);
+  const names = await readMemberNames(cluster);
+  context.env.report(`Started job ${job} on ${names.of(node)}`);
   return await followJob(createCluster(cluster, node), { number: job, context });
 }

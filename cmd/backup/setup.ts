@@ -9,7 +9,9 @@ import { markerKey } from "../../backup/repository/store.ts";
 import { throughPrograms } from "../../backup/repository/streams.ts";
 import { pollUntil } from "../../lib/clock.ts";
 import { writeAtomically } from "../../lib/files.ts";
+import type { MemberNames } from "../../lib/member_names.ts";
 import { changeDeadlineMs, openLocalCluster, queryDeadlineMs, waitMs } from "../calls/connect.ts";
+import { readMemberNames } from "../calls/host_names.ts";
 import { gather } from "../../agent/procedures/gather.ts";
 import { checkConfiguration, requireAll } from "../config/configure.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
@@ -75,8 +77,9 @@ export async function setup(
     throw error;
   });
   await write();
-  env.report(`Tested and configured ${url} on ${ids.join(", ")}`);
-  return await firstBackup(context, cluster).finally(() =>
+  const names = await readMemberNames(cluster);
+  env.report(`Tested and configured ${url} on ${ids.map((id) => names.of(id)).join(", ")}`);
+  return await firstBackup(context, cluster, names).finally(() =>
     key &&
     env.report(
       `Keep a copy of ${keyPath} outside the cluster: no backup can be restored without it`,
@@ -138,11 +141,15 @@ async function requireShared(context: CommandContext, cluster: Cluster, test: Ac
 }
 
 /** The primary's agent also starts one by itself, once it has opened the repository. */
-async function firstBackup(context: CommandContext, cluster: Cluster): Promise<Outcome> {
+async function firstBackup(
+  context: CommandContext,
+  cluster: Cluster,
+  names: MemberNames,
+): Promise<Outcome> {
   const { env } = context;
   const call = { params: {}, deadlineMs: changeDeadlineMs(context) };
   const follow = ({ node, job }: { readonly node: string; readonly job: number }) => {
-    env.report(`The first backup is job ${job} on ${node}`);
+    env.report(`The first backup is job ${job} on ${names.of(node)}`);
     return followJob(createCluster(cluster, node), { number: job, context });
   };
   let reason = "the primary has not opened the repository";

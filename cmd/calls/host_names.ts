@@ -1,9 +1,11 @@
-/** Lets commands name a member by the host name that the status shows. */
+/** Lets commands accept and print the host names that the status shows. */
 import { isIpv4, isIpv6, parseEndpoint } from "../../agent/base/config/endpoint.ts";
 import { memberNamed } from "../../agent/procedures/members.ts";
-import { gatherCluster, withLocalNode } from "../../agent/shared/cluster/gather.ts";
-import type { CommandContext } from "../ports.ts";
-import { openCluster, readDeadlineMs } from "./connect.ts";
+import { askStatus, gatherCluster, withLocalNode } from "../../agent/shared/cluster/gather.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import { hostNamesIn, MemberNames } from "../../lib/member_names.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
+import { openCluster, readDeadlineMs, roundDeadlineMs } from "./connect.ts";
 
 /** Addresses need no call. The command itself reports a missing configuration or agent. */
 export async function resolveNodes(
@@ -19,4 +21,16 @@ export async function resolveNodes(
   const resolve = (node: string) =>
     memberNamed(memberNamed(node, gathered), withLocalNode(gathered));
   return [...new Set(nodes.map(resolve))];
+}
+
+/** The names that the local agent remembers. Asks no other member, so a dead one delays nothing. */
+export async function readMemberNames(cluster: Cluster): Promise<MemberNames> {
+  const local = await askStatus(cluster, cluster.local, roundDeadlineMs);
+  if ("failed" in local) return new MemberNames();
+  return new MemberNames(local.ok.members, hostNamesIn([local.ok]));
+}
+
+/** Asks every member, because a host that has just joined remembers no names yet. */
+export async function gatherMemberNames(cluster: Cluster): Promise<MemberNames> {
+  return memberNamesOf(await gatherCluster(cluster, roundDeadlineMs));
 }

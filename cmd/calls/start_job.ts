@@ -8,6 +8,7 @@ import {
 } from "../../agent/shared/cluster/routine_jobs.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
+import { readMemberNames } from "./host_names.ts";
 import { callError } from "../../agent/procedures/calls.ts";
 
 const pollMs = 1_000;
@@ -56,7 +57,8 @@ async function waitForEnd(
   { env, services }: CommandContext,
 ): Promise<void> {
   using screen = await services.openScreen();
-  const job = `job ${number} (${kind}) on ${node}`;
+  const names = await readMemberNames(cluster);
+  const job = `job ${number} (${kind}) on ${names.of(node)}`;
   env.report(`Waiting for ${job} to end; Ctrl-C cancels this command`);
   for (;;) {
     await screen.wait(pollMs);

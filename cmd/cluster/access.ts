@@ -1,5 +1,6 @@
 /** `xenon cluster read-only` and `read-write`. The procedure is in agent/shared/cluster/access.ts. */
 import { type AccessResult, setAccess } from "../../agent/shared/cluster/access.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
 import { outputOption, parseReason } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { gatherForChange } from "../../agent/procedures/gather.ts";
@@ -38,7 +39,7 @@ async function change(
   const gathered = await gatherForChange(cluster, deadlineMs);
   const value = await setAccess(cluster, gathered, { ...access, deadlineMs });
   return {
-    text: joinLines(linesOf(value)),
+    text: memberNamesOf(gathered).inText(joinLines(linesOf(value))),
     table: {
       header: ["Read_Only", "Primary", "Executed_GTID_Set"],
       rows: [[String(value.readOnly), value.primary, value.executed]],

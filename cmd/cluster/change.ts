@@ -15,6 +15,7 @@ import {
   nodesAreIdle,
   nodesVote,
 } from "../../agent/shared/cluster/conditions.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
 import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
 import {
   type CommandLine,
@@ -24,6 +25,7 @@ import {
   parseNodes,
 } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, roundDeadlineMs, waitMs } from "../calls/connect.ts";
+import { readMemberNames } from "../calls/host_names.ts";
 import { printReport } from "../calls/request.ts";
 import { command, type Declaration } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
@@ -203,14 +205,19 @@ export async function applyChange(
   const { env } = context;
   const { verb, nodes, wait, limitMs } = change;
   const request = { ...change, deadlineMs: changeDeadlineMs(context) };
-  const outcome = await whileCatchingUp(() => changeCluster(cluster, verb, request), limitMs, env);
-  if (!wait) return outcome;
-  const { failed, tookMs } = await waitUntil(cluster, {
+  const { stdout } = await whileCatchingUp(
+    () => changeCluster(cluster, verb, request),
+    limitMs,
+    env,
+  );
+  if (!wait) return success((await readMemberNames(cluster)).inText(stdout));
+  const { gathered, failed, tookMs } = await waitUntil(cluster, {
     condition: changes[verb].complete(nodes),
     wanted: `the membership change of ${nodes.join(", ")}`,
     limitMs,
     deadlineMs: roundDeadlineMs,
   }, env);
+  const outcome = success(gathered === null ? stdout : memberNamesOf(gathered).inText(stdout));
   if (failed !== null) return withFailure(outcome, failed);
   if (change.isStep) return outcome;
   return success(`${outcome.stdout}Complete after ${(tookMs / 1000).toFixed(1)} s\n`);

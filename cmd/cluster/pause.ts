@@ -7,6 +7,8 @@ import {
   type PauseResult,
   startPause,
 } from "../../agent/shared/cluster/pause.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import type { MemberNames } from "../../lib/member_names.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
 import { outputOption, parseReason, parseSpan, parseTime, withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
@@ -46,7 +48,7 @@ export const pauseCommand = command({
       date: context.env.date(),
       deadlineMs: changeDeadlineMs(context),
     };
-    return outputOf(await startPause(cluster, gathered, pause));
+    return outputOf(await startPause(cluster, gathered, pause), memberNamesOf(gathered));
   },
 });
 
@@ -59,7 +61,7 @@ export const resumeCommand = command({
     const cluster = await openCluster(context);
     const gathered = await gatherForChange(cluster, changeDeadlineMs(context));
     const options = { date: context.env.date(), deadlineMs: changeDeadlineMs(context) };
-    return outputOf(await endPause(cluster, gathered, options));
+    return outputOf(await endPause(cluster, gathered, options), memberNamesOf(gathered));
   },
 });
 
@@ -74,11 +76,11 @@ function durationUntil(until: When, now: number): number {
   );
 }
 
-function outputOf(value: PauseResult): Output {
+function outputOf(value: PauseResult, names: MemberNames): Output {
   const { message, paused, until } = value;
   const hint = paused ? ['End it with "xenon cluster resume"'] : [];
   return {
-    text: joinLines([...pauseLines(value), ...hint]),
+    text: names.inText(joinLines([...pauseLines(value), ...hint])),
     table: {
       header: ["Paused", "Until", "Sentence"],
       rows: [[String(paused), until ?? "", message]],

@@ -4,6 +4,7 @@ import { restartKinds } from "../../agent/base/schemas/restart.ts";
 import { planRestart, type RestartPlan } from "../../agent/shared/cluster/restart_plan.ts";
 import { outputOption, parseNodes } from "../arguments.ts";
 import { openCluster } from "../calls/connect.ts";
+import { readMemberNames } from "../calls/host_names.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { exitCodes } from "../exit.ts";
@@ -36,7 +37,8 @@ export const restartCommand = command({
     const cluster = await openCluster(context);
     const request = { upgrade, force, pending, skip, warm };
     const plan = await planRestart(cluster, request, { date: context.env.date() });
-    const text = describePlan(plan, upgrade);
+    const names = await readMemberNames(cluster);
+    const text = names.inText(describePlan(plan, upgrade));
     if (dryRun) return planOutput(plan, `${text}Dry run: nothing was changed.\n`, false);
     if (plan.restart.length + plan.alreadyRestarted.length === 0) {
       return planOutput(plan, text, true);

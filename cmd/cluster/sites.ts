@@ -11,6 +11,7 @@ import { whyNoPassword } from "../../mysql/accounts/replication_account.ts";
 import { sslModes, verifiesServer } from "../../mysql/client/transport.ts";
 import { type CommandLine, type OptionsOf, outputOption, parseNode } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
+import { readMemberNames } from "../calls/host_names.ts";
 import { printReport } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
@@ -60,7 +61,8 @@ export const followCommand = command({
       action: "follow the source",
       next: `on ${primary.local}, check xenon jobs`,
     });
-    if (!dryRun) context.env.report(`Job ${number} runs on ${primary.local}`);
+    const names = await readMemberNames(primary);
+    if (!dryRun) context.env.report(`Job ${number} runs on ${names.of(primary.local)}`);
     const quiet = isForPrograms(context.format);
     const outcome = await followJob(primary, { number, context, quiet });
     if (!quiet || outcome.code !== exitCodes.ok) return outcome;
@@ -179,9 +181,10 @@ export const promoteCommand = command({
       });
       return outputOf({ messages: ["If the old site returns, nothing stops its writes"] });
     }
+    const names = await readMemberNames(primary);
     if (force && !dryRun && (await context.services.openSetup()).interactive) {
       for (const line of (await promote(context, primary, { force, dryRun: true })).messages) {
-        context.env.report(line);
+        context.env.report(names.inText(line));
       }
       const next = "without --force, the promotion loses nothing";
       await requireConfirmation(context, {
@@ -191,7 +194,8 @@ export const promoteCommand = command({
       });
     }
     const { messages, last = null } = await promote(context, primary, { force, dryRun });
-    return outputOf({ primary: primary.local, dryRun, forced: force, last, messages });
+    const output = outputOf({ primary: primary.local, dryRun, forced: force, last, messages });
+    return { ...output, text: names.inText(output.text) };
   },
 });
 

@@ -10,6 +10,7 @@ import {
   withLocalNode,
 } from "../../agent/shared/cluster/gather.ts";
 import { statusWithConditions } from "../../agent/shared/cluster/member_problems.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
 import { zoneLosses } from "../../agent/shared/cluster/prediction.ts";
 import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
 import {
@@ -21,6 +22,7 @@ import {
 import { pauseOf, verdictMessage } from "../../agent/shared/cluster/verdict.ts";
 import { coldLines } from "../../agent/shared/cluster/warm.ts";
 import { verificationLines } from "../../agent/shared/verify/report.ts";
+import type { MemberNames } from "../../lib/member_names.ts";
 import {
   type CommandLine,
   jsonArgument,
@@ -167,10 +169,11 @@ function statusOutput(gathered: Gathered): Output {
   const { nodes, view: { cluster, quorum, tolerance, downtime } } = gathered;
   const pause = pauseOf(nodes);
   const zones = zoneLosses(gathered);
+  const names = memberNamesOf(gathered);
   return {
     ...tables(statusColumns, nodes),
-    above: isRestricted(gathered) ? `${verdictMessage(gathered)}\n` : "",
-    below: summary(gathered),
+    above: isRestricted(gathered) ? `${names.inText(verdictMessage(gathered))}\n` : "",
+    below: summary(gathered, names),
     brief: (columns) => statusBrief(gathered, columns),
     exact: { status: nodes.map(statusJson) },
     value: {
@@ -254,7 +257,7 @@ function isRestricted({ nodes, view }: Gathered): boolean {
 }
 
 /** The lines below the status table: quorum, failure tolerance, and each node's message. */
-function summary(gathered: Gathered): string {
+function summary(gathered: Gathered, names: MemberNames): string {
   const { nodes, view } = gathered;
   const { n, q, k } = view.quorum;
   const tolerance = view.tolerance.message === "" ? "" : `: ${oneLine(view.tolerance.message)}`;
@@ -262,7 +265,7 @@ function summary(gathered: Gathered): string {
   const attribution = view.role === "LEADER" || nodes.length === 1
     ? ""
     : ` according to ${view.id}`;
-  return joinLines([
+  const overview = [
     ...(view.role === "LEADER" || view.cluster === null || isRestricted({ nodes, view })
       ? []
       : [verdictMessage({ nodes, view })]),
@@ -273,16 +276,22 @@ function summary(gathered: Gathered): string {
       ? []
       : [`Expected write downtime if ${view.id} fails now: ${oneLine(view.downtime.message)}`]),
     ...view.cooldown ? [oneLine(view.cooldown.message)] : [],
-    ...withLocalNode(gathered).nodes.map((node) =>
-      `${node.id}: ${statusWithConditions(node, gathered)}`
-    ),
+  ];
+  // The table has only addresses, so these lines show which name belongs to each.
+  const members = withLocalNode(gathered).nodes.map((node) => {
+    const name = names.of(node.id);
+    const label = name === node.id ? name : `${name} (${node.id})`;
+    return `${label}: ${names.inText(statusWithConditions(node, gathered))}`;
+  });
+  const notes = [
     ...nodes.flatMap(readerLines),
     ...repositoryLines(view),
     ...verificationLines({ nodes, view }),
     ...coldLines({ nodes }),
     ...pendingRestartLines({ nodes, view }),
     ...mixedVersionLines(gathered),
-  ]);
+  ];
+  return names.inText(joinLines(overview)) + joinLines(members) + names.inText(joinLines(notes));
 }
 
 function withExtra(json: (node: StatusResult) => Readonly<Record<string, unknown>>) {

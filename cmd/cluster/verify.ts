@@ -25,6 +25,8 @@ import {
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import type { MemberNames } from "../../lib/member_names.ts";
 import { cancelJob, followJob, startJob } from "../jobs.ts";
 import { isForPrograms, type Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
@@ -83,10 +85,11 @@ async function verifyCluster(
   const gathered = await gather(cluster, readDeadlineMs(context));
   const { node, number } = await chooseJob(cluster, options, gathered, context);
   const agent = createCluster(cluster, node);
+  const names = memberNamesOf(gathered);
   if (options.cancel) {
     await cancelJob(agent, number, deadlineMs);
     return success(
-      `Canceling job ${number} on ${node}. To continue: xenon cluster verify --resume\n`,
+      `Canceling job ${number} on ${names.of(node)}. To continue: xenon cluster verify --resume\n`,
     );
   }
   const quiet = isForPrograms(context.format);
@@ -112,7 +115,7 @@ async function verifyCluster(
   const withObjects = finished && !options.tables && !options.last && !report.upstream;
   const compared = report.members.filter(({ selected }) => selected && withObjects);
   const objects = await verifyObjects(cluster, compared.map(({ id }) => id));
-  const { stdout } = render(withFindings(reportOutput(report, summary), objects), context);
+  const { stdout } = render(withFindings(reportOutput(report, summary, names), objects), context);
   return finished ? success(stdout, codes[summary.result]) : { ...followed, stdout };
 }
 
@@ -167,16 +170,17 @@ async function lastJob(cluster: Cluster, { nodes }: Gathered) {
   return jobs.find(({ state }) => state === "running") ?? jobs.find(({ step }) => step !== "");
 }
 
-function reportOutput(report: VerifyReport, summary: VerifySummary): Output {
+function reportOutput(report: VerifyReport, summary: VerifySummary, names: MemberNames): Output {
   const { primary, differences, members } = report;
   const source = report.upstream ? "upstream" : "primary";
   const lines = differences.flatMap(({ node, table, kind, ranges }) => [
-    `${table} on ${node}: ${differenceLabels[kind]}`,
+    `${table} on ${names.of(node)}: ${differenceLabels[kind]}`,
     ...ranges.map(({ keyRange, primaryRows, replicaRows }) =>
       `  ${keyRange} (rows: ${replicaRows} there, ${primaryRows} on the ${source})`
     ),
   ]);
-  const text = lines.length === 0 ? [] : ["", ...lines, ...advice(report, summary)];
+  const next = advice(report, summary).map((line) => names.inText(line));
+  const text = lines.length === 0 ? [] : ["", ...lines, ...next];
   const rows = differences.flatMap(({ node, table, kind, ranges }) =>
     (ranges.length > 0 ? ranges : [{ keyRange: "" }]).map((
       range,

@@ -16,8 +16,10 @@ import type {
 import type { JoinProgress } from "../../agent/procedures/join/progress.ts";
 import type { Cluster } from "../../agent/shared/cluster/agents.ts";
 import { completed, nextStepLines } from "../../backup/rebuild/closing_lines.ts";
+import { MemberNames } from "../../lib/member_names.ts";
 import { setUpAdministrator } from "../../mysql/accounts/local_setup.ts";
 import { changeDeadlineMs, waitMs, workDeadlineMs } from "../calls/connect.ts";
+import { gatherMemberNames } from "../calls/host_names.ts";
 import { applyChange, type ChangeVerb } from "../cluster/change.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { applyFixes } from "../doctor/command.ts";
@@ -68,13 +70,18 @@ export function joinPorts(
   progress: JoinProgress,
 ): Joining {
   const yes = request.yes === true;
+  let names = new MemberNames();
+  const learnNames = async (through: Cluster) => {
+    names = await gatherMemberNames(through);
+  };
   return {
     ...hostPorts(context),
+    ...joinObserver(context, () => names),
     request,
     progress,
     settings: readDetailedConfig(context.found),
     login: agentLogin(context),
-    steps: sharedSteps(context, yes),
+    steps: sharedSteps(context, yes, learnNames),
     confirm: (question) => yes ? Promise.resolve() : confirm(context, question),
   };
 }
@@ -111,11 +118,18 @@ function agentLogin({ env, services, settings, found }: HostContext): AgentLogin
   };
 }
 
-function sharedSteps(context: HostContext, yes: boolean): SharedSteps {
+function sharedSteps(
+  context: HostContext,
+  yes: boolean,
+  onMembersChanged: (through: Cluster) => Promise<void>,
+): SharedSteps {
   const { cluster, format } = context;
   return {
-    changeMembers: (local, verb, nodes) =>
-      changeAndWait(context, { ...cluster, local }, verb, nodes),
+    async changeMembers(local, verb, nodes) {
+      const through = { ...cluster, local };
+      await changeAndWait(context, through, verb, nodes);
+      await onMembersChanged(through);
+    },
     async followJob(number) {
       const deadlineMs = changeDeadlineMs(context);
       const omitted = [...nextStepLines(cluster.local), completed];

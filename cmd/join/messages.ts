@@ -5,6 +5,7 @@ import type { JoinResult } from "../../agent/procedures/join/join.ts";
 import type { Observer } from "../../agent/procedures/ports.ts";
 import { unknownToBalancers } from "../../agent/shared/checks/balancers.ts";
 import { oneLine } from "../../agent/shared/cluster/text.ts";
+import { MemberNames } from "../../lib/member_names.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";
 
@@ -44,18 +45,24 @@ function describeJoinEvent(event: JoinEvent): readonly string[] {
   }
 }
 
-export function joinObserver({ env }: CommandContext): Observer<JoinEvent> {
-  return { notify: (event) => describeJoinEvent(event).forEach((line) => env.report(line)) };
+/** `names` is called for each event, because a new host learns the names while it joins. */
+export function joinObserver(
+  { env }: CommandContext,
+  names = () => new MemberNames(),
+): Observer<JoinEvent> {
+  return {
+    notify: (event) => describeJoinEvent(event).forEach((line) => env.report(names().inText(line))),
+  };
 }
 
-export function joinOutput({ node, changed, waitingFor }: JoinResult): Output {
+export function joinOutput({ node, changed, waitingFor }: JoinResult, names: MemberNames): Output {
   const state = waitingFor.length > 0 ? "waiting" : "member";
   const text = state === "waiting"
     ? `${node} is ready. The cluster starts when xenon join has run on ${waitingFor.join(", ")}\n` +
       "To change that list, repeat xenon init --invite on the first host, and then xenon join"
     : `${node} is a member${changed ? "" : " already; nothing was changed"}`;
   return {
-    text: `${text}\n`,
+    text: `${names.inText(text)}\n`,
     table: { header: ["Node", "State", "Changed"], rows: [[node, state, String(changed)]] },
     value: { changed, node, state, waitingFor },
   };

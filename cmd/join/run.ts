@@ -7,6 +7,7 @@ import {
 } from "../../agent/procedures/join/host.ts";
 import { joinCluster } from "../../agent/procedures/join/join.ts";
 import type { Host, Joining } from "../../agent/procedures/join/ports.ts";
+import { gatherMemberNames } from "../calls/host_names.ts";
 import { warnOfObjects } from "../cluster/objects.ts";
 import { CommandError } from "../exit.ts";
 import { readRestored, restoredPath } from "../init/restored.ts";
@@ -43,7 +44,7 @@ export async function join(context: CommandContext, request: JoinRequest): Promi
   const joining = await open(context, request);
   const result = await joinCluster(joining);
   await warnOfObjects(joining.cluster, result.joined, context.env);
-  return joinOutput(result);
+  return joinOutput(result, await gatherMemberNames(joining.cluster));
 }
 
 /** Writes the configuration first if the host has none. */
