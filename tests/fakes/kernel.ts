@@ -70,7 +70,13 @@ export class FakeKernel {
     }
     if (text.includes("-D")) return await this.#probe(command, options.deadlineMs);
     if (text.includes("replace") && this.gate !== null) await this.gate;
-    for (const [part, ms] of this.slowCommands) if (text.includes(part)) await wait(this.clock, ms);
+    for (const [part, ms] of this.slowCommands) {
+      if (!text.includes(part)) continue;
+      await wait(this.clock, ms);
+      if (command[0] === "ss" && ms > options.deadlineMs) {
+        return result(command, { how: "timeout", afterMs: ms, forced: true });
+      }
+    }
     const { code, stdout, stderr } = this.#act(text);
     return result(command, { how: "exit", code }, { stdout, stderr });
   };

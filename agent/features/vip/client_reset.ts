@@ -27,6 +27,8 @@ import type { Context } from "../context.ts";
 export interface ClientResetOptions extends Pick<Context, "clock" | "log"> {
   readonly vip: VipConfig;
   readonly runCommand: typeof run;
+  /** As printed by `uname -r`. Without it, the kernel is assumed to be old. */
+  readonly kernelRelease?: string;
 }
 
 /** nft(8) normally takes a few milliseconds. */
@@ -93,10 +95,10 @@ export class ClientReset {
    * to close.
    */
   async dismiss(timeoutMs: number): Promise<void> {
-    const { clock } = this.#options;
+    const { clock, kernelRelease = "" } = this.#options;
     const endsAt = clock.now() + timeoutMs;
     await this.refuse();
-    if (await this.#listsAny(resetCommand(this.#target))) return;
+    if (await this.#listsAny(resetCommand(this.#target, kernelRelease))) return;
     while (clock.now() < endsAt && await this.#listsAny(connectedCommand(this.#target))) {
       await wait(clock, connectedEveryMs);
     }

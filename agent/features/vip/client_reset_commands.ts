@@ -85,18 +85,27 @@ table ${table} {
  * Resets and lists the existing connections; clients of a frozen server would otherwise keep
  * waiting. A kernel without CONFIG_INET_DIAG_DESTROY silently resets none.
  */
-export function resetCommand(target: AddressTarget): Command {
-  return socketsCommand(target, ["--kill"]);
+export function resetCommand(target: AddressTarget, kernelRelease: string): Command {
+  return killCommand(target, destroyableStates(kernelRelease));
+}
+
+/** Destroys the sockets of an address that has left. */
+export function clearCommand(target: AddressTarget, kernelRelease: string): Command {
+  return killCommand(target, [...destroyableStates(kernelRelease), "time-wait"]);
 }
 
 /**
- * Destroys the sockets of an address that has left. Linux before 6.11 would then keep a closed socket
- * with an unacknowledged FIN forever, so there such a socket is left to expire.
+ * If a closed socket with an unacknowledged FIN is destroyed, Linux before 6.11 sends no reset and
+ * keeps the socket forever. There, such a socket is left to expire.
  */
-export function clearCommand(target: AddressTarget, kernelRelease: string): Command {
-  const states = ["established", "close-wait", "fin-wait-2", "time-wait"];
+function destroyableStates(kernelRelease: string): readonly string[] {
+  const states = ["established", "close-wait", "fin-wait-2"];
   const [major = 0, minor = 0] = kernelRelease.split(".").map((part) => parseInt(part));
-  if (major > 6 || (major === 6 && minor >= 11)) states.push("fin-wait-1", "closing", "last-ack");
+  const freesClosedSockets = major > 6 || (major === 6 && minor >= 11);
+  return freesClosedSockets ? [...states, "fin-wait-1", "closing", "last-ack"] : states;
+}
+
+function killCommand(target: AddressTarget, states: readonly string[]): Command {
   return socketsCommand(target, ["--kill", ...states.flatMap((state) => ["state", state])]);
 }
 

@@ -70,7 +70,7 @@ Deno.test("existing connections are reset after new ones are rejected", async ()
   await moved.dismiss(0);
   const [first, second = ""] = kernel.commands;
   assert.match(first ?? "", /reject with tcp reset/);
-  assert.equal(second, "ss --no-header --numeric --tcp --kill src 192.0.2.9");
+  assert.match(second, /^ss .* --kill state established .* src 192\.0\.2\.9$/);
 });
 
 Deno.test("a removal of the reject rule that timed out is repeated with the next renewal", async () => {

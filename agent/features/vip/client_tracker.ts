@@ -7,7 +7,7 @@
  */
 import { atMost, wait, waitUnless } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/text.ts";
-import { type run, succeeded } from "../../../lib/process.ts";
+import { type run, type RunOptions, succeeded } from "../../../lib/process.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import { clearCommand, unclosedCommand } from "./client_reset_commands.ts";
 import { type ClientConnection, connectionsMax } from "../../base/schemas/node.ts";
@@ -42,7 +42,7 @@ const withHolderMs = 5_000;
 const withoutHolderMs = 300_000;
 /** A batch fits into a socket's send buffer, and is too short to delay a heartbeat. */
 const batchSize = 100;
-const listMs = 1_000;
+const listLimits: RunOptions = { deadlineMs: 1_000, termMs: 0 };
 const clearMs = 10_000;
 /** The longest that the clients may delay the exit of the agent. */
 const finishMs = 3_000;
@@ -142,16 +142,16 @@ export class ClientTracker implements Disposable {
     // A long list may be seconds old.
     if (this.hasLongList && !isPostponed) void this.tickleRemaining();
     await waitUnless(signal, clock, reconnectMs);
-    // Destroying a socket now sends no packet, so its client must be listed first.
-    await this.tickleRemaining();
+    const limits = { deadlineMs: clearMs, termMs: 0, signal };
+    // Destroying a socket now sends no packet, so its client must be listed first, even on a slow host.
+    await this.tickleRemaining(limits);
     signal.throwIfAborted();
-    const command = clearCommand(vip, this.#options.kernelRelease ?? "");
-    await runCommand(command, { deadlineMs: clearMs, termMs: 0, signal });
+    await runCommand(clearCommand(vip, this.#options.kernelRelease ?? ""), limits);
   }
 
   /** Starts tickling the connections that remain on this host. Returns whether there are any. */
-  async tickleRemaining(): Promise<boolean> {
-    const connections = await this.#list() ?? [];
+  async tickleRemaining(limits = listLimits): Promise<boolean> {
+    const connections = await this.#list(limits) ?? [];
     this.#addPending(connections);
     this.#schedule(firstRoundMs);
     return connections.length > 0;
@@ -247,9 +247,9 @@ export class ClientTracker implements Disposable {
   }
 
   /** Null on failure. */
-  async #list(): Promise<ClientConnection[] | null> {
+  async #list(limits = listLimits): Promise<ClientConnection[] | null> {
     const { vip, runCommand } = this.#options;
-    const result = await runCommand(unclosedCommand(vip), { deadlineMs: listMs, termMs: 0 });
+    const result = await runCommand(unclosedCommand(vip), limits);
     return succeeded(result) ? parseConnections(result.stdoutTail) : null;
   }
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { VipTestHost } from "../../../tests/fakes/vip_host.ts";
 import type { ClientConnection } from "../../base/schemas/node.ts";
-import { clearCommand } from "./client_reset_commands.ts";
+import { clearCommand, resetCommand } from "./client_reset_commands.ts";
 import { parseConnections } from "./vip_commands.ts";
 
 /** The fake kernel's only connection. */
@@ -144,13 +144,28 @@ Deno.test("a former holder destroys its remaining sockets, unless the address re
   }
 });
 
+Deno.test("a slow host lists its newest connections before it destroys them", async () => {
+  const host = new VipTestHost();
+  Object.assign(host.kernel, { connectedUntil: Infinity, connections: 5_000 });
+  await host.taken();
+  await host.lead(1_000);
+  host.kernel.connections++;
+  host.kernel.slowCommands.set("--tcp state established", 1_500);
+  await host.address.drop({ serverDied: false, drained: true });
+  assert.equal(new Set((await ticklesWithin(host, 3_000)).map(String)).size, 5_001);
+  assert.equal(host.kernel.count("--kill"), 1);
+});
+
 Deno.test("closed sockets are destroyed only by a kernel that then frees them", () => {
   const releases = ["4.18.0-553.el8", "5.15.0", "6.8.0-45-generic", "6.11-rc7", "6.12.9", "7.0.1"];
   const target = { address: "192.0.2.9", interface: "eth0" };
-  assert.deepEqual(
-    releases.filter((release) => clearCommand(target, release).includes("fin-wait-1")),
-    ["6.11-rc7", "6.12.9", "7.0.1"],
-  );
+  for (const command of [clearCommand, resetCommand]) {
+    assert.ok(command(target, "").includes("established"), "without a filter, ss takes all states");
+    assert.deepEqual(
+      releases.filter((release) => command(target, release).includes("fin-wait-1")),
+      ["6.11-rc7", "6.12.9", "7.0.1"],
+    );
+  }
 });
 
 Deno.test("an agent that exits after a switchover first tickles and destroys a large pool", async () => {

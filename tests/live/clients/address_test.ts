@@ -199,7 +199,7 @@ for (const family of ["four", "six"] as const) {
       const waiting = await waitBehind(host, network.client, address);
       assert.ok(await lists(connectedCommand(place)));
       assert.ok(
-        await lists(resetCommand(place)),
+        await lists(resetCommand(place, Deno.osRelease())),
         "the kernel lists the connections that it resets",
       );
       assert.ok(!await lists(connectedCommand(place)), "listening sockets are not listed");
