@@ -305,6 +305,8 @@ export class MysqlDatabase implements AsyncDisposable {
 
   /** Closes the sessions that have tried to write on this read-only server, and returns them. */
   async closeRejectedWriters(): Promise<readonly Session[]> {
+    // With thousands of sessions, the query would delay START REPLICA after a switchover.
+    if (this.#maintenance.hasSessionsToClose) return [];
     const connection = await this.#sessions.get("diagnostics");
     return await closeRejectedWriters({ ...this.#drainParts(), connection, check: () => {} });
   }

@@ -14,6 +14,7 @@ import {
   closeSessions,
   closeXaSessions,
   type DrainParts,
+  findIdlePool,
   withAgentHost,
 } from "./drain.ts";
 import type { SemiSyncNames } from "../sql/dialect.ts";
@@ -32,7 +33,7 @@ import { flag, flagOf, type Row, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { messageOf } from "../../lib/text.ts";
 import { endOf, pause, TimeLeft } from "../../lib/real_clock.ts";
-import { drainSql } from "../plans/plan_drain.ts";
+import { drainSql, type IdlePool } from "../plans/plan_drain.ts";
 import { purposeUuid } from "../sql/empty_transaction.ts";
 
 /** The timeout of a request that must stay pending, because it blocks new writes meanwhile. */
@@ -66,21 +67,21 @@ export class DemoteRequest {
     if (this.#state === "completed") this.#state = "none";
   }
 
-  /** The results of `drainSql.sessionsAndXa` after a completed request that was sent with `list`. */
+  /** The results of `listSql` after a completed request that was sent with it. */
   get sessions(): readonly unknown[] | undefined {
     return this.#sessions;
   }
 
   /** Sends the request unless one is pending. Does not wait. */
-  send(connection: Connection, deadlineMs: number, list = false): void {
+  send(connection: Connection, deadlineMs: number, listSql?: string): void {
     if (this.#state === "pending") return;
     this.#state = "pending";
     this.#sessionId = connection.id;
-    const sql = fenceSql.requestSuperReadOnly + (list ? `; ${drainSql.sessionsAndXa}` : "");
+    const sql = fenceSql.requestSuperReadOnly + (listSql ? `; ${listSql}` : "");
     this.#ended = connection.query(sql, { deadlineMs }).then(
       (results) => {
         this.#state = "completed";
-        this.#sessions = list ? results.slice(1) : undefined;
+        this.#sessions = listSql ? results.slice(1) : undefined;
       },
       // The plan sees that no request is pending, and sends another.
       () => void (this.#state = "none"),
@@ -196,9 +197,12 @@ export async function demotePrimary(parts: DemoteParts): Promise<string> {
   const state = await readDemoteFacts(connection, request, deadlineMs + statementMs);
   // An interim leader was never writable, and its readers stay.
   const hasClients = !state.readOnly || parts.isPrimary;
-  if (hasClients && state.xaPending === 0) await drain(draining, parts);
+  const drains = hasClients && state.xaPending === 0;
+  // Before the drain, so that a statement that it waits for is not counted as idle time.
+  const pool = drains && parts.purpose === "switchover" ? await findIdlePool(draining) : null;
+  if (drains) await drain(draining, parts);
   try {
-    return await stopWrites(draining, parts, { state, hasClients });
+    return await stopWrites(draining, parts, { state, hasClients, pool });
   } catch (cause) {
     throwIfSuperseded(parts);
     const failure = `${cannot(parts)}: ${messageOf(cause)}`;
@@ -221,10 +225,17 @@ async function findBlocker({ sessions, statementMs }: DemoteParts): Promise<stri
 
 type DemoteState = DemoteFacts & { readonly executed: string };
 
+/** What is known before writes stop. */
+interface Preparation {
+  readonly state: DemoteState;
+  readonly hasClients: boolean;
+  readonly pool: IdlePool | null;
+}
+
 async function stopWrites(
   draining: DrainParts,
   parts: DemoteParts,
-  { state, hasClients }: { readonly state: DemoteState; readonly hasClients: boolean },
+  { state, hasClients, pool }: Preparation,
 ): Promise<string> {
   const { sessions, request, deadlineMs, statementMs } = parts;
   const closing = { ...draining, connection: await sessions.get("request") };
@@ -236,7 +247,9 @@ async function stopWrites(
     if (action.kind === "requestSuperReadOnly") {
       closing.connection = await sessions.get("request");
       throwIfSuperseded(parts);
-      request.send(closing.connection, deadlineMs + undoMs, hasClients);
+      const listsSessions = hasClients && parts.purpose === "switchover";
+      const listSql = listsSessions ? drainSql.sessionsAndXa(pool) : undefined;
+      request.send(closing.connection, deadlineMs + undoMs, listSql);
       parts.drain.onReadOnly();
     }
     // Polling while the request is pending would only delay the poll that follows it.
@@ -246,7 +259,7 @@ async function stopWrites(
     if (hasClients && request.state === "completed") {
       hasClients = false;
       if (parts.purpose === "readOnly") await closeXaSessions(closing);
-      else idle = await closeSessions(closing, request.sessions, time);
+      else idle = await closeSessions(closing, pool, request.sessions, time);
     }
     state = await readDemoteFacts(draining.connection, request, time.leftMs + statementMs);
     action = planDemote(state, time.over);

@@ -9,6 +9,7 @@ import { demotePrimary, DemoteRequest } from "./demote.ts";
 import { FrozenTime } from "../../tests/fakes/frozen_time.ts";
 
 const idle = { Id: 7, User: "app", Host: "10.0.0.9:4711", Command: "Sleep", Info: "" };
+const own = { Id: 1, User: "root", Host: "localhost", Command: "Query", Info: "" };
 const running = (Info: string) => ({ ...idle, Id: 8, Command: "Query", Info });
 
 /** Answers the statements of a demotion, and records those that change something. */
@@ -18,7 +19,7 @@ class Server {
   statementId = () => 1;
   xaStarts = "0";
   later: readonly number[] = [];
-  before = (_sql: string) => {};
+  before: (sql: string) => unknown = () => {};
   #readOnly = false;
   #sessions: readonly Row[];
 
@@ -59,7 +60,11 @@ class Server {
   #answer(sql: string): readonly Row[] {
     const busy = this.#sessions.filter(({ Command }) => Command !== "Sleep");
     this.before(sql);
-    if (sql === drainSql.xaStarts) return [{ Value: this.xaStarts }];
+    if (sql === drainSql.poolObstacles) return [{ Value: this.xaStarts }];
+    if (sql === drainSql.clock) return [{ seconds: 1_800_000_000 }];
+    if (sql.includes("UNIX_TIMESTAMP() -")) {
+      return [own, ...this.#sessions.filter(({ Time }) => Time === undefined)];
+    }
     if (/^(SET|KILL)/.test(sql)) this.changes.push(sql);
     if (sql.startsWith("SET")) this.#readOnly = sql.endsWith("ON");
     if (sql.startsWith("SHOW") || sql === drainSql.logins) return this.#sessions;
@@ -114,6 +119,15 @@ Deno.test("many idle sessions are closed after the downtime, unless XA is in use
   const withXa = Object.assign(new Server(pool), { xaStarts: "1" });
   await withXa.demote();
   assert.deepEqual([withXa.changes.length, withXa.later], [1 + pool.length, []]);
+});
+
+Deno.test("a large pool is not listed during the downtime", async () => {
+  const server = new Server([...pool, idle]);
+  const duringDowntime: string[] = [];
+  server.before = (sql) => server.changes.length > 0 && duringDowntime.push(sql);
+  await server.demote();
+  assert.ok(duringDowntime.includes(fenceSql.kill(7)));
+  assert.deepEqual(duringDowntime.filter((sql) => sql.startsWith("SHOW")), []);
 });
 
 Deno.test("a batch continues after a session that has ended", async () => {

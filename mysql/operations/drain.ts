@@ -11,11 +11,12 @@ import {
   xaPendingReason,
 } from "../plans/plan_fence.ts";
 import {
-  closedLater,
   drainSql,
+  type IdlePool,
   isApplication,
   type KeptAccounts,
   type ListedSession,
+  longIdle,
   mayBeApplication,
   mayOweReply,
   needsFullText,
@@ -40,11 +41,30 @@ const innodbPollMs = 110;
 const graceMs = 100;
 const batchMax = 100;
 const notOwner = 1095;
+
 /** Adds the agent's host to the kept accounts. Backups connect to the same address as the agent. */
 export async function withAgentHost(parts: DrainParts): Promise<DrainParts> {
   const [row = {}] = await optionalRows(parts, drainSql.login);
   const agentHost = text(row, "login", "localhost").replace(/^.*@/s, "");
   return { ...parts, kept: () => ({ ...parts.kept(), agentHost }) };
+}
+
+/** Runs while the server is writable. Null if all sessions must be closed during the downtime. */
+export async function findIdlePool(parts: DrainParts): Promise<IdlePool | null> {
+  const [clock] = await optionalRows(parts, drainSql.clock);
+  const list = await optionalRows(parts, fenceSql.sessions);
+  const idle = longIdle(applications(parts, list));
+  if (clock === undefined || idle.size === 0) return null;
+  const counters = await optionalRows(parts, drainSql.poolObstacles);
+  if (counters.length === 0 || counters.some((row) => text(row, "Value") !== "0")) return null;
+  // A session that stayed open would keep the locks of its transaction.
+  const recorded = await recordsTransactions(parts);
+  const busy = await optionalRows(parts, recorded ? drainSql.busy : drainSql.busyInInnodb);
+  const ids = idle.difference(new Set(busy.map(idOf)));
+  const otherIds = list.map(idOf).filter((id) => !ids.has(id));
+  const pool = { ids, otherIds, listedAt: integer(clock, "seconds") };
+  // The list must have at least this session, or the agent's account may not read it.
+  return (await optionalRows(parts, drainSql.activeSessions(pool))).length > 0 ? pool : null;
 }
 
 /**
@@ -53,7 +73,7 @@ export async function withAgentHost(parts: DrainParts): Promise<DrainParts> {
  * result is true if it is certain that no application is running a statement.
  */
 export async function awaitTransactions(parts: DrainParts, time: TimeLeft): Promise<boolean> {
-  const recorded = (await optionalRows(parts, drainSql.recordsTransactions)).length > 0;
+  const recorded = await recordsTransactions(parts);
   let initial: ReadonlySet<string> | undefined;
   let quiet: TimeLeft | undefined;
   while (!time.over && quiet?.over !== true) {
@@ -113,12 +133,13 @@ function stillRunning({ id, user, host }: Session): string {
  */
 export async function closeSessions(
   parts: DrainParts,
+  pool: IdlePool | null,
   results: readonly unknown[] | undefined,
   time: TimeLeft,
 ): Promise<ReadonlySet<number>> {
   const grace = new TimeLeft(graceMs);
   const read = () =>
-    parts.connection.query(drainSql.sessionsAndXa, { deadlineMs: parts.statementMs });
+    parts.connection.query(drainSql.sessionsAndXa(pool), { deadlineMs: parts.statementMs });
   let ids: ReadonlySet<number> | undefined;
   let later: ReadonlySet<number> | undefined;
   while (true) {
@@ -129,11 +150,8 @@ export async function closeSessions(
     const prepared = Math.max(rowsOf(xaBefore).length, rowsOf(xaAfter).length);
     if (prepared > 0) throw new Error(xaPendingReason(prepared));
     const listed = applications(parts, list).filter(({ id }) => ids?.has(id) ?? true);
-    later ??= await unlessXaIsUsed(parts, closedLater(listed));
-    await killTogether(
-      parts,
-      listed.filter((session) => session.command === "Sleep" && !later?.has(session.id)),
-    );
+    later ??= new Set(pool?.ids).difference(new Set(rowsOf(list).map(idOf)));
+    await killTogether(parts, listed.filter(({ command }) => command === "Sleep"));
     let left = await byLogin(parts, listed.filter(isBusy));
     if (grace.over) left = await killReads(parts, left);
     const [busy] = left;
@@ -146,16 +164,6 @@ export async function closeSessions(
   }
 }
 
-/** An idle session could still commit an open XA transaction, and not every server lists those. */
-async function unlessXaIsUsed(
-  parts: DrainParts,
-  ids: ReadonlySet<number>,
-): Promise<ReadonlySet<number>> {
-  if (ids.size === 0) return ids;
-  const [row = {}] = await optionalRows(parts, drainSql.xaStarts);
-  return text(row, "Value", "") === "0" ? ids : new Set();
-}
-
 /** Closes those of the sessions that still exist. None has written since `closeSessions`. */
 export async function closeRemaining(parts: DrainParts, ids: ReadonlySet<number>): Promise<void> {
   const listed = applications(parts, await optionalRows(parts, fenceSql.sessions));
@@ -164,7 +172,7 @@ export async function closeRemaining(parts: DrainParts, ids: ReadonlySet<number>
 
 /** An open XA transaction could still be prepared and committed under super_read_only. */
 export async function closeXaSessions(parts: DrainParts): Promise<void> {
-  const recorded = (await optionalRows(parts, drainSql.recordsTransactions)).length > 0;
+  const recorded = await recordsTransactions(parts);
   if (!recorded) await pause(innodbPollMs);
   const rows = await optionalRows(parts, recorded ? drainSql.inXa : drainSql.writingInInnodb);
   await kill(parts, rows.map(sessionOf).filter((session) => !isSystem(session)));
@@ -189,6 +197,14 @@ async function killReads(
   const owing = await owingReplies(parts, busy);
   await killTogether(parts, busy.filter(({ id }) => !owing.has(id)));
   return busy.filter(({ id }) => owing.has(id));
+}
+
+async function recordsTransactions(parts: DrainParts): Promise<boolean> {
+  return (await optionalRows(parts, drainSql.recordsTransactions)).length > 0;
+}
+
+function idOf(row: Row): number {
+  return integer(row, "Id");
 }
 
 function isBusy({ command }: Session): boolean {

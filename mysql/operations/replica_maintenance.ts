@@ -48,8 +48,15 @@ export class ReplicaMaintenance {
       .catch((error) => {
         if (abort.signal.aborted || !parts.connection.usable) return;
         parts.warn(`Cannot close the idle sessions of this former primary: ${messageOf(error)}`);
+      })
+      .finally(() => {
+        if (this.#closing?.abort === abort) this.#closing = null;
       });
     this.#closing = { abort, ended };
+  }
+
+  get hasSessionsToClose(): boolean {
+    return this.#closing !== null;
   }
 
   /**

@@ -54,7 +54,7 @@ export function mayBeApplication(session: Session, kept: KeptAccounts): boolean 
 export const quietWaitMs = 250;
 
 export interface ListedSession extends RunningSession {
-  /** How long it has been idle, or in its current statement. */
+  /** The time since its current or last statement began. */
   readonly seconds: number;
 }
 
@@ -62,10 +62,22 @@ export interface ListedSession extends RunningSession {
 const fewSessions = 100;
 
 /**
- * The idle sessions that are closed only after the downtime. A client that was just active may still
- * lack its last reply, and is likely to send the next request.
+ * The application sessions that were idle before a switchover. Those that stay idle are neither listed
+ * nor closed during the downtime.
  */
-export function closedLater(sessions: readonly ListedSession[]): ReadonlySet<number> {
+export interface IdlePool {
+  readonly ids: ReadonlySet<number>;
+  /** All other sessions that existed then. */
+  readonly otherIds: readonly number[];
+  /** The server's clock before the sessions were listed, as a Unix time in seconds. */
+  readonly listedAt: number;
+}
+
+/**
+ * Empty if there are too few to matter. A client that was just active may still lack its last reply,
+ * and is likely to send the next request.
+ */
+export function longIdle(sessions: readonly ListedSession[]): ReadonlySet<number> {
   const idle = sessions.filter(({ command, seconds }) => command === "Sleep" && seconds > 1);
   return new Set(idle.length > fewSessions ? idle.map(({ id }) => id) : []);
 }
@@ -148,16 +160,38 @@ const currentStatements = `SELECT THREAD_ID, LEFT(SQL_TEXT, ${prefixMax}) AS Inf
 const rejections = "SELECT THREAD_ID FROM performance_schema.events_statements_history " +
   "WHERE MYSQL_ERRNO = 1290 AND MESSAGE_TEXT LIKE '%read-only%'";
 
+/** The process list without the sessions of the pool that have not begun a statement since. */
+function activeSessions({ ids, otherIds, listedAt }: IdlePool): string {
+  const lastId = [...ids].reduce((one, other) => Math.max(one, other), 0);
+  const active = [
+    `t.PROCESSLIST_ID > ${lastId}`,
+    `t.PROCESSLIST_ID IN (${otherIds.join()})`,
+    "t.PROCESSLIST_COMMAND <> 'Sleep'",
+    `IFNULL(t.PROCESSLIST_TIME, 0) <= UNIX_TIMESTAMP() - ${listedAt} + 1`,
+  ];
+  return `SELECT ${sessionColumns}, t.PROCESSLIST_TIME AS Time, ` +
+    "LEFT(t.PROCESSLIST_INFO, 100) AS Info FROM performance_schema.threads t " +
+    `WHERE (${active.join(" OR ")}) AND ${isClient}`;
+}
+
 export const drainSql = {
   login: "SELECT USER() AS login",
+  clock: "SELECT UNIX_TIMESTAMP() AS seconds",
+  activeSessions,
   /** XA RECOVER runs twice, so that no XA PREPARE or XA COMMIT passes unseen beside the list. */
-  sessionsAndXa: "XA RECOVER; SHOW PROCESSLIST; XA RECOVER",
+  sessionsAndXa: (pool: IdlePool | null) =>
+    `XA RECOVER; ${pool === null ? "SHOW PROCESSLIST" : activeSessions(pool)}; XA RECOVER`,
   /** Slow, because MySQL first copies every statement. One that is cut off before its verb counts as a write. */
   texts: (ids: readonly number[]) =>
     "SELECT ID AS Id, COMMAND AS Command, " +
     `LEFT(INFO, ${2 * prefixMax + Math.floor(textsMax / ids.length)}) AS Info ` +
     `FROM information_schema.PROCESSLIST WHERE ID IN (${ids.join()})`,
-  xaStarts: "SHOW GLOBAL STATUS LIKE 'Com_xa_start'",
+  /**
+   * Both must be 0 for an `IdlePool`. An idle session could still commit an open XA transaction, which
+   * not every server lists, and `activeSessions` would miss a thread that is not instrumented.
+   */
+  poolObstacles: "SHOW GLOBAL STATUS WHERE Variable_name IN " +
+    "('Com_xa_start', 'Performance_schema_thread_instances_lost')",
   /** Returns a row if performance_schema records transactions, which 5.7 does not by default. */
   recordsTransactions: "SELECT 1 FROM performance_schema.setup_consumers c " +
     "JOIN performance_schema.setup_instruments i ON i.NAME = 'transaction' AND i.ENABLED = 'YES' " +

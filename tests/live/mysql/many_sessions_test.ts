@@ -23,17 +23,19 @@ async function testSessions(t: Deno.TestContext, mysqld?: string): Promise<void>
   const sql = (statement: string) => admin.query(statement, limit);
   await sql("SET GLOBAL read_only = OFF");
   await sql("CREATE USER app");
-  await sql("GRANT CREATE ON *.* TO app");
+  await sql("GRANT CREATE, INSERT ON *.* TO app");
+  await sql("CREATE DATABASE shop");
+  await sql("CREATE TABLE shop.items (id INT PRIMARY KEY)");
   const open = (count: number) =>
     openConnections({ ...node.address, user: "app", password: "" }, count);
   const count = async (where: string) =>
     (await sql(`SELECT 1 FROM information_schema.PROCESSLIST WHERE USER = 'app' AND ${where}`))
       .length;
   const closed = (all: readonly Connection[]) => waitFor(() => all.every(({ usable }) => !usable));
-  const idlePool = async (first = "DO 1") => {
+  const idlePool = async (...first: readonly string[]) => {
     await sql("SET GLOBAL read_only = OFF");
     const pool = await open(110);
-    await pool[0]!.query(first, limit);
+    for (const statement of first) await pool[0]!.query(statement, limit);
     await waitFor(async () => await count("TIME > 1") === pool.length);
     return pool;
   };
@@ -52,6 +54,29 @@ async function testSessions(t: Deno.TestContext, mysqld?: string): Promise<void>
     await assert.rejects(late.query("CREATE DATABASE d", limit), /read-only/);
     await waitFor(async () => (await node.database.closeRejectedWriters()).length === 1);
     await closed([late]);
+  });
+  await t.step("only sessions that stay idle outside a transaction are closed later", async () => {
+    const pool = await idlePool("BEGIN", "INSERT INTO shop.items VALUES (1)");
+    const [inTransaction, slow, usedInDrain, ...idle] = pool;
+    // MySQL counts a session's idle time from the start of its last statement.
+    const written = slow!.query("INSERT INTO shop.items VALUES (2 + SLEEP(2.5))", limit);
+    await waitFor(async () => await count("STATE = 'User sleep'") === 1);
+    const socketsCleared = Promise.withResolvers<void>();
+    await node.database.demote(deadlineMs, scope, {
+      ...drain,
+      holdConnections: async () => void await usedInDrain!.query("DO 1", limit),
+      socketsCleared: socketsCleared.promise,
+    });
+    await written;
+    try {
+      await closed([inTransaction!, slow!, usedInDrain!]);
+      assert.equal(await count("COMMAND = 'Sleep'"), idle.length);
+      await assert.rejects(idle[0]!.query("CREATE DATABASE d", limit), /read-only/);
+      assert.deepEqual(await node.database.closeRejectedWriters(), [], "the pool is not searched");
+    } finally {
+      socketsCleared.resolve();
+    }
+    await closed(idle);
   });
   await t.step("an agent that exits closes them first", async () => {
     const pool = await idlePool();
