@@ -331,6 +331,11 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
     return Deno.readTextFileSync(this.logPath);
   }
 
+  /** The agent writes its log in the background, so a line can appear after its effect. */
+  async waitForLog(pattern: RegExp): Promise<void> {
+    await waitFor(() => pattern.test(this.log()), () => `${pattern} is not in ${this.logTail()}`);
+  }
+
   /** How often the agent has sent SIGKILL to its server. */
   serverKills(): number {
     return this.log().match(/Killing the server/g)?.length ?? 0;

@@ -156,7 +156,7 @@ async function reload(test: Deno.TestContext, cluster: Cluster): Promise<void> {
       const [row] = await connection.query("SELECT @@GLOBAL.long_query_time AS t", quick);
       return Number(row?.t) === 0.25;
     }, "the follower's variable is set");
-    assert.match(leader.log(), /"level":"DEBUG"/);
+    await leader.waitForLog(/"level":"DEBUG"/);
     for (const [path, text] of files) await Deno.writeTextFile(path, text);
     leader.signalAgent("SIGHUP");
     node.signalAgent("SIGHUP");

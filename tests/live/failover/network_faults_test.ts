@@ -48,7 +48,7 @@ async function closedPort(test: Deno.TestContext, cluster: NamespaceCluster): Pr
     await primary.losePower();
     await cluster.network.heal();
     assert.equal(await cluster.waitForPrimary({ except: primary }), other);
-    assert.match(closed.log(), /fencing MySQL: too few voters can replicate/);
+    await closed.waitForLog(/fencing MySQL: too few voters can replicate/);
     await workload.waitForWrites();
     await primary.returnPower();
   });

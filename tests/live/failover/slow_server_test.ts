@@ -49,7 +49,7 @@ async function overload(cluster: Cluster): Promise<void> {
   await primary.startAgent();
   await queries;
   await Promise.all(clients.map((client) => client.close()));
-  assert.match(primary.log(), /resumed leading term/);
+  await primary.waitForLog(/resumed leading term/);
   assert.doesNotMatch(primary.log().split("resumed leading term").at(-1) ?? "", /fencing MySQL/);
 }
 
@@ -81,7 +81,7 @@ async function stopWithoutSwitchover(cluster: Cluster): Promise<void> {
   await cluster.waitApplied();
   await primary.stopAgent("SIGTERM");
   await cluster.waitForPrimary({ except: primary });
-  assert.match(primary.log(), /fencing MySQL: .*rows/);
+  await primary.waitForLog(/fencing MySQL: .*rows/);
   await primary.startAgent();
 }
 
@@ -99,7 +99,7 @@ async function slowStart(cluster: Cluster): Promise<void> {
   await replica.startAgent();
   await starting();
   await replica.xenonOk("mysql", "stop");
-  assert.match(replica.log(), /initialization; \\"xenon mysql kill\\" ends the wait/);
+  await replica.waitForLog(/initialization; \\"xenon mysql kill\\" ends the wait/);
   assert.match(Deno.readTextFileSync(replica.sandbox.server.errorLog), /Shutdown complete/);
   delayStarts(replica.sandbox, 0);
   await replica.xenonOk("mysql", "start");

@@ -88,7 +88,7 @@ export async function failedApplier(test: Deno.TestContext, cluster: Cluster): P
     // Writes return only after it has fetched and applied these 120 MB.
     assert.equal(await cluster.waitForPrimary(), b);
     await assertHas(b, expected);
-    assert.match(b.log(), new RegExp(`Fetched .* from the logs of ${c.id}`));
+    await b.waitForLog(new RegExp(`Fetched .* from the logs of ${c.id}`));
     await a.startAgent();
     await a.waitForStatus(({ mysql, unfit }) => mysql.receiverRunning && unfit === null);
     await b.sql("DELETE FROM shop.t WHERE n >= 20");
@@ -123,7 +123,7 @@ export async function failedApplier(test: Deno.TestContext, cluster: Cluster): P
     const expected = await tableChecksums(c);
     assert.match(await force(c, await advised(cluster, c, /forced_failover/)), /Given up: \w/);
     await assertHas(await cluster.waitForPrimary(), expected);
-    assert.match(c.log(), /their relay log is saved in/);
+    await c.waitForLog(/their relay log is saved in/);
   });
 }
 

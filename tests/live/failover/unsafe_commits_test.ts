@@ -82,7 +82,7 @@ const steps: Steps = {
     const next = await cluster.waitForPrimary({ except: primary });
     const rows = await next.sql("SELECT id FROM shop.t WHERE n = 7");
     assertSafe(rows.length >= acknowledged, `${rows.length} of ${acknowledged} rows are left`);
-    assert.match(primary.log(), /fencing MySQL: MySQL kept completing commits without ack/);
+    await primary.waitForLog(/fencing MySQL: MySQL kept completing commits without ack/);
     await write();
   },
 
@@ -150,7 +150,7 @@ await testWithSeries(
       return /\d{7}$/.test(String(status?.File));
     });
     await cluster.waitForPrimary({ except: primary });
-    assert.match(primary.log(), /fencing MySQL: MySQL kept completing commits without ack/);
+    await primary.waitForLog(/fencing MySQL: MySQL kept completing commits without ack/);
     await workload.waitForWrites();
     await cluster.waitHealthy();
     await cluster.assertNothingLost();

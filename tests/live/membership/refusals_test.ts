@@ -70,12 +70,10 @@ async function servers(
     assert.match(checked.stdoutTail, /no variable sync_binlogg, did you mean sync_binlog\?/);
     assert.match(checked.stdoutTail, /mysql\.slave-sysvars: this server has no variable no_such/);
     await fresh.waitForStatus((status) => status.mysql.receiverRunning === true);
-    assert.match(
-      founder.log(),
+    await founder.waitForLog(
       /"WARNING","sentence":"Cannot set sync_binlogg: .*Unknown system variable/,
     );
-    assert.match(
-      fresh.log(),
+    await fresh.waitForLog(
       /"WARNING","sentence":"Cannot set no_such_variable: .*Unknown system variable/,
     );
   });
@@ -195,7 +193,7 @@ async function wrongPassword(cluster: Cluster, founder: ClusterNode): Promise<vo
     status?.sentence ?? "",
     /Access denied for user 'root'@.*check mysql\.admin and mysql\.passwd/,
   );
-  assert.match(node.log(), /Access denied for user 'root'@/);
+  await node.waitForLog(/Access denied for user 'root'@/);
   const before = [founder.state(), node.state()];
   const result = await founder.xenon(["cluster", "add", node.id]);
   assert.deepEqual(result.ended, { how: "exit", code: 1 });

@@ -321,10 +321,8 @@ async function audit({ cluster, contract, viewer, operator }: Scene): Promise<vo
       /anonymous .* login {2}denied.*signature/,
     ]
   ) assert.match(lines, expected);
-  assert.ok(
-    cluster.nodes.some(({ logPath }) =>
-      /Audit: token alice from 127\.0\.0\.1/.test(Deno.readTextFileSync(logPath))
-    ),
+  await cluster.waitFor(() =>
+    cluster.nodes.some((node) => /Audit: token alice from 127\.0\.0\.1/.test(node.log()))
   );
   const found = await run(["grep", "-rlF", "-D", "skip", "-f", "-", cluster.directory], {
     ...limit,

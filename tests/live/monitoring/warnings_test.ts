@@ -75,6 +75,7 @@ async function failoverWarnings(test: Deno.TestContext, cluster: Cluster): Promi
   });
 
   await test.step("each problem is logged once, as a warning", async () => {
+    await other.waitForLog(/"applier_stopped"/);
     const lines = (await Deno.readTextFile(other.logPath)).split("\n");
     const told = lines.filter((line) => line.includes('"applier_stopped"'));
     assert.equal(told.length, 1, told.join("\n"));

@@ -101,7 +101,7 @@ async function restartDuringBackup(cluster: Cluster): Promise<void> {
   const { node } = await primary.call("backup.start", { kind: "backup" }) as { node: string };
   const skipped = cluster.nodes.map(({ id }) => id).filter((id) => id !== node);
   const restart = primary.xenon(["cluster", "restart", "--yes", "--skip", skipped.join()], limits);
-  await cluster.waitFor(() => /Waiting: .*\(repository-backup\)/.test(primary.log()));
+  await primary.waitForLog(/Waiting: .*\(repository-backup\)/);
   await locks.disposeAsync();
   const { stdoutTail, stderrTail } = await restart;
   assert.match(stderrTail + stdoutTail, /Waiting: [^]*Restarted 1 server/);

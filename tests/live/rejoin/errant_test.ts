@@ -49,7 +49,7 @@ async function flushed({ cluster, primary, one, other }: Nodes): Promise<void> {
     await catchUp(primary, replica);
     await replica.waitForStatus(({ errant }) => errant === "");
   }
-  assert.match(primary.log(), /Reconciled harmless errant transactions/);
+  await primary.waitForLog(/Reconciled harmless errant transactions/);
   await healthy(cluster);
   for (const replica of [one, other]) await expireLogs(replica);
   await failOver(cluster, primary);

@@ -106,7 +106,7 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
       const status = await former.status();
       return status?.role === "INVALID" ? status : null;
     });
-    assert.match(former.log(), /Starting without a rewind.*MyISAM/);
+    await former.waitForLog(/Starting without a rewind.*MyISAM/);
     assert.equal(keptOf(cluster, former).length, directories);
   });
 });

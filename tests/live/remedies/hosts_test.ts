@@ -53,7 +53,7 @@ const accessSteps = (cluster: NamespaceCluster): Steps<NamespaceNode> => ({
     Deno.symlinkSync("/bin/false", `${directory}/ip`);
     const successor = await cluster.waitForPrimary({ except: replica });
     assert.ok(await successor.host.has(cluster.network.virtual.four));
-    assert.match(replica.log(), /clients cannot reach this primary/);
+    await replica.waitForLog(/clients cannot reach this primary/);
     assert.doesNotMatch(replica.log(), /outside xenon/);
     Deno.removeSync(`${directory}/ip`);
     await restartAgent(replica, program);
@@ -131,7 +131,7 @@ await testWithHosts("the advice repairs a host", async (test) => {
       await on(primary, `sysctl -qw net.ipv6.conf.${hostInterface}.disable_ipv6=1`);
       const successor = await cluster.waitForPrimary({ except: primary });
       await cluster.waitFor(() => successor.host.has(six));
-      assert.match(primary.log(), /IPv6 is disabled/);
+      await primary.waitForLog(/IPv6 is disabled/);
       for (const undo of undos) await undo();
     },
     ...accessSteps(cluster),

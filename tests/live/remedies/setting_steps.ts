@@ -35,7 +35,7 @@ export const settingSteps: Steps = {
     for (const node of cluster.nodes) {
       await using session = await node.root();
       await session.query(`SET GLOBAL ${unsafe}`, limit);
-      await cluster.waitFor(() => /set binlog_error_action to .* is IGNORE_ERROR/.test(node.log()));
+      await node.waitForLog(/set binlog_error_action to .* is IGNORE_ERROR/);
       const [row = {}] = await node.sql(
         "SELECT @@binlog_error_action, @@innodb_log_checksums, @@innodb_flush_log_at_trx_commit",
       );

@@ -176,7 +176,7 @@ async function skippedChanges(cluster: Cluster): Promise<void> {
   await primary.kill();
   await other.signalServer("SIGCONT");
   assert.equal((await cluster.waitForPrimary({ except: primary })).id, other.id);
-  assert.match(replica.log(), /interim leader: the data of this server is suspect/);
+  await replica.waitForLog(/interim leader: the data of this server is suspect/);
   assert.deepEqual(await other.sql("SELECT id FROM shop.orders"), [{ id: 1 }, { id: 2 }]);
   await primary.startAgent();
   await cluster.waitHealthy();

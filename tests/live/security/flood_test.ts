@@ -55,7 +55,7 @@ Deno.test("a flood of unauthenticated requests does not disturb the leader", asy
       await connection.write(new TextEncoder().encode("GET /health HTTP/1.1\r\n\r\n"));
     }
     await pause(2_000);
-    assert.equal(logLines(leader, "too many connections"), 1);
+    await assertLoggedOnce(leader, /too many connections/);
   });
 
   await step("2,000 connections that each pipeline 1,000 requests and never read", async () => {
@@ -67,7 +67,7 @@ Deno.test("a flood of unauthenticated requests does not disturb the leader", asy
 
   await step("a signed call of 4 MB, nested 2,000,000 deep", async () => {
     assert.match(await sendNestedCall(cluster, leader), /nested more than 64 levels deep/);
-    assert.equal(logLines(leader, "nested more than"), 1);
+    await assertLoggedOnce(leader, /nested more than/);
   });
 
   await step(`${requestsMin} generated requests (seed ${seed})`, () => generatedFlood(leader));
@@ -141,6 +141,7 @@ async function inParallel(count: number, work: (index: number) => Promise<void>)
   await Promise.all(Array.from({ length: count }, (_, index) => work(index)));
 }
 
-function logLines({ logPath }: ClusterNode, text: string): number {
-  return Deno.readTextFileSync(logPath).split("\n").filter((line) => line.includes(text)).length;
+async function assertLoggedOnce(node: ClusterNode, pattern: RegExp): Promise<void> {
+  await node.waitForLog(pattern);
+  assert.equal(node.log().split("\n").filter((line) => pattern.test(line)).length, 1);
 }

@@ -7,7 +7,6 @@ import { program } from "../../lab/checkout.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
 import { Secret } from "../../../agent/base/config/secret.ts";
 import { readBody } from "../../../agent/transport/http/body.ts";
 import { createHttpTransport } from "../../../agent/transport/http/transport.ts";
@@ -68,7 +67,7 @@ async function enableTls(fixture: Fixture): Promise<void> {
   const config = Deno.readTextFileSync(leader.configPath);
   Deno.writeTextFileSync(leader.configPath, config.replace('mode = "off"', 'mode = "require"'));
   leader.signalAgent("SIGHUP");
-  await logged(leader, /would cut this node off/);
+  await leader.waitForLog(/would cut this node off/);
   Deno.writeTextFileSync(leader.configPath, config);
   await xenon(fixture, replica, "tls enable");
   assert.equal((await xenon(fixture, leader, "tls status")).match(/require/g)?.length, 3);
@@ -98,11 +97,11 @@ async function renewCertificate(fixture: Fixture): Promise<void> {
   const ca = Deno.readTextFileSync(`${tlsDirectory(leader)}/ca.pem`);
   await xenon(fixture, leader, `tls init --dir ${cluster.directory}/other`);
   await issue(fixture, leader, "other");
-  await logged(leader, /requires a valid client certificate.*previous certificate stays/);
+  await leader.waitForLog(/requires a valid client certificate.*previous certificate stays/);
   Deno.writeTextFileSync(`${tlsDirectory(leader)}/ca.pem`, ca);
   await issue(fixture, leader, "ca --days 20");
   await xenon(fixture, replica, `config reload ${leader.id}`);
-  await logged(leader, /TLS certificate of the agent expires/);
+  await leader.waitForLog(/TLS certificate of the agent expires/);
   await issue(fixture, leader, "ca");
   await xenon(fixture, leader, "config reload");
 }
@@ -201,11 +200,6 @@ function issue(fixture: Fixture, node: ClusterNode, authority: string): Promise<
   const output = tlsDirectory(node);
   const options = `--force --out ${output} --dir ${fixture.cluster.directory}/${authority}`;
   return xenon(fixture, node, `tls issue 127.0.0.1 ${options}`);
-}
-
-async function logged({ logPath }: ClusterNode, pattern: RegExp): Promise<void> {
-  const matches = async () => pattern.test(await Deno.readTextFile(logPath)) || null;
-  await waitFor(matches, `${pattern} is logged`);
 }
 
 /** As in a shell, "! " before the command means that it must fail. */
