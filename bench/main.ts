@@ -1,7 +1,7 @@
 /** Runs the benchmark named by the first argument, or lists them all. */
 import { print } from "./measure.ts";
 
-/** The file and subject of each. The manual publishes all their results. */
+/** The file and subject of each. The first comment of the file is its help. */
 const benchmarks: Readonly<Record<string, readonly [file: string, subject: string]>> = {
   "archive-merge": ["archive_merge.ts", "Merging an archive of format 1"],
   "archive-requests": ["archive_requests.ts", "Objects and S3 requests of a long archive"],

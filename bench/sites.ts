@@ -1,5 +1,6 @@
 /**
  * Compares a site switch with a local switchover, and a standby's apply rate with a plain replica's.
+ * The apply rate is that of single-row inserts, on standbys of one and of three servers.
  *
  * Options: [--runs 5] [--transactions 10000]
  */

@@ -1,7 +1,8 @@
 /**
  * Compares xenon with Group Replication without any fault: the throughput of sysbench's
  * oltp_write_only, and how long one large transaction stalls other commits. Both clusters run
- * throughout and take turns, so that a change in the machine's load affects both.
+ * throughout and take turns, so that a change in the machine's load affects both. Each server has
+ * 512 MB of buffer pool and of redo log.
  *
  * Options: [--runs 3] [--seconds 10] [--threads 16] [--megabytes 100]
  *          [--mysqld-option sync_relay_log=1]...

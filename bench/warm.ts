@@ -2,6 +2,10 @@
  * Reads in the first 5 s on a new primary, as a share of the old primary's, for xenon with and
  * without warming and for Group Replication. Also the cost of background warming. Needs root.
  *
+ * Eight clients read 100 MB of one table, with 128 MB buffer pools and disks limited to 333 reads a
+ * second. The replicas' pools start full of other rows. Before a crash, background warming has
+ * finished. The table has an integer primary key and no secondary index, which is the best case.
+ *
  * Options: [--only REGEXP] [--runs 1]
  *
  * `--only` selects rows such as "cloned on crash", "written off switchover", "dumped", "group" and

@@ -1,6 +1,7 @@
 /**
- * Disturbs three hosts under sysbench, and reports failovers, killed servers, client errors and the
- * longest stall, for xenon with a virtual IP and for a tuned Group Replication. Needs root.
+ * Applies each disturbance of bench/disturbances/list.ts to three hosts, under sysbench and a client
+ * that keeps opening connections. Reports failovers, killed servers, client errors and the longest
+ * stall, for xenon with a virtual IP and for a tuned Group Replication. Needs root.
  *
  * Options: [--only REGEXP] [--ms 2000] [--minutes N] [--no-group]
  *

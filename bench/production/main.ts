@@ -1,12 +1,17 @@
 /**
- * Runs faults on servers of production size, for xenon with a virtual IP and for a tuned Group
- * Replication. Eight clients keep their connections and have no timeout. Needs root.
+ * Runs each situation of bench/production/rows.ts on a new cluster of production size with a 128 MB
+ * buffer pool, for xenon with a virtual IP and for a tuned Group Replication. Eight clients keep their
+ * connections and have no timeout. Downtime counts from the fault. Needs root.
  *
  * Options: [--only REGEXP] [--system xenon|group] [--runs 1]
  *          [--with PROPERTY[=NUMBER],...] [--logs DIRECTORY]
  *
  * `--with` adds properties of tests/lab/profile/profile.ts to every row. The exit code is 1 if a row did
  * not finish, a write was lost or checksums differ.
+ *
+ *   make bench-production BENCH='--only crash --system xenon --runs 3 --with tables,connections=100'
+ *
+ * The situation that loses the primary's host during an UPDATE of 1,000,000 rows takes 45 minutes.
  */
 import { parseArgs } from "node:util";
 import { downtimeOf } from "../../agent/shared/cluster/text.ts";
