@@ -113,8 +113,6 @@ export async function startJob(
 export interface FollowOptions {
   /** Prints nothing, for a command whose output is read by a program. */
   readonly quiet?: boolean;
-  /** Lines that are not printed. */
-  readonly omitted?: readonly string[];
   /** Null means the latest job. */
   readonly number: number | null;
   readonly context: CommandContext;
@@ -124,7 +122,7 @@ export interface FollowOptions {
 
 /** Streams a job's output and progress. The exit code reflects the job's result. */
 export async function followJob(cluster: Cluster, following: FollowOptions): Promise<Outcome> {
-  const { context, deadlineMs = queryDeadlineMs(context), quiet = false, omitted = [] } = following;
+  const { context, deadlineMs = queryDeadlineMs(context), quiet = false } = following;
   const { env, services } = context;
   using screen = await services.openScreen();
   const names = await readMemberNames(cluster);
@@ -139,9 +137,7 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
       if (page.from > from && !quiet) {
         screen.line(`(${page.from - from} earlier lines are no longer available)`);
       }
-      for (const line of quiet ? [] : linesToShow(page)) {
-        if (!omitted.includes(line)) screen.line(names.inText(line));
-      }
+      for (const line of quiet ? [] : linesToShow(page)) screen.line(names.inText(line));
       from = page.from + page.lines.length;
       if (page.job.state !== "running") return outcomeOf(page.job, names);
       if (!quiet) screen.progress(progressLine(page.job));

@@ -166,10 +166,3 @@ Deno.test("a wrong secret gets its own remedy, whatever the agent's message", as
     await assert.rejects(asked, (error) => error instanceof Refusal && next.test(error.next));
   }
 });
-
-Deno.test("followJob() omits the lines that its caller names", async () => {
-  const { cluster } = agentWith(lines, { state: "done", progress: null });
-  const { screen, context } = stage();
-  await followJob(cluster, { number: 7, context, omitted: ["completed OK!"] });
-  assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), lines.slice(0, -1));
-});

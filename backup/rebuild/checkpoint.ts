@@ -53,6 +53,8 @@ const checkpointSchema = v.object({
   ran: v.boolean(),
   /** Keep the old data: configured, or it may contain transactions that were not saved. */
   keepOld: v.boolean(),
+  /** `xenon join` continues after the job, so the output must not say that all is done. */
+  joining: v.exactOptional(v.boolean()),
   /** For --discard-old. From "begun" on, the old data is incomplete and must never be restored. */
   discard: v.exactOptional(v.picklist(["planned", "begun"])),
   /** The node is a cluster member, so the rebuild ends by waiting for replication. */

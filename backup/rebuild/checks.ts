@@ -59,6 +59,8 @@ export interface RebuildRequest {
   readonly dryRun: boolean;
   /** Delete the old data before the copy, for a disk that cannot hold both. */
   readonly discardOld?: boolean;
+  /** Started by `xenon join`. */
+  readonly joining?: boolean;
   /** Started by the agent: stricter checks, but no limit on unacknowledged local transactions. */
   readonly automatic: boolean;
 }
@@ -377,6 +379,7 @@ function initialCheckpoint(
       local.unloggedWrites !== undefined ||
       (extra === null && found.holdsData),
     ...request.discardOld && found.holdsData && { discard: "planned" as const },
+    ...request.joining && { joining: true },
     member: cluster.member,
     suspect: isSuspect(cluster.members, id),
     gtids: null,

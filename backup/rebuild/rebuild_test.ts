@@ -337,6 +337,17 @@ Deno.test("a rebuild of a new host ends with the command that adds it", async ()
   assert.ok(lines.includes("No old data to move"));
 });
 
+Deno.test("a rebuild for xenon join names no next step, and does not say that all is done", async () => {
+  const node = new FakeNode({});
+  node.running = false;
+  node.cluster = { ...node.cluster, member: false, voters: [] };
+  const { task, lines } = taskOf();
+  const request = { ...rebuildRequest, from: "b:1", joining: true };
+  const end = await rebuildServer(optionsOf(node), task, request);
+  assert.equal(end, "This node was rebuilt from b:1 in 0 s");
+  assert.doesNotMatch(lines.join("\n"), /cluster add|completed OK|was rebuilt/);
+});
+
 Deno.test("a dry run shows the steps and touches nothing", async () => {
   const node = new FakeNode();
   const { task, lines } = taskOf();

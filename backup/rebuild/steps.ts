@@ -6,7 +6,6 @@ import { type CopyMethod, CopyRetries } from "../physical/copy_method.ts";
 import { chooseDonor, isSuspect, problemOf } from "../physical/donor.ts";
 import { abbreviateNames, inventoryProblems, unverifiedError } from "../physical/copy_losses.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
-import { completed, nextStepLines } from "./closing_lines.ts";
 import type { RebuildJournal } from "./journal.ts";
 import {
   dataOf,
@@ -412,7 +411,11 @@ async function refuseIncomplete(host: Host, { method, donor }: RebuildCheckpoint
 async function follow(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   const { task } = run;
   if (!checkpoint.member) {
-    for (const line of nextStepLines(run.options.host.self)) task.report(line);
+    if (!checkpoint.joining) {
+      const add = `xenon cluster add ${run.options.host.self}`;
+      task.report("Replication was not started: this node is not in a cluster yet");
+      task.report(`Next: run "${add}" on a cluster member; xenon join does that by itself`);
+    }
     await run.record.write(checkpoint, "S18");
     return;
   }
@@ -471,8 +474,11 @@ async function finish(run: Run, checkpoint: RebuildCheckpoint): Promise<string> 
     }
   }
   const seconds = Math.round((ticker.now() - run.startedAt) / 1_000);
-  task.report(`This node was rebuilt from ${checkpoint.donor.id} in ${seconds} s`);
-  return completed;
+  const rebuilt = `This node was rebuilt from ${checkpoint.donor.id} in ${seconds} s`;
+  if (checkpoint.joining) return rebuilt;
+  task.report(rebuilt);
+  // Scripts written for radondb/xenon search for this line.
+  return "completed OK!";
 }
 
 /** "2.1 GB in 12.0 s, 179.2 MB/s". */

@@ -15,7 +15,6 @@ import type {
 } from "../../agent/procedures/join/ports.ts";
 import type { JoinProgress } from "../../agent/procedures/join/progress.ts";
 import type { Cluster } from "../../agent/shared/cluster/agents.ts";
-import { completed, nextStepLines } from "../../backup/rebuild/closing_lines.ts";
 import { MemberNames } from "../../lib/member_names.ts";
 import { setUpAdministrator } from "../../mysql/accounts/local_setup.ts";
 import { changeDeadlineMs, waitMs, workDeadlineMs } from "../calls/connect.ts";
@@ -132,9 +131,8 @@ function sharedSteps(
     },
     async followJob(number) {
       const deadlineMs = changeDeadlineMs(context);
-      const omitted = [...nextStepLines(cluster.local), completed];
       const quiet = format !== undefined;
-      await followJob(cluster, { number, context, deadlineMs, quiet, omitted });
+      await followJob(cluster, { number, context, deadlineMs, quiet });
     },
     offerVariables: (joined) => offerVariables(context, { joined, yes }),
   };

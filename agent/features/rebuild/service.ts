@@ -26,6 +26,7 @@ const rebuildRequestSchema = v.object({
   force: v.optional(v.boolean(), false),
   dryRun: v.optional(v.boolean(), false),
   discardOld: v.optional(v.boolean(), false),
+  joining: v.optional(v.boolean(), false),
   automatic: v.optional(v.boolean(), false),
 });
 

@@ -73,7 +73,8 @@ export async function copyData(
     kind === "rebuild" && Date.parse(startedAt) >= since
   );
   if (earlier?.state === "done") return;
-  const request = { from: donorOf(members, cluster.local), method: "auto", force, dryRun: false };
+  const from = donorOf(members, cluster.local);
+  const request = { from, method: "auto", force, dryRun: false, joining: true };
   const params = encodeSubmitParams("rebuild", request);
   const { number } = earlier?.state === "running"
     ? earlier
