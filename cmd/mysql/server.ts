@@ -3,10 +3,14 @@ import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
 import type { Input, Result } from "../../agent/base/schemas/methods.ts";
 import { restartKinds } from "../../agent/base/schemas/restart.ts";
 import { callError, callOrThrow } from "../../agent/procedures/calls.ts";
+import { gatherCluster } from "../../agent/shared/cluster/gather.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import { isLastAcknowledger } from "../../agent/shared/cluster/prediction.ts";
 import { type CommandLine, integerBetween, parseReason, spanUpTo } from "../arguments.ts";
-import { openCluster } from "../calls/connect.ts";
+import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { printReport, requestChange, setSwitch } from "../calls/request.ts";
 import { command } from "../command.ts";
+import { requireConfirmation } from "../confirm.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { submitJob } from "../jobs.ts";
 import { findConfig } from "../lookup.ts";
@@ -57,10 +61,13 @@ export const serverCommands = [
     options: (line) =>
       line.option(
         "--force",
-        "Stop the primary even if no replica can take over; this stops all writes",
+        "Stop the server even if that stops all writes",
         false,
       ),
-    run: (context, { force }) => startOrStopServer(context, "shutdown", { force }),
+    async run(context, { force }) {
+      await warnOfLastReplica(context, force);
+      return await startOrStopServer(context, "shutdown", { force });
+    },
   }),
   command({
     name: "restart",
@@ -180,6 +187,25 @@ export async function startOrStopServer(
     }
     await env.sleep(pollMs);
   }
+}
+
+/** Asks only at a terminal, and never prevents a stop because the other members do not respond. */
+async function warnOfLastReplica(context: CommandContext, force: boolean): Promise<void> {
+  const cluster = await openCluster(context);
+  const gathered = await gatherCluster(cluster, readDeadlineMs(context));
+  if (gathered.view === null || gathered.view.role !== "LEADER") return;
+  if (!isLastAcknowledger(gathered, cluster.local)) return;
+  const primary = memberNamesOf(gathered).of(gathered.view.id);
+  context.env.report(
+    `Warning: ${primary} needs this replica's acknowledgements, so all writes stop with this server`,
+  );
+  if (force) return;
+  await requireConfirmation(context, {
+    question: "Stop it anyway?",
+    withoutTerminal: "continue",
+    declined: "mysqld keeps running",
+    next: "bring another replica back first; xenon why shows how",
+  });
 }
 
 /** Below the 90 s that systemd allows a stop command by default. */
