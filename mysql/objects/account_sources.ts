@@ -26,6 +26,18 @@ export const accounts: readonly Source[] = [{
   ],
 }];
 
+/**
+ * The accounts that cannot log in, because the server has not loaded their plugin. A built-in plugin
+ * can be disabled, as mysql_native_password is by default in MySQL 8.4.
+ */
+export const withoutPlugin: readonly Source[] = [{
+  ...byAccount,
+  key: [...byAccount.key, "plugin"],
+  table: "mysql.user",
+  where: "account_locked = 'N' AND plugin NOT IN ('', 'mysql_no_login') AND plugin NOT IN " +
+    "(SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE')",
+}];
+
 /** Equal passwords can have different salts, but a replicated change has the same time everywhere. */
 export const passwords: readonly Source[] = [{
   ...byAccount,

@@ -68,6 +68,7 @@ const sources = {
   }],
   account: account.accounts,
   password: account.passwords,
+  unusable_account: account.withoutPlugin,
   schema: schema.schemas,
   table: schema.tables,
   check_constraint: schema.checkConstraints,
@@ -95,5 +96,6 @@ export function sourcesOf(kind: Kind): readonly Source[] {
 
 /** False if MySQL never writes the statements for this kind to the binary log. */
 export function isReplicated(kind: Kind): boolean {
-  return !["component", "plugin", "resource_group", "federated_server"].includes(kind);
+  const local = ["component", "plugin", "resource_group", "federated_server", "unusable_account"];
+  return !local.includes(kind);
 }

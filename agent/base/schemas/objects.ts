@@ -6,7 +6,7 @@ import { kinds } from "../../../mysql/objects/kinds.ts";
 import { bucketCount } from "../../../mysql/objects/source.ts";
 
 /** Raise it when the checksum of an object changes. Agents of different formats do not compare. */
-export const OBJECTS_FORMAT = 1;
+export const OBJECTS_FORMAT = 2;
 /** The most objects that one call copies. */
 export const copiedMax = 40;
 /** The time limit for reading one kind, during which other replicas may be reading too. */

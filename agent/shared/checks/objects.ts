@@ -109,7 +109,7 @@ export function describeObjects(
   { kind, keys }: Pick<DifferenceGroup, "kind" | "keys">,
   limit = namedMax,
 ): string {
-  const singular = kind.replaceAll("_", " ");
+  const singular = kind === "unusable_account" ? "account" : kind.replaceAll("_", " ");
   const noun = keys.length === 1 ? singular : `${singular.replace(/y$/, "ie")}s`;
   const of = kind === "password" || kind === "default_role" ? " of" : "";
   const labels = keys.slice(0, limit)
@@ -121,14 +121,21 @@ export function describeObjects(
 function labelOf(kind: Kind, key: Difference["key"]): string {
   if (kind === "privilege") return describeGrant(key);
   if (key[0] === classicHashing) return `${classicHashing} (for MD5() and SHA1())`;
-  const [user = "", host = ""] = key;
+  const [user = "", host = "", plugin] = key;
+  if (kind === "unusable_account") return `${quoteAccount(user, host)} (${plugin})`;
   const isAccount = ["account", "password", "default_role"].includes(kind);
   return isAccount ? quoteAccount(user, host) : key.join(".");
 }
 
-function findingOf(replica: string, group: DifferenceGroup): Finding {
+function describeDifference(group: DifferenceGroup): string {
   const { kind, state, partial, isNote } = group;
   const objects = describeObjects(group) + (partial ? ", among others" : "");
+  if (kind === "unusable_account") {
+    return state === "missing"
+      ? `the primary has not loaded the authentication plugin of ${objects}, so logins fail`
+      : `this replica has not loaded the authentication plugin of ${objects}, so logins would ` +
+        "fail with it as the primary";
+  }
   const password = isNote
     ? `${objects} may differ from the primary's, because the times of the last change do`
     : `this replica lacks an unlogged change of ${objects}, so logins may fail after a failover`;
@@ -137,8 +144,17 @@ function findingOf(replica: string, group: DifferenceGroup): Finding {
     extra: `the primary lacks ${objects}, of which this replica may have the only copy`,
     changed: kind === "password" ? password : `this replica and the primary differ in ${objects}`,
   };
-  const severity = isNote ? "note" : "warning";
-  const finding = { name, about: kind, message: messages[state], severity } as const;
+  return messages[state];
+}
+
+function findingOf(replica: string, group: DifferenceGroup): Finding {
+  const severity = group.isNote ? "note" : "warning";
+  const finding = {
+    name,
+    about: group.kind,
+    message: describeDifference(group),
+    severity,
+  } as const;
   if (!isCopied(group)) return { ...finding, fix: manualRemedy(replica, group) };
   const command = "xenon doctor --fix";
   return { ...finding, command, fix: `run "${command}" to create what is missing` };
@@ -149,6 +165,11 @@ export function manualRemedy(
   replica: string,
   { kind, state }: Pick<DifferenceGroup, "kind" | "state">,
 ): string {
+  if (kind === "unusable_account") {
+    return `load the plugin on ${state === "missing" ? "the primary" : replica}, or give the ` +
+      "account another one with ALTER USER on the primary; mysql_native_password needs " +
+      "mysql_native_password=ON in my.cnf and a restart in MySQL 8.4, and is absent from 9.0 on";
+  }
   if (!isReplicated(kind)) {
     const action = state === "extra"
       ? "create it on the primary if it is needed, or else remove"

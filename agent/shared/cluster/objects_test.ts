@@ -30,6 +30,20 @@ Deno.test("a component that a newer series lacks is named before a switchover, a
   assert.deepEqual(plan(upgraded), ["pa"]);
 });
 
+Deno.test("an account whose plugin only one server has loaded is a warning, also between series", () => {
+  const warningOf = (state: Difference["state"]) => {
+    const { ok } = report("a", "unusable_account", state, { sameSeries: false });
+    assert.deepEqual(extraObjects("a", ok, null), []);
+    const [{ message = "", fix = "" } = {}] = objectWarnings("a", ok);
+    return `${message}: ${fix}`;
+  };
+  assert.match(warningOf("extra"), /^this replica has not loaded .*: load the plugin on a,/);
+  assert.match(
+    warningOf("missing"),
+    /^the primary has not loaded .*: load the plugin on the primary/,
+  );
+});
+
 Deno.test("the primary logs a missing account once", () => {
   assert.deepEqual(plan(report("a", "account", "missing"), report("b", "account", "missing")), [
     "pp",

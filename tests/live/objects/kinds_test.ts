@@ -113,6 +113,15 @@ async function checkKinds(test: Deno.TestContext, mysqld: string): Promise<void>
         }
       });
     }
+    await test.step("an account is unusable while its plugin is not loaded", async () => {
+      const install = "INSTALL PLUGIN auth_socket SONAME 'auth_socket.so'";
+      await run([install, "CREATE USER cron IDENTIFIED WITH auth_socket"]);
+      assert.deepEqual(await list("unusable_account"), new Map());
+      await run(["UNINSTALL PLUGIN auth_socket"]);
+      const keys = [...(await list("unusable_account")).keys()];
+      assert.deepEqual(keys, [["cron", "%", "auth_socket"].join(keySeparator)]);
+      await run([install, "DROP USER cron", "UNINSTALL PLUGIN auth_socket"]);
+    });
     await test.step("loading a dump changes no checksum", async () => {
       // Dropping a routine revokes the privileges on it.
       const dumped = kinds.filter((kind) => kind !== "privilege");
