@@ -39,7 +39,7 @@ Deno.test("xenon why works while the local agent is down", async () => {
   const { code, stdout } = await why({ [second]: up(second), [leader]: up(leader) });
   assert.equal(code, 3);
   assert.match(stdout, new RegExp(`^${leader} is the primary and writable`));
-  assert.match(stdout, new RegExp(`What to do\n  ${first}  the primary still reaches it`));
+  assert.match(stdout, new RegExp(`What to do\n  ${first}  the primary reaches its agent`));
 });
 
 Deno.test("xenon why names the missing voters if the quorum is lost", async () => {

@@ -4,6 +4,8 @@ import type { SuccessorsAnswer } from "../../agent/base/schemas/cluster.ts";
 import { encodeKeys, toReleased } from "../../agent/base/schemas/released_keys.ts";
 import { callOrThrow } from "../../agent/procedures/calls.ts";
 import { gatherWithLeader } from "../../agent/procedures/gather.ts";
+import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import type { ClusterView } from "../../agent/shared/cluster/gather.ts";
 import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
 import {
   askCandidates,
@@ -17,11 +19,17 @@ import { joinLines, oneLine, timeOf } from "../../agent/shared/cluster/text.ts";
 import { measureTarget, warmTarget } from "../../agent/shared/cluster/warm.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
 import { formatDuration } from "../../raft/reason_messages.ts";
-import { outputOption, parseNode, parseTime } from "../arguments.ts";
+import {
+  type CommandLine,
+  type OptionsOf,
+  outputOption,
+  parseNode,
+  parseTime,
+} from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
-import { CommandError, exitCodes } from "../exit.ts";
+import { CommandError, exitCodes, explain } from "../exit.ts";
 import { renderSections, withNames } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
@@ -35,73 +43,90 @@ export const switchoverCommand = command({
     "xenon switchover --to 10.0.0.2",
     "xenon switchover --at 02:00",
   ],
-  options: (line) =>
-    line.option("--to <node>", "The new primary (default: the best candidate)", parseNode)
-      .option("--dry-run", "Run the checks and show the plan; change nothing", false)
-      .addOption(
-        new Option("--at <time>", "Schedule the switchover for this time")
-          .argParser(parseTime).conflicts(["dryRun", "cancel"]),
-      )
-      .addOption(
-        new Option("--cancel", "Cancel a scheduled switchover").default(false)
-          .conflicts(["to", "dryRun"]),
-      )
-      .option("--no-warm", "Do not warm the new primary's buffer pool first")
-      .option("--yes", "Do not ask for confirmation", false)
-      .addOption(outputOption()),
-  async run(context, { at, ...options }) {
-    const { env } = context;
+  options: switchoverOptions,
+  async run(context, options) {
     const cluster = await openCluster(context);
     const gathered = await gatherWithLeader(cluster, changeDeadlineMs(context));
-    if (options.cancel) {
-      const { leader } = await askCandidates(cluster, gathered);
-      return await cancelSwitchover(cluster, leader, context);
+    try {
+      return await switchOver(context, { cluster, gathered }, options);
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      const outcome = explain(error);
+      return { ...outcome, stderr: memberNamesOf(gathered).inText(outcome.stderr) };
     }
-    if (at !== undefined) {
-      const candidates = await askCandidates(cluster, gathered);
-      return await scheduleSwitchover(
-        cluster,
-        { ...candidates, to: options.to ?? null, at, warm: options.warm },
-        context,
-      );
-    }
-    const names = memberNamesOf(gathered);
-    let plan = await planSwitchover(cluster, gathered, { target: options.to, timing: env });
-    if (options.dryRun) {
-      await askTarget(cluster, plan);
-      const cold = options.warm ? await measureTarget(cluster, plan.to) : [];
-      return dryRunOutput({ ...plan, warnings: [...plan.warnings, ...cold] }, names, env.columns);
-    }
-    await confirmPlan(context, plan, names, options.yes);
-    const deadlineMs = changeDeadlineMs(context);
-    const report = (line: string) => env.report(names.inText(line));
-    if (options.warm && await warmTarget(cluster, plan.to, { report })) {
-      const now = await gatherWithLeader(cluster, deadlineMs);
-      if (now.view?.leader !== plan.leader) {
-        const message = `Cannot switch over: ${plan.leader} is no longer the primary`;
-        throw new CommandError(message, { next: "run xenon status" });
-      }
-      plan = await planSwitchover(cluster, now, { target: plan.to, timing: env });
-    }
-    const { message, downtimeMs } = await runSwitchover(cluster, plan, {
-      deadlineMs,
-      timing: env,
-    });
-    const { leader, to, successors, warnings } = plan;
-    return {
-      text: `${names.inText(message)}\n`,
-      table: { header: ["Leader", "Before", "Sentence"], rows: [[to, leader, message]] },
-      value: {
-        leader,
-        to,
-        done: true,
-        writesAwayMs: downtimeMs,
-        successors: encodeKeys(successors),
-        doubts: toReleased(warnings),
-      },
-    };
   },
 });
+
+function switchoverOptions(line: CommandLine) {
+  return line.option("--to <node>", "The new primary (default: the best candidate)", parseNode)
+    .option("--dry-run", "Run the checks and show the plan; change nothing", false)
+    .addOption(
+      new Option("--at <time>", "Schedule the switchover for this time")
+        .argParser(parseTime).conflicts(["dryRun", "cancel"]),
+    )
+    .addOption(
+      new Option("--cancel", "Cancel a scheduled switchover").default(false)
+        .conflicts(["to", "dryRun"]),
+    )
+    .option("--no-warm", "Do not warm the new primary's buffer pool first")
+    .option("--yes", "Do not ask for confirmation", false)
+    .addOption(outputOption());
+}
+
+async function switchOver(
+  context: CommandContext,
+  { cluster, gathered }: { readonly cluster: Cluster; readonly gathered: ClusterView },
+  { at, ...options }: OptionsOf<typeof switchoverOptions>,
+): Promise<Output> {
+  const { env } = context;
+  const names = memberNamesOf(gathered);
+  if (options.cancel) {
+    const { leader } = await askCandidates(cluster, gathered);
+    return await cancelSwitchover(cluster, leader, context);
+  }
+  if (at !== undefined) {
+    const candidates = await askCandidates(cluster, gathered);
+    return await scheduleSwitchover(
+      cluster,
+      { ...candidates, to: options.to ?? null, at, warm: options.warm },
+      context,
+    );
+  }
+  let plan = await planSwitchover(cluster, gathered, { target: options.to, timing: env });
+  if (options.dryRun) {
+    await askTarget(cluster, plan);
+    const cold = options.warm ? await measureTarget(cluster, plan.to) : [];
+    return dryRunOutput({ ...plan, warnings: [...plan.warnings, ...cold] }, names, env.columns);
+  }
+  await confirmPlan(context, plan, names, options.yes);
+  const deadlineMs = changeDeadlineMs(context);
+  const report = (line: string) => env.report(names.inText(line));
+  if (options.warm && await warmTarget(cluster, plan.to, { report })) {
+    const now = await gatherWithLeader(cluster, deadlineMs);
+    if (now.view?.leader !== plan.leader) {
+      const message = `Cannot switch over: ${plan.leader} is no longer the primary`;
+      throw new CommandError(message, { next: "run xenon status" });
+    }
+    plan = await planSwitchover(cluster, now, { target: plan.to, timing: env });
+  }
+  const { message, downtimeMs } = await runSwitchover(cluster, plan, {
+    deadlineMs,
+    timing: env,
+  });
+  const { leader, to, successors, warnings } = plan;
+  return {
+    text: `${names.inText(message)}\n`,
+    table: { header: ["Leader", "Before", "Sentence"], rows: [[to, leader, message]] },
+    value: {
+      leader,
+      to,
+      done: true,
+      writesAwayMs: downtimeMs,
+      successors: encodeKeys(successors),
+      doubts: toReleased(warnings),
+    },
+  };
+}
 
 /** Asks only at a terminal, but always shows the warnings. */
 async function confirmPlan(

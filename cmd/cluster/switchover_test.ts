@@ -36,6 +36,8 @@ interface Place {
   readonly warming?: unknown;
   /** Whether the agents report their host names. */
   readonly named?: boolean;
+  /** The value on each member. */
+  readonly maxConnections?: Readonly<Record<string, string>>;
   readonly leaderless?: boolean;
   readonly targetDies?: boolean;
   /** After the request there is no leader for this time, and then the target leads. */
@@ -58,6 +60,10 @@ async function switchover(words: string, place: Place = {}) {
       "warm.start": place.warming,
       "warm.measure": place.warming,
       "node.history": { parts: [] },
+      "variables.read": {
+        ...{ variables: {}, revision: 0, pending: [], problems: {} },
+        running: { max_connections: place.maxConnections?.[id] ?? "151" },
+      },
     },
   });
   const fake = createFakeCluster(Object.fromEntries(guideNodes.map((id) => [id, up(id)])));
@@ -119,8 +125,19 @@ Deno.test("cluster switchover promotes the best candidate, from any member", asy
   assert.equal(stdout, `Switchover complete: ${first} is the primary.\n`);
 });
 
+Deno.test("cluster switchover warns if the target accepts fewer connections", async () => {
+  const lower = await switchover("--yes", { maxConnections: { [leader]: "3000" } });
+  assert.deepEqual([lower.code, lower.asked], [0, [first]]);
+  assert.match(lower.reported.join(), /is 151 and the primary's is 3000.*set max_connections=3000/);
+  const higher = await switchover("--yes", { maxConnections: { [first]: "3000" } });
+  assert.doesNotMatch(higher.reported.join(), /max_connections/);
+});
+
 Deno.test("cluster switchover calls the members by name, except in JSON", async () => {
   const named = true;
+  const { code, stderr } = await switchover(`--yes --to ${second}`, { named });
+  assert.equal(code, 1);
+  assert.match(stderr, /Cannot switch over to db2: db2 has .*; next: switch over to db1$/m);
   assert.match((await switchover("--yes", { named })).stdout, /complete: db1 is the primary/);
   assert.match((await switchover("", { named, typed: "no" })).stderr, /db3 remains the primary/);
   assert.doesNotMatch((await switchover("--dry-run", { named })).stdout, /:8801/);

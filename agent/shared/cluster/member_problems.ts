@@ -53,7 +53,8 @@ const unreachable = {
 } as const;
 
 const checkPath: Remedy = {
-  message: "the primary still reaches it: check the network and firewall between this host and it",
+  message:
+    "the primary reaches its agent, but this host does not: check the network and firewall from here, and that agent's load",
 };
 
 /** The other reasons have their remedy in the node's own status message. */
