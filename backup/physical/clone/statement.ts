@@ -55,7 +55,11 @@ export async function cloneOnce(
     control.signal.throwIfAborted();
     const errorText = reasonOf(error);
     if (tooManyClones.test(errorText)) return "donor busy";
-    const message = `Cannot clone ${request.donor.id}: ${errorText}`;
+    // Both connections are to the receiver. It reports a lost donor as an SQL error.
+    const cause = error instanceof DatabaseError && error.kind === "lost"
+      ? `the receiving mysqld on this host has ended (${errorText}); check its error log and the free memory`
+      : errorText;
+    const message = `Cannot clone ${request.donor.id}: ${cause}`;
     const isLost = error instanceof CopyInterrupted ||
       error instanceof DatabaseError && networkErrors.includes(error.errno) ||
       !await takesConnections(request.donor.mysql, connectMs);
