@@ -4,6 +4,7 @@ import {
   contains,
   count,
   format,
+  type GtidSet,
   intersect,
   isEmpty,
   parse,
@@ -30,13 +31,24 @@ export type { GtidOrder, GtidSet, Interval } from "../mysql/gtid.ts";
  * ```
  */
 export const gtid = {
-  compare,
-  contains,
-  count,
-  format,
-  intersect,
-  isEmpty,
+  compare: onSets(compare),
+  contains: onSets(contains),
+  count: onSets(count),
+  format: onSets(format),
+  intersect: onSets(intersect),
+  isEmpty: onSets(isEmpty),
   parse,
-  subtract,
-  union,
+  subtract: onSets(subtract),
+  union: onSets(union),
 } as const;
+
+/** A JavaScript program has no type check that would reject the text of a set. */
+function onSets<Sets extends GtidSet[], Result>(operation: (...sets: Sets) => Result) {
+  return (...sets: Sets): Result => {
+    // Array methods such as map() pass further arguments.
+    if (sets.slice(0, operation.length).every((set) => set?.sources instanceof Map)) {
+      return operation(...sets);
+    }
+    throw new TypeError("Expected a GTID set; convert a text with gtid.parse() first");
+  };
+}

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CallError, type Client, createClient, gtid } from "../mod.ts";
+import { CallError, type Client, createApiClient, createClient, gtid } from "../mod.ts";
 import { secretText, withAgents } from "./fakes/agents.ts";
 
 const root = new URL("../", import.meta.url).pathname;
@@ -32,6 +32,16 @@ Deno.test("the library's documented examples run unchanged against agents", asyn
 Deno.test("importing the library needs no permission", async () => {
   const { success, text } = await deno(["run", "--no-prompt", "mod.ts"]);
   assert.deepEqual([success, text], [true, ""]);
+});
+
+Deno.test("a text in place of a set or of an input object is a TypeError that names the fix", async () => {
+  const text = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-5";
+  const set = gtid.parse(text);
+  assert.throws(() => gtid.union(set, text as never), /TypeError: .*gtid\.parse/);
+  assert.deepEqual([set].map(gtid.format), [text]);
+  using api = createApiClient({ agent: "http://127.0.0.1:1", token: "token" });
+  await assert.rejects(api.node("db1:8801" as never), /TypeError: .*object with the key "node"/);
+  await assert.rejects(api.switchover("db1:8801" as never), /TypeError: .*must be an object$/);
 });
 
 async function failureOf(client: Client, agent: string, deadlineMs = 30_000) {

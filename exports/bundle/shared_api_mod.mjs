@@ -5420,6 +5420,17 @@ var accounts = [
     ]
   }
 ];
+var withoutPlugin = [
+  {
+    ...byAccount,
+    key: [
+      ...byAccount.key,
+      "plugin"
+    ],
+    table: "mysql.user",
+    where: "account_locked = 'N' AND plugin NOT IN ('', 'mysql_no_login') AND plugin NOT IN (SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE')"
+  }
+];
 var passwords = [
   {
     ...byAccount,
@@ -5864,6 +5875,7 @@ var sources = {
   ],
   account: accounts,
   password: passwords,
+  unusable_account: withoutPlugin,
   schema: schemas,
   table: tables,
   check_constraint: checkConstraints,
@@ -7029,6 +7041,11 @@ function baseUrl(agent) {
   throw new TypeError("The agent's address must be HOST:PORT, optionally after https:// or http://");
 }
 async function request3(connection, route, sent) {
+  const missing = pathParameters(route).find((name5) => sent.input?.[name5] === void 0);
+  if (!isRecord(sent.input) || missing !== void 0) {
+    const needs4 = missing === void 0 ? "" : ` with the key "${missing}"`;
+    throw new TypeError(`The input for ${route.method} ${route.path} must be an object${needs4}`);
+  }
   const changes = route.changes || route === routes.rpc && accessOf(String(sent.input.method)).changes;
   const transport = changes ? connection.open() : connection.shared;
   try {

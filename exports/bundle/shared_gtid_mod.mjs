@@ -13,16 +13,24 @@ import {
 
 // exports/gtid.ts
 var gtid = {
-  compare,
-  contains,
-  count,
-  format,
-  intersect,
-  isEmpty,
+  compare: onSets(compare),
+  contains: onSets(contains),
+  count: onSets(count),
+  format: onSets(format),
+  intersect: onSets(intersect),
+  isEmpty: onSets(isEmpty),
   parse,
-  subtract,
-  union
+  subtract: onSets(subtract),
+  union: onSets(union)
 };
+function onSets(operation) {
+  return (...sets) => {
+    if (sets.slice(0, operation.length).every((set) => set?.sources instanceof Map)) {
+      return operation(...sets);
+    }
+    throw new TypeError("Expected a GTID set; convert a text with gtid.parse() first");
+  };
+}
 
 export {
   gtid

@@ -155,6 +155,11 @@ async function request(
   route: RouteDefinition,
   sent: Sent,
 ): Promise<unknown> {
+  const missing = pathParameters(route).find((name) => sent.input?.[name] === undefined);
+  if (!isRecord(sent.input) || missing !== undefined) {
+    const needs = missing === undefined ? "" : ` with the key "${missing}"`;
+    throw new TypeError(`The input for ${route.method} ${route.path} must be an object${needs}`);
+  }
   // The transport repeats a request if a reused connection breaks, which must not happen to a change.
   const changes = route.changes ||
     (route === routes.rpc && accessOf(String(sent.input.method)).changes);
