@@ -305,7 +305,7 @@ export class MysqlDatabase implements AsyncDisposable {
 
   /** Closes the sessions that have tried to write on this read-only server, and returns them. */
   async closeRejectedWriters(): Promise<readonly Session[]> {
-    // With thousands of sessions, the query would delay START REPLICA after a switchover.
+    // The query reads the history of every session, so it waits until a large pool is closed.
     if (this.#maintenance.hasSessionsToClose) return [];
     const connection = await this.#sessions.get("diagnostics");
     return await closeRejectedWriters({ ...this.#drainParts(), connection, check: () => {} });

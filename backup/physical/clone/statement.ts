@@ -57,7 +57,7 @@ export async function cloneOnce(
     if (tooManyClones.test(errorText)) return "donor busy";
     // Both connections are to the receiver. It reports a lost donor as an SQL error.
     const cause = error instanceof DatabaseError && error.kind === "lost"
-      ? `the receiving mysqld on this host has ended (${errorText}); check its error log and the free memory`
+      ? `the receiving mysqld on this host closed its connection, and may have been killed (${errorText})`
       : errorText;
     const message = `Cannot clone ${request.donor.id}: ${cause}`;
     const isLost = error instanceof CopyInterrupted ||
