@@ -1,0 +1,47 @@
+/** A replica whose option file lacks what the application's logins need on the primary. */
+import assert from "node:assert/strict";
+import { Connection } from "../../../mysql/client/client.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { advised, doctor, restartServer } from "../remedies/steps.ts";
+import { testWithSeries } from "../support/series.ts";
+
+const enabled = "mysql_native_password=ON";
+const login = { user: "app", password: "Secret-1", connectMs: 30_000, asApplication: true };
+
+await testWithSeries(
+  "a successor that would refuse the application is reported, and the advice repairs it",
+  { series: ["8.4"] },
+  async (_, [mysqld = ""]) => {
+    await using cluster = await startCluster({ mysqld, serverLines: [enabled] });
+    const { primary, replica } = await cluster.roles();
+    await primary.sql(
+      `CREATE USER app IDENTIFIED WITH mysql_native_password BY '${login.password}'`,
+    );
+    await cluster.waitHealthy();
+    const restoreOptions = replica.configureServer("mysql_native_password=OFF");
+    await restartServer(replica);
+    await replica.sql("SET GLOBAL max_connections = 40");
+    await cluster.waitHealthy();
+    const connect = () =>
+      Connection.connect({ ...login, host: replica.address.host, port: replica.address.mysqlPort });
+    await assert.rejects(connect(), { errno: 1524 });
+
+    const { message } = await advised(cluster, replica, "objects_differ");
+    assert.match(message, /not loaded the authentication plugin of the account 'app'@'%'/);
+    assert.ok(message.includes(enabled), message);
+    const dryRun = () => primary.xenonOk("switchover", "--to", replica.id, "--dry-run");
+    const warnings = await dryRun();
+    assert.match(warnings, /not loaded the authentication plugin/);
+    const [, assignment = ""] =
+      /max_connections is 40 .*"xenon cluster set (\S+)"/.exec(warnings) ??
+        assert.fail(warnings);
+
+    restoreOptions();
+    await restartServer(replica);
+    await cluster.waitHealthy();
+    await primary.xenonOk("cluster", "set", assignment);
+    assert.deepEqual((await doctor(primary)).filter(({ name }) => name === "objects_differ"), []);
+    assert.doesNotMatch(await dryRun(), /authentication plugin|max_connections/);
+    await (await connect()).close();
+  },
+);
