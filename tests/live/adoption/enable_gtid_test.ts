@@ -48,7 +48,7 @@ async function enableAndAdopt(mysqld?: string): Promise<void> {
   assert.deepEqual(await modes(), Array(3).fill("WARN OFF"));
 
   let result = await add("--yes");
-  assert.match(result.stdoutTail + result.stderrTail, /only be found by checksums/);
+  assert.match(result.stdoutTail + result.stderrTail, /earlier drift .* "xenon cluster verify"/);
   if (!has(primary.sandbox.version, "SET PERSIST")) {
     assert.match(result.stdoutTail, /change line \d+ of \S+my.cnf to "gtid_mode = ON"/);
     assert.equal((await primary.status())?.cluster, null);
