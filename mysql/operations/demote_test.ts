@@ -121,13 +121,19 @@ Deno.test("many idle sessions are closed after the downtime, unless XA is in use
   assert.deepEqual([withXa.changes.length, withXa.later], [1 + pool.length, []]);
 });
 
+Deno.test("the whole pool is closed at once if XA is first used during the drain", async () => {
+  const server = new Server(pool);
+  await server.demote(() => server.xaStarts = "1");
+  assert.deepEqual([server.changes.length, server.later], [1 + pool.length, []]);
+});
+
 Deno.test("a large pool is not listed during the downtime", async () => {
   const server = new Server([...pool, idle]);
   const duringDowntime: string[] = [];
   server.before = (sql) => server.changes.length > 0 && duringDowntime.push(sql);
   await server.demote();
   assert.ok(duringDowntime.includes(fenceSql.kill(7)));
-  assert.deepEqual(duringDowntime.filter((sql) => sql.startsWith("SHOW")), []);
+  assert.deepEqual(duringDowntime.filter((sql) => sql.includes("SHOW PROCESSLIST")), []);
 });
 
 Deno.test("a batch continues after a session that has ended", async () => {

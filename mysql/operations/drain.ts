@@ -54,9 +54,7 @@ export async function findIdlePool(parts: DrainParts): Promise<IdlePool | null> 
   const [clock] = await optionalRows(parts, drainSql.clock);
   const list = await optionalRows(parts, fenceSql.sessions);
   const idle = longIdle(applications(parts, list));
-  if (clock === undefined || idle.size === 0) return null;
-  const counters = await optionalRows(parts, drainSql.poolObstacles);
-  if (counters.length === 0 || counters.some((row) => text(row, "Value") !== "0")) return null;
+  if (clock === undefined || idle.size === 0 || await mustCloseAll(parts)) return null;
   // A session that stayed open would keep the locks of its transaction.
   const recorded = await recordsTransactions(parts);
   const busy = await optionalRows(parts, recorded ? drainSql.busy : drainSql.busyInInnodb);
@@ -155,13 +153,18 @@ export async function closeSessions(
     let left = await byLogin(parts, listed.filter(isBusy));
     if (grace.over) left = await killReads(parts, left);
     const [busy] = left;
-    if (busy === undefined) return later;
+    if (busy === undefined) break;
     if (over) throw new Error(stillRunning(busy));
     await pause(pollMs);
     // A session that connected after the first list cannot have written.
     ids = new Set(left.map(({ id }) => id));
     results = undefined;
   }
+  // A session with an old SET timestamp looks idle, also if it began an XA transaction in the drain.
+  if (later.size > 0 && await mustCloseAll(parts)) {
+    return await closeSessions(parts, null, undefined, time);
+  }
+  return later;
 }
 
 /** Closes those of the sessions that still exist. None has written since `closeSessions`. */
@@ -197,6 +200,12 @@ async function killReads(
   const owing = await owingReplies(parts, busy);
   await killTogether(parts, busy.filter(({ id }) => !owing.has(id)));
   return busy.filter(({ id }) => owing.has(id));
+}
+
+/** Whether idle sessions must be closed during the downtime too. */
+async function mustCloseAll(parts: DrainParts): Promise<boolean> {
+  const counters = await optionalRows(parts, drainSql.poolObstacles);
+  return counters.length === 0 || counters.some((row) => text(row, "Value") !== "0");
 }
 
 async function recordsTransactions(parts: DrainParts): Promise<boolean> {
