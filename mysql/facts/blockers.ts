@@ -16,7 +16,8 @@ const rowsMax = 20_000;
 /** A write that has already run this long may run much longer. */
 const secondsMax = 2;
 
-const sessionColumns = "PROCESSLIST_ID AS id, PROCESSLIST_USER AS user, PROCESSLIST_HOST AS host";
+const sessionColumns = "PROCESSLIST_ID AS id, PROCESSLIST_USER AS user, " +
+  "PROCESSLIST_HOST AS host, PROCESSLIST_TIME AS seconds";
 
 const query = `SELECT ${sessionColumns}, ` +
   "trx_rows_modified AS changed FROM information_schema.INNODB_TRX " +
@@ -25,8 +26,7 @@ const query = `SELECT ${sessionColumns}, ` +
   `AND PROCESSLIST_TIME > ${secondsMax}) ORDER BY trx_rows_modified DESC LIMIT 1`;
 
 /** In-place DDL counts no rows. The statement text is not read, since it may contain a secret. */
-const definitionQuery = `SELECT ${sessionColumns}, ` +
-  "PROCESSLIST_TIME AS seconds FROM performance_schema.threads " +
+const definitionQuery = `SELECT ${sessionColumns} FROM performance_schema.threads ` +
   `WHERE PROCESSLIST_COMMAND = 'Query' AND PROCESSLIST_TIME > ${secondsMax} AND PROCESSLIST_INFO ` +
   "REGEXP '^[[:space:]]*(ALTER|CREATE|DROP|OPTIMIZE|RENAME|TRUNCATE)[[:space:]]' LIMIT 1";
 
@@ -45,7 +45,7 @@ export async function preparedXa(
  * Finds client transactions that would lengthen a switchover. The demotion waits for their
  * statements, and the new primary must apply them during the write downtime.
  *
- * Describes a large transaction or long-running DDL, with the remedy; null if there is none.
+ * Describes a large transaction or a long-running write, with the remedy; null if there is none.
  */
 export async function largeTransaction(
   connection: Pick<Connection, "query">,
@@ -57,13 +57,14 @@ export async function largeTransaction(
   if (row === undefined) return null;
   const who = `${text(row, "user", "")}@${text(row, "host", "")}`;
   const advice = `wait for it to finish, or run KILL ${integer(row, "id")}`;
-  if (large === undefined) {
-    return `a DDL statement of ${who} has run for ${integer(row, "seconds")} s, ` +
-      `and writes would be blocked until it ends: ${advice}`;
+  const changed = large === undefined ? 0 : integer(large, "changed");
+  if (changed > rowsMax) {
+    return `a transaction of ${who} has changed ${changed} rows and is still open, ` +
+      `and writes would be blocked while the new primary applies them: ${advice}`;
   }
-  const changed = plural(integer(row, "changed"), "row");
-  return `a transaction of ${who} has changed ${changed} and is still open, ` +
-    `and writes would be blocked while the new primary applies them: ${advice}`;
+  const statement = large === undefined ? "a DDL statement" : "a write";
+  return `${statement} of ${who} has run for ${integer(row, "seconds")} s, ` +
+    `and writes would be blocked until it ends: ${advice}`;
 }
 
 /** An application that locks tables only briefly does not prevent a switchover. */

@@ -12,6 +12,12 @@ Deno.test("a large transaction is reported with its session, row count and KILL 
   assert.equal(await asked(() => Promise.resolve([])), null);
 });
 
+Deno.test("a slow write of few rows is reported with its duration", async () => {
+  const row = { id: 25, user: "app", host: "web1", changed: 1, seconds: 4 };
+  const said = await asked(() => Promise.resolve([row]));
+  assert.match(said ?? "", /^a write of app@web1 has run for 4 s, .* KILL 25$/);
+});
+
 Deno.test("a missing privilege for this check does not block a demotion", async () => {
   const refused = new DatabaseError("SELECT command denied", {
     kind: "sql",
