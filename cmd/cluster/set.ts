@@ -8,6 +8,7 @@ import type { MemberVariables } from "../../agent/base/schemas/settings.ts";
 import { callEachMember, failuresIn, valuesIn } from "../../agent/procedures/calls.ts";
 import { gather } from "../../agent/procedures/gather.ts";
 import { statusesOf } from "../../agent/shared/cluster/gather.ts";
+import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
 import {
   mergeVariables,
   parseVariables,
@@ -52,12 +53,13 @@ export const setCommand = command({
 
 type ClusterVariables = Awaited<ReturnType<typeof readClusterVariables>>;
 
-export async function readClusterVariables(context: CommandContext, names: string[] = []) {
+export async function readClusterVariables(context: CommandContext, variables: string[]) {
   const cluster = await openCluster(context);
-  const { nodes, view } = await gather(cluster, queryDeadlineMs(context));
+  const gathered = await gather(cluster, queryDeadlineMs(context));
+  const { nodes, view } = gathered;
   const answers = await callEach(cluster, statusesOf(nodes).map(({ id }) => id), {
     method: "variables.read",
-    params: { refresh: true, names },
+    params: { refresh: true, names: variables },
     deadlineMs: changeDeadlineMs(context),
   });
   const members = valuesIn(answers);
@@ -70,7 +72,10 @@ export async function readClusterVariables(context: CommandContext, names: strin
     mysql.receiverRunning && mysql.applierRunning
   )
     .map(({ id }) => id);
-  if (list !== undefined) return { cluster, view, members, primary, replicating, list, absent };
+  const names = memberNamesOf(gathered);
+  if (list !== undefined) {
+    return { cluster, view, names, members, primary, replicating, list, absent };
+  }
   throw new CommandError("Cannot read the cluster's variables", {
     details: absent,
     next: "run the command with the cluster secret, and upgrade older agents",

@@ -99,6 +99,23 @@ Deno.test("join --yes takes the primary's variables unless an older member would
   }
 });
 
+Deno.test("join warns of a lower max_connections, and leaves it unchanged", async () => {
+  const limit = (max_connections: string) => ({ running: { max_connections } });
+  const { context, sent } = clusterOf({
+    [first]: limit("151"),
+    [second]: limit("9000"),
+    [leader]: limit("5000"),
+  });
+  const lines: string[] = [];
+  const env = { ...context.env, report: (line: string) => void lines.push(line) };
+  const request = { joined: [first, second], yes: true };
+  assert.equal(await offerVariables({ ...context, env }, request), false);
+  assert.equal(lines.length, 1);
+  assert.match(lines.join(), /max_connections is 151 .*"xenon cluster set max_connections=5000"/);
+  assert.deepEqual(sent("variables.read", "names"), Array(3).fill(["max_connections"]));
+  assert.deepEqual(sent("variables.write", "variables"), []);
+});
+
 Deno.test("mysql rotate changes nothing without a password, or with an older agent", async () => {
   const own = { login: { accounts: "root (auth_socket)", hasPassword: false } };
   const members = { [first]: own, [second]: own, [leader]: own };

@@ -1,27 +1,29 @@
 /** The last step of `xenon join`: compares the variables that matter to clients with the primary's. */
 import { Refusal } from "../../agent/shared/cluster/agents.ts";
-import { connectionLimitWarning } from "../../agent/shared/cluster/connection_limit.ts";
+import {
+  connectionLimitWarning,
+  limitVariable,
+} from "../../agent/shared/cluster/connection_limit.ts";
 import { formatVariables, resultVariables } from "../../mysql/sql/cluster_variables.ts";
-import { gatherMemberNames } from "../calls/host_names.ts";
 import { readClusterVariables, setVariables } from "../cluster/set.ts";
 import { requireConfirmation } from "../confirm.ts";
 import type { CommandContext } from "../ports.ts";
 
-/** Offers the primary's values of the variables that change results. Returns whether it changed anything. `yes` covers only the hosts that have just joined. */
+/**
+ * Offers the primary's values of the variables that change results, and returns whether it changed
+ * anything. `yes` covers only the hosts that have just joined.
+ */
 export async function offerVariables(
   context: CommandContext,
   { joined, yes }: { readonly joined: readonly string[]; readonly yes: boolean },
 ): Promise<boolean> {
   let warning = "Cannot compare the MySQL variables with the primary's: run xenon doctor";
   try {
-    const current = await readClusterVariables(context);
-    const names = await gatherMemberNames(current.cluster);
-    for (const member of new Set(joined)) {
-      const limit = await connectionLimitWarning(current.cluster, {
-        primary: current.view.leader,
-        member,
-      });
-      if (limit !== null) context.env.report(`Warning: ${names.of(member)}: ${limit}`);
+    const current = await readClusterVariables(context, [limitVariable]);
+    const { names } = current;
+    for (const member of current.members.filter(({ id }) => joined.includes(id))) {
+      const limit = connectionLimitWarning(current.primary, member);
+      if (limit !== null) context.env.report(`Warning: ${names.of(member.id)}: ${limit}`);
     }
     const differing = ([name, value]: [string, string]) =>
       current.members.filter(({ running }) => (running?.[name] ?? value) !== value);

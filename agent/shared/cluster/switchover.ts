@@ -7,7 +7,7 @@ import type { SuccessorsAnswer } from "../../base/schemas/cluster.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Cluster, Refusal } from "./agents.ts";
 import { hasServingPrimary, hasWarning } from "./conditions.ts";
-import { connectionLimitWarning } from "./connection_limit.ts";
+import { checkConnectionLimit } from "./connection_limit.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs, statusesOf } from "./gather.ts";
 import { askHistory } from "./history.ts";
 import { currentObjectWarnings } from "./objects.ts";
@@ -153,7 +153,7 @@ export async function planSwitchover(
   const to = choose(candidates, target);
   const [objects, limit] = await Promise.all([
     currentObjectWarnings(cluster, to),
-    connectionLimitWarning(cluster, { primary: answer.leader, member: to }),
+    checkConnectionLimit(cluster, { primary: answer.leader, member: to }),
   ]);
   const others = warnings.get(to)?.filter(({ name }) => !objects || name !== "objects_differ");
   return {
