@@ -83,7 +83,7 @@ export async function cancelJob(
   return success(`Canceling job ${canceled}. To watch it: xenon jobs follow ${canceled}\n`);
 }
 
-interface Submission extends Pick<FollowOptions, "quiet"> {
+interface Submission extends Pick<FollowOptions, "quiet" | "names"> {
   readonly kind: string;
   readonly request: Readonly<Record<string, unknown>>;
 }
@@ -91,11 +91,11 @@ interface Submission extends Pick<FollowOptions, "quiet"> {
 /** Submits a job to the local agent and follows it until it ends. */
 export async function submitJob(
   cluster: Cluster,
-  { kind, request, quiet = false }: Submission,
+  { kind, request, ...options }: Submission,
   context: CommandContext,
 ): Promise<Outcome> {
   const number = await startJob(cluster, { kind, request }, context);
-  return await followJob(cluster, { number, context, quiet });
+  return await followJob(cluster, { ...options, number, context });
 }
 
 /** Submits a job to the local agent, after a routine job of another kind has ended. Returns its number. */
@@ -118,6 +118,8 @@ export interface FollowOptions {
   readonly context: CommandContext;
   /** Of each call; by default that of a status call. */
   readonly deadlineMs?: number;
+  /** By default, they are read from the agent. */
+  readonly names?: MemberNames;
 }
 
 /** Streams a job's output and progress. The exit code reflects the job's result. */
@@ -125,7 +127,7 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
   const { context, deadlineMs = queryDeadlineMs(context), quiet = false } = following;
   const { env, services } = context;
   using screen = await services.openScreen();
-  const names = await readMemberNames(cluster);
+  const names = following.names ?? await readMemberNames(cluster);
   let { number } = following;
   let from = 0;
   let lastResponseAt = env.now();

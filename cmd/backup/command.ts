@@ -112,5 +112,5 @@ async function startJob(context: CommandContext, params: StartParams): Promise<O
   const { node, job } = await startWhenFree(cluster, call, blockers, context);
   const names = await readMemberNames(cluster);
   context.env.report(`Started job ${job} on ${names.of(node)}`);
-  return await followJob(createCluster(cluster, node), { number: job, context });
+  return await followJob(createCluster(cluster, node), { number: job, context, names });
 }

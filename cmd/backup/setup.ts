@@ -150,7 +150,7 @@ async function firstBackup(
   const call = { params: {}, deadlineMs: changeDeadlineMs(context) };
   const follow = ({ node, job }: { readonly node: string; readonly job: number }) => {
     env.report(`The first backup is job ${job} on ${names.of(node)}`);
-    return followJob(createCluster(cluster, node), { number: job, context });
+    return followJob(createCluster(cluster, node), { number: job, context, names });
   };
   let reason = "the primary has not opened the repository";
   const outcome = await pollUntil(env, { everyMs: 500, limitMs: waitMs(context) }, async () => {

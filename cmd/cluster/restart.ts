@@ -55,7 +55,7 @@ export const restartCommand = command({
     const quiet = context.format !== "table" && context.format !== "wide";
     const outcome = await submitJob(
       cluster,
-      { kind: restartKinds.cluster, request, quiet },
+      { kind: restartKinds.cluster, request, quiet, names },
       context,
     );
     // Only a command that detached from the job has output of its own.

@@ -64,7 +64,7 @@ export const followCommand = command({
     const names = await readMemberNames(primary);
     if (!dryRun) context.env.report(`Job ${number} runs on ${names.of(primary.local)}`);
     const quiet = isForPrograms(context.format);
-    const outcome = await followJob(primary, { number, context, quiet });
+    const outcome = await followJob(primary, { number, context, quiet, names });
     if (!quiet || outcome.code !== exitCodes.ok) return outcome;
     const { job, lines: messages } = await askJobs(primary, {
       method: "jobs.read",

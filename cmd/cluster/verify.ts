@@ -93,7 +93,7 @@ async function verifyCluster(
     );
   }
   const quiet = isForPrograms(context.format);
-  const followed = await followJob(agent, { number, context, deadlineMs, quiet });
+  const followed = await followJob(agent, { number, context, deadlineMs, quiet, names });
   const { job } = await askJobs(agent, {
     method: "jobs.read",
     params: { number, from: 0 },
