@@ -14,7 +14,7 @@ import { requireConfirmation } from "../confirm.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { submitJob } from "../jobs.ts";
 import { findConfig } from "../lookup.ts";
-import type { CommandContext } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 
 const pingMs = 3_000;
 /** A host is busy while its MySQL starts. */
@@ -59,15 +59,8 @@ export const serverCommands = [
     description: "Stop mysqld until the next mysql start; a primary switches over first",
     examples: ["xenon mysql stop", "xenon mysql stop --force"],
     options: (line) =>
-      line.option(
-        "--force",
-        "Stop the server even if that stops all writes",
-        false,
-      ),
-    async run(context, { force }) {
-      await warnOfLastReplica(context, force);
-      return await startOrStopServer(context, "shutdown", { force });
-    },
+      line.option("--force", "Stop the server even if that stops all writes", false),
+    run: (context, { force }) => startOrStopServer(context, "shutdown", { force }),
   }),
   command({
     name: "restart",
@@ -156,6 +149,7 @@ export async function startOrStopServer(
 ): Promise<Outcome> {
   const { env } = context;
   const cluster = await openCluster(context);
+  if (verb === "shutdown") await warnOfLastReplica(cluster, params, context);
   const endsAt = env.now() + (context.timeoutMs ?? Infinity);
   const ask = (method: `mysql.${typeof verb | "work"}`) =>
     callOrThrow(cluster, {
@@ -190,8 +184,11 @@ export async function startOrStopServer(
 }
 
 /** Asks only at a terminal, and never prevents a stop because the other members do not respond. */
-async function warnOfLastReplica(context: CommandContext, force: boolean): Promise<void> {
-  const cluster = await openCluster(context);
+async function warnOfLastReplica(
+  cluster: Cluster,
+  { force }: Input<"mysql.shutdown">,
+  context: CommandContext,
+): Promise<void> {
   const gathered = await gatherCluster(cluster, readDeadlineMs(context));
   if (gathered.view === null || gathered.view.role !== "LEADER") return;
   if (!isLastAcknowledger(gathered, cluster.local)) return;

@@ -84,8 +84,8 @@ Deno.test("a start that exceeds the timeout continues in the agent", async () =>
     force: true,
   });
   await assert.rejects(waiting, /Timed out waiting for the shutdown of mysqld, which continues/);
-  assert.deepEqual(calls[0]?.params, { force: true });
-  assert.deepEqual(calls[1]?.params, {});
+  const [stop, poll] = calls.filter(({ method }) => method.startsWith("mysql."));
+  assert.deepEqual([stop?.params, poll?.params], [{ force: true }, {}]);
 });
 
 Deno.test("a restarted agent, no response, a rejection and a malformed response are distinguished", async () => {
