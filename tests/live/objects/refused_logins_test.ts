@@ -1,11 +1,14 @@
 /** A replica whose option file lacks what the application's logins need on the primary. */
 import assert from "node:assert/strict";
+import { assertSameData } from "../../../lab/safety.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { advised, doctor, restartServer } from "../remedies/steps.ts";
 import { testWithSeries } from "../support/series.ts";
+import { switchOverTo } from "../support/switchover.ts";
 
 const enabled = "mysql_native_password=ON";
+const readLimit = "SELECT @@max_connections AS connections";
 const login = { user: "app", password: "Secret-1", connectMs: 30_000, asApplication: true };
 
 await testWithSeries(
@@ -36,12 +39,17 @@ await testWithSeries(
       /max_connections is 40 .*"xenon cluster set (\S+)"/.exec(warnings) ??
         assert.fail(warnings);
 
+    await primary.xenonOk("cluster", "set", assignment);
+    assert.doesNotMatch(await dryRun(), /max_connections/);
+    assert.deepEqual(await replica.sql(readLimit), await primary.sql(readLimit));
+
     restoreOptions();
     await restartServer(replica);
     await cluster.waitHealthy();
-    await primary.xenonOk("cluster", "set", assignment);
     assert.deepEqual((await doctor(primary)).filter(({ name }) => name === "objects_differ"), []);
     assert.doesNotMatch(await dryRun(), /authentication plugin|max_connections/);
+    await switchOverTo(cluster, replica);
     await (await connect()).close();
+    await assertSameData(cluster.nodes);
   },
 );
