@@ -240,7 +240,7 @@ async function twoInARow(cluster: Cluster): Promise<void> {
   await former.signalServer("SIGKILL");
   const next = await cluster.waitForPrimary({ except: former });
   await using more = await waitingCommits(next, ["INSERT INTO shop.plain VALUES (4, 'b')"]);
-  // A rewind needs a heartbeat of a later leader. Without one, the server starts in order to vote.
+  // A rewind needs a heartbeat of a later leader; double_crash_test.ts has the case without one.
   await former.waitForStatus(({ leader }) => leader === next.id);
   await next.signalServer("SIGKILL");
   await followsAgain(cluster, next);
