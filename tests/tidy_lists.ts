@@ -250,6 +250,7 @@ export const impureFiles: readonly string[] = [
   "backup/repository/expire.ts",
   "backup/repository/marker.ts",
   "backup/repository/repository.ts",
+  "backup/repository/reservations.ts",
   "backup/repository/s3_store.ts",
   "backup/repository/streamed_pages.ts",
   "backup/repository/streams.ts",

@@ -2,16 +2,11 @@
 import { messageOf } from "../../lib/text.ts";
 import { type Catalog, type Damage, isReadable, withDamage } from "../repository/catalog.ts";
 import { CatalogReader, findDamage, storeDirectoryOf } from "../repository/catalog_reader.ts";
-import {
-  markMonthly,
-  removeItems,
-  removeLeftovers,
-  renew,
-  reservedBases,
-} from "../repository/expire.ts";
+import { markMonthly, removeItems, removeLeftovers, renew } from "../repository/expire.ts";
 import { leaseOf, ownHistories } from "../repository/ownership.ts";
 import { DamagedObject, formats, formatVersion } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
+import { reservedBackups } from "../repository/reservations.ts";
 import { expiryOf, noExpiry, replacedIn, type RetentionPolicy } from "../repository/retention.ts";
 import { mergeGroups } from "./merge_plan.ts";
 import { mergeSegments } from "./merge.ts";
@@ -66,7 +61,7 @@ class Maintenance {
     const history = catalog.histories.find(({ number }) => number === options.history);
     const own = history === undefined ? new Set<number>() : ownHistories(catalog, history, now);
     const isOwn = (item: { readonly history: number }) => own.has(item.history);
-    const reserved = await reservedBases(repository, catalog, now);
+    const reserved = await reservedBackups(repository, catalog, now);
     const { expired, monthly } = history === undefined
       ? noExpiry
       : expiryOf(catalog, { ...options, history, reserved });

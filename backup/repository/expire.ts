@@ -3,12 +3,11 @@ import type { Backup, Catalog, Segment } from "./catalog.ts";
 import { recordKeyOf, storeDirectoryOf } from "./catalog_reader.ts";
 import { backupSchema, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
+import { abandonedMs } from "./reservations.ts";
 import { markerKey } from "./store.ts";
 import { mapAhead } from "./streams.ts";
 
 const drillsKept = 50;
-/** An upload that has written nothing for this long was interrupted. */
-const abandonedMs = 86_400_000;
 const renewMs = 6 * 3_600_000;
 const requestsInFlight = 8;
 
@@ -21,24 +20,6 @@ export async function removeItems(
     await repository.store.remove(recordKeyOf(item));
     await removeDirectory(repository, storeDirectoryOf(item));
   }
-}
-
-/** The names of the full backups that running uploads need. Call it after reading the catalog. */
-export async function reservedBases(
-  { store }: Repository,
-  catalog: Catalog,
-  now: number,
-): Promise<readonly string[]> {
-  const finished = new Set(catalog.backups.map(({ directory }) => directory));
-  const running = new Set<string>();
-  const bases = new Map<string, string>();
-  for await (const { key, modifiedAt } of store.list("backups/")) {
-    const [, directory = "", object = ""] = key.split("/");
-    if (!finished.has(directory) && now - modifiedAt <= abandonedMs) running.add(directory);
-    const [, base] = /^base\.(.+)/.exec(object) ?? [];
-    if (base !== undefined) bases.set(directory, base);
-  }
-  return [...running].flatMap((directory) => bases.get(directory) ?? []);
 }
 
 /** Precedes the removal of the binary logs after these backups, which would otherwise look like a gap. */

@@ -190,6 +190,9 @@ export const keys = {
   /** An empty object that names the base before the record exists. */
   baseReservation: (backup: { readonly directory: string; readonly base: string }): string =>
     `${keys.backupDirectory(backup)}base.${backup.base}`,
+  /** An empty object that exists while a restore uses the backup. */
+  restoreReservation: (backup: Pick<BackupRecord, "directory">, id: string): string =>
+    `${keys.backupDirectory(backup)}restore.${id}`,
   piece: (segment: SegmentName, index: number): string =>
     `${keys.segmentDirectory(segment)}${padded(index, 3)}`,
 };

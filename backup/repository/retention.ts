@@ -34,7 +34,7 @@ interface RetentionOptions {
   readonly history: History;
   readonly policy: RetentionPolicy;
   readonly now: number;
-  /** The names of the bases of unfinished differential backups. */
+  /** The names of the backups that uploads and restores are using. */
   readonly reserved?: readonly string[];
 }
 

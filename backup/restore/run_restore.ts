@@ -13,6 +13,7 @@ import { assertDecryptable, installKeys, loadKeys } from "../physical/keyring.ts
 import { dataName, manifestName } from "../local/manifest.ts";
 import type { Owner } from "../files/directories.ts";
 import { downloadBackup } from "../repository/backups.ts";
+import { reserveForRestore } from "../repository/reservations.ts";
 import type { Plan } from "./plan.ts";
 import {
   assertEmpty,
@@ -98,6 +99,8 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   if (state?.phase === "moving") return await install(run, state);
   const plan = await planFor(run, state);
   reporter.planned(plan);
+  const warn = (message: string) => reporter.report(`Warning: ${message}`);
+  await using _reservation = await reserveForRestore(run.repository, plan.backup, warn);
   await options.checkPlan?.(plan);
   if (state === null) await clearWork(run, requiredBytes(plan));
   await checkHost(run, plan, state);

@@ -202,7 +202,7 @@ async function restoreInto(
   }
 }
 
-/** Several backups may share the damaged object. A restore records no damage, because it only reads the repository. */
+/** Several backups may share the damaged object. A restore records no damage, because it may have read-only access. */
 async function adviceAfterDamage(
   { settings, request }: Restoring,
   { key }: DamagedObject,
