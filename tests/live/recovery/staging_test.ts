@@ -31,7 +31,9 @@ Deno.test("a staging copy is independent of production", async (t) => {
   await server.sql("SET NAMES latin1", `CREATE EVENT shop.\`replayed é\` ${everySecond}`);
   await server.archive(repository);
   const gtids = await server.executed();
-  const listRepository = () => shell(`find ${lab.directory} -printf '%p %T@\\n'`, "");
+  // A restore's temporary reservation changes the time of one directory.
+  const listRepository = () =>
+    shell(`find ${lab.directory} -type d -print -o -printf '%p %T@\\n'`, "");
   const objects = await listRepository();
   const restore = async () => {
     const directory = server.sandbox.dataDirectory;
