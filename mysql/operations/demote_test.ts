@@ -133,7 +133,9 @@ Deno.test("a large pool is not listed during the downtime", async () => {
   server.before = (sql) => server.changes.length > 0 && duringDowntime.push(sql);
   await server.demote();
   assert.ok(duringDowntime.includes(fenceSql.kill(7)));
-  assert.deepEqual(duringDowntime.filter((sql) => sql.includes("SHOW PROCESSLIST")), []);
+  assert.deepEqual(duringDowntime.filter((sql) => sql.startsWith("SHOW")), [
+    drainSql.poolObstacles,
+  ]);
 });
 
 Deno.test("a batch continues after a session that has ended", async () => {

@@ -31,9 +31,9 @@ Deno.test("a staging copy is independent of production", async (t) => {
   await server.sql("SET NAMES latin1", `CREATE EVENT shop.\`replayed é\` ${everySecond}`);
   await server.archive(repository);
   const gtids = await server.executed();
-  // A restore's temporary reservation changes the time of one directory.
+  // A restore's temporary reservation changes the time of its backup's directory.
   const listRepository = () =>
-    shell(`find ${lab.directory} -type d -print -o -printf '%p %T@\\n'`, "");
+    shell(`find ${lab.directory} -type d -path '*/backups/*' -print -o -printf '%p %T@\\n'`, "");
   const objects = await listRepository();
   const restore = async () => {
     const directory = server.sandbox.dataDirectory;
