@@ -31,6 +31,7 @@ const steps: Steps = {
   },
 };
 
+/** `kill()` would send SIGTERM first, and a shutdown can confirm the waiting commit. */
 async function crashHost(node: ClusterNode): Promise<void> {
   await node.stopAgent("SIGKILL");
   await node.signalServer("SIGKILL");
