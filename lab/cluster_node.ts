@@ -24,6 +24,7 @@ import { type NodeConfig, nodeConfigText, type Timing } from "./node_config.ts";
 import {
   connectAsRoot,
   createSandbox,
+  killSandbox,
   runStatements,
   type Sandbox,
   startSandbox,
@@ -370,10 +371,10 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
     }
   }
 
-  /** Kills the agent and the server, whatever their state. */
+  /** Kills the agent and the server, whatever their state, and waits until both have exited. */
   async kill(): Promise<void> {
     await this.stopAgent("SIGKILL");
-    await this.#sandbox?.server.shutdown({ termMs: 0 });
+    if (this.#sandbox) await killSandbox(this.#sandbox);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -125,9 +125,17 @@ export async function startSandbox(
   return process;
 }
 
+/** Crashes a server, and waits until it has exited. */
+export async function killSandbox({ server }: Sandbox): Promise<void> {
+  // shutdown() sends SIGTERM first, which can confirm the commits that wait for a replica.
+  const process = await server.identify();
+  if (process !== null) server.kill(process);
+  await server.shutdown({ termMs: 0 });
+}
+
 /** Kills a server and removes its files. */
 export async function removeSandbox(sandbox: Sandbox): Promise<void> {
-  await sandbox.server.shutdown({ termMs: 0 });
+  await killSandbox(sandbox);
   keepLogs(sandbox.directory, [sandbox.errorLog], `${sandbox.port}-`);
   Deno.removeSync(sandbox.directory, { recursive: true });
   if (sandbox.socketDirectory !== sandbox.directory) {

@@ -41,8 +41,7 @@ async function loseReplica([one, two, witness]: Nodes): Promise<void> {
   const [primary, replica] = status?.leader === one.id ? [one, two] : [two, one];
   await primary.waitForStatus((seen) => seen.margin.losses === 1);
   await primary.sql("CREATE DATABASE shop", "CREATE TABLE shop.t (n INT PRIMARY KEY)");
-  await replica.stopAgent("SIGKILL");
-  await replica.sandbox.server.shutdown({ termMs: 0 });
+  await replica.kill();
   Deno.removeSync(replica.sandbox.dataDirectory, { recursive: true });
   await replica.startAgent();
   await replica.waitForAgent();

@@ -1,7 +1,13 @@
 /** The shutdown guard on one server of each series. XENON_SHUTDOWNS sets the number of shutdowns. */
 import assert from "node:assert/strict";
 import { assertSafe } from "../../../lab/safety.ts";
-import { connectAsRoot, runStatements, type Sandbox, startSandbox } from "../../../lab/sandbox.ts";
+import {
+  connectAsRoot,
+  killSandbox,
+  runStatements,
+  type Sandbox,
+  startSandbox,
+} from "../../../lab/sandbox.ts";
 import { defaultDeadlineMs as deadlineMs, waitFor } from "../../../lab/wait.ts";
 import { MysqlDatabase } from "../../../mysql/database.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
@@ -111,6 +117,6 @@ async function confirmedByShutdown(sandbox: Sandbox, k: number, guarded = true):
   // The agent kills the server much sooner than this.
   if (guarded) await sandbox.server.waitGone(process, 1_000);
   else await commits;
-  await sandbox.server.shutdown({ termMs: 0 });
+  await killSandbox(sandbox);
   return (await commits).filter(({ status }) => status === "fulfilled").length;
 }

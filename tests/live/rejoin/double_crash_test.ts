@@ -1,6 +1,5 @@
 /** Two primaries fail in a row, and the first returns without having heard of the second. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { runSteps, type Steps } from "../remedies/steps.ts";
 import { waitingCommits } from "../support/waiting_commits.ts";
@@ -11,10 +10,10 @@ const steps: Steps = {
   async "the first starts without a rewind, and its advice repairs it"(scene) {
     const { cluster, primary: first, write, follow } = scene;
     await using sessions = await waitingCommits(first, [unacknowledged]);
-    await crashHost(first);
+    await first.kill();
     const second = await cluster.waitForPrimary({ except: first });
     await write();
-    await crashHost(second);
+    await second.kill();
 
     // The remaining member cannot be elected without this vote, which needs a running server.
     await first.startAgent();
@@ -30,12 +29,6 @@ const steps: Steps = {
     assert.deepEqual(await first.sql("SELECT id FROM shop.t WHERE n = 1"), []);
   },
 };
-
-/** `kill()` would send SIGTERM first, and a shutdown can confirm the waiting commit. */
-async function crashHost(node: ClusterNode): Promise<void> {
-  await node.stopAgent("SIGKILL");
-  await node.signalServer("SIGKILL");
-}
 
 Deno.test("no acknowledged write is lost if two primaries fail in a row", async (test) => {
   await using cluster = await startCluster();

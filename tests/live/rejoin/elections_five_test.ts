@@ -6,6 +6,7 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 import { countRows, purge, write } from "../replication/replica_steps.ts";
+import { disconnectReplicas } from "../support/waiting_commits.ts";
 
 const patienceMs = 60_000;
 const patient = { deadlineMs: patienceMs } as const;
@@ -60,7 +61,7 @@ async function rewoundCommit(cluster: Cluster): Promise<void> {
 
   // One acknowledgement is not enough among five.
   await stray.stopAgent("SIGKILL");
-  await shutOut(first, others);
+  await disconnectReplicas(first, others);
   const unanswered = assert.rejects(tell(first, ["UPDATE shop.price SET is_now = 'rewound'"]), {
     kind: "lost",
   });
@@ -96,20 +97,6 @@ async function rewoundCommit(cluster: Cluster): Promise<void> {
 async function tell(node: ClusterNode, statements: readonly string[]): Promise<void> {
   await using root = await node.root();
   for (const sql of statements) await root.query(sql, patient);
-}
-
-/** Locks their accounts on the primary only, and kills their sessions. */
-async function shutOut(leader: ClusterNode, followers: readonly ClusterNode[]): Promise<void> {
-  await using root = await leader.root();
-  await root.query("SET sql_log_bin = 0", patient);
-  for (const follower of followers) {
-    await using there = await follower.root();
-    const [replica] = await there.query("SHOW REPLICA STATUS", patient);
-    const user = { ...patient, values: [String(replica?.["Source_User"])] };
-    await root.query("ALTER USER ?@'%' ACCOUNT LOCK", user);
-    const sql = "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE USER = ?";
-    for (const { id } of await root.query(sql, user)) await root.query(`KILL ${id}`, patient);
-  }
 }
 
 async function priceOn(node: ClusterNode): Promise<unknown> {

@@ -8,6 +8,7 @@ import { waitFor } from "../../../lab/wait.ts";
 import { tableName } from "../../../lab/workload.ts";
 import { connectAsRoot } from "../../../lab/sandbox.ts";
 import { LabServer } from "../support/lab.ts";
+import { disconnectReplicas, replicationAccounts } from "../support/waiting_commits.ts";
 import { assertSameData } from "../../../lab/safety.ts";
 
 const quick = { deadlineMs: 30_000 } as const;
@@ -86,25 +87,15 @@ async function crashWithReadersAhead(
   primary: ClusterNode,
   received: () => Promise<true | null>,
 ): Promise<void> {
-  await using root = await primary.root();
-  await root.query("SET sql_log_bin = 0", quick);
-  const users = await primary.sql("SELECT user AS user FROM mysql.user WHERE user LIKE 'repl%'");
-  const accounts = users.map(({ user }) => `'${user}'@'%'`).join(", ");
-  await root.query(`ALTER USER ${accounts} ACCOUNT LOCK`, quick);
-  primary.signalAgent("SIGKILL");
-  const members = "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE USER LIKE 'repl%'";
-  for (const { id } of await root.query(members, quick)) {
-    await root.query(`KILL ${id}`, quick).catch(() => {
-      // Its replica has already left for the election.
-    });
-  }
+  await primary.stopAgent("SIGKILL");
+  await disconnectReplicas(primary);
   const waiting = assert.rejects(primary.sql("CREATE DATABASE rewound"), { kind: "lost" });
   await waitFor(received);
   await primary.kill();
   await waiting;
   const next = await cluster.waitForPrimary({ except: primary });
   // The cluster is not healthy while the accounts are locked on the former primary.
-  await next.sql(`ALTER USER ${accounts} ACCOUNT UNLOCK`);
+  await next.sql(`ALTER USER ${await replicationAccounts(next)} ACCOUNT UNLOCK`);
   await primary.startAgent();
   await cluster.waitHealthy();
 }

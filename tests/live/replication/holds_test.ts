@@ -12,6 +12,7 @@ import { tableName } from "../../../lab/workload.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { runSteps, type Scene, type Steps } from "../remedies/steps.ts";
 import { logFromNow } from "../support/log_from_now.ts";
+import { disconnectReplicas } from "../support/waiting_commits.ts";
 import { delayedReplica } from "./delayed_steps.ts";
 import {
   acknowledges,
@@ -333,11 +334,7 @@ async function failedIsAhead(cluster: Cluster): Promise<void> {
   const before = await received();
   // These agents would make it acknowledge in place of the disconnected replica.
   for (const node of [primary, other]) node.signalAgent("SIGSTOP");
-  const user = (await replica.sql("SHOW REPLICA STATUS"))[0]?.Source_User;
-  await primary.sql("SET sql_log_bin = 0", `ALTER USER ${user} ACCOUNT LOCK`);
-  const dumps = `SELECT ID AS id FROM information_schema.PROCESSLIST WHERE USER = '${user}'`;
-  for (const { id } of await primary.sql(dumps)) await primary.sql(`KILL ${id}`);
-  await cluster.waitFor(async () => (await primary.sql(dumps)).length === 0);
+  await disconnectReplicas(primary, [replica]);
   const commit = assert.rejects(primary.sql("INSERT shop.last VALUES (2, 0)"), { kind: "lost" });
   await cluster.waitFor(async () => await received() !== before, "the commit was not received");
   await primary.kill();

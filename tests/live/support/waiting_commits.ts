@@ -2,17 +2,14 @@
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
-import { sendKill } from "../../../mysql/client/kill.ts";
+import { killSessions } from "../../../mysql/client/kill.ts";
 import { ownedOf } from "../../../mysql/facts/poll.ts";
 import { count, ofSource, parse } from "../../../mysql/gtid.ts";
 
 const patienceMs = 60_000;
 const quick = { deadlineMs: 10_000 } as const;
 
-/**
- * Sessions whose commits wait forever: the replicas' accounts are locked on this server only, and
- * their sessions are killed.
- */
+/** Sessions whose commits wait forever, because the replicas are disconnected. */
 export async function waitingCommits(
   node: ClusterNode,
   statements: readonly string[],
@@ -21,17 +18,7 @@ export async function waitingCommits(
   const uuid = await uuidOf(node);
   let told = 0;
   const sessions = await Promise.all(statements.map(() => node.root()));
-  await root.query("SET sql_log_bin = 0", quick);
-  await root.query(`ALTER USER ${await replicationAccounts(node)} ACCOUNT LOCK`, quick);
-  // A replica that has just logged in has not requested the binary log yet.
-  const dumps = await root.query(
-    "SELECT ID AS id FROM information_schema.PROCESSLIST " +
-      "WHERE COMMAND LIKE 'Binlog Dump%' OR USER LIKE 'repl%'",
-    quick,
-  );
-  for (const { id } of dumps) {
-    await sendKill(root, { id: Number(id), what: "connection", ...quick });
-  }
+  await disconnectReplicas(node);
   for (const [index, sql] of statements.entries()) {
     // Usually the server exits before it responds.
     sessions[index]?.query(sql, { deadlineMs: patienceMs }).then(() => told++, () => {});
@@ -53,11 +40,41 @@ export async function waitingCommits(
   };
 }
 
+/** Locks the accounts of some or all replicas on this server only, and ends their sessions. */
+export async function disconnectReplicas(
+  primary: ClusterNode,
+  only?: readonly ClusterNode[],
+): Promise<void> {
+  const users = await (only ? Promise.all(only.map(sourceUserOf)) : replicationUsers(primary));
+  await using root = await primary.root();
+  await root.query("SET sql_log_bin = 0", quick);
+  await root.query(`ALTER USER ${accountsOf(users)} ACCOUNT LOCK`, quick);
+  await waitFor(async () => {
+    const ids = (await root.query("SHOW PROCESSLIST", quick))
+      .filter(({ User }) => users.includes(String(User))).map(({ Id }) => Number(Id));
+    await killSessions(root, ids, quick);
+    return ids.length === 0;
+  }, "a replica is still connected");
+}
+
 export async function replicationAccounts(node: ClusterNode): Promise<string> {
+  return accountsOf(await replicationUsers(node));
+}
+
+function accountsOf(users: readonly string[]): string {
+  return users.map((user) => `'${user}'@'%'`).join(", ");
+}
+
+async function replicationUsers(node: ClusterNode): Promise<readonly string[]> {
   const rows = await node.sql(
     "SELECT DISTINCT user AS user FROM mysql.user WHERE user LIKE 'repl%'",
   );
-  return rows.map(({ user }) => `'${user}'@'%'`).join(", ");
+  return rows.map(({ user }) => String(user));
+}
+
+async function sourceUserOf(replica: ClusterNode): Promise<string> {
+  const [status] = await replica.sql("SHOW REPLICA STATUS");
+  return String(status?.["Source_User"]);
 }
 
 export async function uuidOf(node: ClusterNode): Promise<string> {
