@@ -19,7 +19,7 @@ const restoreRenewalMs = restoreLapseMs / 6;
  * a warning, because a restore must also work with read-only access.
  */
 export async function reserveForRestore(
-  { store }: Repository,
+  { store }: Pick<Repository, "store">,
   backup: Backup,
   warn: (message: string) => void,
 ): Promise<AsyncDisposable> {
@@ -49,7 +49,7 @@ export async function reserveForRestore(
 
 /** The names of the backups that running uploads and restores need. Call it after reading the catalog. */
 export async function reservedBackups(
-  { store }: Repository,
+  { store }: Pick<Repository, "store">,
   catalog: Catalog,
   now: number,
 ): Promise<readonly string[]> {
