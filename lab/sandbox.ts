@@ -127,9 +127,13 @@ export async function startSandbox(
 
 /** Crashes a server, and waits until it has exited. */
 export async function killSandbox({ server }: Sandbox): Promise<void> {
-  // shutdown() sends SIGTERM first, which can confirm the commits that wait for a replica.
   const process = await server.identify();
-  if (process !== null) server.kill(process);
+  if (process !== null) {
+    // The SIGTERM of shutdown() could confirm the commits that wait for a replica.
+    server.kill(process);
+    await server.waitGone(process, defaultDeadlineMs);
+  }
+  // This waits for a server that was killed earlier, and throws if one does not exit.
   await server.shutdown({ termMs: 0 });
 }
 
