@@ -7,6 +7,7 @@ import {
   type LocalServer,
 } from "../../../backup/physical/clone/local_clone.ts";
 import { startOnce } from "../../../backup/physical/start_once.ts";
+import { killSandbox } from "../../../lab/sandbox.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { startDetached } from "../../../lib/process.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
@@ -191,7 +192,7 @@ Deno.test(
 
     await t.step("PrivateTmp and ProtectSystem lead to the fallback", async () => {
       const { mysqld, myCnfPath, errorLog } = server.sandbox;
-      await server.sandbox.server.shutdown({ termMs: 0 });
+      await killSandbox(server.sandbox);
       const script = 'cd "$0"; mkdir private protected; mount -t tmpfs xenon private; ' +
         'mount -o bind,ro protected protected; exec "$@"';
       const command = [

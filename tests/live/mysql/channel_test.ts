@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { assertSafe } from "../../../lab/safety.ts";
-import { openForWrites } from "../../../lab/sandbox.ts";
+import { killSandbox, openForWrites } from "../../../lab/sandbox.ts";
 import { applierHasFailed } from "../../../mysql/facts/facts.ts";
 import { receiverErrors } from "../../../mysql/replication/receiver_errors.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
@@ -75,7 +75,7 @@ async function interruptHandshakes({ address, lab }: DatabaseNode): Promise<Asyn
   const probe = connect(address);
   const [greeting] = await once(probe, "data");
   probe.destroy();
-  await lab.sandbox.server.shutdown({ termMs: 0 });
+  await killSandbox(lab.sandbox);
   const listener = createServer((socket) => {
     socket.once("data", () => socket.end()).on("error", () => socket.destroy()).write(greeting);
   });

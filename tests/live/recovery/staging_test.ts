@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { datadirLines } from "../../../cmd/restore/next_steps.ts";
 import { outputOf } from "../../../lab/cluster_node.ts";
+import { killSandbox } from "../../../lab/sandbox.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { run, startDetached } from "../../../lib/process.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
@@ -37,7 +38,7 @@ Deno.test("a staging copy is independent of production", async (t) => {
   const objects = await listRepository();
   const restore = async () => {
     const directory = server.sandbox.dataDirectory;
-    await server.sandbox.server.shutdown({ termMs: 0 });
+    await killSandbox(server.sandbox);
     await Deno.remove(directory, { recursive: true });
     await lab.run({ repository, request: requestFor(latest), result: "datadir", directory });
     await restartPlainly(server);
