@@ -17,6 +17,7 @@ import {
 import { Connection, type Row } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import type { ServerProcess } from "../mysql/server/server_process.ts";
+import { setLogBin } from "../mysql/sql/binary_logging.ts";
 import { AgentClient } from "./agent_client.ts";
 import { AgentProcess } from "./agent_process.ts";
 import { keepCommand, keepLogs } from "./kept_logs.ts";
@@ -163,7 +164,7 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
     await runStatements(
       connectAsRoot(initial),
       "SET GLOBAL super_read_only=OFF",
-      "SET sql_log_bin=0",
+      setLogBin(false),
       `ALTER USER root@localhost IDENTIFIED BY '${this.setup.rootPassword}'`,
       "SET GLOBAL super_read_only=ON",
     );

@@ -5267,6 +5267,12 @@ var connectionsParams = v30.object({
 // agent/base/schemas/objects.ts
 import * as v31 from "valibot";
 
+// mysql/sql/binary_logging.ts
+var ownLogBinAlias = "AS `xenon`";
+function setLogBin(isOn) {
+  return `SET SESSION sql_log_bin = (SELECT ${isOn ? 1 : 0} ${ownLogBinAlias})`;
+}
+
 // lib/cache_last.ts
 function cacheLast(compute) {
   let last;
@@ -5372,7 +5378,7 @@ var superReadOnlyOn = statement("SET GLOBAL super_read_only = ON", "turn super_r
 var readOnlyOff = statement("SET GLOBAL read_only = OFF", "make the server writable", {
   kind: "makeWritable"
 });
-var disableBinaryLog = statement("SET SESSION sql_log_bin = 0", "disable binary logging for this session", {
+var disableBinaryLog = statement(setLogBin(false), "disable binary logging for this session", {
   connection: "marker"
 });
 

@@ -170,7 +170,7 @@ export class CloneDonor {
     const { sessions } = this.#parts;
     const connection = await sessions.fresh(connectMs);
     try {
-      await connection.query("SET SESSION sql_log_bin = 0", { deadlineMs: accountChangeMs });
+      await connection.query(disableBinaryLog.sql, { deadlineMs: accountChangeMs });
       for (const { sql, what } of statements) {
         await connection.query(sql, { deadlineMs: accountChangeMs }).catch((error) => {
           if (error instanceof DatabaseError && alreadyInstalled.includes(error.errno)) return;

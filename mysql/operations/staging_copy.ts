@@ -7,6 +7,7 @@ import {
   readEvents,
   setScheduler,
 } from "../plans/events.ts";
+import { setLogBin } from "../sql/binary_logging.ts";
 import { flag, type Query, text } from "../sql/rows.ts";
 
 export interface StagingCopy {
@@ -39,7 +40,7 @@ async function disableAll(query: Query, events: readonly EventRow[]): Promise<vo
   const hasScheduler = text(state, "scheduler") === "ON";
   // Overdue events would run as soon as super_read_only is off. After a failure, the scheduler stays off.
   if (hasScheduler) await query(setScheduler("OFF").sql);
-  await query("SET SESSION sql_log_bin = 0");
+  await query(setLogBin(false));
   await query("SET GLOBAL super_read_only = OFF");
   try {
     for (const { sql } of events.flatMap(disableEvent)) await query(sql);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { followerFacts, followerWith, statementsOf } from "../../tests/fakes/mysql_server.ts";
+import { setLogBin } from "../sql/binary_logging.ts";
 import { persistReadOnly, preparePlan } from "./plan_prepare.ts";
 
 const { semiSyncSource, semiSyncReplica } = followerFacts;
@@ -35,7 +36,7 @@ Deno.test("preparePlan() installs both semi-sync plugins and restores super_read
   const ran = statementsOf(preparePlan(bare)).map(({ sql }) => sql);
   assert.deepEqual(ran.slice(-6), [
     "SET GLOBAL super_read_only = OFF",
-    "SET SESSION sql_log_bin = 0",
+    setLogBin(false),
     "DELETE FROM mysql.plugin WHERE name IN ('rpl_semi_sync_master', 'rpl_semi_sync_source', " +
     "'rpl_semi_sync_slave', 'rpl_semi_sync_replica')",
     "INSTALL PLUGIN rpl_semi_sync_source SONAME 'semisync_source.so'",
@@ -51,7 +52,7 @@ Deno.test("preparePlan() removes only the missing plugin's entries, without bina
   });
   const ran = statementsOf(preparePlan(half)).filter(({ connection }) => connection === "marker");
   assert.deepEqual(ran.map(({ sql }) => sql), [
-    "SET SESSION sql_log_bin = 0",
+    setLogBin(false),
     "DELETE FROM mysql.plugin WHERE name IN ('rpl_semi_sync_slave', 'rpl_semi_sync_replica')",
   ]);
   const old = { ...half, version: { major: 8, minor: 0, patch: 25, text: "8.0.25" } };

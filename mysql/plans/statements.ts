@@ -1,4 +1,5 @@
 /** Statements that several plans and operations share. */
+import { setLogBin } from "../sql/binary_logging.ts";
 import { quoteString } from "../sql/quote.ts";
 import { type Deadline, type Statement, statement, type ThreadCommand } from "./plan.ts";
 import { dialectOfFacts, isAgentChannel, type ServerFacts } from "../facts/facts.ts";
@@ -33,7 +34,7 @@ export const readOnlyOff: Statement = statement(
 
 /** Applies to the "marker" statements that follow it, which share its connection. */
 export const disableBinaryLog: Statement = statement(
-  "SET SESSION sql_log_bin = 0",
+  setLogBin(false),
   "disable binary logging for this session",
   { connection: "marker" },
 );

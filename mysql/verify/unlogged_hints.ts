@@ -7,11 +7,13 @@ import { DatabaseError } from "../client/client_error.ts";
 import { setSession } from "../client/session_settings.ts";
 import { quoteTable, type TableName } from "../facts/engines.ts";
 import { systemSchemas, systemSchemasSql } from "../facts/tables.ts";
+import { ownLogBinAlias } from "../sql/binary_logging.ts";
 import { quoteString } from "../sql/quote.ts";
 import { flag, integer, type Query, text } from "../sql/rows.ts";
 
 const digests = "performance_schema.events_statements_summary_by_digest";
-const setsLogBin = "DIGEST_TEXT LIKE 'SET %' AND LOWER(DIGEST_TEXT) REGEXP 'sql_log_bin`? :?='";
+const setsLogBin = `DIGEST_TEXT LIKE 'SET %' AND DIGEST_TEXT NOT LIKE '% ${ownLogBinAlias} %' ` +
+  "AND LOWER(DIGEST_TEXT) REGEXP 'sql_log_bin`? :?='";
 const writeVerbs = "INSERT|REPLACE|UPDATE|DELETE|LOAD|TRUNCATE|CREATE|ALTER|RENAME|CALL|WITH";
 const sessionsMax = 100;
 export const writtenTablesMax = 2_000;
@@ -25,7 +27,7 @@ export interface Hint {
   readonly fromDump: boolean;
 }
 
-/** Null unless a session has set sql_log_bin since that time. */
+/** Null unless a session other than xenon's has set sql_log_bin since that time. */
 export async function readHint(query: Query, since: number): Promise<Hint | null> {
   const [row = {}] = await query(
     "SELECT COUNT(*) AS count, FLOOR(UNIX_TIMESTAMP(MIN(FIRST_SEEN))) AS first_seen, " +

@@ -176,7 +176,10 @@ const rules: readonly Rule[] = [
   [/^INSTALL PLUGIN rpl_semi_sync_(source|replica) SONAME/, installPlugin],
   [/^CREATE USER IF NOT EXISTS '[^']+'@'[^']+'/, changeUser],
   [/^ALTER USER '[^']+'@'[^']+' IDENTIFIED BY .* ACCOUNT UNLOCK$/, changeUser],
-  [/^SET SESSION sql_log_bin = 0$/, (server) => ({ ...server, unlogged: true })],
+  [
+    /^SET SESSION sql_log_bin = \(SELECT 0 AS `xenon`\)$/,
+    (server) => ({ ...server, unlogged: true }),
+  ],
   [
     /^ALTER USER ('[^']+'@'%' IDENTIFIED BY '(?:''|[^'])*'(?: RETAIN CURRENT PASSWORD)?(?:, )?)+ PASSWORD EXPIRE NEVER /,
     give,

@@ -7,6 +7,7 @@ import type {
   WrittenOption,
 } from "../../../mysql/plans/plan_startup.ts";
 import { readReplicationState, type ReplicationState } from "../../../mysql/replication/state.ts";
+import { setLogBin } from "../../../mysql/sql/binary_logging.ts";
 import { flag, text } from "../../../mysql/sql/rows.ts";
 import {
   type OptionFiles,
@@ -96,7 +97,7 @@ export class ServerSession {
    * or a relay log was saved.
    */
   async #run(change: ServerChange & { readonly kind: "statement" }): Promise<string | null> {
-    if (change.local) await this.query("SET SESSION sql_log_bin = 0");
+    if (change.local) await this.query(setLogBin(false));
     try {
       let saved: string | null = null;
       const guarded = { sql: change.sql, query: this.query, warn: (text: string) => saved = text };
@@ -107,7 +108,7 @@ export class ServerSession {
       if (!refused || change.ifRefused === undefined) throw error;
       return `${change.ifRefused} (${error.message})`;
     } finally {
-      if (change.local && this.#connection.usable) await this.query("SET SESSION sql_log_bin = 1");
+      if (change.local && this.#connection.usable) await this.query(setLogBin(true));
     }
   }
 

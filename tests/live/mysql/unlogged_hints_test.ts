@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { openForWrites } from "../../../lab/sandbox.ts";
 import { waitFor } from "../../../lab/wait.ts";
+import { disableBinaryLog } from "../../../mysql/plans/statements.ts";
+import { setLogBin } from "../../../mysql/sql/binary_logging.ts";
 import { tableLabel } from "../../../mysql/verify/table.ts";
 import {
   readActivity,
@@ -19,7 +21,7 @@ const unfinished = "SELECT 1 FROM performance_schema.events_statements_current "
   "WHERE SQL_TEXT = 'DO 0' AND END_EVENT_ID IS NULL";
 
 Deno.test("hints of unlogged writes", () => run());
-for (const series of ["5.7", "8.0"] as const) {
+for (const series of ["5.7", "8.0", "8.4"] as const) {
   await testWithSeries(`hints on ${series}`, { series: [series] }, (_, [mysqld]) => run(mysqld));
 }
 
@@ -43,6 +45,13 @@ async function run(mysqld?: string): Promise<void> {
     "SET @saved = @@sql_log_bin",
   );
   assert.equal(await readHint(query, 1), null);
+  for (const [sql, value] of [[disableBinaryLog.sql, "0"], [setLogBin(true), "1"]] as const) {
+    await execute(sql);
+    const [row] = await client.query("SELECT @@SESSION.sql_log_bin AS value", limit);
+    assert.equal(String(row?.value), value);
+    assert.equal(await readHint(query, 1), null, sql);
+    assert.deepEqual(await readHintThreads(query), [], sql);
+  }
   const spellings = [
     ["SET @@SESSION.SQL_LOG_BIN= 0", true],
     ["set sql_log_bin=off", false],

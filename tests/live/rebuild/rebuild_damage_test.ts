@@ -4,6 +4,7 @@ import { findMysqld } from "../../lab/checkout.ts";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { tableChecksums } from "../../../lab/safety.ts";
+import { readHint } from "../../../mysql/verify/unlogged_hints.ts";
 import { skippable } from "../../programs.ts";
 import { createTables, damage, whyNoPageCheck } from "../backup/damaged_page.ts";
 import {
@@ -35,6 +36,8 @@ Deno.test(test, async (t) => {
   });
   const { primary, replica, other } = await cluster.roles();
   const { overview } = await untilBackups(primary, 1);
+  // The comparison after a hint of unlogged writes would read the damaged page.
+  assert.equal(await readHint((sql) => primary.sql(sql), 1), null, "the backup left a hint");
   await primary.sql(...createTables());
   await replica.catchUp(await primary.executed());
   await replica.sql("FLUSH TABLES shop.plain FOR EXPORT");
