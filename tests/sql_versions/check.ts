@@ -37,7 +37,7 @@ export function strangersIn(
   const bare = withoutValues(sql).replace(oldPhrases, " ");
   const found = [...absentStatements(bare, version)];
   const rest = phrases.reduce((text, [, whole]) => text.replace(whole, " "), bare)
-    .replace(/\bAS \w+/g, " ");
+    .replace(/\bAS (\w+|`\w+`)/g, " ");
   const own = ownNames(bare);
   for (const [name = ""] of rest.matchAll(/(?<![\w…])[A-Za-z_]\w*/g)) {
     const key = name.toLowerCase();
