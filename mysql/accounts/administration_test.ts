@@ -5,7 +5,6 @@ import { Administration } from "./administration.ts";
 import { CloneDonor } from "../operations/clone_donor.ts";
 import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import { Sessions } from "../client/sessions.ts";
-import { setLogBin } from "../sql/binary_logging.ts";
 import type { Executor } from "../operations/executor.ts";
 
 const account = { user: "app", host: "%" } as const;
@@ -68,7 +67,11 @@ Deno.test("the clone account is not logged if no replica could acknowledge it", 
   const copier = { user: "xenon_clone", password };
   const alone = openServer(0);
   await alone.cloning.admit(copier);
-  assert.equal(alone.sent[0], setLogBin(false), "a waiting CREATE USER blocks logins");
+  assert.equal(
+    alone.sent[0],
+    "SET SESSION sql_log_bin = (SELECT 0 AS `xenon`)",
+    "a waiting CREATE USER blocks logins",
+  );
   const followed = openServer(1);
   await followed.cloning.admit(copier);
   assert.match(followed.sent[0] ?? "", /^CREATE USER/);

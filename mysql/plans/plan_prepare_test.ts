@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { followerFacts, followerWith, statementsOf } from "../../tests/fakes/mysql_server.ts";
-import { setLogBin } from "../sql/binary_logging.ts";
 import { persistReadOnly, preparePlan } from "./plan_prepare.ts";
 
 const { semiSyncSource, semiSyncReplica } = followerFacts;
@@ -36,7 +35,7 @@ Deno.test("preparePlan() installs both semi-sync plugins and restores super_read
   const ran = statementsOf(preparePlan(bare)).map(({ sql }) => sql);
   assert.deepEqual(ran.slice(-6), [
     "SET GLOBAL super_read_only = OFF",
-    setLogBin(false),
+    "SET SESSION sql_log_bin = (SELECT 0 AS `xenon`)",
     "DELETE FROM mysql.plugin WHERE name IN ('rpl_semi_sync_master', 'rpl_semi_sync_source', " +
     "'rpl_semi_sync_slave', 'rpl_semi_sync_replica')",
     "INSTALL PLUGIN rpl_semi_sync_source SONAME 'semisync_source.so'",
@@ -52,7 +51,7 @@ Deno.test("preparePlan() removes only the missing plugin's entries, without bina
   });
   const ran = statementsOf(preparePlan(half)).filter(({ connection }) => connection === "marker");
   assert.deepEqual(ran.map(({ sql }) => sql), [
-    setLogBin(false),
+    "SET SESSION sql_log_bin = (SELECT 0 AS `xenon`)",
     "DELETE FROM mysql.plugin WHERE name IN ('rpl_semi_sync_slave', 'rpl_semi_sync_replica')",
   ]);
   const old = { ...half, version: { major: 8, minor: 0, patch: 25, text: "8.0.25" } };
