@@ -10,6 +10,7 @@ const releases = {
   "0.4.0": "33230bc52a85440538af973aed04b26ccda0fe7d",
   "0.5.0": "7c6a95e670b5c08a4d8887b09a684c09eabaea07",
   "0.6.0": "4c9b4e835b2cb006217343354a53229562c562fe",
+  "0.7.0": "40d1c1a2c36bc89604d9a9362fc280ab6aff9ec4",
 };
 const root = new URL("../../../", import.meta.url).pathname;
 const gitMs = 30_000;
