@@ -22,6 +22,7 @@ const pureLibraries = new Set([
   "@valibot/to-json-schema",
   "smol-toml",
   "croner",
+  "@rgrove/parse-xml",
   "commander",
   "@commander-js/extra-typings",
   "node:assert/strict",

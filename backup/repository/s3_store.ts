@@ -1,11 +1,11 @@
 /** A repository in S3-compatible storage. Objects are small, so there are no multipart uploads to clean up. */
-import { parseXml, XmlElement } from "@rgrove/parse-xml";
 import { AwsClient } from "aws4fetch";
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { messageOf } from "../../lib/text.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { openHttpsClient } from "../../lib/trust_store.ts";
+import { readListing } from "./s3_listing.ts";
 import { bucketUrl, type S3Location } from "./settings.ts";
 import type { Bytes, PutOptions, Store, StoredObject } from "./store.ts";
 import * as v from "valibot";
@@ -96,25 +96,25 @@ export class S3Store implements Store {
     return true;
   }
 
-  async *list(prefix: string): AsyncIterable<StoredObject> {
+  list(prefix: string): AsyncIterable<StoredObject> {
+    return this.listAfter(prefix, "");
+  }
+
+  async *listAfter(prefix: string, after: string): AsyncIterable<StoredObject> {
     const root = this.#location.prefix;
     const query = new URLSearchParams({ "list-type": "2", prefix: `${root}${prefix}` });
+    if (after !== "") query.set("start-after", `${root}${after}`);
     while (true) {
       const response = await this.#send({ method: "GET", path: `?${query}` });
       const xml = new TextDecoder().decode(this.#accept(response, `list ${prefix}`));
-      if (!xml.includes("</ListBucketResult>")) {
+      const page = readListing(xml, root);
+      if (page === null) {
         throw new Error(`${this.#location.endpoint} is not an S3 server: check s3-endpoint`);
       }
-      const listing = parseXml(xml).root;
-      for (const entry of elements(listing, "Contents")) {
-        yield {
-          key: field(entry, "Key").slice(root.length),
-          bytes: Number(field(entry, "Size")),
-          modifiedAt: Date.parse(field(entry, "LastModified")),
-        };
-      }
-      if (field(listing, "IsTruncated") !== "true") return;
-      query.set("continuation-token", field(listing, "NextContinuationToken"));
+      for (const object of page.objects) if (object.key > after) yield object;
+      if (page.next === null) return;
+      query.delete("start-after");
+      query.set("continuation-token", page.next);
     }
   }
 
@@ -223,16 +223,6 @@ async function receive(response: Response, received: Received): Promise<S3Respon
 function errorCode({ status, body }: S3Response): string {
   if (status < 300) return "";
   return /<Code>(\w+)</.exec(new TextDecoder().decode(body.subarray(0, 2_000)))?.[1] ?? "";
-}
-
-function elements(parent: XmlElement | null, name: string): readonly XmlElement[] {
-  return parent?.children.filter((node) => node instanceof XmlElement).filter((element) =>
-    element.name === name
-  ) ?? [];
-}
-
-function field(parent: XmlElement | null, name: string): string {
-  return elements(parent, name)[0]?.text ?? "";
 }
 
 // S3 credentials come from the configured file or command only: no environment, no metadata service.

@@ -22,6 +22,8 @@ export interface Store {
   put(key: string, content: Bytes, options?: PutOptions): Promise<boolean>;
   /** All objects below a prefix that ends with a slash, in no particular order. */
   list(prefix: string): AsyncIterable<StoredObject>;
+  /** Those whose keys follow `after`, in order. Absent if the storage cannot start a listing there. */
+  listAfter?(prefix: string, after: string): AsyncIterable<StoredObject>;
   /** A missing object is not an error. */
   remove(key: string): Promise<void>;
 }

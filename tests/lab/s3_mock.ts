@@ -97,8 +97,8 @@ export class S3Mock implements AsyncDisposable {
 
   #list(query: URLSearchParams): Response {
     const prefix = query.get("prefix") ?? "";
-    const after = query.get("continuation-token") ?? "";
-    if (after === "" || prefix !== this.#listing.prefix) {
+    const after = query.get("continuation-token") ?? query.get("start-after") ?? "";
+    if (!query.has("continuation-token") || prefix !== this.#listing.prefix) {
       const keys = this.objects.keys().filter((key) => key.startsWith(prefix)).toArray().sort();
       this.#listing = { prefix, keys };
     }
