@@ -153,6 +153,8 @@ export interface Doctor {
   writeOptions(path: string, text: string): Promise<void>;
   /** Writes the drop-in of `stop_hook.ts` for this unit and reloads systemd. */
   installStopHook(unit: string, configPath: string): Promise<void>;
+  /** Adds xenon's rule to mysqld's AppArmor profile, and reloads that. Only root has it. */
+  installAppArmorRule?(profile: { file: string; localFile: string }): Promise<void>;
   /** Executes statements with the agent's MySQL account. */
   execute(config: Config, statements: readonly string[]): Promise<void>;
 }

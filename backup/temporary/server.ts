@@ -6,7 +6,8 @@
  */
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import { describeResult, run, startDetached, succeeded } from "../../lib/process.ts";
+import { readIfPossible } from "../../lib/files.ts";
+import { describeEnd, run, startDetached, succeeded } from "../../lib/process.ts";
 import { checkProcess, signalServer } from "../../mysql/server/server.ts";
 import {
   argumentsOf,
@@ -51,6 +52,10 @@ const killedMs = 30_000;
 /** The cause of a failed start is followed by several general errors. */
 const startErrorsMax = 8;
 const logBytesMax = 2 ** 20;
+/** The errors of mysqld's file functions have only the program's name as a prefix. */
+const errorLine = /\[ERROR\]|^\S*mysqld\S*: /;
+const accessError = /Permission denied|not permitted|err(no:?|or number) 13\b/;
+const appArmorSwitch = "/sys/module/apparmor/parameters/enabled";
 
 /** The message quotes the server's log, which may hold row data. The summary does not. */
 export class ServerFailure extends Error {
@@ -127,10 +132,7 @@ export class TemporaryServer implements AsyncDisposable {
       }
       await pause(pollMs);
     }
-    throw new ServerFailure(
-      "Cannot start the temporary MySQL server",
-      lastErrors(this.directory, startErrorsMax),
-    );
+    throw startFailure("Cannot start the temporary MySQL server", readLog(this.directory));
   }
 }
 
@@ -145,25 +147,56 @@ export async function runServer(
   await killServerIn(workDirectory);
   signal?.throwIfAborted();
   if (succeeded(result)) return;
-  // The log is deleted with the failed job's directory, so the error does not refer to it.
-  const log = quoteErrors(`${workDirectory}/error.log`, startErrorsMax);
-  throw new ServerFailure(failure, `${describeResult(result)}; ${log}`);
+  // Until it has opened its log, the server writes to standard error.
+  const log = `${result.stderrTail}\n${readLog(workDirectory)}`;
+  throw startFailure(failure, log, `mysqld ${describeEnd(result, { timed: false })}`);
 }
 
-export function lastErrors(directory: string, count = 3): string {
-  const path = `${directory}/error.log`;
-  return `${quoteErrors(path, count)} (see ${path})`;
+/** Creates the data directory of an empty server, whose root account has no password. */
+export async function initializeServer(
+  options: TemporaryServerOptions,
+  deadlineMs: number,
+): Promise<void> {
+  // mysqld calls chown unless the directory belongs to its user and that user's primary group, and
+  // MySQL's AppArmor profile denies that call.
+  const { uid, gid } = options.owner;
+  const group = await run(["id", "-g", String(uid)], { deadlineMs });
+  const owner = { uid, gid: succeeded(group) ? Number(group.stdoutTail) : gid };
+  await realDirectories.make(options.dataDirectory, owner);
+  await runServer({ ...options, options: [...options.options, "--initialize-insecure"] }, {
+    deadlineMs,
+    failure: "Cannot initialize the temporary MySQL server",
+  });
 }
 
-/** The last lines of the server's log. A long line is cut after a word. */
-function quoteErrors(path: string, count: number): string {
-  using file = Deno.openSync(path);
+export function lastErrors(directory: string): string {
+  return `${quoteErrors(readLog(directory), 3)} (see ${directory}/error.log)`;
+}
+
+/** The log is deleted with the failed job's directory, so the error does not refer to it. */
+function startFailure(summary: string, log: string, end = "mysqld logged nothing"): ServerFailure {
+  const errors = quoteErrors(log, startErrorsMax);
+  const cause = errors.includes("[ERROR]") ? errors : [end, errors].filter(Boolean).join(": ");
+  // A server that may not write its log cannot report that.
+  const isDenied = errors === "" || accessError.test(errors);
+  const confined = isDenied && readIfPossible(appArmorSwitch)?.trim() === "Y";
+  const advice = confined ? "; AppArmor may deny the access: run xenon doctor on this host" : "";
+  return new ServerFailure(summary, cause + advice);
+}
+
+/** The end of the server's log. */
+function readLog(directory: string): string {
+  using file = Deno.openSync(`${directory}/error.log`);
   file.seekSync(Math.max(0, file.statSync().size - logBytesMax), Deno.SeekMode.Start);
   const bytes = new Uint8Array(logBytesMax);
-  const lines = new TextDecoder().decode(bytes.subarray(0, file.readSync(bytes) ?? 0)).trimEnd()
-    .split("\n");
+  return new TextDecoder().decode(bytes.subarray(0, file.readSync(bytes) ?? 0));
+}
+
+/** The last errors of a log, or else its last lines. A long line is cut after a word. */
+function quoteErrors(log: string, count: number): string {
+  const lines = log.split("\n").filter((line) => line !== "");
   // A copy of a replica always logs MY-010529, because it has no relay logs.
-  const errors = lines.filter((line) => line.includes("[ERROR]") && !line.includes("[MY-010529]"));
+  const errors = lines.filter((line) => errorLine.test(line) && !line.includes("[MY-010529]"));
   return (errors.length > 0 ? errors : lines).slice(-count)
     .map((line) => line.length > 600 ? `${line.slice(0, 600).replace(/\s+\S*$/, "")} ...` : line)
     .join(" ");

@@ -8,7 +8,7 @@ import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { runDdlBytes } from "../table_import/session.ts";
 import { isolateServer } from "../temporary/isolation.ts";
-import { runServer, TemporaryServer } from "../temporary/server.ts";
+import { initializeServer, TemporaryServer } from "../temporary/server.ts";
 import { imageSchema } from "./images.ts";
 import { UndoRefusal } from "./refusal.ts";
 import { longMs, numberColumn } from "./sql.ts";
@@ -75,10 +75,7 @@ export async function startDecoder(
     memoryBytes: 64 * 2 ** 20,
     signal,
   };
-  await runServer({ ...server, options: [...options, "--initialize-insecure"] }, {
-    deadlineMs: startMs,
-    failure: "Cannot initialize the temporary MySQL server",
-  });
+  await initializeServer({ ...server, options }, startMs);
   return await TemporaryServer.start({
     ...server,
     options,

@@ -26,6 +26,7 @@ import { exitCodes } from "../exit.ts";
 import { lookForConfig } from "../lookup.ts";
 import { render } from "../output/output.ts";
 import type { CommandContext, Doctor, FoundConfig, Services, Setup } from "../ports.ts";
+import { appArmorFix } from "./apparmor.ts";
 import { checkCluster, type ClusterFindings, mergeServerFindings, noCluster } from "./cluster.ts";
 import { fixObjects } from "./objects.ts";
 import { isOutsideCluster, localStatus, observedSteps } from "./observed.ts";
@@ -41,7 +42,7 @@ export const doctorCommand = command({
     line.option("--here", "Check this host only", false)
       .option(
         "--fix",
-        "Fix the local MySQL settings and create objects that members lack, after confirmation",
+        "Fix the local MySQL settings and AppArmor rules, and create objects that members lack, after confirmation",
         false,
       )
       .option("--yes", "Do not ask for confirmation", false)
@@ -152,6 +153,9 @@ function nextSteps(
   if (!fix && findings.some(({ autoFix }) => autoFix)) {
     steps.push("xenon doctor --fix applies the MySQL settings, after confirmation");
   }
+  if (!fix && facts.appArmor?.localFile && !facts.appArmor.hasRule) {
+    steps.push("As root, xenon doctor --fix installs the AppArmor rule, after confirmation");
+  }
   if (findings.some(({ restart }) => restart)) {
     const how = facts.service === null ? "" : `: systemctl restart ${facts.service}`;
     steps.push(`Changes to option files take effect after a MySQL restart${how}`);
@@ -180,7 +184,9 @@ export async function applyFixes(
   const { ownFile = null, ownLines = [] } = login?.kind === "in" ? login.options : {};
   const lines = ownFile === null ? [] : fixes.filter((fix) => fix.kind === "line");
   const statements = fixes.flatMap((fix) => fix.kind === "statement" ? [fix.sql] : []);
-  if (lines.length + statements.length === 0 && hook === null) return false;
+  const appArmor = appArmorFix(facts, context);
+  if (lines.length + statements.length === 0 && hook === null && appArmor === null) return false;
+  appArmor?.announce();
   if (lines.length > 0) env.report(`New in ${ownFile}, for the next start of MySQL:`);
   for (const { name, value } of lines) env.report(`  ${name} = ${value}`);
   if (statements.length > 0) env.report("Statements for the running MySQL:");
@@ -201,6 +207,7 @@ export async function applyFixes(
     await doctor.writeOptions(ownFile, ownFileText(ownLines, lines));
   }
   if (hook !== null) await doctor.installStopHook(hook.unit, hook.configPath);
+  await appArmor?.apply();
   await doctor.execute(config, statements);
   return true;
 }

@@ -3,6 +3,7 @@ import type { HostFacts } from "../../agent/shared/checks/host_facts.ts";
 import { createFakeCluster } from "../../tests/fakes/cluster.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import {
+  confiningProfile,
   hostWith,
   loginWith,
   ownFile,
@@ -21,6 +22,7 @@ interface Host {
   readonly answer?: string;
   /** Null for a host without a configuration. */
   readonly config?: string | null;
+  readonly installAppArmorRule?: NonNullable<Doctor["installAppArmorRule"]>;
 }
 
 /** Runs doctor on a fake host, and records its output and changes. */
@@ -43,6 +45,7 @@ async function doctor(words: string, host: Host = {}) {
       written[unit] = configPath;
       return Promise.resolve();
     },
+    ...host.installAppArmorRule && { installAppArmorRule: host.installAppArmorRule },
     execute: (_config, statements) => {
       told.push(...statements);
       return Promise.resolve();
@@ -152,4 +155,29 @@ Deno.test("xenon doctor names the line of a wrong configuration, and stops there
   assert.equal(code, 1);
   assert.match(stdout, /xenon\.toml:8:1 raft\.witnes: Unknown key, did you mean witness/);
   assert.deepEqual(seen, []);
+});
+
+Deno.test("xenon doctor --fix installs the AppArmor rule as root, and otherwise prints the commands", async () => {
+  const sight = hostWith({ appArmor: confiningProfile });
+  const installed: string[] = [];
+  const installAppArmorRule = ({ localFile }: { localFile: string }) =>
+    Promise.resolve(void installed.push(localFile));
+  await doctor("--fix", { sight, installAppArmorRule, answer: "no" });
+  assert.equal(installed.length, 0);
+  const { said } = await doctor("--fix --yes", { sight, installAppArmorRule });
+  assert.deepEqual(installed, [confiningProfile.localFile]);
+  assert.match(said.join("\n"), /^New in \/etc\/apparmor.d\/local\/.*\n.* rwk,$/);
+
+  const ordinary = await doctor("--fix --yes", { sight });
+  assert.deepEqual([ordinary.code, ordinary.said], [1, []]);
+  assert.match(ordinary.stdout, /as root, run: printf .* && apparmor_parser -r /);
+});
+
+Deno.test("an AppArmor profile that cannot be reloaded stops no other fix", async () => {
+  const { code, said, told } = await doctor("--fix --yes", {
+    sight: { ...wrong, appArmor: confiningProfile },
+    installAppArmorRule: () => Promise.reject(new Error("syntax error")),
+  });
+  assert.deepEqual([code, told.length], [1, 1]);
+  assert.match(said.at(-1) ?? "", /cannot install the AppArmor rule: syntax error/);
 });

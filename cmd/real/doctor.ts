@@ -1,5 +1,6 @@
 /** What `xenon doctor` reads and writes on this host. */
 import type { Config } from "../../agent/base/config/config_shape.ts";
+import { installRule } from "../../agent/base/host/apparmor.ts";
 import { connectAsAgent } from "../../agent/features/server/database.ts";
 import { readHostFacts } from "../../agent/features/checks/read_host_facts.ts";
 import { readNodeReplication } from "../../agent/features/adoption/replication.ts";
@@ -22,6 +23,7 @@ export const doctor: Doctor = {
   replication: readNodeReplication,
   writeOptions,
   installStopHook,
+  ...Deno.uid() === 0 && { installAppArmorRule: installRule },
   execute,
 };
 

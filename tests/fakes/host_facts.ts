@@ -88,8 +88,16 @@ export function hostWith(changes: Partial<HostFacts> = {}): HostFacts {
     supervisors: [],
     rewind: null,
     stopHook: null,
-    blockingProfile: null,
+    appArmor: null,
     unwritableDirectories: [],
     ...changes,
   };
 }
+
+/** MySQL's packaged AppArmor profile, without local rules. */
+export const confiningProfile = {
+  file: "/etc/apparmor.d/usr.sbin.mysqld",
+  localFile: "/etc/apparmor.d/local/usr.sbin.mysqld",
+  hasRule: false,
+  deniesWorkDirectory: true,
+};

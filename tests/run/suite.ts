@@ -46,6 +46,7 @@ export const integration: readonly string[] = [
   "membership/witness",
   "monitoring/alert_rules",
   "monitoring/dashboard",
+  "mysql/capabilities",
   "mysql/database",
   "mysql/session_settings",
   "mysql/settings",

@@ -21,7 +21,7 @@ import type {
 } from "../../shared/checks/host_facts.ts";
 import { listensLocally } from "../../shared/checks/remedies.ts";
 import { hostAddresses } from "../vip/kernel_address.ts";
-import { blockingProfile } from "../../base/host/apparmor.ts";
+import { confiningProfile } from "../../base/host/apparmor.ts";
 import { missingHelpers, whyFailed } from "../vip/announcer.ts";
 import { createHttpTransport } from "../../transport/http/transport.ts";
 import { isWritable } from "../../base/host/files.ts";
@@ -87,9 +87,7 @@ export async function readHostFacts(config: Config, scanMs = localScanMs): Promi
     supervisors: session === null ? [] : await supervisorsOf(config, location, session),
     stopHook: witness || location.service === null ? null : await readStopHook(location.service),
     rewind: session === null ? null : await checkRewind(config, location, session.server),
-    blockingProfile: witness || config.repository.url === ""
-      ? null
-      : await blockingProfile(location.mysqld, workDirectoryOf(config)),
+    appArmor: witness ? null : await confiningProfile(location.mysqld, workDirectoryOf(config)),
     unwritableDirectories: await closedDirectories(config),
   };
 }

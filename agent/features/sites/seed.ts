@@ -22,7 +22,7 @@ import type { AgentContext } from "../context.ts";
 import { dataBytesOf, offerOf } from "../copies/copy_calls.ts";
 import { rebuildOptions } from "../rebuild/service.ts";
 import { type SourceServer, sourceServer } from "./source.ts";
-import { killServerIn, runServer } from "../../../backup/temporary/server.ts";
+import { initializeServer, killServerIn } from "../../../backup/temporary/server.ts";
 import { formatLine, lastOf, ofSource, parse } from "../../../mysql/gtid.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
@@ -100,11 +100,7 @@ function emptyData(context: AgentContext, host: Host): CopyMethod {
     check: () => Promise.resolve([]),
     async copy(copy, { signal }) {
       const server = await onCopy(context, copy, await host.variables());
-      const options = [...server.options, "--initialize-insecure"];
-      await runServer({ ...server, options, signal }, {
-        deadlineMs: initializeMs,
-        failure: "Cannot initialize MySQL",
-      });
+      await initializeServer({ ...server, signal }, initializeMs);
       return { gtids: null, bytes: 0 };
     },
     abandon: ({ workDirectory }) => killServerIn(workDirectory),

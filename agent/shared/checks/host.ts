@@ -18,6 +18,7 @@ import {
 } from "../../base/schemas/checks.ts";
 import { diskFull, remedies, slowLogin, unboundVirtualIp, wrongPort } from "./remedies.ts";
 import { checkFencePrivilege, checkSkipSettings } from "./server.ts";
+import { checkAppArmor } from "./apparmor.ts";
 import { checkStopHook } from "./stop_hook.ts";
 import { checkOptionErrors, checkVariables } from "./variables.ts";
 import { comparedVariables } from "./variable_differences.ts";
@@ -177,9 +178,9 @@ const hostChecks: Checks<HostFacts> = {
       `another port in ${bindPort === null ? "server.endpoint" : "rpc.bind-port"}`;
     return { message: `another program listens at ${about}`, fix, about };
   },
-  folder_closed({ unwritableDirectories, blockingProfile, config }) {
-    if (unwritableDirectories.length === 0 && blockingProfile !== null) {
-      return blockedByAppArmor(workDirectoryOf(config), blockingProfile);
+  folder_closed({ unwritableDirectories, appArmor, config }) {
+    if (unwritableDirectories.length === 0 && appArmor !== null) {
+      return checkAppArmor(appArmor, workDirectoryOf(config));
     }
     if (unwritableDirectories.length === 0) {
       return passed("the agent can write its state and its log");
@@ -237,17 +238,6 @@ const hostChecks: Checks<HostFacts> = {
     }),
   unit_stop: ({ stopHook }) => stopHook && checkStopHook(stopHook),
 };
-
-function blockedByAppArmor(path: string, profile: string): Result {
-  return {
-    severity: "warning",
-    about: "repository.work-dir",
-    message:
-      `AppArmor does not let mysqld use ${path} (repository.work-dir), so backups and restores fail`,
-    fix: `add "${path}/ r," and "${path}/** rwk," to /etc/apparmor.d/local/${profile}, ` +
-      `and run: apparmor_parser -r /etc/apparmor.d/${profile}`,
-  };
-}
 
 /** Whether rebuilds and backups of this server use XtraBackup. */
 function needsXtrabackup(host: HostFacts): boolean {

@@ -5,6 +5,7 @@ import type { SettingLine } from "../../../mysql/eligibility.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { ListedAddress } from "../../base/config/ip_address.ts";
+import type { ConfiningProfile } from "../../../backup/files/apparmor_rule.ts";
 import type { StopHookFacts } from "./stop_hook.ts";
 import type { PasswordExpiry } from "../../../mysql/accounts/expiry.ts";
 import type { Supervisor } from "../../../mysql/server/supervisor.ts";
@@ -42,8 +43,8 @@ export interface HostFacts {
   readonly stopHook: StopHookFacts | null;
   /** Null if rewinds are disabled, or MySQL does not respond. */
   readonly rewind: RewindCheck | null;
-  /** The AppArmor profile that keeps mysqld out of repository.work-dir. */
-  readonly blockingProfile: string | null;
+  /** Null if AppArmor lets mysqld use the directories of all jobs. */
+  readonly appArmor: ConfiningProfile | null;
   /** Directories that the agent cannot write to, with their configuration keys. */
   readonly unwritableDirectories: readonly { readonly key: string; readonly path: string }[];
 }

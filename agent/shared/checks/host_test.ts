@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import {
   configOf,
+  confiningProfile,
   hostWith,
   loginWith,
   placeWith,
@@ -97,9 +98,24 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
   "an address of another host": [{ port: "foreign" }, "error agent_port", /ip address/],
   "an unsynchronized clock": [{ clockSynchronized: false }, "note clock_free", /set-ntp/],
   "an AppArmor profile without the work directory": [
-    { blockingProfile: "usr.sbin.mysqld" },
+    { appArmor: confiningProfile },
     "warning folder_closed",
-    /-work\/\*\* rwk,/,
+    /rwk,' >>\/etc\/apparmor.d\/local\/usr.sbin.mysqld && apparmor_parser -r /,
+  ],
+  "an AppArmor profile with only the work directory": [
+    { appArmor: { ...confiningProfile, deniesWorkDirectory: false } },
+    "note folder_closed",
+    /^as root, run: printf/,
+  ],
+  "an AppArmor profile without a local file": [
+    { appArmor: { ...confiningProfile, localFile: null } },
+    "warning folder_closed",
+    /^add the line .* to the profile in/,
+  ],
+  "an AppArmor rule without effect": [
+    { appArmor: { ...confiningProfile, hasRule: true } },
+    "warning folder_closed",
+    /^remove any deny rule/,
   ],
   "a directory that cannot be written": [
     { unwritableDirectories: [{ key: "log.file", path: "/var/log/xenon" }] },

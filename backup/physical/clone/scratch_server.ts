@@ -9,7 +9,11 @@ import { realDirectories } from "../../files/real_directories.ts";
 import { withoutDirectories } from "../fixed_settings.ts";
 import type { Owner } from "../../files/directories.ts";
 import type { Isolation } from "../../temporary/isolation.ts";
-import { runServer, TemporaryServer, type TemporaryServerOptions } from "../../temporary/server.ts";
+import {
+  initializeServer,
+  TemporaryServer,
+  type TemporaryServerOptions,
+} from "../../temporary/server.ts";
 import type { CloneOffer } from "./offer.ts";
 
 export interface ScratchOptions
@@ -67,10 +71,7 @@ export async function startScratchServer(scratch: ScratchOptions): Promise<Tempo
   await realDirectories.removeTree(dataDirectory);
   // Without nosync, half of the time goes to syncs that queue behind the old server's shutdown writes.
   // The run that receives the clone uses the default method, because the clone must be durable.
-  await runServer(withOptions(["--initialize-insecure", "--innodb-flush-method=nosync"]), {
-    deadlineMs: initializeMs,
-    failure: "Cannot initialize the temporary MySQL server",
-  });
+  await initializeServer(withOptions(["--innodb-flush-method=nosync"]), initializeMs);
   await realDirectories.removeFile(`${dataDirectory}/auto.cnf`);
   await template.keep(dataDirectory);
   return await start();

@@ -75,7 +75,7 @@ function program(directory: string): string {
   return `#!/bin/sh
 case "$*" in
 *--version*) echo 9.7.0 ;;
-*--initialize*) mkdir '${directory}/scratch' && touch '${directory}/scratch/new' ;;
+*--initialize*) mkdir -p '${directory}/scratch' && touch '${directory}/scratch/new' ;;
 *) ls '${directory}/scratch' >>'${directory}/../starts'; exit 1 ;;
 esac
 `;
