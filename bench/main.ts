@@ -12,6 +12,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   objects: ["objects.ts", "The comparison of accounts and definitions with 30,000 tables"],
   production: ["production/main.ts", "Faults at production size; needs root"],
   readme: ["production/readme.ts", "The table of the README; needs root and sysbench"],
+  "s3-transfer": ["s3_transfer.ts", "Uploads and downloads beside rclone, 30 ms from the server"],
   sites: ["sites.ts", "A site switch beside a switchover, and a standby beside a plain replica"],
   throughput: ["throughput.ts", "Write throughput beside Group Replication; needs sysbench"],
   undo: ["undo.ts", "Time and memory of xenon undo, by rows and by database size"],
