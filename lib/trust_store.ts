@@ -25,9 +25,10 @@ export function pemCertificates(text: string): string[] {
 export async function openHttpsClient(
   caFile: string | null,
   key: string,
+  { http2 = true } = {},
 ): Promise<Deno.HttpClient> {
   const configured = caFile === null ? [] : await readCaFile(caFile, key);
-  return Deno.createHttpClient({ caCerts: [...await readSystemStore(), ...configured] });
+  return Deno.createHttpClient({ caCerts: [...await readSystemStore(), ...configured], http2 });
 }
 
 /** Rejects unless the file holds valid certificates. */

@@ -6,6 +6,7 @@ import { createAuthority, issueCertificate } from "../agent/transport/tls/author
 import { Repository } from "../backup/repository/repository.ts";
 import { closeHttpsClients } from "../backup/repository/s3_store.ts";
 import { bucketUrl, settingsOf } from "../backup/repository/settings.ts";
+import { WallClock } from "./fakes/wall_clock.ts";
 import { s3Error, S3Mock } from "./lab/s3_mock.ts";
 
 const data = Buffer.from(randomBytes(300_000));
@@ -53,6 +54,105 @@ Deno.test("transient errors and an expired token are retried, and a refusal is n
   }
   interceptOnce(s3, () => s3Error(403, "AccessDenied"));
   await assert.rejects(store.put("x", data), /AccessDenied: check the S3 credentials/);
+});
+
+/** A credentials command that counts its runs, and runs `fault` first while that is set. */
+class CredentialsCommand implements Disposable {
+  readonly #directory = Deno.makeTempDirSync();
+  readonly options;
+
+  constructor({ credentialsFile }: S3Mock) {
+    const s3CredentialsCommand =
+      `cd ${this.#directory}; echo >> runs; . ./fault; cat ${credentialsFile}`;
+    this.options = { s3CredentialsFile: "", s3CredentialsCommand };
+    this.fail("");
+  }
+
+  get runs(): number {
+    return Deno.readFileSync(`${this.#directory}/runs`).length;
+  }
+
+  fail(fault: string): void {
+    Deno.writeTextFileSync(`${this.#directory}/fault`, fault);
+  }
+
+  [Symbol.dispose](): void {
+    Deno.removeSync(this.#directory, { recursive: true });
+  }
+}
+
+Deno.test("valid credentials stay in use while their renewal fails", async () => {
+  for (const fault of ["exit 1", "exit 127", "exit 0", "kill -9 $$"]) {
+    using clock = new WallClock();
+    await using s3 = new S3Mock();
+    s3.expireToken(new Date(clock.now + 120_000));
+    using command = new CredentialsCommand(s3);
+    const store = await storeOf(s3, command.options);
+    command.fail(fault);
+    clock.now += 90_000;
+    await Promise.all(["a", "b", "c"].map((key) => store.put(key, data)));
+    await store.put("d", data);
+    assert.equal(command.runs, 2);
+    clock.now += 30_000;
+    await assert.rejects(store.put("e", data), /s3-credentials-command/);
+    command.fail("");
+    s3.expireToken();
+    assert.ok(await store.put("e", data));
+  }
+});
+
+Deno.test("without valid credentials, a failing command is retried like a 503", async () => {
+  await using s3 = new S3Mock();
+  using command = new CredentialsCommand(s3);
+  const failOnce = ": > fault; exit 1";
+  command.fail(failOnce);
+  const store = await storeOf(s3, command.options);
+  command.fail(failOnce);
+  s3.expireToken();
+  assert.ok(await store.put("x", data));
+  assert.equal(command.runs, 4);
+  command.fail("exit 127");
+  await assert.rejects(storeOf(s3, command.options), /s3-credentials-command failed/);
+  assert.equal(command.runs, 5, "A command that does not exist is not retried");
+});
+
+Deno.test("a credentials file may be missing while it is replaced", async () => {
+  using clock = new WallClock();
+  await using s3 = new S3Mock();
+  const store = await storeOf(s3);
+  await Deno.remove(s3.credentialsFile);
+  clock.now += 3_600_000;
+  assert.ok(await store.put("x", data));
+  s3.expireToken();
+});
+
+Deno.test("a refusal by a server that has worked does not blame the endpoint", async () => {
+  await using s3 = new S3Mock();
+  interceptOnce(s3, () => s3Error(400, "InvalidRequest"));
+  await assert.rejects(storeOf(s3), /check s3-endpoint/);
+  const store = await storeOf(s3);
+  for (const code of ["MaxVersionsExceeded", "InvalidRequest"]) {
+    interceptOnce(s3, () => s3Error(400, code));
+    await assert.rejects(store.put("x", data), /expires noncurrent versions$/);
+  }
+});
+
+Deno.test("a server that offers HTTP/2 is used with HTTP/1.1", async () => {
+  const authority = await createAuthority(1);
+  const issued = await issueCertificate(authority, { names: ["127.0.0.1"], days: 1 });
+  await using s3 = new S3Mock(issued);
+  using cleanup = new DisposableStack();
+  cleanup.defer(closeHttpsClients);
+  const s3CaFile = cleanup.adopt(Deno.makeTempFileSync(), Deno.removeSync);
+  await Deno.writeTextFile(s3CaFile, authority.cert);
+  // HTTP/2 has :authority instead of this header.
+  const hasHost = new Set<boolean>();
+  s3.intercept = ({ headers }, serve) => (hasHost.add(headers.has("Host")), serve());
+  await (await storeOf(s3, { s3CaFile })).put("x", data);
+  assert.deepEqual([...hasHost], [true]);
+  const client = cleanup.use(Deno.createHttpClient({ caCerts: [authority.cert] }));
+  await (await fetch(s3.endpoint, { client })).bytes();
+  assert.deepEqual([...hasHost], [true, false]);
 });
 
 Deno.test("a broken download continues where it stopped, unless the object has changed", async () => {

@@ -251,6 +251,7 @@ export const impureFiles: readonly string[] = [
   "backup/repository/marker.ts",
   "backup/repository/repository.ts",
   "backup/repository/reservations.ts",
+  "backup/repository/s3_credentials.ts",
   "backup/repository/s3_store.ts",
   "backup/repository/streamed_pages.ts",
   "backup/repository/streams.ts",
@@ -356,7 +357,15 @@ export const impureFiles: readonly string[] = [
   "ui/",
 ];
 
-const impureFakes = ["agents", "background_child", "frozen_time", "kernel", "restore", "vip_host"]
+const impureFakes = [
+  "agents",
+  "background_child",
+  "frozen_time",
+  "wall_clock",
+  "kernel",
+  "restore",
+  "vip_host",
+]
   .map((name) => `tests/fakes/${name}.ts`);
 
 /** True for a file that must run without any permission. A test counts as the file that it tests. */

@@ -1,15 +1,13 @@
 /** A repository in S3-compatible storage. Objects are small, so there are no multipart uploads to clean up. */
-import { AwsClient } from "aws4fetch";
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { messageOf } from "../../lib/text.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { openHttpsClient } from "../../lib/trust_store.ts";
+import { CommandFailure, S3Credentials } from "./s3_credentials.ts";
 import { readListing } from "./s3_listing.ts";
 import { bucketUrl, type S3Location } from "./settings.ts";
 import type { Bytes, PutOptions, Store, StoredObject } from "./store.ts";
-import * as v from "valibot";
-import { run, succeeded } from "../../lib/process.ts";
 
 /** Enough for one part of 16 MB at 140 kB/s. */
 const transferMs = 120_000;
@@ -32,6 +30,7 @@ const credentialCodes = [
   "InvalidToken",
   "InvalidAccessKeyId",
 ];
+const expireVersions = "add a lifecycle rule that expires noncurrent versions";
 
 /** By CA file. Stores share them, because a store is opened again after every failure and never closed. */
 const httpsClients = new Map<string | null, Deno.HttpClient>();
@@ -61,15 +60,20 @@ interface Received {
   etag: string | null;
 }
 
+class NoResponse extends Error {}
+
 export class S3Store implements Store {
   readonly #location: S3Location;
   readonly #attempts: number;
-  #signer: { readonly client: AwsClient; readonly renewAt: number } | null = null;
+  readonly #credentials: S3Credentials;
+  /** A request has succeeded, so the settings are right. */
+  #hasWorked = false;
 
   /** The pause between two attempts of a request starts at 0.2 s and doubles. */
   constructor(location: S3Location, attempts: number) {
     this.#location = location;
     this.#attempts = attempts;
+    this.#credentials = new S3Credentials(location);
   }
 
   async get(key: string): Promise<Bytes | null> {
@@ -128,35 +132,50 @@ export class S3Store implements Store {
   }
 
   #accept(response: S3Response, action: string): Bytes {
-    if (response.status >= 200 && response.status < 300) return response.body;
-    // The next request reads the credentials again, in case they were replaced.
-    this.#signer = null;
+    if (response.status >= 200 && response.status < 300) {
+      this.#hasWorked = true;
+      return response.body;
+    }
+    // They may have been replaced.
+    this.#credentials.renewSoon();
     const { endpoint, bucket } = this.#location;
     const code = errorCode(response);
-    const fix = remedyFor(response.status, code);
+    const fix = remedyFor(response.status, code, this.#hasWorked);
     const answer = `HTTP ${response.status} ${code}`.trim();
     throw new Error(`Cannot ${action} in bucket ${bucket}: ${endpoint} answered ${answer}${fix}`);
   }
 
   async #send(request: S3Request): Promise<S3Response> {
-    const { method, path, body = null, timeoutMs = smallRequestMs } = request;
-    const url = `${bucketUrl(this.#location)}${path}`;
     const received: Received = { chunks: [], etag: null };
     for (let attempt = 1;; attempt++) {
       const last = attempt >= this.#attempts;
-      const headers = { ...request.headers, ...method === "GET" && rangeAfter(received) };
-      const signed = await (await this.#client()).sign(url, { method, headers });
-      const init = { method, body, headers: signed.headers, ...await this.#https() };
       try {
-        const signal = AbortSignal.timeout(timeoutMs);
-        const answer = await fetch(signed.url, { ...init, signal, redirect: "manual" });
-        const response = await receive(answer, received);
+        const response = await this.#attempt(request, received);
+        if (credentialCodes.includes(errorCode(response))) this.#credentials.discard();
         if (last || !isTransient(response)) return response;
-        if (credentialCodes.includes(errorCode(response))) this.#signer = null;
-      } catch (cause) {
-        if (last) throw this.#unreachable(cause);
+      } catch (error) {
+        if (error instanceof NoResponse && last) throw this.#unreachable(error.cause);
+        // A file with credentials or CAs may be unreadable while it is replaced.
+        const mayPass = this.#hasWorked || error instanceof NoResponse ||
+          error instanceof CommandFailure;
+        if (last || !mayPass) throw error;
       }
       await pause(firstRetryMs * 2 ** (attempt - 1));
+    }
+  }
+
+  async #attempt(request: S3Request, received: Received): Promise<S3Response> {
+    const { method, path, body = null, timeoutMs = smallRequestMs } = request;
+    const url = `${bucketUrl(this.#location)}${path}`;
+    const headers = { ...request.headers, ...method === "GET" && rangeAfter(received) };
+    const signed = await (await this.#credentials.signer()).sign(url, { method, headers });
+    const init = { method, body, headers: signed.headers, ...await this.#https() };
+    try {
+      const signal = AbortSignal.timeout(timeoutMs);
+      const answer = await fetch(signed.url, { ...init, signal, redirect: "manual" });
+      return await receive(answer, received);
+    } catch (cause) {
+      throw new NoResponse("", { cause });
     }
   }
 
@@ -176,19 +195,13 @@ export class S3Store implements Store {
     const { endpoint, caFile } = this.#location;
     if (new URL(endpoint).protocol !== "https:") return {};
     if (!httpsClients.has(caFile)) {
-      const opened = await openHttpsClient(caFile, "s3-ca-file");
+      // HTTP/2 would send all parts through one connection, and the server's flow control window
+      // would limit each to as little as 64 kB per round trip. S3 itself is HTTP/1.1.
+      const opened = await openHttpsClient(caFile, "s3-ca-file", { http2: false });
       if (httpsClients.has(caFile)) opened.close();
       else httpsClients.set(caFile, opened);
     }
     return { client: httpsClients.get(caFile)! };
-  }
-
-  async #client(): Promise<AwsClient> {
-    if (this.#signer !== null && Date.now() < this.#signer.renewAt) return this.#signer.client;
-    const { renewAt, ...keys } = await readCredentials(this.#location.credentials);
-    const client = new AwsClient({ ...keys, service: "s3", region: this.#location.region });
-    this.#signer = { client, renewAt };
-    return client;
   }
 }
 
@@ -225,83 +238,15 @@ function errorCode({ status, body }: S3Response): string {
   return /<Code>(\w+)</.exec(new TextDecoder().decode(body.subarray(0, 2_000)))?.[1] ?? "";
 }
 
-// S3 credentials come from the configured file or command only: no environment, no metadata service.
-
-interface S3Credentials {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken?: string;
-  /** When to read them again, in milliseconds since 1970. */
-  readonly renewAt: number;
-}
-
-const commandMs = 30_000;
-const keepMs = 300_000;
-const expiryMarginMs = 60_000;
-
-/** The output of an AWS `credential_process`. */
-const processSchema = v.object({
-  AccessKeyId: v.string(),
-  SecretAccessKey: v.string(),
-  SessionToken: v.nullish(v.string()),
-  Expiration: v.nullish(v.string()),
-});
-
-async function readCredentials(source: S3Location["credentials"]): Promise<S3Credentials> {
-  const name = "file" in source ? source.file : "the output of s3-credentials-command";
-  const text = "file" in source
-    ? await Deno.readTextFile(source.file)
-    : await output(source.command);
-  const found = fromJson(text) ?? fromIni(text);
-  if (found === null) {
-    throw new Error(
-      `No S3 credentials in ${name}: expected the lines aws_access_key_id = ... and ` +
-        "aws_secret_access_key = ..., or the JSON of an AWS credential_process",
-    );
-  }
-  const expiry = Date.parse(found.Expiration ?? "") || Infinity;
-  return {
-    accessKeyId: found.AccessKeyId,
-    secretAccessKey: found.SecretAccessKey,
-    ...found.SessionToken ? { sessionToken: found.SessionToken } : {},
-    renewAt: Math.min(Date.now() + keepMs, expiry - expiryMarginMs),
-  };
-}
-
-/** The command and its output may hold secrets, so the error quotes neither. */
-async function output(command: string): Promise<string> {
-  const result = await run(["sh", "-s"], { stdin: command, deadlineMs: commandMs });
-  if (succeeded(result)) return result.stdoutTail;
-  throw new Error("s3-credentials-command failed: run it by hand to see its error");
-}
-
-type Found = v.InferOutput<typeof processSchema>;
-
-function fromJson(text: string): Found | null {
-  try {
-    return v.parse(processSchema, JSON.parse(text));
-  } catch {
-    return null;
-  }
-}
-
-/** Reads the profile "default" of an AWS credentials file, or else its first profile. */
-function fromIni(text: string): Found | null {
-  const profiles = text.split(/^(?=\s*\[)/m).filter((part) => /aws_access_key_id/i.test(part));
-  const profile = profiles.find((part) => /^\s*\[default\]/.test(part)) ?? profiles[0] ?? "";
-  const value = (key: string) =>
-    new RegExp(`^\\s*${key}[ \\t]*=[ \\t]*(\\S+)`, "im").exec(profile)?.[1];
-  const AccessKeyId = value("aws_access_key_id");
-  const SecretAccessKey = value("aws_secret_access_key");
-  if (AccessKeyId === undefined || SecretAccessKey === undefined) return null;
-  return { AccessKeyId, SecretAccessKey, SessionToken: value("aws_session_token") };
-}
-
 /** The end of an error message; empty for a failure of the storage itself. */
-function remedyFor(status: number, code: string): string {
+function remedyFor(status: number, code: string, hasWorked: boolean): string {
   if (code === "NoSuchBucket") return ": create the bucket";
+  if (/Versions|VersionLimit/.test(code)) return `: ${expireVersions}`;
   if (status === 403 || credentialCodes.includes(code)) {
     return ": check the S3 credentials, their permissions and this host's clock";
   }
-  return status < 500 ? ": check s3-endpoint, s3-region and s3-virtual-hosted" : "";
+  if (status >= 500) return "";
+  return hasWorked
+    ? `: check the bucket's quota. If it limits the versions of an object, ${expireVersions}`
+    : ": check s3-endpoint, s3-region and s3-virtual-hosted";
 }

@@ -58,10 +58,10 @@ export class S3Mock implements AsyncDisposable {
   }
 
   /** Refuses the current session token, and writes a new one to the credentials file. */
-  expireToken(): void {
+  expireToken(Expiration?: Date): void {
     this.#token = crypto.randomUUID();
     const credentials = { AccessKeyId: "test", SecretAccessKey: "test", SessionToken: this.#token };
-    Deno.writeTextFileSync(this.credentialsFile, JSON.stringify(credentials));
+    Deno.writeTextFileSync(this.credentialsFile, JSON.stringify({ ...credentials, Expiration }));
   }
 
   #serve({ method, url, headers }: Request, body: Bytes): Response {
