@@ -242,6 +242,7 @@ export const impureFiles: readonly string[] = [
   "backup/repository/backup_archive.ts",
   "backup/repository/backups.ts",
   "backup/repository/block_hashes.ts",
+  "backup/repository/catalog_index.ts",
   "backup/repository/catalog_reader.ts",
   "backup/repository/changed_share.ts",
   "backup/repository/changes.ts",

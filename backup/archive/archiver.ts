@@ -21,13 +21,13 @@ import {
   lineageOf,
   originOf,
   piecesPerSegment,
-  segmentOf,
   withDamage,
 } from "../repository/catalog.ts";
 import { CatalogReader } from "../repository/catalog_reader.ts";
 import { admissionOf, lastSeen, leaseOf } from "../repository/ownership.ts";
 import { type History, keys, type Lease, type SegmentRecord } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
+import { segmentOf, summarizeSegment } from "../repository/segments.ts";
 import { messageOf } from "../../lib/text.ts";
 import {
   changeTimes,
@@ -160,6 +160,8 @@ export class Archiver {
 
   async #refresh(): Promise<Catalog> {
     await this.#repository.assertPresent();
+    // Two large catalogs do not fit in memory.
+    this.#catalog = null;
     const catalog = this.#catalog = await this.#reader.read();
     if (!catalog.segments.some(({ name }) => name === this.#open?.name)) this.#open = null;
     return catalog;
@@ -308,13 +310,16 @@ export class Archiver {
     await this.#repository.write(keys.segment(record), record);
     this.#open = record;
     const others = this.#catalog!.segments.filter(({ name }) => name !== record.name);
-    this.#catalog = { ...this.#catalog!, segments: [...others, segmentOf(record)] };
+    this.#catalog = {
+      ...this.#catalog!,
+      segments: [...others, segmentOf(summarizeSegment(record))],
+    };
   }
 
   #segmentFor(history: number, before: GtidSet): SegmentRecord {
     const open = this.#open;
     if (open !== null && open.history === history && open.pieces.length < piecesPerSegment) {
-      const summary = segmentOf(open);
+      const summary = segmentOf(summarizeSegment(open));
       if (compare(before, union(summary.before, summary.gtids)) === "equal") return open;
     }
     return { name: newSegmentName(before), history, before: formatLine(before), pieces: [] };

@@ -9,9 +9,11 @@ import {
 } from "../repository/catalog.ts";
 import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
+import { recordsOf } from "../repository/segments.ts";
+import { mapAhead } from "../repository/streams.ts";
 import { gtidOf, holds } from "../../mysql/binary_log/log_file.ts";
 import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
-import { type OpenPiece, openPieces, piecesOf } from "./pieces.ts";
+import { type OpenPiece, openPieces, piecesIn, type ReadRecord, SegmentReader } from "./pieces.ts";
 import { indexedStatements } from "./statement_index.ts";
 import {
   type CountedStatement,
@@ -69,6 +71,8 @@ export interface Found {
 
 /** How far the search continues at its limit, to learn whether these are all matches. */
 const lookAheadBytes = 2 ** 26;
+const recordsInFlight = 16;
+const problemsMax = 100;
 
 /** The search runs backwards, because mistakes are usually recent. */
 export async function findTransactions(
@@ -87,28 +91,39 @@ export async function findTransactions(
   if (!segments.some((segment) => isReadable(segment, recipients))) {
     repository.assertKeysFor(segments);
   }
-  const candidates = segments.filter(inTime).filter((segment) => {
-    const index = indexedStatements(repository, segment);
-    if (index === null) return true;
-    const mayBeIncomplete = index.filter(({ table }) => table === null).length >= statementsMax;
-    if (mayBeIncomplete) return true;
-    const statements = index.filter(({ rowsMax }) => hasEnoughRows(rowsMax, search));
-    return (statements.length > 0 || hasEnoughRows(0, search)) &&
-      matching(statements, search) !== null;
-  });
-  const bytesTotal = totalBytes(candidates);
+  const candidates = segments.filter(inTime);
+  const records = candidates.toReversed().values()
+    .flatMap((segment) => [...recordsOf([segment])].reverse()).filter(inTime);
+  let bytesTotal = totalBytes(recordsOf(candidates).filter(inTime));
   let bytesDone = 0;
   let bytesAhead = 0;
-  for (const segment of candidates.toReversed()) {
-    if (!isReadable(segment, recipients)) {
-      const problem = `the key file lacks ${keysNeeded([segment])[0]}`;
-      if (!damage.includes(problem)) damage.push(problem);
+  const note = (problem: string) => {
+    if (damage.length < problemsMax && !damage.includes(problem)) damage.push(problem);
+  };
+  const reader = new SegmentReader(repository);
+  const read = async (segment: Segment) => {
+    if (!isReadable(segment, recipients)) return `the key file lacks ${keysNeeded([segment])[0]}`;
+    if (segment.damaged && contains(intact, segment.gtids)) return null;
+    try {
+      const record = await reader.read(segment);
+      return mayMatch(repository, record, search) ? { ...record, statements: undefined } : null;
+    } catch (error) {
+      if (error instanceof DamagedObject) return error.message;
+      throw error;
+    }
+  };
+  const readAhead = mapAhead(records, recordsInFlight, async (segment) => ({
+    segment,
+    record: await read(segment),
+  }));
+  for await (const { segment, record } of readAhead) {
+    if (record === null || typeof record === "string") {
+      if (record !== null) note(record);
+      search.progress?.(bytesDone, bytesTotal -= segment.bytes, matches.length);
       continue;
     }
-    if (segment.damaged && contains(intact, segment.gtids)) continue;
     try {
-      const unseen = subtract(segment.gtids, searched);
-      const pieces = await Array.fromAsync(piecesOf(repository, [segment], unseen));
+      const pieces = [...piecesIn(record, subtract(segment.gtids, searched))];
       for await (const opened of openPieces(repository, pieces.filter(inTime).reverse())) {
         if (matches.length === search.limit) bytesAhead += opened.piece.bytes;
         matches = [...await matchesIn(opened, segment.history, search), ...matches];
@@ -120,10 +135,23 @@ export async function findTransactions(
       }
     } catch (error) {
       if (!(error instanceof DamagedObject)) throw error;
-      damage.push(error.message);
+      note(error.message);
     }
   }
   return { matches, limited: false, damage };
+}
+
+/** False if the index of the record rules out a match. */
+function mayMatch(repository: Repository, record: ReadRecord, search: Search): boolean {
+  const words = `${search.table ?? ""} ${search.text ?? ""}`.toLowerCase().match(/\w+/g) ?? [];
+  const index = indexedStatements(repository, record, words);
+  if (index === null || (hasEnoughRows(0, search) && matching([], search) !== null)) return true;
+  let sqlCount = 0;
+  return index.some((statement) => {
+    const mayBeIncomplete = statement.table === null && ++sqlCount >= statementsMax;
+    return mayBeIncomplete ||
+      (hasEnoughRows(statement.rowsMax, search) && matching([statement], search) !== null);
+  });
 }
 
 /** Keeps one match more than the limit, which shows that there are earlier ones. */

@@ -8,7 +8,7 @@ import { DamagedObject, formats, formatVersion } from "../repository/records.ts"
 import type { Repository } from "../repository/repository.ts";
 import { reservedBackups } from "../repository/reservations.ts";
 import { expiryOf, noExpiry, replacedIn, type RetentionPolicy } from "../repository/retention.ts";
-import { mergeGroups } from "./merge_plan.ts";
+import { type MergeGroup, mergeGroups } from "./merge_plan.ts";
 import { mergeSegments } from "./merge.ts";
 
 /** A long backlog of merging must not hold up retention. */
@@ -115,8 +115,10 @@ class Maintenance {
     const segments = catalog.segments.filter((segment) =>
       isReadable(segment, repository.recipients)
     );
-    const groups = [...mergeGroups({ ...catalog, segments }, this.#options)];
-    for (const group of groups) {
+    const planned = mergeGroups({ ...catalog, segments }, this.#options);
+    // What remains of a group with a corrupt segment.
+    const groups: MergeGroup[] = [];
+    for (const group of [planned, groups].values().flatMap((source) => source)) {
       this.#behind = performance.now() > endsAt;
       if (this.#behind) return;
       await this.#step("merge binary logs", async () => {

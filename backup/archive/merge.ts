@@ -10,7 +10,13 @@ import { removeDirectory } from "../repository/expire.ts";
 import { DamagedObject, keys, type Piece, type SegmentRecord } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { inParts } from "../repository/streams.ts";
-import { downloadPieces, newSegmentName, type OpenPiece, piecesOf } from "./pieces.ts";
+import {
+  downloadPieces,
+  newSegmentName,
+  type OpenPiece,
+  piecesIn,
+  SegmentReader,
+} from "./pieces.ts";
 import { indexedStatements, StatementIndex } from "./statement_index.ts";
 import type { MergeGroup } from "./merge_plan.ts";
 
@@ -64,15 +70,17 @@ async function* readSources(
   group: MergeGroup,
   index: StatementIndex,
 ): AsyncGenerator<OpenPiece, undefined> {
+  const reader = new SegmentReader(repository);
   for (const segment of group) {
-    const known = indexedStatements(repository, segment);
+    const record = await reader.read(segment);
+    if (record.name !== segment.name) {
+      throw new Error(`Another process has merged ${storeDirectoryOf(segment)}`);
+    }
+    const known = indexedStatements(repository, record);
     index.add(known ?? []);
     for await (
-      const { piece, file } of downloadPieces(repository, piecesOf(repository, [segment]))
+      const { piece, file } of downloadPieces(repository, piecesIn(record, segment.gtids))
     ) {
-      if (!piece.key.startsWith(storeDirectoryOf(segment))) {
-        throw new Error(`Another process has merged ${storeDirectoryOf(segment)}`);
-      }
       if (file.size - file.header.length !== piece.bytes) {
         throw new DamagedObject(piece.key, "differs in size from its record");
       }

@@ -1,38 +1,57 @@
 /** Chooses the segments to merge: new ones at once, and those that are still small again when their day has ended. */
-import { formatLine, union } from "../../mysql/gtid.ts";
-import { type Catalog, hasSmallPieces, type Segment } from "../repository/catalog.ts";
+import { compare, type GtidSet, union } from "../../mysql/gtid.ts";
+import type { Catalog, Segment } from "../repository/catalog.ts";
+import { dayOf, hasSmallPieces, recordsOf } from "../repository/segments.ts";
 
 export type MergeGroup = readonly [Segment, ...Segment[]];
 
-const dayMs = 86_400_000;
 /** A search that matches the index of a segment reads all of it. */
 const groupBytesMax = 256 * 2 ** 20;
 
 /** Runs of consecutive segments, newest first. `history` is the one being written. */
-export function mergeGroups(
+export function* mergeGroups(
   { segments, backups }: Catalog,
   { history, now }: { readonly history: number; readonly now: number },
-): readonly MergeGroup[] {
+): Generator<MergeGroup> {
   const sorted = segments.toSorted((a, b) => a.name < b.name ? -1 : 1);
-  const growing = sorted.findLast((segment) => segment.history === history);
-  const groups: { segments: [Segment, ...Segment[]]; bytes: number }[] = [];
-  const byEnd = new Map<string, typeof groups[number]>();
-  for (const segment of sorted) {
-    const day = Math.floor(segment.lastAt / dayMs);
-    if (segment === growing || segment.damaged || !hasSmallPieces(segment)) continue;
-    if (segment.merged !== undefined && day >= Math.floor(now / dayMs)) continue;
+  const last = sorted.findLast((segment) => segment.history === history);
+  const growing = last?.run?.lastName ?? last?.name;
+  const candidates = sorted.filter((segment) =>
+    !segment.damaged && hasSmallPieces(segment) &&
+    (segment.merged === undefined || dayOf(segment) < dayOf({ lastAt: now }))
+  );
+  // The records of a long backlog fit in memory only day by day.
+  for (const ofDay of [...Map.groupBy(candidates, dayOf).values()].reverse()) {
+    const records = recordsOf(ofDay).filter(({ name }) => name !== growing);
+    yield* groupsOf(records, backups)
+      .filter((group) => group.length > 1 || group[0].merged === undefined).reverse();
+  }
+}
+
+interface OpenGroup {
+  readonly segments: [Segment, ...Segment[]];
+  readonly kind: string;
+  end: GtidSet;
+  bytes: number;
+}
+
+function groupsOf(segments: Iterable<Segment>, backups: Catalog["backups"]): readonly MergeGroup[] {
+  const groups: OpenGroup[] = [];
+  for (const segment of segments) {
     // A group ends at a backup, so that a restore from that backup does not depend on much older logs.
     const backup = backups.filter(({ takenAt }) => takenAt <= segment.lastAt).length;
-    const kind = JSON.stringify([segment.history, day, backup, segment.recipients, segment.server]);
-    const start = `${formatLine(segment.before)} ${kind}`;
-    let group = byEnd.get(start);
-    byEnd.delete(start);
+    const kind = JSON.stringify([segment.history, backup, segment.recipients, segment.server]);
+    const end = union(segment.before, segment.gtids);
+    const group = groups.findLast((group) =>
+      group.kind === kind && compare(group.end, segment.before) === "equal"
+    );
     if (group === undefined || group.bytes + segment.bytes > groupBytesMax) {
-      groups.push(group = { segments: [segment], bytes: 0 });
-    } else group.segments.push(segment);
+      groups.push({ segments: [segment], kind, end, bytes: segment.bytes });
+      continue;
+    }
+    group.segments.push(segment);
+    group.end = end;
     group.bytes += segment.bytes;
-    byEnd.set(`${formatLine(union(segment.before, segment.gtids))} ${kind}`, group);
   }
-  return groups.map((group) => group.segments)
-    .filter((group) => group.length > 1 || group[0].merged === undefined).reverse();
+  return groups.map((group) => group.segments);
 }

@@ -9,10 +9,18 @@ import {
   subtract,
   union,
 } from "../../mysql/gtid.ts";
-import { type Encrypted, type Segment, unionOf } from "../repository/catalog.ts";
-import { CatalogReader, readCatalog, storeDirectoryOf } from "../repository/catalog_reader.ts";
-import { DamagedObject, keys, padded, type Piece, segmentSchema } from "../repository/records.ts";
+import { type Catalog, type Encrypted, type Segment, unionOf } from "../repository/catalog.ts";
+import { readCatalog, recordKeyOf, storeDirectoryOf } from "../repository/catalog_reader.ts";
+import {
+  DamagedObject,
+  keys,
+  padded,
+  type Piece,
+  type SegmentRecord,
+  segmentSchema,
+} from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
+import { recordsOf } from "../repository/segments.ts";
 import { mapAhead } from "../repository/streams.ts";
 import { LogFile } from "../../mysql/binary_log/log_file.ts";
 
@@ -34,7 +42,7 @@ export interface OpenPiece {
 
 const downloadsInFlight = 4;
 /** An archive that is not merged yet has more pieces than fit in memory. */
-const piecesPerBatch = 1_000;
+const piecesPerBatch = 250;
 /** For a smaller piece, a stream and a temporary file cost more than its content. */
 const inMemoryBytesMax = 2 ** 18;
 
@@ -49,53 +57,83 @@ export async function* piecesOf(
   segments: readonly Segment[],
   wanted: GtidSet = unionOf(segments),
 ): AsyncGenerator<StoredPiece> {
-  const relevant = segments.filter(({ gtids }) => !isEmpty(intersect(gtids, wanted)));
-  const reader = new CatalogReader(repository);
-  const lists = mapAhead(relevant, downloadsInFlight, async (segment) => {
-    const key = keys.segment(segment);
-    const pieceList = segment.pieceList ?? (await repository.read(segmentSchema, key))?.pieces;
-    const source = pieceList
-      ? { ...segment, pieceList }
-      : mergedWith((await reader.read()).segments, segment);
-    if (source === undefined) throw new DamagedObject(key, "is missing");
-    return { source, usable: segment.gtids };
+  const reader = new SegmentReader(repository);
+  const lists = mapAhead(recordsWith(segments, wanted), downloadsInFlight, async (segment) => {
+    const { statements: _, ...record } = await reader.read(segment);
+    return { record, usable: segment.gtids };
   });
-  for await (const { source, usable } of lists) {
-    yield* selectPieces(source, intersect(usable, wanted));
+  for await (const { record, usable } of lists) {
+    yield* piecesIn(record, intersect(usable, wanted));
     wanted = subtract(wanted, usable);
   }
 }
 
-function* selectPieces(segment: Segment, wanted: GtidSet): Generator<StoredPiece> {
-  const { history, recipients, pieceList } = segment;
-  let { before } = segment;
-  for (const [index, piece] of (pieceList ?? []).entries()) {
+/** One segment for each record that holds any of `wanted`. As in a lineage, `gtids` may be less than it holds. */
+export function* recordsWith(segments: Iterable<Segment>, wanted: GtidSet): Generator<Segment> {
+  const isWanted = ({ gtids }: Segment) => !isEmpty(intersect(gtids, wanted));
+  for (const segment of segments) {
+    if (!isWanted(segment)) continue;
+    yield* recordsOf([segment])
+      .map((record) => ({ ...record, gtids: intersect(record.gtids, segment.gtids) }))
+      .filter(isWanted);
+  }
+}
+
+export type ReadRecord = SegmentRecord & Encrypted;
+
+/** Reads the records of segments. For one that has been merged and deleted meanwhile, it reads the merged one. */
+export class SegmentReader {
+  readonly #repository: Repository;
+  #catalog: Promise<Catalog> | null = null;
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  async read(segment: Segment): Promise<ReadRecord> {
+    const key = recordKeyOf(segment);
+    const record = await this.#repository.read(segmentSchema, key);
+    if (record !== null) return { ...record, recipients: segment.recipients };
+    const directory = storeDirectoryOf(segment);
+    const merged = await this.mergedWith({ ...segment, directory }, { isGone: true });
+    if (merged === undefined) throw new DamagedObject(key, "is missing");
+    return await this.read(merged);
+  }
+
+  /** The merged segment that has replaced the one in this directory, and holds these transactions. */
+  async mergedWith(source: Source, { isGone = false } = {}): Promise<Segment | undefined> {
+    const { history, gtids, directory } = source;
+    const candidates = (segments: readonly Segment[]) =>
+      recordsWith(segments.filter((segment) => segment.history === history), gtids).toArray();
+    const isSource = (segment: Segment) => storeDirectoryOf(segment) === directory;
+    const earlier = this.#catalog;
+    let segments = earlier === null ? null : candidates((await earlier).segments);
+    if (segments === null || (isGone && segments.some(isSource))) {
+      // Concurrent calls share one read.
+      if (this.#catalog === earlier) this.#catalog = readCatalog(this.#repository);
+      segments = candidates((await this.#catalog!).segments);
+    }
+    if (segments.some(isSource)) return undefined;
+    return segments.find((segment) => segment.merged && contains(segment.gtids, gtids));
+  }
+}
+
+interface Source extends Pick<Segment, "history" | "gtids"> {
+  readonly directory: string;
+}
+
+export function* piecesIn(record: ReadRecord, wanted: GtidSet): Generator<StoredPiece> {
+  const { history, recipients, pieces } = record;
+  let before = parse(record.before);
+  for (const [index, piece] of pieces.entries()) {
     const covered = parse(piece.gtids);
     const gtids = intersect(covered, wanted);
     const whole = contains(gtids, covered);
     if (!isEmpty(gtids)) {
-      yield {
-        ...piece,
-        key: keys.piece(segment, index),
-        history,
-        recipients,
-        gtids,
-        before,
-        whole,
-      };
+      yield { ...piece, key: keys.piece(record, index), history, recipients, gtids, before, whole };
     }
     before = union(before, covered);
   }
-}
-
-/** The merged segment that holds these transactions. */
-function mergedWith(
-  segments: readonly Segment[],
-  { history, gtids }: Pick<Segment, "history" | "gtids">,
-): Segment | undefined {
-  return segments.find((segment) =>
-    segment.merged && segment.history === history && contains(segment.gtids, gtids)
-  );
 }
 
 /** Like `downloadPieces`, and continues in the merged pieces if these have been merged and deleted meanwhile. */
@@ -127,15 +165,17 @@ async function* openBatch(
     }
   } catch (error) {
     if (!(error instanceof DamagedObject)) throw error;
-    const { segments } = await readCatalog(repository);
-    const current = new Set(segments.map(storeDirectoryOf));
-    const moved = pending.slice(done).flatMap((piece) => {
-      const merged = current.has(piece.key.replace(/\d+$/, ""))
-        ? undefined
-        : mergedWith(segments, piece);
-      return merged === undefined ? [piece] : [...selectPieces(merged, piece.gtids)];
-    });
-    if (moved[0] === pending[done]) throw error;
+    const reader = new SegmentReader(repository);
+    const moved: StoredPiece[] = [];
+    for (const piece of pending.slice(done)) {
+      const merged = await reader.mergedWith({
+        ...piece,
+        directory: piece.key.replace(/\d+$/, ""),
+      });
+      if (merged === undefined && moved.length === 0) throw error;
+      moved.push(...merged ? piecesIn(await reader.read(merged), piece.gtids) : [piece]);
+    }
+    if (moved.length === 0) throw error;
     yield* openBatch(repository, moved, parentDirectory);
   }
 }

@@ -57,6 +57,10 @@ export async function statementsOf(
   return collector.statements;
 }
 
+export function rowsText(verb: RowVerb, database: string, table: string): string {
+  return `${verb} rows in ${database}.${table}`;
+}
+
 /** Null if the rows of any statement are unknown. */
 export function totalRows(statements: readonly CountedStatement[]): number | null {
   return statements.reduce((sum: number | null, { rows }) => addRows(sum, rows), 0);
@@ -109,7 +113,7 @@ class Collector {
     const next = this.#counter?.read(bytes, offset) ?? null;
     if (next !== null) return next;
     const { database, table } = this.#table;
-    const text = `${verb} rows in ${database}.${table}`;
+    const text = rowsText(verb, database, table);
     const earlier = this.#found.get(text) ?? { rows: 0, reversible: true };
     const rows = addRows(earlier.rows, this.#counter?.rows ?? null);
     const reversible = earlier.reversible && this.#counter?.hasFullImages === true;

@@ -10,42 +10,13 @@ import {
   subtract,
   union,
 } from "../../mysql/gtid.ts";
-import type {
-  BackupRecord,
-  Claim,
-  Drill,
-  History,
-  Lease,
-  Piece,
-  SegmentRecord,
-} from "./records.ts";
+import type { BackupRecord, Claim, Drill, History, Lease } from "./records.ts";
+import { type Encrypted, type Segment, splitByNames, totalBytes } from "./segments.ts";
+
+export { type Encrypted, type Segment, totalBytes };
 
 /** The archiver rewrites the record for each piece, and a versioned bucket keeps every copy. */
 export const piecesPerSegment = 16;
-const smallPieceBytes = 4 * 2 ** 20;
-
-export interface Encrypted {
-  /** Any one of these keys decrypts it. Empty without encryption. */
-  readonly recipients: readonly string[];
-}
-
-export interface Segment extends Encrypted, Pick<SegmentRecord, "merged" | "statements"> {
-  readonly name: string;
-  readonly history: number;
-  readonly before: GtidSet;
-  readonly gtids: GtidSet;
-  readonly firstAt: number;
-  readonly lastAt: number;
-  readonly server?: SegmentRecord["server"];
-  readonly pieces: number;
-  /** Null for the long lists of small pieces that xenon 0.3.0 wrote, which are read only when needed. */
-  readonly pieceList: readonly Piece[] | null;
-  /** Uncompressed. */
-  readonly bytes: number;
-  readonly objects: number;
-  readonly storedBytes: number;
-  readonly damaged: boolean;
-}
 
 export interface Backup
   extends Encrypted, Omit<BackupRecord, "gtids" | "parts" | "hashes" | "recipients"> {
@@ -81,43 +52,15 @@ export interface Damage {
 
 export const noDamage: Damage = { names: [], objects: [] };
 
-export function segmentOf(record: SegmentRecord): Segment {
-  const { name, history, before, server, recipients = [], merged, statements, pieces } = record;
-  const size = { pieces: pieces.length, bytes: totalBytes(pieces) };
-  const long = merged === undefined && size.pieces > piecesPerSegment && hasSmallPieces(size);
-  const parts = pieces.flatMap((piece) => piece.parts);
-  return {
-    name,
-    history,
-    before: parse(before),
-    gtids: parse(pieces.map((piece) => piece.gtids).join(",")),
-    firstAt: Math.min(...pieces.map((piece) => piece.firstAt)),
-    lastAt: Math.max(...pieces.map((piece) => piece.lastAt)),
-    server,
-    recipients,
-    merged,
-    statements,
-    ...size,
-    pieceList: long ? null : pieces,
-    objects: parts.length,
-    storedBytes: totalBytes(parts),
-    damaged: false,
-  };
-}
-
-export function hasSmallPieces({ bytes, pieces }: Pick<Segment, "bytes" | "pieces">): boolean {
-  return bytes < pieces * smallPieceBytes;
-}
-
-export function backupOf(
-  { parts, hashes = [], gtids, recipients = [], ...rest }: BackupRecord,
-): Backup {
+/** All but the lists of parts. */
+export function summarizeBackup({ parts, hashes = [], ...rest }: BackupRecord) {
   const dataBytes = totalBytes(parts);
   const reservations = isFull(rest) ? 0 : 1;
   const objects = parts.length + hashes.length + reservations;
-  const stored = { objects, dataBytes, storedBytes: dataBytes + totalBytes(hashes) };
-  return { ...rest, ...stored, recipients, gtids: parse(gtids), damaged: false };
+  return { ...rest, objects, dataBytes, storedBytes: dataBytes + totalBytes(hashes) };
 }
+
+export type BackupSummary = ReturnType<typeof summarizeBackup>;
 
 export function isFull({ base }: Pick<Backup, "base">): boolean {
   return base === undefined;
@@ -148,15 +91,11 @@ export function isUnreadable(catalog: Catalog, { name, base = name }: Backup): b
   );
 }
 
-export function totalBytes(items: readonly { readonly bytes: number }[]): number {
-  return items.reduce((sum, { bytes }) => sum + bytes, 0);
-}
-
 export function withDamage(catalog: Catalog, damage: Damage): Catalog {
   const names = new Set(damage.names);
   const mark = <Item extends Backup | Segment>(item: Item): Item =>
     names.has(item.name) ? { ...item, damaged: true } : item;
-  const segments = [...catalog.segments, ...catalog.superseded].map(mark);
+  const segments = splitByNames([...catalog.segments, ...catalog.superseded], names).map(mark);
   const backups = catalog.backups.map((backup) => {
     const base = baseOf(catalog, backup);
     return base === undefined || names.has(base.name) ? { ...backup, damaged: true } : mark(backup);
@@ -218,31 +157,42 @@ export interface Lineage {
 export function lineageOf(catalog: Catalog, history: History): Lineage {
   const backups: Backup[] = [];
   const segments: Segment[] = [];
+  const backupsOf = Map.groupBy(catalog.backups, (backup) => backup.history);
+  const segmentsOf = Map.groupBy(catalog.segments, (segment) => segment.history);
+  // The record of a history stays when all its data has expired.
+  const oldest = Math.min(...backupsOf.keys(), ...segmentsOf.keys());
   let shared: GtidSet | null = null;
   for (
     let line: History | undefined = history;
-    line !== undefined;
+    line !== undefined && line.number >= oldest;
     line = parentOf(catalog, line)
   ) {
-    for (const backup of catalog.backups) {
+    for (const backup of backupsOf.get(line.number) ?? []) {
       const fits = shared === null || contains(shared, backup.gtids);
-      if (backup.history === line.number && fits && !backup.damaged) backups.push(backup);
+      if (fits && !backup.damaged) backups.push(backup);
     }
-    for (const segment of catalog.segments) {
-      if (segment.history !== line.number) continue;
-      const gtids = shared === null ? segment.gtids : intersect(segment.gtids, shared);
-      if (!isEmpty(gtids)) segments.push({ ...segment, gtids });
+    for (const segment of segmentsOf.get(line.number) ?? []) {
+      const isWhole = shared === null || contains(shared, segment.gtids);
+      const gtids = isWhole ? segment.gtids : intersect(segment.gtids, shared!);
+      if (!isEmpty(gtids)) {
+        segments.push(isWhole ? segment : { ...segment, gtids, isPartial: true });
+      }
     }
     shared = intersect(parse(line.start), shared ?? parse(line.start));
   }
   return {
     history,
     position: catalog.leases.find(({ position }) => position?.history === history.number)?.position,
-    backups: backups.sort((a, b) =>
-      Number(count(a.gtids) - count(b.gtids)) || a.takenAt - b.takenAt
-    ),
-    segments: segments.sort((a, b) => Number(count(a.before) - count(b.before))),
+    backups: backups.sort((a, b) => bySize(a.gtids, b.gtids) || a.takenAt - b.takenAt),
+    segments: segments.sort((a, b) => bySize(a.before, b.before)),
   };
+}
+
+/** The archiver sorts the same sets in every round. */
+const sizes = new WeakMap<GtidSet, bigint>();
+
+function bySize(a: GtidSet, b: GtidSet): number {
+  return Number(sizes.getOrInsertComputed(a, count) - sizes.getOrInsertComputed(b, count));
 }
 
 /**

@@ -1,146 +1,119 @@
 /** Reads the catalog of a repository, and compares it with the objects that exist. */
-import { Buffer } from "node:buffer";
 import { randomInt } from "node:crypto";
-import * as v from "valibot";
 import {
   type Backup,
-  backupOf,
   baseOf,
   type Catalog,
   type Damage,
   isFull,
   isReadable,
   type Segment,
-  segmentOf,
-  splitSuperseded,
 } from "./catalog.ts";
-import { markOf, setMark, usableSizes } from "./damage_marks.ts";
+import { CatalogBuilder, summarize } from "./catalog_builder.ts";
+import { currentRow, extendIndex, readIndex, type Row, type Version } from "./catalog_index.ts";
+import { ListedParts, setMark } from "./damage_marks.ts";
+import { type PackedRows, sortRows } from "./packed_rows.ts";
+import type { Parts } from "./part_list.ts";
 import type { Bytes, Store, StoredObject } from "./store.ts";
 import {
   backupSchema,
-  claimSchema,
   DamagedObject,
-  decodeRecord,
-  drillSchema,
-  encodeRecord,
-  historySchema,
   keys,
-  leaseSchema,
   type Part,
   segmentSchema,
   WrongChecksum,
 } from "./records.ts";
 import type { Repository } from "./repository.ts";
+import { recordsOf } from "./segments.ts";
 import { mapAhead } from "./streams.ts";
-import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 
+const recordsInFlight = 64;
+/** One record may be larger. */
+const recordBytesInFlight = 2 ** 24;
 const requestsInFlight = 8;
+/** One page of an S3 listing, with the object that shows its end. */
+const objectsPerListing = 999;
+/** What one part adds to a record. */
+const partRecordBytes = 100;
 const namedObjectsMax = 20;
 const partsInFlight = 4;
 const sampledPartsMax = 16;
 
-type Entry = Partial<Catalog>;
-
-/** Remembers the records, and reads only those that have changed since. */
+/** Remembers the summaries of the records, and reads only those that have changed since. */
 export class CatalogReader {
   readonly #repository: Repository;
-  #cache = new Map<string, Entry>();
+  #rows: PackedRows<Row> | null = null;
 
   constructor(repository: Repository) {
     this.#repository = repository;
   }
 
   async read({ useIndex = true } = {}): Promise<Catalog> {
-    const { store } = this.#repository;
-    const objects = await this.#list();
-    const index = useIndex && this.#cache.size === 0 ? await readIndex(store, objects) : [];
-    const copies = new Map(index.flatMap(({ records }) => [...records]));
-    const read = mapAhead(objects, requestsInFlight, async (object) => {
-      const version = versionOf(object);
-      const copy = copies.get(object.key);
-      const cached = isRewritten(object) ? undefined : this.#cache.get(version);
-      const entry = cached ??
-        this.#decode(
-          object.key,
-          copy === undefined ? await store.get(object.key) : Buffer.from(copy),
-        );
-      return [version, entry] as const;
+    const { store, firstRecipients } = this.#repository;
+    const listing = await sortRows(versionsIn(store));
+    const known = this.#rows === null ? [] : [{ rows: this.#rows, modifiedAt: -Infinity }];
+    const files = useIndex && known.length === 0 ? await readIndex(store) : known;
+    const builder = new CatalogBuilder(listing, firstRecipients);
+    const unreadable: string[] = [];
+    const downloads = new ByteLimit(recordBytesInFlight);
+    const rows = mapAhead(listing.slice(), recordsInFlight, async (version) => {
+      const [key, bytes] = version;
+      const row = files.values().map((file) => currentRow(file, version)).find(Boolean);
+      if (row !== undefined) return [...version, row[3], row[4]] as const;
+      try {
+        return await downloads.run(bytes, async () => {
+          const content = await store.get(key);
+          // It may have been deleted after the listing.
+          return content && summarize(version, content);
+        });
+      } catch (error) {
+        if (error instanceof DamagedObject) return key;
+        throw error;
+      }
     });
-    this.#cache = new Map(await Array.fromAsync(read));
-    const entries = [...this.#cache.values()];
-    return {
-      histories: entries.flatMap((entry) => entry.histories ?? []),
-      backups: uniqueBackups(entries.flatMap((entry) => entry.backups ?? [])),
-      ...splitSuperseded(entries.flatMap((entry) => entry.segments ?? [])),
-      leases: entries.flatMap((entry) => entry.leases ?? []),
-      claim: entries.find((entry) => entry.claim)?.claim ?? null,
-      drills: entries.flatMap((entry) => entry.drills ?? []),
-      unreadable: entries.flatMap((entry) => entry.unreadable ?? []),
-    };
+    for await (const row of rows) {
+      if (typeof row === "string") unreadable.push(row);
+      else if (row !== null) builder.add(row);
+    }
+    this.#rows = builder.rows;
+    return builder.build(unreadable);
   }
 
   /** Adds the records that the index lacks. */
   async updateIndex(): Promise<void> {
-    const { store } = this.#repository;
-    const objects = await this.#list();
-    const index = await readIndex(store, objects);
-    const missing = objects.filter((object) =>
-      !isRewritten(object) && !index.some(({ records }) => records.has(object.key)) &&
-      this.#cache.get(versionOf(object))?.segments?.[0]?.pieceList !== null
-    );
-    const added = new Map<string, string>();
-    await Array.fromAsync(mapAhead(missing, requestsInFlight, async ({ key }) => {
-      const content = await store.get(key);
-      if (content === null || this.#decode(key, content).unreadable) return;
-      added.set(key, new TextDecoder().decode(content));
-    }));
-    await extendIndex(store, index, added);
+    await this.read();
+    await extendIndex(this.#repository.store, this.#rows!);
+  }
+}
+
+async function* versionsIn(store: Store): AsyncIterable<Version> {
+  for await (const { key, bytes, modifiedAt } of store.list("catalog/")) {
+    if (key.endsWith(".json")) yield [key, bytes, modifiedAt];
+  }
+}
+
+/** Limits the total size of the work that runs at a time. */
+class ByteLimit {
+  readonly #bytesMax: number;
+  readonly #waiting: (() => void)[] = [];
+  #bytes = 0;
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
   }
 
-  async #list(): Promise<readonly StoredObject[]> {
-    return (await Array.fromAsync(this.#repository.store.list("catalog/")))
-      .filter(({ key }) => key.endsWith(".json")).sort((a, b) => a.key < b.key ? -1 : 1);
-  }
-
-  /** Empty for a record that was deleted after the listing. */
-  #decode(key: string, content: Uint8Array | null): Entry {
-    if (content === null) return {};
-    const [, kind, name = ""] = key.replace(/\.json$/, "").split("/");
-    const decode = <Schema extends v.GenericSchema>(schema: Schema) =>
-      decodeRecord(schema, key, content);
-    const recipients = this.#repository.firstRecipients;
+  async run<Result>(bytes: number, work: () => Promise<Result>): Promise<Result> {
+    while (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) {
+      await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    }
+    this.#bytes += bytes;
     try {
-      if (kind === "histories") return { histories: [decode(historySchema)] };
-      if (kind === "backups" || kind === "differentials") {
-        return { backups: [backupOf({ recipients, ...decode(backupSchema) })] };
-      }
-      if (kind === "binlog") {
-        return { segments: [segmentOf({ recipients, ...decode(segmentSchema) })] };
-      }
-      if (kind === "leases") return { leases: [decode(leaseSchema)] };
-      if (kind === "claim") return { claim: decode(claimSchema) };
-      return kind === "drills" ? { drills: [{ ...decode(drillSchema), name }] } : {};
-    } catch (error) {
-      if (error instanceof DamagedObject) return { unreadable: [key] };
-      throw error;
+      return await work();
+    } finally {
+      this.#bytes -= bytes;
+      for (const resume of this.#waiting.splice(0)) resume();
     }
   }
-}
-
-/** By name. If two members have stored one scheduled backup in different kinds, the full one counts. */
-function uniqueBackups(backups: readonly Backup[]): readonly Backup[] {
-  const full = new Set(backups.filter(isFull).map(({ name }) => name));
-  return backups.filter((backup) => isFull(backup) || !full.has(backup.name))
-    .sort((a, b) => a.name < b.name ? -1 : 1);
-}
-
-function versionOf({ key, bytes, modifiedAt }: StoredObject): string {
-  return `${key} ${bytes} ${modifiedAt}`;
-}
-
-/** These records change without growing, which a listing may not show. */
-function isRewritten({ key }: StoredObject): boolean {
-  return key === keys.claim || key.startsWith("catalog/leases/");
 }
 
 export function readCatalog(repository: Repository): Promise<Catalog> {
@@ -148,11 +121,17 @@ export function readCatalog(repository: Repository): Promise<Catalog> {
 }
 
 export function storeDirectoryOf(item: Backup | Segment): string {
-  return "directory" in item ? keys.backupDirectory(item) : keys.segmentDirectory(item);
+  return "directory" in item ? keys.backupDirectory(item) : keys.segmentDirectory(single(item));
 }
 
 export function recordKeyOf(item: Backup | Segment): string {
-  return "directory" in item ? keys.backupRecord(item) : keys.segment(item);
+  return "directory" in item ? keys.backupRecord(item) : keys.segment(single(item));
+}
+
+/** Taking a run for its first record would make the data of the others look abandoned. */
+function single(segment: Segment): Segment {
+  if (segment.run === undefined) return segment;
+  throw new Error(`The segment ${segment.name} stands for several records`);
 }
 
 /** The data objects of a backup or segment, by key. Empty if retention has removed it since. */
@@ -160,27 +139,29 @@ async function objectsOf(
   repository: Repository,
   item: Backup | Segment,
   { withHashes = false } = {},
-): Promise<readonly (readonly [string, Part])[]> {
-  const keyed = (name: string, parts: readonly Part[]) =>
-    parts.map((part, index) => [repository.partKey(name, index), part] as const);
+): Promise<IteratorObject<readonly [string, Part]>> {
+  const keyed = (streams: readonly (readonly [name: string, parts: Parts | undefined])[]) =>
+    streams.values().flatMap(([name, parts = []]) =>
+      Iterator.from(parts).map((part, index) => [repository.partKey(name, index), part] as const)
+    );
   if ("directory" in item) {
     const backup = await repository.read(backupSchema, keys.backupRecord(item));
-    const hashes = withHashes ? keyed(keys.blockHashes(item), backup?.hashes ?? []) : [];
-    return [...keyed(keys.backupData(item), backup?.parts ?? []), ...hashes];
+    const hashes = withHashes ? backup?.hashes : [];
+    return keyed([[keys.backupData(item), backup?.parts], [keys.blockHashes(item), hashes]]);
   }
-  const segment = await repository.read(segmentSchema, keys.segment(item));
-  return (segment?.pieces ?? []).slice(0, item.pieces)
-    .flatMap(({ parts }, index) => keyed(keys.piece(item, index), parts));
+  const { pieces = [] } = await repository.read(segmentSchema, recordKeyOf(item)) ?? {};
+  return keyed(pieces.slice(0, item.pieces).map(({ parts }, at) => [keys.piece(item, at), parts]));
 }
 
-/** The keys of the data objects that are missing, truncated or marked. */
+/** The keys of the first data objects that are missing, truncated or marked. */
 export async function missingObjectsOf(
   repository: Repository,
   item: Backup | Segment,
 ): Promise<readonly string[]> {
-  const sizes = await usableSizes(repository.store, storeDirectoryOf(item));
+  const listed = await ListedParts.of(repository.store, storeDirectoryOf(item));
   const objects = await objectsOf(repository, item);
-  return objects.filter(([key, part]) => sizes.get(key) !== part.bytes).map(([key]) => key);
+  return objects.filter(([key, part]) => !listed.isUsable(key, part)).map(([key]) => key)
+    .take(namedObjectsMax).toArray();
 }
 
 /** The keys of the records that differential backups need and the repository lacks. */
@@ -196,34 +177,77 @@ async function missingBases({ store }: Repository, catalog: Catalog): Promise<re
 
 /** Finds missing, truncated and marked objects by listing, without downloading any data. */
 export async function findDamage(repository: Repository, catalog: Catalog): Promise<Damage> {
-  const totals = new Map<string, { objects: number; bytes: number }>();
-  for (const prefix of ["backups/", "binlog/"]) {
-    for await (const { key, bytes } of repository.store.list(prefix)) {
-      const directory = key.slice(0, key.lastIndexOf("/") + 1);
-      const total = totals.get(directory) ?? { objects: 0, bytes: 0 };
-      totals.set(directory, { objects: total.objects + 1, bytes: total.bytes + bytes });
+  const { store } = repository;
+  const suspects = mapAhead(listingGroups(catalog), requestsInFlight, async (items) => {
+    const totals = new Map(items.map((item) => [storeDirectoryOf(item), { objects: 0, bytes: 0 }]));
+    for await (const { key, bytes } of objectsIn(store, [...totals.keys()])) {
+      const total = totals.get(key.slice(0, key.lastIndexOf("/") + 1));
+      if (total === undefined) continue;
+      total.objects++;
+      total.bytes += bytes;
     }
-  }
-  const suspects = [...catalog.backups, ...catalog.segments, ...catalog.superseded].filter(
-    (item) => {
-      const total = totals.get(storeDirectoryOf(item));
-      return total?.objects !== item.objects || total.bytes !== item.storedBytes;
-    },
-  );
-  const checked = mapAhead(suspects, requestsInFlight, async (item) => {
-    const missing = await missingObjectsOf(repository, item);
-    return { name: item.name, objects: missing.slice(0, namedObjectsMax) };
+    return items.filter((item) => {
+      const { objects, bytes } = totals.get(storeDirectoryOf(item))!;
+      return objects !== item.objects || bytes !== item.storedBytes;
+    });
   });
-  const damaged = (await Array.fromAsync(checked)).filter(({ objects }) => objects.length > 0);
-  return {
-    names: damaged.map(({ name }) => name),
-    objects: [
-      ...catalog.unreadable,
-      ...await missingBases(repository, catalog),
-      ...damaged.flatMap(({ objects }) => objects),
-    ]
-      .slice(0, namedObjectsMax),
-  };
+  const names: string[] = [];
+  const objects = [...catalog.unreadable, ...await missingBases(repository, catalog)];
+  const records = new ByteLimit(recordBytesInFlight);
+  const checks = mapAhead(flattened(suspects), requestsInFlight, async (item) => ({
+    name: item.name,
+    missing: await records.run(
+      item.objects * partRecordBytes,
+      () => missingObjectsOf(repository, item),
+    ),
+  }));
+  for await (const { name, missing } of checks) {
+    if (missing.length > 0) names.push(name);
+    if (objects.length < namedObjectsMax) objects.push(...missing);
+  }
+  return { names, objects: objects.slice(0, namedObjectsMax) };
+}
+
+async function* flattened<Item>(groups: AsyncIterable<readonly Item[]>): AsyncIterable<Item> {
+  for await (const group of groups) yield* group;
+}
+
+/** Backups or segments whose directories are neighbors, and fill about one page of a listing. */
+function* listingGroups(catalog: Catalog): Generator<readonly (Backup | Segment)[]> {
+  const backups = catalog.backups.toSorted((a, b) => a.directory < b.directory ? -1 : 1);
+  const segments = [...catalog.segments, ...catalog.superseded]
+    .sort((a, b) => a.history - b.history || (a.name < b.name ? -1 : 1));
+  for (const items of [backups, recordsOf(segments)]) {
+    let group: (Backup | Segment)[] = [];
+    let objects = 0;
+    for (const item of items) {
+      if (group.length > 0 && objects + item.objects > objectsPerListing) {
+        yield group;
+        group = [];
+        objects = 0;
+      }
+      group.push(item);
+      objects += item.objects;
+    }
+    if (group.length > 0) yield group;
+  }
+}
+
+/** The objects of these directories, which are in order, and perhaps of those between them. */
+async function* objectsIn(
+  store: Store,
+  directories: readonly string[],
+): AsyncIterable<StoredObject> {
+  const [first = ""] = directories;
+  const last = directories.at(-1)!;
+  if (store.listAfter === undefined || first === last) {
+    for (const directory of directories) yield* store.list(directory);
+    return;
+  }
+  for await (const object of store.listAfter(first.replace(/\/.*/, "/"), first.slice(0, -1))) {
+    if (object.key > last && !object.key.startsWith(last)) return;
+    yield object;
+  }
 }
 
 export interface Verified {
@@ -259,13 +283,11 @@ export async function* verifyObjects(
   const { store } = repository;
   // The hashes of earlier backups are never read again.
   const nextBase = catalog.backups.findLast(isFull);
-  for (const item of [...catalog.backups, ...catalog.segments]) {
-    const present = new Set(
-      await Array.fromAsync(store.list(storeDirectoryOf(item)), ({ key }) => key),
-    );
+  for (const item of recordsOf([...catalog.backups, ...catalog.segments])) {
+    const listed = await ListedParts.of(store, storeDirectoryOf(item));
     const objects = await objectsOf(repository, item, { withHashes: item === nextBase });
     yield* mapAhead(objects, partsInFlight, async ([key, part]) => {
-      const marked = present.has(markOf(key));
+      const { isMarked: marked, isPresent } = listed.get(key);
       let warning: string | null = null;
       try {
         const content = await readWithRetry(repository, key, part);
@@ -286,7 +308,7 @@ export async function* verifyObjects(
           bytes: part.bytes,
           problem,
           owner: item.name,
-          isMissing: !present.has(key),
+          isMissing: !isPresent,
           warning,
         };
       }
@@ -296,11 +318,13 @@ export async function* verifyObjects(
 
 /** Downloads a few parts of a backup, which are all of a small one, and marks those with a wrong checksum. */
 export async function isSampleIntact(repository: Repository, backup: Backup): Promise<boolean> {
-  const objects = await objectsOf(repository, backup);
-  const first = randomInt(Math.max(0, objects.length - sampledPartsMax) + 1);
+  const { parts = [] } = await repository.read(backupSchema, keys.backupRecord(backup)) ?? {};
+  const first = randomInt(Math.max(0, parts.length - sampledPartsMax) + 1);
+  const sample = Iterator.from(parts).drop(first).take(sampledPartsMax).toArray();
   let isIntact = true;
   // Parallel downloads would double the peak memory of a backup.
-  for (const [key, part] of objects.slice(first, first + sampledPartsMax)) {
+  for (const [index, part] of sample.entries()) {
+    const key = repository.partKey(keys.backupData(backup), first + index);
     try {
       await readWithRetry(repository, key, part);
     } catch (error) {
@@ -318,78 +342,4 @@ function readWithRetry(repository: Repository, key: string, part: Part): Promise
     if (!(error instanceof WrongChecksum)) throw error;
     return repository.readPart(key, part);
   });
-}
-
-// Copies of the catalog's records in a few files, which save a request for each record. The listing of the catalog
-// still decides what exists, so an index file that is outdated, damaged or missing only costs time.
-
-/** The text of records, by key. */
-type RecordTexts = ReadonlyMap<string, string>;
-
-interface IndexFile {
-  readonly key: string;
-  /** The copies that are still current, and that no larger file has. */
-  readonly records: RecordTexts;
-  /** The number of other copies. */
-  readonly outdated: number;
-}
-
-const fileSchema = v.object({ records: v.array(v.tuple([v.string(), v.string()])) });
-const ownFile = /^index\/[0-9a-f-]{36}\.json\.zst$/;
-
-/** Largest first. `listed` are the objects of the catalog. */
-async function readIndex(
-  store: Store,
-  listed: readonly StoredObject[],
-): Promise<readonly IndexFile[]> {
-  const wanted = new Map(listed.map((object) => [object.key, object]));
-  const objects = (await Array.fromAsync(store.list("index/"))).filter(({ key }) =>
-    ownFile.test(key)
-  );
-  const files: IndexFile[] = [];
-  for (const { key, modifiedAt } of objects.sort((a, b) => b.bytes - a.bytes)) {
-    const copies = decode(key, await store.get(key));
-    const records = new Map(copies.filter(([name, text]) => {
-      const record = wanted.get(name);
-      // Records only ever grow.
-      return record?.bytes === Buffer.byteLength(text) && record.modifiedAt <= modifiedAt;
-    }));
-    for (const name of records.keys()) wanted.delete(name);
-    files.push({ key, records, outdated: copies.length - records.size });
-  }
-  return files;
-}
-
-/**
- * Writes one file with `added` and the content of all files that are not much larger. That keeps both the number of
- * files and the rewrites of each record logarithmic.
- */
-async function extendIndex(
-  store: Store,
-  files: readonly IndexFile[],
-  added: RecordTexts,
-): Promise<void> {
-  if (added.size === 0) return;
-  let records = [...added];
-  const absorbed: string[] = [];
-  for (const file of files.toSorted((a, b) => a.records.size - b.records.size)) {
-    if (file.records.size > Math.max(2 * records.length, file.outdated)) continue;
-    records = [...file.records, ...records];
-    absorbed.push(file.key);
-  }
-  // Reusing a name limits the number of files where deleting is forbidden.
-  const key = absorbed.pop() ?? `index/${crypto.randomUUID()}.json.zst`;
-  await store.put(key, new Uint8Array(zstdCompressSync(encodeRecord({ records }))));
-  for (const key of absorbed) await store.remove(key);
-}
-
-function decode(key: string, content: Uint8Array | null): readonly (readonly [string, string])[] {
-  try {
-    return content === null
-      ? []
-      : decodeRecord(fileSchema, key, zstdDecompressSync(content)).records;
-  } catch {
-    // The records are read one by one, and the next extension replaces this file.
-    return [];
-  }
 }

@@ -2,6 +2,10 @@
 import { syncPath, unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { type Bytes, markerKey, type PutOptions, type Store, type StoredObject } from "./store.ts";
 import { directoryPart } from "../../lib/text.ts";
+import { mapAhead } from "./streams.ts";
+
+/** On a network file system, each may take a round trip. */
+const statsInFlight = 8;
 
 export class DirectoryStore implements Store {
   readonly #root: string;
@@ -36,15 +40,21 @@ export class DirectoryStore implements Store {
   }
 
   async *list(prefix: string): AsyncIterable<StoredObject> {
-    const entries = await unlessMissing(Array.fromAsync(Deno.readDir(`${this.#root}/${prefix}`)));
-    for (const { name, isDirectory } of entries ?? []) {
-      const key = `${prefix}${name}`;
-      if (isDirectory) {
-        yield* this.list(`${key}/`);
-        continue;
-      }
+    const files = mapAhead(this.#keysBelow(prefix), statsInFlight, async (key) => {
       const file = await unlessMissing(Deno.stat(`${this.#root}/${key}`));
-      if (file !== null) yield { key, bytes: file.size, modifiedAt: file.mtime?.getTime() ?? 0 };
+      return file && { key, bytes: file.size, modifiedAt: file.mtime?.getTime() ?? 0 };
+    });
+    for await (const file of files) if (file !== null) yield file;
+  }
+
+  async *#keysBelow(prefix: string): AsyncIterable<string> {
+    try {
+      for await (const { name, isDirectory } of Deno.readDir(`${this.#root}/${prefix}`)) {
+        if (isDirectory) yield* this.#keysBelow(`${prefix}${name}/`);
+        else yield `${prefix}${name}`;
+      }
+    } catch (error) {
+      if (!(error instanceof Deno.errors.NotFound)) throw error;
     }
   }
 

@@ -1,9 +1,11 @@
 /** Deletes expired backups and binary logs, old drill results, and the remains of interrupted uploads. */
 import type { Backup, Catalog, Segment } from "./catalog.ts";
 import { recordKeyOf, storeDirectoryOf } from "./catalog_reader.ts";
+import { type PackedRows, sortRows } from "./packed_rows.ts";
 import { backupSchema, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import { abandonedMs } from "./reservations.ts";
+import { recordsOf } from "./segments.ts";
 import { markerKey } from "./store.ts";
 import { mapAhead } from "./streams.ts";
 
@@ -15,7 +17,7 @@ export async function removeItems(
   repository: Repository,
   items: Iterable<Backup | Segment>,
 ): Promise<void> {
-  for (const item of items) {
+  for (const item of recordsOf(items)) {
     // The record goes first, so that a half-deleted backup is not listed.
     await repository.store.remove(recordKeyOf(item));
     await removeDirectory(repository, storeDirectoryOf(item));
@@ -61,8 +63,12 @@ export async function renew({ store }: Repository, now: number): Promise<void> {
 }
 
 export async function removeDirectory({ store }: Repository, directory: string): Promise<void> {
-  const objects = await Array.fromAsync(store.list(directory));
-  await Array.fromAsync(mapAhead(objects, requestsInFlight, ({ key }) => store.remove(key)));
+  const removals = mapAhead(
+    store.list(directory),
+    requestsInFlight,
+    ({ key }) => store.remove(key),
+  );
+  for await (const _ of removals);
 }
 
 /** Names that xenon gives to data directories. The location may hold other files, which are left alone. */
@@ -73,18 +79,21 @@ async function removeAbandoned(
   catalog: Catalog,
   now: number,
 ): Promise<void> {
-  const listed = new Set(
-    [...catalog.backups, ...catalog.segments, ...catalog.superseded].map(storeDirectoryOf),
-  );
+  const listed = await listedDirectories(catalog);
   const lastWrites = new Map<string, number>();
   for (const prefix of ["backups/", "binlog/"]) {
     for await (const { key, modifiedAt } of repository.store.list(prefix)) {
       const directory = ownDirectory.exec(key)?.[0];
-      if (directory === undefined || listed.has(directory)) continue;
+      if (directory === undefined || listed.find(directory)) continue;
       lastWrites.set(directory, Math.max(modifiedAt, lastWrites.get(directory) ?? 0));
     }
   }
   for (const [directory, modifiedAt] of lastWrites) {
     if (now - modifiedAt > abandonedMs) await removeDirectory(repository, directory);
   }
+}
+
+function listedDirectories(catalog: Catalog): Promise<PackedRows<readonly [directory: string]>> {
+  const items = recordsOf([...catalog.backups, ...catalog.segments, ...catalog.superseded]);
+  return sortRows(items.map((item) => [storeDirectoryOf(item)] as const));
 }

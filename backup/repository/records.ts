@@ -12,15 +12,17 @@
  *     catalog/drills/NAME.json
  *     catalog/leases/CLUSTER.json
  *     catalog/claim.json
- *     index/RANDOM.json.zst                     copies of the records
+ *     index/RANDOM.summaries                    summaries of the records
  *     .../damaged.OBJECT.mark                   beside a data object whose checksum is wrong
  */
+import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import * as v from "valibot";
 import { copyMethodNames } from "../physical/copy_method.ts";
 import { settingsSchema } from "../physical/fixed_settings.ts";
 import { excludedSchema } from "../local/manifest.ts";
 import { serverSettingsSchema } from "../temporary/server_settings.ts";
+import { PartList, partsSchema } from "./part_list.ts";
 import type { Bytes } from "./store.ts";
 
 /** All formats have the same layout. Each locks out the versions that would damage its content. */
@@ -38,7 +40,7 @@ export const formatVersion = formats.differential;
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const time = v.pipe(v.number(), v.finite());
 const name = v.pipe(v.string(), v.regex(/^\w[\w.-]*$/));
-const parts = v.array(v.object({ bytes: count, sha256: v.string() }));
+const partsOfBackup = v.union([v.instance(PartList), partsSchema]);
 /** The public keys that data is encrypted for. Without this field, they are those of the marker. */
 const recipients = v.optional(v.pipe(v.array(v.string()), v.readonly()));
 
@@ -72,7 +74,7 @@ const pieceSchema = v.object({
   firstAt: time,
   lastAt: time,
   bytes: count,
-  parts,
+  parts: partsSchema,
 });
 
 /** A segment lists pieces that follow each other without a gap. Only one process ever writes it. */
@@ -119,9 +121,9 @@ export const backupSchema = v.object({
   recipients,
   /** Uncompressed. */
   bytes: count,
-  parts,
+  parts: partsOfBackup,
   /** The block hashes of a full backup. A restore does not need them. */
-  hashes: v.optional(parts),
+  hashes: v.optional(partsOfBackup),
 });
 
 export const drillSchema = v.object({
@@ -220,21 +222,62 @@ export class WrongChecksum extends DamagedObject {
   }
 }
 
+/** The JSON of the record, with the checksum of that JSON as its last field. */
 export function encodeRecord(record: object): Bytes {
-  const checksum = sha256Of(JSON.stringify(record));
-  return new TextEncoder().encode(`${JSON.stringify({ ...record, checksum })}\n`);
+  const fields = Object.entries(record).filter(([, value]) => value !== undefined);
+  const chunks = fields.flatMap(([name, value], index) => [
+    Buffer.from(`${index === 0 ? "{" : ","}${JSON.stringify(name)}:`),
+    ...value instanceof PartList ? value.json() : [Buffer.from(JSON.stringify(value))],
+  ]);
+  return Buffer.concat([...chunks, endingOf(chunks)]);
 }
+
+/** What follows the last field of a record. */
+function endingOf(chunks: readonly Uint8Array[]): Buffer {
+  const hash = chunks.reduce((hash, chunk) => hash.update(chunk), createHash("sha256"));
+  return Buffer.from(`,"checksum":"${hash.update("}").digest("hex")}"}\n`);
+}
+
+const endingBytes = endingOf([]).length;
+/** A record that a tool has reformatted is parsed as a whole. */
+const reformattedBytesMax = 2 ** 22;
 
 export function decodeRecord<Schema extends v.GenericSchema>(
   schema: Schema,
   key: string,
   content: Uint8Array,
 ): v.InferOutput<Schema> {
+  const bytes = Buffer.from(content.buffer, content.byteOffset, content.length);
+  const fields = bytes.subarray(0, -endingBytes);
   try {
-    const { checksum, ...record } = JSON.parse(new TextDecoder().decode(content));
-    if (checksum === sha256Of(JSON.stringify(record))) return v.parse(schema, record);
+    if (endingOf([fields]).equals(bytes.subarray(-endingBytes))) {
+      const isBackup = Object.is(schema, backupSchema);
+      return v.parse(schema, isBackup ? parseBackup(fields) : JSON.parse(`${fields}}`));
+    }
+    if (bytes.length <= reformattedBytesMax) {
+      const { checksum, ...record } = JSON.parse(new TextDecoder().decode(bytes));
+      if (checksum === sha256Of(JSON.stringify(record))) return v.parse(schema, record);
+    }
   } catch {
     // Reported below, like a wrong checksum.
   }
   throw new DamagedObject(key, "is damaged: its checksum or structure is wrong");
+}
+
+/** Takes the lists of parts out of the text before it is parsed. No nested field has their names and an array. */
+function parseBackup(fields: Buffer): object {
+  const arrays = ["parts", "hashes"].map((name) => {
+    const opening = `,"${name}":[`;
+    return { name, at: fields.indexOf(opening), skipped: opening.length };
+  }).filter(({ at }) => at >= 0).sort((a, b) => a.at - b.at);
+  const lists: Record<string, PartList> = {};
+  let text = "";
+  let offset = 0;
+  for (const { name, at, skipped } of arrays) {
+    const end = fields.indexOf("]", at);
+    lists[name] = PartList.parse(fields.subarray(at + skipped, end));
+    text += fields.subarray(offset, at);
+    offset = end + 1;
+  }
+  return { ...JSON.parse(`${text}${fields.subarray(offset)}}`), ...lists };
 }

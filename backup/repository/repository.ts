@@ -27,6 +27,7 @@ import {
   NoRepository,
   readMarker,
 } from "./marker.ts";
+import { PartList, type Parts } from "./part_list.ts";
 import { S3Store } from "./s3_store.ts";
 import { describeLocation, type RepositorySettings } from "./settings.ts";
 import { type Bytes, markerKey, type Store } from "./store.ts";
@@ -53,7 +54,7 @@ const probeKey = "conditional-write-test";
 
 interface Download {
   readonly name: string;
-  readonly parts: readonly Part[];
+  readonly parts: Parts;
   /** An existing directory that keeps the parts, so that another attempt does not download them again. */
   readonly cache?: string | undefined;
 }
@@ -234,7 +235,7 @@ export class Repository {
     const absent = await this.store.get(key) === null;
     if (absent && await this.store.put(key, content, { ifAbsent: true })) return true;
     // A retried request also finds the object if only the first response was lost.
-    return Buffer.from(content).equals(await this.store.get(key) ?? new Uint8Array());
+    return Buffer.compare(content, await this.store.get(key) ?? new Uint8Array()) === 0;
   }
 
   partKey(name: string, index: number): string {
@@ -242,12 +243,17 @@ export class Repository {
   }
 
   /** Stores a stream. Concatenating the parts gives an ordinary zstd or age file. */
-  upload(name: string, input: Chunks, recipients = this.recipients): Promise<Part[]> {
-    return this.#putParts(name, throughPrograms(encryptFor(recipients), compress(input)));
+  async upload(name: string, input: Chunks, recipients = this.recipients): Promise<Part[]> {
+    const stored = throughPrograms(encryptFor(recipients), compress(input));
+    return [...await this.#putParts(name, stored)];
   }
 
   /** Like `upload`, but prefers the zstd program, which runs on another core. The input may reuse its buffer. */
-  async uploadLarge(name: string, input: Chunks, onPart: (bytes: number) => void): Promise<Part[]> {
+  async uploadLarge(
+    name: string,
+    input: Chunks,
+    onPart: (bytes: number) => void,
+  ): Promise<PartList> {
     const encrypt = encryptFor(this.recipients);
     const blocks = { bytes: this.#partBytes(), reuse: false };
     const stored = await isInstalled("zstd")
@@ -257,7 +263,7 @@ export class Repository {
   }
 
   /** The stream that `upload` stored. */
-  download(name: string, parts: readonly Part[]): Chunks {
+  download(name: string, parts: Parts): Chunks {
     return decompress(throughPrograms(this.#decrypt(), this.#getParts({ name, parts })));
   }
 
@@ -297,21 +303,29 @@ export class Repository {
     return Math.ceil(Math.min(partBytesMax, this.#settings.bytesPerSecond || Infinity));
   }
 
-  async #putParts(name: string, stored: Chunks, onPart?: (bytes: number) => void): Promise<Part[]> {
+  async #putParts(
+    name: string,
+    stored: Chunks,
+    onPart?: (bytes: number) => void,
+  ): Promise<PartList> {
     const put = async (content: Bytes, index: number, sha256: string) => {
       await this.#throttle(content.length);
       await this.store.put(this.partKey(name, index), content, { sha256 });
       onPart?.(content.length);
     };
     let putFirst = () => Promise.resolve();
-    const parts = await Array.fromAsync(
-      mapAhead(inParts(stored, this.#partBytes()), partsInFlight, async (content, index) => {
+    const uploads = mapAhead(
+      inParts(stored, this.#partBytes()),
+      partsInFlight,
+      async (content, index) => {
         const sha256 = await checksumOf(content);
         if (index === 0) putFirst = () => put(content, 0, sha256);
         else await put(content, index, sha256);
         return { bytes: content.length, sha256 };
-      }),
+      },
     );
+    const parts = new PartList();
+    for await (const part of uploads) parts.push(part);
     // Part 0 comes last, so that a restore with stock tools never starts on an incomplete upload.
     await putFirst();
     return parts;

@@ -14,7 +14,7 @@ import {
 import { describeTable } from "../../mysql/facts/engines.ts";
 import { whyNotRestorable } from "../local/manifest.ts";
 import { GtidCollector, gtidOf, holds, type Transaction } from "../../mysql/binary_log/log_file.ts";
-import { openPieces, piecesOf, type StoredPiece } from "../archive/pieces.ts";
+import { openPieces, piecesOf, recordsWith, type StoredPiece } from "../archive/pieces.ts";
 import { statementsOf, summarizeStatements } from "../archive/statements.ts";
 import {
   type Backup,
@@ -34,7 +34,7 @@ import {
   withDamage,
 } from "../repository/catalog.ts";
 import { findDamage, readCatalog, storeDirectoryOf } from "../repository/catalog_reader.ts";
-import { usableSizes } from "../repository/damage_marks.ts";
+import { ListedParts } from "../repository/damage_marks.ts";
 import { latestHistory, rivalOf } from "../repository/ownership.ts";
 import { DamagedObject, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -331,19 +331,31 @@ async function measure(
   segments: readonly Segment[],
   wanted: GtidSet,
 ): Promise<number> {
-  const damagedDirectories = segments.filter(({ damaged }) => damaged).map(storeDirectoryOf);
-  const sizes = new Map<string, number>();
-  for (const directory of damagedDirectories) {
-    for (const [key, bytes] of await usableSizes(repository.store, directory)) {
-      sizes.set(key, bytes);
-    }
-  }
   let total = 0;
-  for await (const { key, parts, bytes } of piecesOf(repository, segments, wanted)) {
+  for (const segment of segments) {
+    const isWhole = (record: Segment) =>
+      !segment.damaged && !segment.isPartial && contains(wanted, record.gtids);
+    for (const record of isWhole(segment) ? [segment] : recordsWith([segment], wanted)) {
+      total += isWhole(record) ? record.bytes : await measurePieces(repository, record, wanted);
+    }
+    wanted = subtract(wanted, segment.gtids);
+  }
+  return total;
+}
+
+async function measurePieces(
+  repository: Repository,
+  segment: Segment,
+  wanted: GtidSet,
+): Promise<number> {
+  const directory = storeDirectoryOf(segment);
+  const listed = segment.damaged ? await ListedParts.of(repository.store, directory) : null;
+  let total = 0;
+  for await (const { key, parts, bytes } of piecesOf(repository, [segment], wanted)) {
     total += bytes;
-    if (!damagedDirectories.some((directory) => key.startsWith(directory))) continue;
-    const absent = parts.findIndex((part, index) =>
-      sizes.get(repository.partKey(key, index)) !== part.bytes
+    if (listed === null || !key.startsWith(directory)) continue;
+    const absent = parts.findIndex((part, at) =>
+      !listed.isUsable(repository.partKey(key, at), part)
     );
     if (absent >= 0) throw new DamagedObject(repository.partKey(key, absent), "is missing");
   }
@@ -359,7 +371,8 @@ async function edgesOf(
   const reach = (segment: Segment) =>
     count(segment.before) + count(intersect(segment.gtids, gtids));
   const last = keeping.toSorted((a, b) => Number(reach(a) - reach(b))).slice(-1);
-  const kept = (await Array.fromAsync(piecesOf(repository, last, gtids))).at(-1);
+  const record = recordsWith(last, gtids).toArray().slice(-1);
+  const kept = (await Array.fromAsync(piecesOf(repository, record, gtids))).at(-1);
   // After a monthly backup, the next archived transaction is not the next one that was committed.
   const next = segments.find((segment) =>
     !contains(gtids, segment.gtids) && contains(gtids, segment.before)

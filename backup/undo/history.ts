@@ -21,7 +21,13 @@ import {
 } from "../../mysql/gtid.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { type OpenPiece, openPieces, piecesOf } from "../archive/pieces.ts";
+import {
+  type OpenPiece,
+  openPieces,
+  piecesOf,
+  recordsWith,
+  SegmentReader,
+} from "../archive/pieces.ts";
 import { indexedStatements } from "../archive/statement_index.ts";
 import { type Statement, statementsOf } from "../archive/statements.ts";
 import { isReadable, originOf, type Segment } from "../repository/catalog.ts";
@@ -109,10 +115,15 @@ export class History {
   ): AsyncGenerator<LaterStatement> {
     const { repository } = this.#options;
     const executed = await this.#gtids("executed");
-    for (const segment of this.#segments) {
+    const reader = repository && new SegmentReader(repository);
+    for (const segment of recordsWith(this.#segments, subtract(executed, this.#covered))) {
       const wanted = subtract(intersect(segment.gtids, executed), this.#covered);
       if (isEmpty(wanted)) continue;
-      if (indexedStatements(repository!, segment)?.some(matches) === false) {
+      const record = await reader!.read(segment).catch((error) => {
+        if (!(error instanceof DamagedObject)) throw error;
+      });
+      if (record === undefined) continue;
+      if (indexedStatements(repository!, record)?.some(matches) === false) {
         this.#cover(wanted);
         continue;
       }

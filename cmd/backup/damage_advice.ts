@@ -11,7 +11,7 @@ import { contains } from "../../mysql/gtid.ts";
 
 export function damageAdvice(
   catalog: Catalog,
-  failures: readonly Verified[],
+  failures: readonly Pick<Verified, "owner" | "isMissing">[],
   storage: Location["kind"],
 ): string {
   const steps: string[] = [];

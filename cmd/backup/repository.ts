@@ -156,19 +156,27 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
   );
   let objects = 0;
   let bytesDone = 0;
-  const failures: Verified[] = [];
+  let failed = 0;
+  // One for each backup or segment, and kind of problem.
+  const failures = new Map<string, Pick<Verified, "owner" | "isMissing">>();
   for await (const result of verifyObjects(repository, catalog)) {
-    const { bytes, problem, warning } = result;
+    const { bytes, problem, warning, owner, isMissing } = result;
     if (screen.detached) {
       throw new CommandError("The verification was interrupted", { next: "run it again" });
     }
     objects++;
-    if (problem !== null) screen.line(problem);
-    if (problem !== null) failures.push(result);
+    if (problem !== null) {
+      screen.line(problem);
+      failed++;
+      failures.set(`${owner} ${isMissing}`, {
+        ...owner && { owner },
+        ...isMissing && { isMissing },
+      });
+    }
     if (warning !== null) screen.line(warning);
     screen.progress(`Verified ${formatBytes(bytesDone += bytes)} of ${formatBytes(total)}`);
   }
-  if (failures.length === 0) {
+  if (failed === 0) {
     if (repository.keyFile !== null) repository.assertKeysFor(items);
     if (!hasMarker) {
       throw new CommandError(`All objects except ${markerKey} are intact`, {
@@ -179,9 +187,9 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
       `Verified ${plural(objects, "object")} (${formatBytes(bytesDone)}): all intact\n`,
     );
   }
-  const share = `${failures.length} of ${plural(objects, "object")}`;
+  const share = `${failed} of ${plural(objects, "object")}`;
   throw new CommandError(`${share} failed the verification`, {
-    next: damageAdvice(catalog, failures, settings.location.kind),
+    next: damageAdvice(catalog, [...failures.values()], settings.location.kind),
   });
 }
 

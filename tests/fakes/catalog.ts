@@ -49,7 +49,6 @@ export function segment(first: number, last: number, more: Partial<Segment> = {}
     lastAt: last * day,
     ...{
       recipients: [],
-      pieceList: null,
       bytes: 1,
       pieces: 1,
       objects: 1,

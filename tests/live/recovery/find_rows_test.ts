@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { deflateRawSync } from "node:zlib";
 import { findTransactions, type Match, type Search } from "../../../backup/archive/find.ts";
 import { indexedStatements } from "../../../backup/archive/statement_index.ts";
-import { piecesPerSegment, type Segment } from "../../../backup/repository/catalog.ts";
+import { piecesPerSegment } from "../../../backup/repository/catalog.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
+import { keys, segmentSchema } from "../../../backup/repository/records.ts";
 import type { Repository } from "../../../backup/repository/repository.ts";
 import { quoteString } from "../../../mysql/sql/quote.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
@@ -137,29 +138,32 @@ async function filterByRows(site: Site): Promise<void> {
   const large = [`INSERT INTO a SELECT n FROM ${sequence(3)}`, "INSERT INTO b VALUES (1)"];
   const { gtid } = await commit(site, "BEGIN", ...large, "COMMIT");
   for (const id of upTo(piecesPerSegment)) await commit(site, `INSERT INTO a VALUES (-1 - ${id})`);
-  const indexed = (await readCatalog(repository)).segments.filter(({ statements }) => statements);
-  const search = async (segments: readonly Segment[], more: Partial<Search>) => {
+  const segments = (await readCatalog(repository)).segments
+    .filter(({ pieces }) => pieces === piecesPerSegment);
+  const search = async (more: Partial<Search>) => {
     let hasRead = false;
     const usual = { table: "shop.a", text: null, since: 0, until: Infinity, limit: 1 };
-    const progress = () => void (hasRead = true);
+    const progress = (bytesDone: number) => void (hasRead ||= bytesDone > 0);
     const found = await findTransactions(repository, segments, { ...usual, progress, ...more });
     return { gtids: found.matches.map(({ gtid }) => gtid), limited: found.limited, hasRead };
   };
-  const ofRelease060 = indexed.map((segment) => {
-    const keys = ["text", "table", "database"];
-    const index = JSON.stringify(indexedStatements(repository, segment), keys);
-    return { ...segment, statements: [deflateRawSync(index).toBase64()] };
-  });
-  for (const segments of [indexed, ofRelease060]) {
-    assert.deepEqual(await search(segments, { minRows: 1_000 }), {
+  for (const hasCounts of [true, false]) {
+    // The indexes of xenon 0.6.0.
+    for (const key of hasCounts ? [] : segments.map(keys.segment)) {
+      const record = await repository.require(segmentSchema, key);
+      const statements = [...indexedStatements(repository, record)!];
+      const index = JSON.stringify(statements, ["text", "table", "database"]);
+      await repository.write(key, { ...record, statements: [deflateRawSync(index).toBase64()] });
+    }
+    assert.deepEqual(await search({ minRows: 1_000 }), {
       gtids: [gtid],
       limited: false,
       hasRead: true,
     });
-    assert.deepEqual((await search(segments, { minRows: 1_001 })).gtids, []);
-    assert.deepEqual((await search(segments, { minRows: 1_001, table: null })).gtids, [gtid]);
-    assert.equal((await search(segments, { minRows: 1_002 })).hasRead, segments !== indexed);
-    assert.equal((await search(segments, { minRows: 1 })).limited, true);
+    assert.deepEqual((await search({ minRows: 1_001 })).gtids, []);
+    assert.deepEqual((await search({ minRows: 1_001, table: null })).gtids, [gtid]);
+    assert.equal((await search({ minRows: 1_002 })).hasRead, !hasCounts);
+    assert.equal((await search({ minRows: 1 })).limited, true);
   }
 }
 

@@ -7,7 +7,7 @@ import { freeBackupName } from "../../../backup/repository/backups.ts";
 import { noDamage } from "../../../backup/repository/catalog.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { claimFor } from "../../../backup/repository/ownership.ts";
-import { keys } from "../../../backup/repository/records.ts";
+import { keys, segmentSchema } from "../../../backup/repository/records.ts";
 import type { Repository } from "../../../backup/repository/repository.ts";
 import { settingsOf } from "../../../backup/repository/settings.ts";
 import { skippable, whyMissing } from "../../programs.ts";
@@ -124,7 +124,8 @@ Deno.test({
     assert.deepEqual(listedRanges(await readCatalog(both)).map(({ keys }) => keys), [[a, b], [b]]);
     await archive.assertRestores(fresh);
     assert.equal((await find(both, { table: "shop.orders" })).matches.length, 7);
-    const [index] = (await readCatalog(both)).segments[0]!.statements!;
+    const oldest = keys.segment((await readCatalog(both)).segments[0]!);
+    const [index] = (await both.require(segmentSchema, oldest)).statements!;
     const opens = ({ keyFile }: Repository) =>
       keyFile?.unseal(Uint8Array.fromBase64(index!)) !== null;
     assert.deepEqual([both, fresh].map(opens), [true, false]);
