@@ -1,5 +1,6 @@
 /** The interfaces through which commands do I/O. cmd/real implements them; tests use fakes. */
 
+import type { VipPrivileges } from "../agent/shared/checks/vip_privileges.ts";
 import type { StagingCopy } from "../mysql/operations/staging_copy.ts";
 import type { Config } from "../agent/base/config/config_shape.ts";
 import type { FileFindings, FoundConfig } from "../agent/base/config/config.ts";
@@ -47,6 +48,8 @@ export interface Services {
   fenceWithoutAgent(found: FoundConfig, pid: number, leftMs: number): Promise<string>;
   /** Checks the files that a config refers to, as the agent does at startup. */
   checkFiles(found: FoundConfig): Promise<FileFindings>;
+  /** How an agent on this host could manage the address. May run sudo. */
+  readVipPrivileges(address: string): Promise<VipPrivileges>;
   /** Opens the local agent's state. The agent must be stopped. */
   openStoppedState(found: FoundConfig): Promise<StoppedAgentState>;
   /** Atomically writes a file with mode 0600. Overwrites only if `replace` is set. */

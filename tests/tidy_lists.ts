@@ -71,6 +71,7 @@ export const agentEntryPoints: readonly string[] = [
   "agent/features/server/database.ts",
   "agent/features/server/server.ts",
   "agent/features/vip/kernel_address.ts",
+  "agent/features/vip/privileges.ts",
 ];
 
 /**
@@ -149,11 +150,14 @@ export const impureFiles: readonly string[] = [
   "agent/features/vip/client_reset.ts",
   "agent/features/vip/client_tracker.ts",
   "agent/features/vip/conflict_probe.ts",
+  "agent/features/vip/duplicate_address.ts",
   "agent/features/vip/kernel_address.ts",
   "agent/features/vip/lease.ts",
   "agent/features/vip/link.ts",
   "agent/features/vip/listeners.ts",
+  "agent/features/vip/privileges.ts",
   "agent/features/vip/service.ts",
+  "agent/features/vip/sudo_ip.ts",
   "agent/features/vip/tcp_counters.ts",
   "agent/features/vip/tickles.ts",
   "agent/features/warm/local_pool.ts",

@@ -7,6 +7,7 @@ import { memberOf } from "../../raft/quorum.ts";
 import type { ServerView } from "../../raft/types.ts";
 import { AdoptionSteps } from "../features/adoption/steps.ts";
 import { MisdirectedWriters } from "../features/clients/misdirected_writers.ts";
+import { DuplicateAddress } from "../features/vip/duplicate_address.ts";
 import { ClientReach } from "../features/clients/reach.ts";
 import { isFromOwnHost } from "../base/host/own_address.ts";
 import { Traffic } from "../features/clients/traffic.ts";
@@ -215,11 +216,15 @@ export class NodeParts {
   }
 
   #createProbes(): HealthProbes {
+    const duplicates = new DuplicateAddress(this.#context);
     return new HealthProbes({
       ...this.#context,
       nodeInfo: () => this.nodeInfo(),
       contacts: this.contacts,
-      onStatuses: (others) => this.reach.compare(others),
+      onStatuses: (others) => {
+        this.reach.compare(others);
+        void duplicates.check(others.map(({ id }) => id));
+      },
       checkPromotion: promotionCheck(this.#context.config),
     });
   }

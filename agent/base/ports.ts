@@ -127,6 +127,12 @@ export interface Log {
   ): void;
 }
 
+export interface HookAddress {
+  readonly address: string;
+  readonly prefix: number;
+  readonly interface: string;
+}
+
 /** The operator's hook commands for leadership changes. */
 export interface Hooks {
   /**
@@ -144,6 +150,8 @@ export interface Hooks {
   ): Promise<void>;
   /** Whether leader-start-command adds an IP address that this host does not have. */
   lacksAddress?(): boolean;
+  /** The IP addresses of leader-start-command that this host has. */
+  heldAddresses?(): readonly HookAddress[];
   leaderStop(environment: Readonly<Record<string, string>>): Promise<void>;
 }
 

@@ -1,5 +1,5 @@
 /** `xenon config`, and its commands for local files: `check`, `show`, `convert` and `downgrade`. */
-import { readConfigText } from "../../agent/base/config/config.ts";
+import { type FileFindings, readConfigText } from "../../agent/base/config/config.ts";
 import { downgradeValues } from "../../agent/base/config/config_edit.ts";
 import { withUnit } from "../../agent/base/config/config_key.ts";
 import { displayName, findSetting } from "../../agent/base/config/config_schema.ts";
@@ -23,6 +23,10 @@ import { findConfig, invalidConfigError, keepsHooks, readDetailedConfig } from "
 import type { Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster, Environment, FoundConfig, Services } from "../ports.ts";
+import type { Config } from "../../agent/base/config/config_shape.ts";
+import { describe } from "../../agent/base/schemas/checks.ts";
+import { privilegeFindings } from "../../agent/shared/checks/vip_privileges.ts";
+import { withSudoTested } from "./address_hooks.ts";
 import { convertConfig } from "./convert.ts";
 import { haproxyCommand } from "./haproxy.ts";
 import { reloadCommand } from "./reload.ts";
@@ -36,7 +40,7 @@ const check = command({
   options: withFile,
   async run(context, _options, [file = context.config]) {
     const { output, failed } = await checkConfig(
-      await findConfig(context.env, file),
+      await withSudoTested(await findConfig(context.env, file), context.services),
       context.services,
     );
     return withFailure(render(output, context), failed);
@@ -50,7 +54,11 @@ const show = command({
   options: (line) =>
     withFile(line).option("--all", "Show the settings that differ between the running agents"),
   async run(context, { all }, [config = context.config]) {
-    if (!all) return showConfig(await findConfig(context.env, config));
+    if (!all) {
+      return showConfig(
+        await withSudoTested(await findConfig(context.env, config), context.services),
+      );
+    }
     return await differences(await openCluster({ ...context, config }), readDeadlineMs(context));
   },
 });
@@ -70,9 +78,10 @@ const convert = command({
     const text = await readJson(env, from);
     const json = parseLenientJson(text);
     if (json.kind === "wrong") throw noJson(from, text, json);
+    const found = { path: from, text, keepsHooks: await keepsHooks(env) };
     const { toml, notes, problems } = convertConfig(json.value, {
       withSecrets: to !== undefined,
-      keepsHooks: await keepsHooks(env),
+      keepsHooks: (await withSudoTested(found, services)).keepsHooks === true,
     });
     if (to !== undefined && toml !== "") await services.writePrivate(to, toml, { replace: force });
     const twice = json.twice.map((name) => `${name}: appears twice, the last value is used`);
@@ -159,7 +168,7 @@ async function checkConfig(found: FoundConfig, services: Services) {
   const { path, text } = found;
   const read = readConfigText(text, found.keepsHooks);
   const files = read.kind === "config"
-    ? await services.checkFiles(found)
+    ? await withVipFindings(await services.checkFiles(found), read.config, services)
     : { problems: [], warnings: [] };
   const findings = findingsOf(read, files);
   const problems = countProblems(findings);
@@ -176,6 +185,21 @@ async function checkConfig(found: FoundConfig, services: Services) {
     value: { path, good: problems === 0, findings: toReleased(findings) },
   };
   return { output, failed: problems === 0 ? null : invalidConfigError(path, problems) };
+}
+
+async function withVipFindings(
+  files: FileFindings,
+  { vip, raft, rpc }: Config,
+  services: Services,
+): Promise<FileFindings> {
+  // A host that lists rpc.agents only runs commands.
+  if (vip === null || raft.witness || rpc.agents.length > 0) return files;
+  const findings = privilegeFindings(vip.address, await services.readVipPrivileges(vip.address));
+  const texts = (isError: boolean) =>
+    findings.filter(({ severity }) => (severity === "error") === isError)
+      .map((finding) => `vip.address: ${describe(finding)}`);
+  const problems = [...files.problems, ...texts(true)];
+  return { ...files, problems, warnings: [...files.warnings, ...texts(false)] };
 }
 
 function warned(warnings: number): string {

@@ -22,6 +22,7 @@ import { outputOption } from "../arguments.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
+import { withSudoTested } from "../config/address_hooks.ts";
 import { exitCodes } from "../exit.ts";
 import { lookForConfig } from "../lookup.ts";
 import { render } from "../output/output.ts";
@@ -51,7 +52,10 @@ export const doctorCommand = command({
   async run(context, options) {
     const { env, services } = context;
     const lookup = await lookForConfig(env, context.config);
-    const { config, findings: ofConfig } = await readConfig(lookup.found, services);
+    const { config, findings: ofConfig } = await readConfig(
+      lookup.found && await withSudoTested(lookup.found, services),
+      services,
+    );
     const doctor = await services.openDoctor();
     const check = async () => {
       const facts = config === null ? null : await doctor.readHost(config);

@@ -1,12 +1,15 @@
 /** Runs `xenon agent`. */
 import { runProcess } from "../../agent/assembly/run.ts";
+import { ownPrivileges } from "../../agent/features/vip/privileges.ts";
+import { withSudoTested } from "../config/address_hooks.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import { CommandError } from "../exit.ts";
 import type { Environment, FoundConfig } from "../ports.ts";
 import { readDetailedConfig } from "../lookup.ts";
 
 /** Runs the agent, which logs by itself, and returns the exit code. */
-export async function runAgent(found: FoundConfig, env: Environment): Promise<number> {
+export async function runAgent(given: FoundConfig, env: Environment): Promise<number> {
+  const found = await withSudoTested(given, { readVipPrivileges: ownPrivileges });
   try {
     return await runProcess({ found, read: readDetailedConfig(found), version: env.version });
   } catch (error) {

@@ -13,6 +13,9 @@ import { readConfig } from "../lookup.ts";
 
 /** Prints the outcome and returns the exit code. */
 export async function runCommandLine(args: readonly string[], version: string): Promise<number> {
+  // The PATH of an ordinary user or of cron lacks the directories of ip, ss and arping.
+  const path = (Deno.env.get("PATH") ?? "/usr/bin:/bin").split(":");
+  Deno.env.set("PATH", [...new Set([...path, "/usr/sbin", "/sbin"])].join(":"));
   // The agent starts its backup worker with this hidden command.
   if (args[0] === "__backup-worker") {
     return await (await import("../../agent/features/backup/worker_main.ts")).runWorker();
@@ -36,6 +39,8 @@ export async function runCommandLine(args: readonly string[], version: string): 
       openStoppedState: async (found) =>
         await (await import("./idle_state.ts")).openStoppedState(found),
       checkFiles: async (found) => (await import("./doctor.ts")).checkFiles(found),
+      readVipPrivileges: async (address) =>
+        (await import("./doctor.ts")).readVipPrivileges(address),
       writePrivate,
       writeArchive: async (path, archive) =>
         (await import("./archive.ts")).writeArchive(path, archive),

@@ -16,6 +16,7 @@ const reloadMs = 60_000;
 /** MySQL reads the file as its own user, and ignores it if it is world-writable. */
 const optionMode = 0o644;
 
+export { readVipPrivileges } from "../../agent/features/checks/read_host_facts.ts";
 export { checkFiles } from "../../agent/features/reload/check_files.ts";
 
 export const doctor: Doctor = {

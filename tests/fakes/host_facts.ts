@@ -79,6 +79,7 @@ export function hostWith(changes: Partial<HostFacts> = {}): HostFacts {
     addresses: [{ interface: "eth0", address: "10.0.0.1", prefix: 24, validSeconds: Infinity }],
     addressPrograms: [],
     promotion: [],
+    vipPrivileges: null,
     refusesClients: true,
     clockSynchronized: true,
     port: null,

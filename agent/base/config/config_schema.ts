@@ -226,7 +226,7 @@ const vip = {
   address: text("address", "", 'an IP address without a prefix, such as "192.168.0.11"')
     .accepts((address) => address === "" || isIpv4(address) || isIpv6(address)).shared().doc(
       "Virtual IP of the primary.",
-      "Requires an election-timeout of at least 1200ms, and root or CAP_NET_ADMIN and CAP_NET_RAW.",
+      "Requires an election-timeout of at least 1200ms, and root, capabilities or sudo for ip.",
     ),
   prefix: count("prefix", 24, [1, 128]).derived().shared().doc("Prefix length; 64 for IPv6."),
   // The kernel allows 15 characters, without slashes or spaces: netdevice(7).

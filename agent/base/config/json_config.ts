@@ -136,7 +136,8 @@ function convertVip({ settings, notes }: Work, keepsHooks: boolean): void {
   const vip = findVip(textOf(startKey), textOf(stopKey));
   const obstacle = missingForVip(Number(settings.get("raft.election-timeout")), keepsHooks);
   if (vip === null || obstacle !== null) {
-    const why = vip === null ? "" : `, because [vip] needs ${obstacle}`;
+    const why = vip === null ? "" : `, so ${vip.address} stays on a host whose agent is killed; ` +
+      `with [vip] it would expire, but that needs ${obstacle}`;
     if (textOf(startKey) !== "nop" || textOf(stopKey) !== "nop") {
       notes.push(`raft.leader-start-command, raft.leader-stop-command: kept as hooks${why}`);
     }
@@ -156,15 +157,16 @@ function convertVip({ settings, notes }: Work, keepsHooks: boolean): void {
   const swapped = vip.swapped ? " (they were swapped)" : "";
   notes.push(
     `vip: the agent manages ${vip.address}, so its ip commands were removed${swapped}; it needs ` +
-      "root or CAP_NET_ADMIN and CAP_NET_RAW",
+      "root, CAP_NET_ADMIN and CAP_NET_RAW, or sudo for ip",
   );
 }
 
 /** The requirement of a [vip] section that is not met, or null. */
 function missingForVip(electionMs: number, keepsHooks: boolean): string | null {
-  if (keepsHooks) return "root or CAP_NET_ADMIN and CAP_NET_RAW, which this user lacks";
   if (electionMs < vipElectionMsMin) return `an election-timeout of at least ${vipElectionMsMin}`;
-  return null;
+  if (!keepsHooks) return null;
+  return 'root, or the sudoers line "USER ALL=(ALL) NOPASSWD: /usr/sbin/ip" and an arping that ' +
+    "this user may run";
 }
 
 function convertServer({ settings, notes }: Work): void {

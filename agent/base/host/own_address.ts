@@ -5,9 +5,22 @@
 import { lookup } from "node:dns/promises";
 import { isIpv4, isLoopback } from "../config/endpoint.ts";
 import { sameAddress } from "../config/ip_address.ts";
+import type { HookAddress } from "../ports.ts";
 
 export function hasAddress(wanted: string): boolean {
   return Deno.networkInterfaces().some(({ address }) => sameAddress(address, wanted));
+}
+
+/** Empty if a sandbox hides the interfaces. */
+export function ownAddresses(): readonly HookAddress[] {
+  try {
+    return Deno.networkInterfaces().map(({ address, cidr, name }) => {
+      // The name may have a label, as in eth0:1.
+      return { address, prefix: Number(cidr.split("/")[1]), interface: name.replace(/:.*/, "") };
+    });
+  } catch {
+    return [];
+  }
 }
 
 /** Whether a connection comes from the member's own host. Members on loopback have no own host. */

@@ -25,6 +25,7 @@ export const checks = {
   clock_free: ["note", "The clock is not synchronized"],
   timing: ["note", "A disturbance of 2 s can cause a failover"],
   virtual_address: ["error", "The virtual IP does not work on this host"],
+  virtual_address_duplicate: ["error", "Another host has the virtual IP too"],
   virtual_address_unbound: ["warning", "MySQL does not listen at the virtual IP"],
   load_balancer_missing: ["warning", "A load balancer does not check this member"],
   command_missing: ["error", "A program that a promotion runs is missing"],

@@ -22,6 +22,8 @@ import type {
 import { listensLocally } from "../../shared/checks/remedies.ts";
 import { hostAddresses } from "../vip/kernel_address.ts";
 import { confiningProfile } from "../../base/host/apparmor.ts";
+import { agentPrivileges } from "../vip/privileges.ts";
+import type { VipPrivileges } from "../../shared/checks/vip_privileges.ts";
 import { missingHelpers, whyFailed } from "../vip/announcer.ts";
 import { createHttpTransport } from "../../transport/http/transport.ts";
 import { isWritable } from "../../base/host/files.ts";
@@ -78,6 +80,9 @@ export async function readHostFacts(config: Config, scanMs = localScanMs): Promi
     addresses,
     promotion: mayLead(config) ? await checkConfigured(config) : [],
     addressPrograms: helpers.map(whyFailed),
+    vipPrivileges: witness || config.vip === null
+      ? null
+      : await agentPrivileges(config.vip.address, unit),
     refusesClients: config.vip === null || await hasNft(),
     clockSynchronized: clockKept,
     port,
@@ -90,6 +95,10 @@ export async function readHostFacts(config: Config, scanMs = localScanMs): Promi
     appArmor: witness ? null : await confiningProfile(location.mysqld, workDirectoryOf(config)),
     unwritableDirectories: await closedDirectories(config),
   };
+}
+
+export async function readVipPrivileges(address: string): Promise<VipPrivileges> {
+  return await agentPrivileges(address, await readAgentUnit());
 }
 
 const promotionCheckMs = 10_000;
@@ -124,7 +133,7 @@ async function checkPromotion(config: Config): Promise<readonly Finding[]> {
     if (addressPrograms.length === 0) throw error;
     return [];
   });
-  const errors = [...virtualIpProblems({ addresses, addressPrograms, unit: null }, vip)]
+  const errors = [...virtualIpProblems({ addresses, addressPrograms }, vip)]
     .filter(({ severity }) => severity === undefined);
   return [...commands, ...errors.map((error) => ({ ...error, name: "virtual_address" as const }))];
 }
@@ -252,6 +261,7 @@ async function readAgentUnit(): Promise<UnitFacts | null> {
   return {
     disabled: value("ActiveState") === "active" &&
       /^(disabled|linked|.*-runtime)$/.test(value("UnitFileState")),
+    unused: value("ActiveState") === "inactive" && value("UnitFileState") !== "enabled",
     after: value("After").split(/\s+/),
     user: value("User"),
     capabilities: value("AmbientCapabilities").split(/\s+/),

@@ -3,10 +3,11 @@
  * the configuration. Values are passed in environment variables and never interpolated.
  */
 import { describeEnd, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
-import type { Hooks } from "../../base/ports.ts";
+import { sameAddress } from "../../base/config/ip_address.ts";
+import type { HookAddress, Hooks } from "../../base/ports.ts";
 import { findVip } from "../../base/config/vip_hooks.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import { hasAddress } from "../../base/host/own_address.ts";
+import { hasAddress, ownAddresses } from "../../base/host/own_address.ts";
 
 /** A short grace period after SIGTERM, because writes may be down until the check ends. */
 const checkTermMs = 300;
@@ -16,6 +17,12 @@ const checkTermMs = 300;
  * line.
  */
 export function createHooks(config: Config): Hooks {
+  /** The addresses that appeared while leader-start-command ran, which may be any script. */
+  let added: readonly HookAddress[] = [];
+  const named = () => {
+    const vip = findVip(config.raft.leaderStartCommand ?? "nop", "nop");
+    return vip === null || vip.swapped ? [] : [vip];
+  };
   return {
     check: async (about, environment, scope) => {
       const { leaderCheckCommand, switchoverCheckCommand, checkCommandMs: limitMs } = config.raft;
@@ -26,19 +33,25 @@ export function createHooks(config: Config): Hooks {
     },
     leaderStart: async (environment, scope) => {
       const { leaderStartCommand: start, leaderCommandMs: limitMs } = config.raft;
-      if (start !== null) {
-        await command("leader-start-command", start, { environment, limitMs, scope });
-      }
+      if (start === null) return;
+      const before = ownAddresses();
+      await command("leader-start-command", start, { environment, limitMs, scope });
+      added = ownAddresses().filter((own) => !isAmong(before, own) || isAmong(added, own));
     },
-    lacksAddress: () => {
-      const vip = findVip(config.raft.leaderStartCommand ?? "nop", "nop");
-      return vip !== null && !vip.swapped && !hasAddress(vip.address);
+    lacksAddress: () => named().some(({ address }) => !hasAddress(address)),
+    heldAddresses: () => {
+      const known = [...named(), ...added];
+      return known.length === 0 ? [] : ownAddresses().filter((own) => isAmong(known, own));
     },
     leaderStop: async (environment) => {
       const { leaderStopCommand: stop, leaderCommandMs: limitMs } = config.raft;
       if (stop !== null) await command("leader-stop-command", stop, { environment, limitMs });
     },
   };
+}
+
+function isAmong(list: readonly HookAddress[], { address }: HookAddress): boolean {
+  return list.some((other) => sameAddress(other.address, address));
 }
 
 interface RunOptions {

@@ -13,6 +13,7 @@ import {
   forgetCommand,
   heardCommand,
   type Occupancy,
+  type Placement,
   probeCommand,
   readHeard,
   readNeighbours,
@@ -80,7 +81,10 @@ async function readNeighborEntry(
   return readHeard(stdoutTail);
 }
 
-async function probeByProgram({ vip, runCommand }: ConflictProbeOptions): Promise<Occupancy> {
+/** Unlike the kernel's probe, this also works on a host that has the address. */
+export async function probeByProgram(
+  { vip, runCommand }: { readonly vip: Placement; readonly runCommand: typeof run },
+): Promise<Occupancy> {
   const command = probeCommand(vip);
   const how = { deadlineMs: probeMs, termMs: 0, env: { LC_ALL: "C" } };
   const result = await runCommand(command, how);

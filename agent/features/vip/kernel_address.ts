@@ -27,10 +27,7 @@ export class KernelAddress {
     this.#run = runCommand;
   }
 
-  /**
-   * Adds the address or renews its lease. Each call starts a process: a long-running `ip -batch` cannot
-   * confirm a command, because iproute2 7.3 buffers its output.
-   */
+  /** Adds the address or renews its lease. */
   add(leaseMs: number, signal: AbortSignal): Promise<ProcessResult> {
     return this.#instruct(addCommand({ ...this.#vip, leaseMs }), signal);
   }

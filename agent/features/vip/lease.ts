@@ -5,7 +5,7 @@
  * The kernel ends the lease whatever happens to this process. Safety therefore needs only one thing
  * here: a late command must not bring back an address that was given up.
  */
-import { type ProcessResult, run, succeeded } from "../../../lib/process.ts";
+import { type ProcessResult, type run, succeeded } from "../../../lib/process.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import {
   addressLifeMs,
@@ -46,8 +46,8 @@ export interface VipLeaseOptions
   readonly confirmedAt: () => number;
   /** Whether this node is the leader during a pause. */
   readonly paused: () => boolean;
+  readonly runCommand: typeof run;
   /** Replaced in tests. */
-  readonly runCommand?: typeof run;
   readonly kernel?: Kernel;
   readonly dismissMs?: number;
 }
@@ -69,7 +69,6 @@ const dismissMsDefault = 300;
 export class VipLease implements VirtualIp {
   readonly tracker: ClientTracker;
   readonly #options: VipLeaseOptions;
-  readonly #run: typeof run;
   readonly #kernel: KernelAddress;
   readonly #announcer: VipAnnouncer;
   readonly #clients: ClientReset;
@@ -97,12 +96,11 @@ export class VipLease implements VirtualIp {
   constructor(options: VipLeaseOptions) {
     this.#options = options;
     this.#lifeMs = options.vip.leaseMs;
-    this.#run = options.runCommand ?? run;
-    this.#kernel = new KernelAddress(options.vip, this.#run);
-    this.#announcer = new VipAnnouncer({ ...options, runCommand: this.#run });
-    this.#clients = new ClientReset({ ...options, runCommand: this.#run });
+    this.#kernel = new KernelAddress(options.vip, options.runCommand);
+    this.#announcer = new VipAnnouncer(options);
+    this.#clients = new ClientReset(options);
     const holds = () => this.holds();
-    this.tracker = new ClientTracker({ ...options, runCommand: this.#run, holds });
+    this.tracker = new ClientTracker({ ...options, holds });
   }
 
   get address(): string {
@@ -300,7 +298,7 @@ export class VipLease implements VirtualIp {
     let reason = "";
     const polling = { everyMs: probeAgainMs, limitMs: vip.leaseMs + kernelLateMs, signal };
     const free = await pollUntil(clock, polling, async () => {
-      const found = await probeHolder({ ...this.#options, runCommand: this.#run });
+      const found = await probeHolder(this.#options);
       if (found.kind !== "free") reason = whyNotFree(found);
       return found.kind === "free";
     });

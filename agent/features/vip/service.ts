@@ -10,6 +10,9 @@ import type { AgentContext } from "../context.ts";
 import { leaseEnd } from "../../../raft/timing.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { type Link, openLink } from "./link.ts";
+import { openVipCommands, ownPrivileges } from "./privileges.ts";
+import { privilegeFindings } from "../../shared/checks/vip_privileges.ts";
+import { describe } from "../../base/schemas/checks.ts";
 import { readListeners } from "./listeners.ts";
 import type { VipProbes } from "./reachability.ts";
 import { readTcpCounters } from "./tcp_counters.ts";
@@ -24,7 +27,7 @@ export async function openVip(
   { readonly vip: VirtualIp; readonly vipMethods: RpcMethods; readonly vipProbes: VipProbes | null }
 > {
   const { self, store, date, node } = context;
-  const lease = createVipLease(context);
+  const lease = await createVipLease(context, resources);
   const tracker = resources.use(lease?.tracker);
   const vip = lease ?? noVirtualIp;
   const { durable } = store.current;
@@ -70,12 +73,20 @@ function createProbes(
   };
 }
 
-function createVipLease(
+async function createVipLease(
   { config, protocol, clock, log, peers, node }: AgentContext,
-): VipLease | null {
+  resources: AsyncDisposableStack,
+): Promise<VipLease | null> {
   if (config.vip === null || config.raft.witness) return null;
+  const { address } = config.vip;
+  const privileges = await ownPrivileges(address);
+  const commands = resources.use(await openVipCommands(address, privileges, clock));
+  for (const finding of privilegeFindings(address, privileges)) {
+    log.write(finding.severity === "note" ? "info" : "warning", describe(finding), {});
+  }
   return new VipLease({
     vip: config.vip,
+    runCommand: commands.run,
     kernelRelease: Deno.osRelease(),
     tcpCounters: readTcpCounters,
     share: (connections) => {

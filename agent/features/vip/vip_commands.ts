@@ -16,6 +16,12 @@ export interface Instruction {
   readonly stdin?: string;
 }
 
+/** An address on an interface. */
+export type Placement = Pick<VipConfig, "address" | "interface">;
+
+/** Runs the lines of its input, and continues after one that fails. */
+export const sudoBatchCommand: Command = ["sudo", "-n", "ip", "-force", "-batch", "-"];
+
 /** The `valid_life_time` of a permanent address. */
 const forever = 4_294_967_295;
 
@@ -82,13 +88,42 @@ export function listCommand(address: string): Command {
 }
 
 /** Deletes the neighbor entry, so that the kernel sends a new request. */
-export function forgetCommand({ address, interface: name }: VipConfig): Command {
+export function forgetCommand({ address, interface: name }: Placement): Command {
   return ["ip", family(address), "neigh", "del", address, "dev", name];
 }
 
 /** Shows the neighbor entry of an IPv6 address. */
 export function heardCommand({ address, interface: name }: VipConfig): Command {
   return ["ip", family(address), "neigh", "show", address, "dev", name];
+}
+
+/** Shows the neighbor entries of an address on all interfaces. */
+export function neighborCommand(address: string): Command {
+  return ["ip", family(address), "neigh", "show", address];
+}
+
+/** The lines for `sudoBatchCommand`; empty unless the instruction changes something with ip(8). */
+export function changesOf({ command: [program, ...words], stdin = "" }: Instruction): string[] {
+  if (program !== "ip") return [];
+  const lines = words.includes("-batch")
+    ? stdin.split("\n")
+    : [words.filter((word) => !word.startsWith("-")).join(" ")];
+  return lines.filter((line) => /^\w+ (replace|del) /.test(line));
+}
+
+/** Removes an entry that does not exist, which is denied without CAP_NET_ADMIN. */
+export function changeTestCommand(address: string): Command {
+  return forgetCommand({ address, interface: "lo" });
+}
+
+/** Sends nothing to the network, and is denied if the program may not open a raw socket. */
+export function announceTestCommand(address: string): Command {
+  if (isIpv6(address)) return ["ndptool", "-t", "rs", "-i", "lo", "send"];
+  return probeCommand({ address, interface: "lo" });
+}
+
+export function isDenied(output: string): boolean {
+  return /not permitted|permission denied/i.test(output);
 }
 
 /** The result of a probe. `holder` is a MAC address. */
@@ -109,7 +144,7 @@ export function readHeard(text: string): Occupancy | null {
 /** The same for IPv4, from /proc/net/arp. An all-zero MAC address means no reply. */
 export function readNeighbours(
   table: string,
-  { address, interface: name }: Pick<VipConfig, "address" | "interface">,
+  { address, interface: name }: Placement,
 ): Occupancy | null {
   for (const line of table.split("\n")) {
     const [ip, , flags, holder = "", , device] = line.trim().split(/\s+/);
@@ -120,7 +155,7 @@ export function readNeighbours(
 }
 
 /** Probes without the kernel's neighbor table, and listens for a full second. */
-export function probeCommand(vip: VipConfig): Command {
+export function probeCommand(vip: Placement): Command {
   if (isIpv6(vip.address)) {
     return ["ndisc6", "-1", "-q", "-r", "1", "-w", "1000", vip.address, vip.interface];
   }
@@ -146,7 +181,7 @@ export function readProbe(
 }
 
 /** Announces the address. Some neighbors accept only requests, and some only replies. */
-export function announceCommands(vip: VipConfig): readonly Command[] {
+export function announceCommands(vip: Placement): readonly Command[] {
   if (isIpv6(vip.address)) {
     return [["ndptool", "-t", "na", "-U", "-i", vip.interface, "-T", vip.address, "send"]];
   }
@@ -208,9 +243,12 @@ export function fixFor(
 ): string | null {
   const program = command[0] ?? "";
   if (!failure.started) return `install the package ${packages[program] ?? program}`;
+  if (program === "sudo" && /^sudo: |sudoers/m.test(failure.output)) {
+    return 'run "xenon config check" as the agent\'s user';
+  }
   // The other arping has different options, and its errors would be misleading.
   if (program === "arping" && command[1] === "-V") return "install the package iputils-arping";
-  if (/not permitted|permission denied/i.test(failure.output)) {
+  if (isDenied(failure.output)) {
     return "run the agent as root or give it the capabilities CAP_NET_ADMIN and CAP_NET_RAW";
   }
   if (/cannot find device|does not exist|no such device/i.test(failure.output)) {

@@ -7,6 +7,8 @@ import { type Config, workDirectoryOf } from "../../base/config/config_shape.ts"
 import { standardTiming } from "../../base/config/timing.ts";
 import { formatEndpoint, isIpv6 } from "../../base/config/endpoint.ts";
 import { isOn, networkOf, sameAddress } from "../../base/config/ip_address.ts";
+import { findVip } from "../../base/config/vip_hooks.ts";
+import { privilegeFindings } from "./vip_privileges.ts";
 import type { HostFacts, ServerSettingFacts } from "./host_facts.ts";
 import {
   type CheckName,
@@ -202,8 +204,12 @@ const hostChecks: Checks<HostFacts> = {
   timing: ({ config }) => checkTiming(config),
   virtual_address(host) {
     const { vip, raft } = host.config;
-    if (vip === null || raft.witness) return null;
-    const problems = [...virtualIpProblems(host, vip)];
+    if (raft.witness) return null;
+    if (vip === null) return checkAddressHook(raft);
+    const problems = [
+      ...virtualIpProblems(host, vip),
+      ...host.vipPrivileges === null ? [] : privilegeFindings(vip.address, host.vipPrivileges),
+    ];
     if (problems.length > 0) return problems.map((problem) => ({ ...problem, about: vip.address }));
     if (host.refusesClients) return passed(`${vip.address} fits ${vip.interface}`, vip.address);
     const message = `clients that connect while ${vip.address} moves wait for a second or longer`;
@@ -271,8 +277,19 @@ function checkCopyTool(host: LoggedIn): Result | null {
   return { message: `XtraBackup is needed because ${need}; missing: ${about}`, fix, about };
 }
 
+function checkAddressHook({ leaderStartCommand }: Config["raft"]): Result | null {
+  const address = findVip(leaderStartCommand ?? "nop", "nop")?.address;
+  return address === undefined ? null : {
+    severity: "note",
+    about: address,
+    message:
+      `leader-start-command adds ${address}, which stays on this host if its agent is killed`,
+    fix: 'use [vip] instead, whose address expires: see "Virtual IP" in docs/clients.md',
+  };
+}
+
 export function* virtualIpProblems(
-  { addresses, addressPrograms, unit }: Pick<HostFacts, "addresses" | "addressPrograms" | "unit">,
+  { addresses, addressPrograms }: Pick<HostFacts, "addresses" | "addressPrograms">,
   vip: NonNullable<HostFacts["config"]["vip"]>,
 ): Iterable<Result> {
   const own = addresses.filter((listed) =>
@@ -298,12 +315,6 @@ export function* virtualIpProblems(
   for (const fix of addressPrograms) {
     yield { message: "a program for the virtual IP is missing", fix };
   }
-  if (unit === null || ["", "root"].includes(unit.user)) return;
-  if (["cap_net_admin", "cap_net_raw"].every((name) => unit.capabilities.includes(name))) return;
-  yield {
-    message: `the unit runs the agent as ${unit.user}, who may not change addresses`,
-    fix: "add AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW to [Service] (systemctl edit xenon)",
-  };
 }
 
 export function diagnosticsOf(host: HostFacts, date: number): Diagnostics {

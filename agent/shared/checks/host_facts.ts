@@ -1,4 +1,5 @@
 /** The facts that the host checks evaluate. agent/features/checks/ collects them. */
+import type { VipPrivileges } from "./vip_privileges.ts";
 import type { OptionError, ServerOptions } from "../../../mysql/server/option_files.ts";
 import type { ServerInventory } from "../../../mysql/facts/inventory.ts";
 import type { SettingLine } from "../../../mysql/eligibility.ts";
@@ -26,6 +27,8 @@ export interface HostFacts {
   readonly promotion: readonly Finding[];
   /** The fix for each missing program that the virtual IP needs. */
   readonly addressPrograms: readonly string[];
+  /** Null without a virtual IP. */
+  readonly vipPrivileges: VipPrivileges | null;
   /** Connections to a virtual IP that has moved away can be reset; true without a virtual IP. */
   readonly refusesClients: boolean;
   /** NTP is synchronized; null if unknown. */
@@ -102,6 +105,8 @@ export interface RebuildToolFacts {
 export interface UnitFacts {
   /** It is running, but would not start at boot. */
   readonly disabled?: boolean;
+  /** It is neither running nor enabled. */
+  readonly unused?: boolean;
   readonly after: readonly string[];
   /** Empty for root. */
   readonly user: string;

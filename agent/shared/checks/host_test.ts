@@ -28,6 +28,7 @@ function fixOf(changes: Partial<HostFacts>): string {
   return first?.fix ?? "";
 }
 
+const viaSudo = { access: "sudo", user: "mysql", mayAnnounce: true } as const;
 const vip = '[vip]\nlease = 2000\naddress = "10.0.0.100"\ninterface = "eth0"';
 
 Deno.test("checkHost() passes a healthy host, and lists the passed checks", () => {
@@ -160,9 +161,24 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
     /^install the package nftables$/,
   ],
   "a user who may not change addresses": [
-    { config: configOf(vip), unit: { after: ["mysql.service"], user: "mysql", capabilities: [] } },
+    { config: configOf(vip), vipPrivileges: { ...viaSudo, access: "none", refusal: "no sudo" } },
     "error virtual_address",
+    /"mysql ALL=\(ALL\) NOPASSWD: .usr.sbin.ip".*AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW/,
+  ],
+  "what an agent with only sudo cannot do": [
+    { config: configOf(vip), vipPrivileges: viaSudo },
+    "note virtual_address",
     /AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW/,
+  ],
+  "a user who may not announce the virtual IP": [
+    { config: configOf(vip), vipPrivileges: { ...viaSudo, access: "direct", mayAnnounce: false } },
+    "warning virtual_address",
+    /setcap cap_net_raw\+ep .*arping/,
+  ],
+  "a hook whose address does not expire": [
+    { config: configOf('leader-start-command = "sudo ip a a 10.0.0.100/24 dev eth0"') },
+    "note virtual_address",
+    /use \[vip\] instead/,
   ],
 };
 

@@ -153,6 +153,9 @@ function limitOfWrites(view: NodeStatus): string {
   if (view.vip?.held === false && hasWarning(view, "virtual_address")) {
     return ", but ITS VIRTUAL IP IS DOWN";
   }
+  if (hasWarning(view, "virtual_address_duplicate")) {
+    return ", but ANOTHER HOST HAS ITS VIRTUAL IP TOO";
+  }
   if (hasWarning(view, "load_balancer_missing")) return ", but A LOAD BALANCER DOES NOT KNOW IT";
   // A server with a full disk fails writes and otherwise looks healthy.
   const full = hasWarning(view, "disk_nearly_full");

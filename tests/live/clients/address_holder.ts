@@ -7,6 +7,7 @@
  * and "given up" if its leadership expired while it was frozen.
  */
 import { raisePriority } from "../../../agent/base/host/priority.ts";
+import { run } from "../../../lib/process.ts";
 import { createClock } from "../../../lib/real_clock.ts";
 import { VipLease } from "../../../agent/features/vip/lease.ts";
 
@@ -26,6 +27,7 @@ async function hold(words: readonly string[]): Promise<void> {
     vip,
     share: (connections) => report(JSON.stringify(connections)),
     clock,
+    runCommand: run,
     log: { write: (_level, message) => report(message) },
     leadershipMs,
     confirmedAt: () => confirmedAt,

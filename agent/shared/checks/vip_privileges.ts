@@ -1,0 +1,50 @@
+/** What the agent's privileges mean for the virtual IP, for doctor, `config check` and the log. */
+import { isIpv6 } from "../../base/config/endpoint.ts";
+import type { Result, Severity } from "../../base/schemas/checks.ts";
+
+export type VipPrivileges =
+  & {
+    readonly user: string;
+    /** Whether arping or ndptool may open its raw socket. */
+    readonly mayAnnounce: boolean;
+  }
+  & (
+    | { readonly access: "direct" | "sudo" }
+    | { readonly access: "none"; readonly refusal: string }
+  );
+
+const capabilities = "run the agent as root, or with " +
+  "AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW in its systemd unit";
+
+export function privilegeFindings(
+  address: string,
+  privileges: VipPrivileges,
+): readonly (Result & { readonly severity: Severity })[] {
+  const { user, access, mayAnnounce } = privileges;
+  if (access === "none") {
+    return [{
+      severity: "error",
+      message: `${user} may not manage the virtual IP ${address} (${privileges.refusal})`,
+      fix:
+        `add the line "${user} ALL=(ALL) NOPASSWD: /usr/sbin/ip" with visudo, or ${capabilities}`,
+    }];
+  }
+  const program = isIpv6(address) ? "ndptool" : "arping";
+  const unannounced = {
+    severity: "warning",
+    message: `${user} may not announce ${address}, so clients can take minutes to notice a move`,
+    fix: `run as root: setcap cap_net_raw+ep "$(command -v ${program})"`,
+  } as const;
+  const limited = {
+    severity: "note",
+    message: `the agent manages ${address} through sudo, so new connections can fail during a ` +
+      "switchover, and clients of a frozen or lost primary wait for their own timeout",
+    fix: `to delay the former and reset the latter, ${capabilities}`,
+  } as const;
+  return [...mayAnnounce ? [] : [unannounced], ...access === "sudo" ? [limited] : []];
+}
+
+/** Whether [vip] can do all that hooks with `sudo ip` and `arping` do. */
+export function replacesHooks({ access, mayAnnounce }: VipPrivileges): boolean {
+  return access !== "none" && mayAnnounce;
+}
