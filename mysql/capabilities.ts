@@ -52,6 +52,7 @@ const spans = {
   "FOR SHARE NOWAIT": { from: "8.0.1", source: "manual, Locking Reads" },
   "the function JSON_STORAGE_SIZE": { from: "5.7.22", source: notes("5.7.22") },
   "the function JSON_TABLE": { from: "8.0.4", source: notes("8.0.4") },
+  "commit times in the binary log": { from: "8.0.1", source: notes("8.0.1") },
   "utf8mb4_0900_ai_ci": { from: "8.0.1", source: notes("8.0.1") },
   "the mode NO_AUTO_CREATE_USER": { from: first, until: "8.0.11", source: notes("8.0.11") },
   "tags in GTIDs": { from: "8.3.0", source: notes("8.3.0") },

@@ -19,6 +19,8 @@ export interface MaintenanceOptions {
   readonly history: number;
   readonly policy: RetentionPolicy;
   readonly now: number;
+  /** The same moment by the clock of the storage, if that is known. */
+  readonly storeNow?: number | undefined;
   /** The newest format that all members are known to read. The default is that of this version. */
   readonly membersFormat?: number;
 }
@@ -56,23 +58,26 @@ class Maintenance {
   async run(): Promise<Maintained> {
     const repository = this.#repository;
     const options = this.#options;
-    const { now, membersFormat = formatVersion } = options;
+    const { now, storeNow, membersFormat = formatVersion } = options;
     const { catalog } = await this.#inspect();
     const history = catalog.histories.find(({ number }) => number === options.history);
     const own = history === undefined ? new Set<number>() : ownHistories(catalog, history, now);
     const isOwn = (item: { readonly history: number }) => own.has(item.history);
-    const reserved = await reservedBackups(repository, catalog, now);
+    const reserved = await reservedBackups(repository, catalog, now, storeNow);
     const { expired, monthly } = history === undefined
       ? noExpiry
       : expiryOf(catalog, { ...options, history, reserved });
     const obsolete = new Set([...replacedIn(catalog, now).filter(isOwn), ...expired]);
     const deleted = await this.#step("delete expired objects", async () => {
-      await markMonthly(repository, monthly);
+      // In a full repository, the marks can be written only after the deletions.
+      const isMarked = await markMonthly(repository, monthly).then(() => true, () => false);
       await removeItems(repository, obsolete);
       await removeLeftovers(repository, catalog, {
         now,
+        storeNow,
         shared: own.size < catalog.histories.length,
       });
+      if (!isMarked) await markMonthly(repository, monthly);
     });
     // A cluster without a lease runs 0.3.0, and a newer format would lock it out.
     const upgradable = catalog.histories.every(({ number, cluster }) =>

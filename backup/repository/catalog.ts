@@ -279,8 +279,12 @@ export function rangesOf({ history, backups, segments, position }: Lineage): rea
 
 /** The record of a history is written late if the repository was unreachable when the history began. */
 export function beginningOf(history: History, segments: readonly Segment[]): number {
-  return segments.filter((segment) => segment.history === history.number)
-    .reduce((first, { firstAt }) => Math.min(first, firstAt), history.createdAt);
+  const own = segments.filter((segment) => segment.history === history.number)
+    .sort((a, b) => Number(count(a.before) - count(b.before)));
+  // Later segments count only if the clock was ahead at the beginning. Otherwise it was behind for them.
+  const startedAt = Math.min(history.createdAt, own[0]?.firstAt ?? Infinity);
+  const wasAhead = startedAt > (own.at(-1)?.lastAt ?? Infinity);
+  return wasAhead ? own.reduce((at, { firstAt }) => Math.min(at, firstAt), startedAt) : startedAt;
 }
 
 export function intactOf(segments: readonly Segment[]): readonly Segment[] {

@@ -3,6 +3,7 @@ import { timeOfName } from "../local/directory.ts";
 import { type Backup, baseOf, type Catalog, isFull, isUnreadable } from "./catalog.ts";
 import { CatalogReader, isSampleIntact, missingObjectsOf } from "./catalog_reader.ts";
 import { changedShare, type Copy } from "./changed_share.ts";
+import { withPlausibleTimes } from "./clock_jumps.ts";
 import { type BackupRecord, backupSchema, formats, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import type { Chunks } from "./streams.ts";
@@ -36,7 +37,11 @@ export async function reserveBase(
       : 'differential backups are off; "xenon backup differential on" enables them';
   }
   const reader = new CatalogReader(repository);
-  const full = chooseBase(await reader.read(), backup);
+  const read = async () => {
+    const catalog = await reader.read();
+    return withPlausibleTimes(catalog, Math.max(Date.now(), timeOfName(backup.name)));
+  };
+  const full = chooseBase(await read(), backup);
   if (typeof full === "string") return full;
   const { name } = full;
   // A full backup reads no earlier data, so it can succeed whatever the cause is.
@@ -49,7 +54,7 @@ export async function reserveBase(
   // object. So it finds the object, or the check below finds that backup.
   const reservation = keys.baseReservation({ directory: backup.directory, base: name });
   await repository.store.put(reservation, new Uint8Array());
-  const newest = newestFull(await reader.read(), backup.history);
+  const newest = newestFull(await read(), backup.history);
   return newest?.name === name ? base : `another backup has just replaced the full backup ${name}`;
 }
 
@@ -87,9 +92,9 @@ function chooseBase(catalog: Catalog, backup: NewBackup): Backup | FullReason {
   if (new Set(base.recipients).symmetricDifference(new Set(backup.recipients)).size > 0) {
     return `the keys have changed since the full backup ${name}`;
   }
-  if (timeOfName(backup.name) - timeOfName(name) > baseAgeMsMax) {
-    return `the full backup ${name} is a week old`;
-  }
+  const ageMs = timeOfName(backup.name) - timeOfName(name);
+  if (ageMs > baseAgeMsMax) return `the full backup ${name} is a week old`;
+  if (ageMs < -baseAgeMsMax) return `the clock has gone back since the full backup ${name}`;
   if (source !== backup.source) return `the full backup ${name} is from another member, ${source}`;
   if (serverUuid !== backup.serverUuid) {
     return `${source} was rebuilt after the full backup ${name}`;

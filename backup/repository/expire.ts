@@ -4,8 +4,8 @@ import { recordKeyOf, storeDirectoryOf } from "./catalog_reader.ts";
 import { type PackedRows, sortRows } from "./packed_rows.ts";
 import { backupSchema, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
-import { abandonedMs } from "./reservations.ts";
 import { recordsOf } from "./segments.ts";
+import { abandonedMs, ageOf, type Clocks } from "./reservations.ts";
 import { markerKey } from "./store.ts";
 import { mapAhead } from "./streams.ts";
 
@@ -39,7 +39,7 @@ export async function markMonthly(
 export async function removeLeftovers(
   repository: Repository,
   catalog: Catalog,
-  { now, shared }: { readonly now: number; readonly shared: boolean },
+  { shared, ...clocks }: Clocks & { readonly shared: boolean },
 ): Promise<void> {
   const failed = new Set(catalog.drills.filter(({ ok }) => !ok).map(({ backup }) => backup));
   const disputed = catalog.backups.filter(({ name }) => failed.has(name));
@@ -49,7 +49,7 @@ export async function removeLeftovers(
     await repository.store.remove(keys.drill(name));
   }
   // The data of an unreadable record would look abandoned.
-  if (catalog.unreadable.length === 0) await removeAbandoned(repository, catalog, now);
+  if (catalog.unreadable.length === 0) await removeAbandoned(repository, catalog, clocks);
 }
 
 /** Writes the oldest records again. A lifecycle rule would delete them first, and every restore needs them. */
@@ -77,7 +77,7 @@ const ownDirectory = /^(?:backups\/[\dTZ-]{20}\.(?:diff-)?|binlog\/\d{6}\/\d{15,
 async function removeAbandoned(
   repository: Repository,
   catalog: Catalog,
-  now: number,
+  clocks: Clocks,
 ): Promise<void> {
   const listed = await listedDirectories(catalog);
   const lastWrites = new Map<string, number>();
@@ -89,7 +89,7 @@ async function removeAbandoned(
     }
   }
   for (const [directory, modifiedAt] of lastWrites) {
-    if (now - modifiedAt > abandonedMs) await removeDirectory(repository, directory);
+    if (ageOf(modifiedAt, clocks) > abandonedMs) await removeDirectory(repository, directory);
   }
 }
 

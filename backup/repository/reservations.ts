@@ -14,6 +14,18 @@ export const abandonedMs = 86_400_000;
 const restoreLapseMs = 3_600_000;
 const restoreRenewalMs = restoreLapseMs / 6;
 
+export interface Clocks {
+  readonly now: number;
+  /** By the clock of the storage, which dates its objects. */
+  readonly storeNow?: number | undefined;
+}
+
+/** An object is old only if both clocks say so. One that is far ahead of both would never lapse, so it counts as old. */
+export function ageOf(modifiedAt: number, { now, storeNow }: Clocks): number {
+  if (storeNow === undefined) return now - modifiedAt;
+  return Math.max(Math.min(now, storeNow) - modifiedAt, modifiedAt - Math.max(now, storeNow));
+}
+
 /**
  * Keeps a backup, its base and the binary logs after it until the result is disposed. A failure is only
  * a warning, because a restore must also work with read-only access.
@@ -52,6 +64,7 @@ export async function reservedBackups(
   { store }: Pick<Repository, "store">,
   catalog: Catalog,
   now: number,
+  storeNow?: number,
 ): Promise<readonly string[]> {
   const finished = new Map(catalog.backups.map(({ directory, name }) => [directory, name]));
   const uploading = new Set<string>();
@@ -59,7 +72,7 @@ export async function reservedBackups(
   const bases = new Map<string, string>();
   for await (const { key, modifiedAt } of store.list("backups/")) {
     const [, directory = "", object = ""] = key.split("/");
-    const ageMs = now - modifiedAt;
+    const ageMs = ageOf(modifiedAt, { now, storeNow });
     if (!finished.has(directory) && ageMs <= abandonedMs) uploading.add(directory);
     if (object.startsWith("restore.") && ageMs <= restoreLapseMs) restoring.add(directory);
     const [, base] = /^base\.(.+)/.exec(object) ?? [];

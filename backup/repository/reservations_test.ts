@@ -57,3 +57,21 @@ Deno.test("a reservation outlasts a short outage of the repository, and returns 
   await time.advance(hourMs / 2);
   assert.deepEqual(await reserved(), [restored.name]);
 });
+
+Deno.test("a reservation follows the clock of the storage, and one from the future lapses", async () => {
+  using time = new FrozenTime();
+  const { store, reserve } = setUp(time);
+  await using _reservation = await reserve();
+  const reserved = (own: number, storage: number) =>
+    reservedBackups(
+      { store },
+      catalog({ backups: [restored] }),
+      time.now() + own,
+      time.now() + storage,
+    );
+  for (const offsetMs of [9 * hourMs, -9 * hourMs]) {
+    assert.deepEqual(await reserved(offsetMs, 0), [restored.name]);
+    assert.deepEqual(await reserved(0, offsetMs), [restored.name]);
+    assert.deepEqual(await reserved(offsetMs, offsetMs), []);
+  }
+});

@@ -12,6 +12,7 @@ import {
   successorsIn,
   unionOf,
 } from "./catalog.ts";
+import { withPlausibleTimes } from "./clock_jumps.ts";
 import { ownHistories } from "./ownership.ts";
 import type { History } from "./records.ts";
 
@@ -47,9 +48,10 @@ export interface Expiry {
 
 export const noExpiry: Expiry = { expired: [], monthly: [] };
 
-export function expiryOf(catalog: Catalog, options: RetentionOptions): Expiry {
+export function expiryOf(stored: Catalog, options: RetentionOptions): Expiry {
   const { history, policy, now, reserved = [] } = options;
   if (policy.keepCount === 0 && policy.keepDays === 0) return noExpiry;
+  const catalog = withPlausibleTimes(stored, now);
   const current = lineageOf(catalog, history);
   const newest = current.backups.at(-1);
   if (newest === undefined) return noExpiry;
@@ -85,8 +87,10 @@ export function expiryOf(catalog: Catalog, options: RetentionOptions): Expiry {
     ...catalog.backups.filter(({ history }) => !own.has(history)),
   ];
   const kept = new Set(wanted.flatMap(({ name, base }) => [name, base ?? name]));
-  const monthly = firstOfEachMonth(soundFull, options).filter(({ name }) => !kept.has(name));
-  const backups = candidates.filter((backup) => !kept.has(backup.name) && !monthly.includes(backup))
+  const monthly = firstOfEachMonth(monthlyCandidates(soundFull, stored), options)
+    .filter(({ name }) => !kept.has(name));
+  const backups = candidates
+    .filter(({ name }) => !kept.has(name) && !monthly.some((one) => one.name === name))
     .sort((a, b) => Number(isFull(a)) - Number(isFull(b)));
   const needed = segmentsAfter(lineages, kept);
   // The last segment may still be growing.
@@ -112,6 +116,18 @@ function oldestNeeded(
     const endedAt = next?.history.createdAt ?? Infinity;
     return endedAt > cutoff ? lastBefore(Math.max(cutoff, createdAt)) : [];
   });
+}
+
+/**
+ * The backups with their stored times, because the correction is wrong if the clock is behind now.
+ * A single misdated backup between two others must not stand for the month of its date.
+ */
+function monthlyCandidates(corrected: readonly Backup[], stored: Catalog): readonly Backup[] {
+  const byName = new Map(stored.backups.map((backup) => [backup.name, backup]));
+  const isRight = corrected.map(({ name, takenAt }) => byName.get(name)?.takenAt === takenAt);
+  return corrected.filter(({ monthly }, index) =>
+    monthly || isRight[index] || !isRight[index - 1] || !isRight[index + 1]
+  ).map(({ name }) => byName.get(name)!);
 }
 
 /** Prefers a backup that has all tables. */
@@ -148,7 +164,7 @@ function segmentsAfter(
 export function replacedIn({ segments, superseded }: Catalog, now: number): readonly Segment[] {
   const successors = successorsIn([...segments, ...superseded]);
   const merged = superseded.filter(({ name }) =>
-    now - (successors.get(name)?.merged?.at ?? now) > supersededMs
+    Math.abs(now - (successors.get(name)?.merged?.at ?? now)) > supersededMs
   );
   const repaired = segments.filter(({ damaged, history, gtids }) => {
     const others = damaged ? intactOf(segments).filter((other) => other.history === history) : [];

@@ -11,7 +11,8 @@ import {
   segment,
   upTo,
 } from "../../tests/fakes/catalog.ts";
-import { expiryOf, replacedIn } from "./retention.ts";
+import { withPlausibleTimes } from "./clock_jumps.ts";
+import { type Expiry, expiryOf, replacedIn } from "./retention.ts";
 
 function expired(
   all: Catalog,
@@ -136,4 +137,33 @@ Deno.test("a base that a drill could not read does not replace the backups befor
 Deno.test("a drill that has read a base still counts after its differential backup has expired", () => {
   const passed = { ...drill, endedAt: 26 * day, ok: true, backup: "b24", base: "b20" };
   assert.equal(isUnreadable({ ...steady, drills: [failedOnBase, passed] }, backup(20)), false);
+});
+
+Deno.test("a backup with a wrong time neither displaces others nor outlasts them", () => {
+  for (const takenAt of [400 * day, -300 * day]) {
+    const all = (wrong: number) => ({
+      ...steady,
+      backups: [10, 20, 25, 30].map((last) => backup(last, last === wrong ? { takenAt } : {})),
+    });
+    assert.deepEqual(expired(all(20), [2, 0]), ["b20", "b10", "s2-9", "s10-19"]);
+    assert.deepEqual(expired(all(30), [2, 0]), ["b20", "b10", "s2-9", "s10-19"]);
+    assert.deepEqual(expired(all(25), [1, 18]), ["b10", "s2-9", "s10-19"]);
+    const policy = { keepCount: 1, keepDays: 0, keepMonths: 24 };
+    const { monthly } = expiryOf(all(20), { history: history(1), policy, now: 40 * day });
+    assert.deepEqual(monthly.map(({ name }) => name), ["b10"]);
+  }
+});
+
+Deno.test("a clock that is behind deletes no more than a right one", () => {
+  const policy = { keepCount: 1, keepDays: 0, keepMonths: 1 };
+  const at = (now: number) => expiryOf(weekly, { history: history(1), policy, now });
+  const names = ({ expired }: Expiry) => expired.map(({ name }) => name);
+  assert.deepEqual(names(at(-300 * day)), names(at(40 * day)));
+});
+
+Deno.test("a drill with a time in the future does not hide later ones", () => {
+  const future = { ...drill, endedAt: 400 * day, ok: true, backup: "b20" };
+  const all = withPlausibleTimes({ ...steady, drills: [failedOnBase, future] }, 40 * day);
+  assert.equal(all.drills.at(-1), failedOnBase);
+  assert.equal(isUnreadable(all, backup(20)), true);
 });

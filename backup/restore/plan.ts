@@ -35,10 +35,12 @@ import {
 } from "../repository/catalog.ts";
 import { findDamage, readCatalog, storeDirectoryOf } from "../repository/catalog_reader.ts";
 import { ListedParts } from "../repository/damage_marks.ts";
+import { presentOf, withPlausibleTimes } from "../repository/clock_jumps.ts";
 import { latestHistory, rivalOf } from "../repository/ownership.ts";
 import { DamagedObject, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
-import { failedDrills } from "./ranges.ts";
+import { failedDrills, untilNow } from "./ranges.ts";
+import { type Resolved, resolveTime } from "./time_target.ts";
 import {
   allTables,
   describeSelection,
@@ -98,18 +100,29 @@ export async function planRestore(
   const avoided = listed.backups
     .filter((backup) => request.damagedKey?.startsWith(keys.backupDirectory(backup)))
     .map(({ name }) => name);
-  const catalog = withDamage(listed, { ...damage, names: [...damage.names, ...avoided] });
+  const { target } = request;
+  const present = presentOf(listed, Date.now());
+  // With a target in the future, this host's clock cannot tell which times are wrong.
+  const now = target.kind === "time" && target.at > present ? Infinity : present;
+  const catalog = withPlausibleTimes(
+    withDamage(listed, { ...damage, names: [...damage.names, ...avoided] }),
+    now,
+  );
   const history = historyFor(catalog, request);
   const lineage = lineageOf(catalog, history);
-  const explain = (problem: string) => refusal(problem, lineage, damage.objects);
+  const explain = (problem: string) => refusal(problem, untilNow(lineage, now), damage.objects);
   if (lineage.backups.length === 0) throw explain(`history ${history.number} has no usable backup`);
-  const { target } = request;
   if (target.kind === "latest" && fixed === null && mayBeIncomplete(catalog, history)) {
     throw explain("the newest transaction is unknown because a catalog record is damaged");
   }
-  const resolved = fixed ?? await resolve(repository, lineage, request);
+  const resolved = fixed === null
+    ? await resolve(repository, lineage, { ...request, now })
+    : { gtids: fixed };
   if (typeof resolved === "string") throw explain(resolved);
-  const gtids = union(resolved, originOf(catalog, history));
+  const gtids = union(resolved.gtids, originOf(catalog, history));
+  const edges = await edgesOf(repository, lineage, gtids);
+  const ambiguity = resolved.cut?.problem(edges);
+  if (ambiguity) throw explain(ambiguity);
   const route = routeTo(gtids, lineage, { ...request, catalog });
   if (typeof route === "string") throw explain(route);
   const wanted = subtract(gtids, route.backup.gtids);
@@ -125,9 +138,10 @@ export async function planRestore(
     gtids,
     transactions: Number(count(wanted)),
     logBytes,
-    ...await edgesOf(repository, lineage, gtids),
+    ...edges,
     warnings: [
       ...repository.markerProblem === null ? [] : [repository.markerProblem],
+      ...resolved.cut?.warnings ?? [],
       ...warningsOf({ catalog, lineage }, { ...route, gtids }, request),
     ],
   };
@@ -239,41 +253,21 @@ function lostHistory({ backups, segments, unreadable }: Catalog, newest: History
 async function resolve(
   repository: Repository,
   lineage: Lineage,
-  { target, committed }: PlanRequest,
-): Promise<GtidSet | string> {
+  { target, committed, now }: PlanRequest & { readonly now: number },
+): Promise<Resolved | string> {
   const { segments, backups, history } = lineage;
   const logged = segments.reduce((all, { before }) => union(all, before), unionOf(segments));
   if (target.kind === "latest") {
-    return union(union(logged, unionOf(backups)), parse(history.start));
+    return { gtids: union(union(logged, unionOf(backups)), parse(history.start)) };
   }
   if (target.kind === "before") {
     const wanted = parse(target.gtid);
     for await (const piece of piecesOf(repository, intactFirst(segments), wanted)) {
-      return await setBefore(repository, piece, (transaction) => holds(wanted, transaction));
+      return { gtids: await setBefore(repository, piece, wanted) };
     }
     return `${target.gtid} is not in the archive. It has expired or is not archived yet`;
   }
-  const { at } = target;
-  // Damaged segments count here, because the pieces before the damage may be all that is needed.
-  const hopeful = {
-    ...lineage,
-    segments: segments.map((segment) => ({ ...segment, damaged: false })),
-  };
-  const range = rangesOf(hopeful).find(({ from, to, gtids }) =>
-    from <= at && (at <= to || (committed !== undefined && contains(gtids, committed)))
-  );
-  if (range === undefined) {
-    return `${formatTime(at)} is not covered; --latest restores the newest point`;
-  }
-  if (at >= range.to) return range.gtids;
-  const later = segments.filter(({ lastAt }) => lastAt > at);
-  for await (const piece of piecesOf(repository, later)) {
-    if (piece.firstAt > at) return piece.before;
-    if (piece.lastAt > at) {
-      return await setBefore(repository, piece, (transaction) => transaction.at > at);
-    }
-  }
-  return range.gtids;
+  return await resolveTime(repository, lineage, { at: target.at, committed, now });
 }
 
 function intactFirst(segments: readonly Segment[]): readonly Segment[] {
@@ -283,12 +277,12 @@ function intactFirst(segments: readonly Segment[]): readonly Segment[] {
 async function setBefore(
   repository: Repository,
   piece: StoredPiece,
-  isLeftOut: (transaction: Transaction) => boolean,
+  leftOut: GtidSet,
 ): Promise<GtidSet> {
   const kept = new GtidCollector();
   for await (const { file } of openPieces(repository, [piece])) {
     for (const transaction of file.transactions()) {
-      if (isLeftOut(transaction)) break;
+      if (holds(leftOut, transaction)) break;
       kept.add(transaction);
     }
   }

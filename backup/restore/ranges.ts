@@ -11,6 +11,7 @@ import {
   rangesOf,
   unresolvedDrills,
 } from "../repository/catalog.ts";
+import { isFuture } from "../repository/clock_jumps.ts";
 import type { Drill } from "../repository/records.ts";
 
 export interface ListedRange extends Omit<Range, "gtids"> {
@@ -24,8 +25,20 @@ export function seriesOf(version: string): string {
   return version.split(".", 2).join(".");
 }
 
-export function listedRanges(catalog: Catalog): readonly ListedRange[] {
-  return catalog.histories.flatMap((history) => rangesIn(lineageOf(catalog, history), catalog));
+export function listedRanges(catalog: Catalog, now = Infinity): readonly ListedRange[] {
+  return catalog.histories.flatMap((history) =>
+    rangesIn(untilNow(lineageOf(catalog, history), now), catalog)
+  );
+}
+
+/** Commit times in the future come from a wrong clock, and extend no range. */
+export function untilNow(lineage: Lineage, now: number): Lineage {
+  const segments = lineage.segments.map((segment) =>
+    isFuture(segment.lastAt, now)
+      ? { ...segment, lastAt: isFuture(segment.firstAt, now) ? 0 : segment.firstAt }
+      : segment
+  );
+  return { ...lineage, segments };
 }
 
 function rangesIn(lineage: Lineage, catalog: Catalog): readonly ListedRange[] {

@@ -2,6 +2,7 @@
 import { joinLines } from "../../agent/shared/cluster/text.ts";
 import type { Found, Match } from "../../backup/archive/find.ts";
 import { type Catalog, gapsOf, lineageOf } from "../../backup/repository/catalog.ts";
+import { isFuture, presentOf } from "../../backup/repository/clock_jumps.ts";
 import { formatTime } from "../../backup/restore/target.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { formatLine } from "../../mysql/gtid.ts";
@@ -18,7 +19,13 @@ export function findOutput(found: Found, catalog: Catalog, now: number): Output 
   const { matches, limited, damage } = found;
   const history = catalog.histories.at(-1);
   const gaps = history === undefined ? "" : formatLine(gapsOf(lineageOf(catalog, history)));
-  const endsAt = catalog.segments.reduce((latest, { lastAt }) => Math.max(latest, lastAt), 0);
+  const present = presentOf(catalog, now);
+  const future = catalog.segments.find(({ lastAt }) => isFuture(lastAt, present));
+  const endsAt = catalog.segments.reduce(
+    (latest, { firstAt, lastAt }) =>
+      Math.max(latest, ...[firstAt, lastAt].filter((at) => !isFuture(at, present))),
+    0,
+  );
   const transactions = matches.map(({ at, gtid, history, statement, rows }) => ({
     time: formatTime(at),
     gtid,
@@ -46,6 +53,7 @@ export function findOutput(found: Found, catalog: Catalog, now: number): Output 
     notes: [
       ...damage.map((message) => `part of the archive was not searched: ${message}`),
       ...gaps === "" ? [] : [`the archive lacks these transactions: ${gaps}`],
+      ...future === undefined ? [] : [describeJump(future.lastAt)],
       ...limited ? ["there may be earlier matches: use --min-rows, --until or --limit"] : [],
     ],
     complete: damage.length === 0,
@@ -86,6 +94,11 @@ function describeRows({ rows, tables }: Match): string {
   if (counts === "") return rows.complete ? "no rows" : "rows unknown";
   const known = tables > 1 ? `${counts} in ${tables} tables` : counts;
   return rows.complete ? known : `${known}, other rows unknown`;
+}
+
+function describeJump(at: number): string {
+  return `after a clock jump, some transactions have future times such as ${formatTime(at)}, ` +
+    "and --until leaves them out";
 }
 
 function describeEnd(endsAt: number, now: number): string {

@@ -57,6 +57,7 @@ export async function list(context: CommandContext, flags: RepositoryFlags): Pro
     location,
     catalog,
     damage,
+    now: context.env.date(),
     status: status?.location === location ? status : null,
   });
 }
@@ -210,12 +211,13 @@ interface Listing {
   readonly location: string;
   readonly catalog: Catalog;
   readonly damage: Damage;
+  readonly now: number;
   /** Null if no agent answered. */
   readonly status: RepositoryStatus | null;
 }
 
-export function listOutput({ location, catalog, damage, status }: Listing): Output {
-  const { backups, ranges, lastDrill } = contentsOf(catalog);
+export function listOutput({ location, catalog, damage, now, status }: Listing): Output {
+  const { backups, ranges, lastDrill } = contentsOf(catalog, now);
   const histories = catalog.histories.map((history) => {
     const { number, reason, createdAt } = history;
     return { number, reason, createdAt, gaps: formatLine(gapsOf(lineageOf(catalog, history))) };

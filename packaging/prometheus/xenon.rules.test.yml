@@ -357,6 +357,10 @@ tests:
         values: "0+0x8"
       - series: 'xenon_backup_due_timestamp_seconds{cluster="orders", instance="a:8801"}'
         values: "-86040+0x8"
+      - series: 'xenon_drill_due_timestamp_seconds{cluster="orders", instance="a:8801"}'
+        values: "-172440+0x8"
+      - series: 'xenon_drill_due_timestamp_seconds{cluster="stock", instance="a:8801"}'
+        values: "-43200+0x8"
       - series: 'xenon_drill_success{cluster="orders", instance="a:8801"}'
         values: "0+0x8"
       - series: 'xenon_archive_lag_seconds{cluster="stock", instance="a:8801"}'
@@ -403,6 +407,15 @@ tests:
               cluster: orders
             exp_annotations:
               summary: "A scheduled backup is 1d 0h 0m 0s overdue"
+              description: "Run xenon backup list"
+      - eval_time: 6m
+        alertname: XenonDrillOverdue
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              cluster: orders
+            exp_annotations:
+              summary: "A scheduled restore drill is 2d 0h 0m 0s overdue"
               description: "Run xenon backup list"
       - eval_time: 6m
         alertname: XenonDrillFailed

@@ -257,6 +257,14 @@ groups:
           summary: "A scheduled backup is {{ humanizeDuration $value }} overdue"
           description: "Run xenon backup list"
 
+      - alert: XenonDrillOverdue
+        expr: time() - max by (cluster) (xenon_drill_due_timestamp_seconds) > 24 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "A scheduled restore drill is {{ humanizeDuration $value }} overdue"
+          description: "Run xenon backup list"
+
       - alert: XenonDrillFailed
         expr: max by (cluster) (xenon_drill_success) == 0
         labels:

@@ -96,6 +96,8 @@ export const repositoryStatusSchema = v.object({
   nextBackupAt: v.nullable(time),
   /** A scheduled backup that is not in the repository yet was due at this time. */
   backupDueAt: v.nullable(time),
+  /** Likewise for a restore drill. */
+  drillDueAt: v.optional(v.nullable(time)),
   running: v.nullable(v.object({ node: v.string(), kind: jobKindSchema, job: v.number() })),
 });
 
@@ -110,6 +112,10 @@ export const backupStatusSchema = v.object({
   accessError: v.nullable(v.string()),
   /** The newest repository format that this agent reads. Absent for format 1. */
   format: v.optional(v.number()),
+  /** This member's own settings. Absent up to xenon 0.7.0. */
+  retention: v.optional(
+    v.object({ keepCount: v.number(), keepDays: v.number(), keepMonths: v.number() }),
+  ),
 });
 
 export type BackupStatus = Readonly<v.InferOutput<typeof backupStatusSchema>>;

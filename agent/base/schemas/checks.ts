@@ -119,6 +119,7 @@ export const checks = {
   repository_key_missing: ["warning", "The key file does not decrypt all backups"],
   repository_maintenance_failed: ["warning", "Retention or merging failed"],
   repository_no_conditional_writes: ["warning", "The S3 service lacks conditional writes"],
+  retention_differs: ["warning", "The members have different retention settings"],
   archive_lagging: ["warning", "The binary log archive is behind"],
   archive_gap: ["warning", "Transactions were purged before being archived"],
   archive_not_replayable: ["warning", "An archived transaction has stopped a replica's applier"],
@@ -126,6 +127,7 @@ export const checks = {
   backup_overdue: ["warning", "A backup failed or is late"],
   backup_partial: ["warning", "The newest backup lacks the rows of a table"],
   restore_drill_failed: ["warning", "The last restore drill failed"],
+  restore_drill_overdue: ["warning", "A scheduled restore drill is late"],
 } as const satisfies Record<string, readonly [Severity, string]>;
 
 export type CheckName = keyof typeof checks;

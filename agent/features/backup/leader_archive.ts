@@ -1,12 +1,12 @@
 /** The leader's part of archiving for one term: it drives the worker, measures the lag and applies retention. */
 import type { LocalLog } from "../../../backup/archive/archiver.ts";
-import { type Damage, noDamage } from "../../../backup/repository/catalog.ts";
 import { leaseMsMin } from "../../../backup/repository/ownership.ts";
 import { formats } from "../../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { contains, formatLine, intersect, isEmpty, parse, union } from "../../../mysql/gtid.ts";
 import type { Overview, RepositoryStatus } from "../../base/schemas/backup.ts";
+import { LeaderRetention } from "./leader_retention.ts";
 import { runInWorker, WorkerProcess } from "./worker_process.ts";
 import { committedPosition } from "../../../raft/committed.ts";
 import type { State } from "../../../raft/state.ts";
@@ -35,23 +35,18 @@ export interface LeaderArchiveOptions extends Pick<Context, "config" | "log"> {
 const restartHint =
   ". To start an empty repository there, delete repository-location in meta-datadir";
 const refreshEveryMs = 60_000;
-const maintainEveryMs = 1_800_000;
-const maintainRetryMs = 300_000;
 /** One round may upload a transaction of several gigabytes. */
 const roundSilenceMs = 1_800_000;
-const maintainSilenceMs = 6 * 3_600_000;
 
 export class LeaderArchive implements AsyncDisposable {
   readonly #options: LeaderArchiveOptions;
   readonly #abort = new AbortController();
   #worker: WorkerProcess | null = null;
-  #damage: Damage = noDamage;
   #refreshedAt = -Infinity;
-  #maintainAt = 0;
+  /** Null until the repository has been read in this term. */
+  #known: { readonly repository: string; readonly history: number | null } | null = null;
   /** Searched for once, even if the archive cannot be read there. */
   #lastUnapplied = "";
-  #membersFormat: number = formats.first;
-  #maintaining: Promise<void> | null = null;
   /** When the newest committed set that is completely archived was read. */
   #caughtUpAt: number;
   /** Counts changes by other processes; `overview` is current if it has seen them all. */
@@ -61,10 +56,12 @@ export class LeaderArchive implements AsyncDisposable {
   error: string | null = null;
   /** Why the binary log cannot be read. */
   logError: string | null = null;
-  maintenance: RepositoryStatus["maintenance"];
+  readonly retention: LeaderRetention;
 
   constructor(options: LeaderArchiveOptions) {
     this.#options = options;
+    const onChanged = () => void this.#changes.made++;
+    this.retention = new LeaderRetention({ ...options, signal: this.#abort.signal, onChanged });
     this.overview = options.inherited.overview;
     this.#caughtUpAt = performance.now() - 1_000 * (options.inherited.lagSeconds ?? 0);
   }
@@ -86,7 +83,7 @@ export class LeaderArchive implements AsyncDisposable {
   /** A backup or drill has ended. */
   changed(): void {
     this.#changes.made++;
-    this.#maintainAt = 0;
+    this.retention.runSoon(0);
   }
 
   /** A restore applies the same transactions to a replica's data, so it may stop where this replica did. */
@@ -105,9 +102,9 @@ export class LeaderArchive implements AsyncDisposable {
 
   /** The newest format that every member is known to read. */
   setMembersFormat(format: number): void {
-    const known = Math.max(this.#membersFormat, this.overview?.format ?? formats.first);
-    if (format > known) this.#maintainAt = 0;
-    this.#membersFormat = format;
+    const known = Math.max(this.retention.membersFormat, this.overview?.format ?? formats.first);
+    if (format > known) this.retention.runSoon(0);
+    this.retention.membersFormat = format;
   }
 
   /** True if the next round should start soon. */
@@ -119,18 +116,27 @@ export class LeaderArchive implements AsyncDisposable {
       startedAt - this.#refreshedAt > refreshEveryMs;
     this.lagSeconds(position);
     try {
-      const log = await this.#options.localLog();
+      const { config, localLog, mayCreate } = this.#options;
+      const create = await mayCreate();
+      if (this.#known === null) await this.#resumeRetention(position.cluster, create);
+      const repository = { ...config.repository, ...this.retention.updatePolicy() };
+      const log = await localLog();
       const round = {
         ...position,
         log,
         leaseMs: Math.max(leaseMsMin, 3 * this.#options.config.repository.archiveIntervalMs),
-        settings: recordedSettings(this.#options.config),
-        damage: this.#damage,
+        settings: recordedSettings({
+          mysql: config.mysql,
+          replication: config.replication,
+          repository,
+        }),
+        damage: this.retention.damage,
         refresh,
-        create: await this.#options.mayCreate(),
+        create,
       };
       const options = { signal: this.#abort.signal, silenceMs: roundSilenceMs };
       const result = await this.#usableWorker().call("archive", round, options);
+      if (this.error !== null && this.retention.outcome?.error) this.retention.runSoon(0);
       this.error = null;
       if (result === null) return true;
       const { behind, logError, ...overview } = result;
@@ -139,22 +145,35 @@ export class LeaderArchive implements AsyncDisposable {
       this.#changes.seen = made;
       if (refresh) this.#refreshedAt = startedAt;
       if (!behind && logError === null) this.#caughtUpAt = Math.max(this.#caughtUpAt, startedAt);
-      this.#maintainIfDue(overview);
+      this.#known = { repository: overview.id, history: overview.history.number };
+      this.#maintainIfDue(position);
       return behind;
     } catch (error) {
       const vanished = error instanceof Error && error.name === "NoRepository";
       this.error = messageOf(error) + (vanished ? restartHint : "");
+      // The repository may be full.
+      if (!vanished) this.#maintainIfDue(position);
       return false;
     }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#abort.abort(new Error("This node no longer leads"));
-    await Promise.all([this.#worker?.[Symbol.asyncDispose](), this.#maintaining]);
+    await Promise.all([this.#worker?.[Symbol.asyncDispose](), this.retention.running]);
   }
 
-  #maintainSoon(delayMs = refreshEveryMs): void {
-    this.#maintainAt = Math.min(this.#maintainAt, performance.now() + delayMs);
+  #maintainIfDue({ cluster }: LeaderPosition): void {
+    const { repository = "", history = null } = this.#known ?? {};
+    if (history !== null) this.retention.runIfDue({ repository, cluster, history });
+  }
+
+  /** Precedes the first round, which replaces the previous primary's settings in the lease. */
+  async #resumeRetention(cluster: string, create: boolean): Promise<void> {
+    const options = { signal: this.#abort.signal, silenceMs: roundSilenceMs };
+    const { id, ...stored } = await this.#usableWorker()
+      .call("readRetention", { cluster, create }, options);
+    this.retention.resume(stored);
+    this.#known = { repository: id, history: stored.history };
   }
 
   #usableWorker(): WorkerProcess {
@@ -162,39 +181,6 @@ export class LeaderArchive implements AsyncDisposable {
     if (this.#worker?.usable) return this.#worker;
     void this.#worker?.[Symbol.asyncDispose]();
     return this.#worker = new WorkerProcess(this.#options.settings);
-  }
-
-  /** Listing and deleting can take minutes, so they run in parallel with the archiver. */
-  #maintainIfDue({ id, history }: Overview): void {
-    if (this.#maintaining !== null || performance.now() < this.#maintainAt) return;
-    const { settings, config, log } = this.#options;
-    const { signal } = this.#abort;
-    this.#maintainAt = performance.now() + maintainEveryMs;
-    const params = {
-      repository: id,
-      history: history.number,
-      policy: config.repository,
-      membersFormat: this.#membersFormat,
-    };
-    this.#maintaining = runInWorker(settings, { task: "maintain", params }, {
-      signal,
-      silenceMs: maintainSilenceMs,
-    })
-      .then(({ damage, expired, behind, ...outcome }) => {
-        this.maintenance = outcome;
-        if (outcome.error !== null) this.#maintainSoon(maintainRetryMs);
-        if (behind) this.#maintainSoon();
-        // The archiver may replace lost binary logs, and the next run then removes the damaged segments.
-        if (damage.names.some((name) => !this.#damage.names.includes(name))) this.#maintainSoon();
-        this.#damage = damage;
-        this.#changes.made++;
-        if (expired.length > 0) {
-          log.write("info", `Deleted expired backups: ${expired.join(", ")}`, {});
-        }
-      }, (error) => {
-        this.#maintainSoon();
-        this.maintenance = { ...this.maintenance, error: messageOf(error) };
-      }).finally(() => this.#maintaining = null);
   }
 }
 

@@ -71,7 +71,9 @@ export class Leadership {
   async runDuties(): Promise<void> {
     if (this.archive.current !== null) await this.scheduler.round(this.archive.current);
     const { clock, degraded, members } = this.#options;
-    const due = clock.now() >= this.#memberCheck.nextAt;
+    // A warning about retention should end as soon as the settings are corrected.
+    const due = clock.now() >= this.#memberCheck.nextAt ||
+      this.archive.retention.findings.length > 0;
     if (!due && !degraded()) return;
     const all = await members();
     if (due) await this.#checkMembers(all);
@@ -80,7 +82,7 @@ export class Leadership {
     }
   }
 
-  /** Finds members without [repository], which cannot report that themselves, and members with an older format. */
+  /** Finds members without [repository], which cannot report that themselves, with an older format or another retention. */
   async #checkMembers(members: readonly DonorCandidate[]): Promise<void> {
     const { clock, peers } = this.#options;
     this.#memberCheck.nextAt = clock.now() + checkMembersEveryMs;
@@ -93,10 +95,19 @@ export class Leadership {
           id,
           format: answer.ok.format ?? formats.first,
           unconfigured: answer.ok.repository === null,
+          retention: answer.ok.repository === null ? null : answer.ok.retention ?? null,
         }
-        : { id, format: null, unconfigured: isError(answer.failed, "methodNotFound") }
+        : {
+          id,
+          format: null,
+          retention: null,
+          unconfigured: isError(answer.failed, "methodNotFound"),
+        }
     );
     if (states.length > 0) {
+      this.archive.retention.setMembers(
+        new Map(states.map(({ id, retention }) => [id, retention])),
+      );
       this.archive.setMembersFormat(
         Math.min(...states.map(({ format }) => format ?? formats.first)),
       );

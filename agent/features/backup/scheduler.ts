@@ -8,6 +8,7 @@ import {
   hasTrustedDonor,
 } from "../../../backup/physical/donor.ts";
 import { backupName, timeOfName } from "../../../backup/local/directory.ts";
+import { isFuture } from "../../../backup/repository/clock_jumps.ts";
 import { seriesOf } from "../../../backup/restore/ranges.ts";
 import { serialQueue } from "../../../lib/serial_queue.ts";
 import { messageOf } from "../../../lib/text.ts";
@@ -73,6 +74,7 @@ export class BackupScheduler {
   /** Nor an applier that keeps failing. */
   #repairTriedAt = -Infinity;
   #followsRepair = false;
+  #lastKind: RepositoryJobKind | null = null;
   readonly #inTurn = serialQueue();
   /** The members as they were last seen, for their MySQL versions. */
   #polled = { at: -Infinity, members: [] as readonly DonorCandidate[] };
@@ -103,6 +105,7 @@ export class BackupScheduler {
         : `${backup.node}: ${backup.message}`,
       nextBackupAt: nextRun(schedules().backup, date()),
       backupDueAt: overview === null ? null : nextDue(schedules().backup, overview, date()),
+      drillDueAt: overview === null ? null : drillDue(schedules().drill, overview, date()),
     } satisfies Partial<RepositoryStatus>;
   }
 
@@ -111,14 +114,14 @@ export class BackupScheduler {
     const now = this.#options.date();
     this.#gapSince = overview.gap === "" ? null : this.#gapSince ?? now;
     if (this.#running !== null) return await this.#watch();
-    if (now - this.#polled.at >= versionsEveryMs) {
+    if (since(this.#polled.at, now) >= versionsEveryMs) {
       this.#polled = { at: now, members: await this.#options.members() };
     }
-    for (const kind of kinds) {
+    for (const kind of this.#isDrillsTurn(overview, now) ? kinds.toReversed() : kinds) {
       const failure = this.#failures.get(kind);
       const retryMs = Math.min(retryMsMax, firstRetryMs * 2 ** ((failure?.count ?? 0) - 1));
       const due = this.#due(kind, overview, now);
-      if (due === null || now < (failure?.at ?? -Infinity) + retryMs) continue;
+      if (due === null || since(failure?.at ?? -Infinity, now) < retryMs) continue;
       return await this.start({ kind }, overview, due).then(() => {}, () => {});
     }
   }
@@ -174,25 +177,38 @@ export class BackupScheduler {
     return overview?.backups.some(({ name }) => !known.has(name)) ? null : previous.lastBackupError;
   }
 
+  /** A due drill waits for one backup only, because the next one may always be due already. */
+  #isDrillsTurn(overview: Overview, now: number): boolean {
+    const dueAt = this.#due("drill", overview, now);
+    if (dueAt === null || this.#needsBackup(overview, now)) return false;
+    return this.#lastKind === "backup" ||
+      ownBackups(overview).some(({ takenAt }) => takenAt >= dueAt);
+  }
+
   #due(kind: RepositoryJobKind, overview: Overview, now: number): number | null {
     const schedule = this.#options.schedules()[kind];
     const own = ownBackups(overview);
-    const newest = own.at(-1);
     const done = this.#done.get(kind) ?? 0;
     if (kind === "drill") {
-      const last = overview.lastDrill?.endedAt ?? overview.backups[0]?.takenAt ?? now;
-      return newest === undefined ? null : dueRun(schedule, Math.max(last, done), now);
+      const last = latestOf([done, drilledAt(overview, now)], now);
+      return own.length === 0 ? null : dueRun(schedule, last, now);
     }
-    const gap = this.#gapSince !== null && now - this.#gapSince >= gapGraceMs &&
-      now - this.#gapClosedAt >= retryMsMax;
-    if (newest === undefined || newest.damaged || overview.keyReplaced || gap) return now;
+    if (this.#needsBackup(overview, now)) return now;
+    return dueRun(schedule, latestOf([done, ...own.map(({ name }) => timeOfName(name))], now), now);
+  }
+
+  /** Whether a backup is needed outside the schedule. */
+  #needsBackup(overview: Overview, now: number): boolean {
+    const newest = ownBackups(overview).at(-1);
+    const isRested = (triedAt: number) => since(triedAt, now) >= retryMsMax;
+    const gap = this.#gapSince !== null && since(this.#gapSince, now) >= gapGraceMs &&
+      isRested(this.#gapClosedAt);
+    if (newest === undefined || newest.damaged || overview.keyReplaced || gap) return true;
     const failedAt = overview.lastDrill?.ok === false ? overview.lastDrill.endedAt : 0;
-    if (Math.max(done, newest.takenAt) < failedAt && failedAt <= now) return now;
-    if (this.#isRepaired(overview) && now - this.#repairTriedAt >= retryMsMax) return now;
-    if (this.#seriesChanged(newest.serverVersion) && now - this.#seriesTriedAt >= retryMsMax) {
-      return now;
-    }
-    return dueRun(schedule, Math.max(done, ...own.map(({ name }) => timeOfName(name))), now);
+    const backedUpAt = latestOf([this.#done.get("backup") ?? 0, newest.takenAt], now);
+    return (backedUpAt < failedAt && failedAt <= now) ||
+      (this.#isRepaired(overview) && isRested(this.#repairTriedAt)) ||
+      (this.#seriesChanged(newest.serverVersion) && isRested(this.#seriesTriedAt));
   }
 
   /** Whether a healthy replica has passed every transaction that a restore may fail on. */
@@ -277,11 +293,14 @@ export class BackupScheduler {
     const now = this.#options.date();
     const job = jobs?.find(({ number }) => number === running.job);
     if (job?.state === "running") this.#running = { ...running, heardAt: now };
-    if (job?.state === "running" || (jobs === null && now - running.heardAt < unreachableMs)) {
+    if (
+      job?.state === "running" || (jobs === null && since(running.heardAt, now) < unreachableMs)
+    ) {
       return;
     }
     this.#running = null;
     const { kind, node, name } = running;
+    this.#lastKind = kind;
     // A job that an operator canceled is not retried until its next scheduled time.
     if (job?.state === "done" || job?.state === "canceled") {
       const startedAt = name === null ? 0 : timeOfName(name);
@@ -306,6 +325,16 @@ export class BackupScheduler {
 }
 
 class Busy extends Error {}
+
+/** After the clock has gone back, a wait ends instead of growing by the jump. */
+function since(at: number, now: number): number {
+  return Math.abs(now - at);
+}
+
+/** A time from a clock that was ahead must not suspend a schedule until then. */
+function latestOf(times: readonly number[], now: number): number {
+  return Math.max(0, ...times.filter((at) => !isFuture(at, now)));
+}
 
 /** A restart occupies the replicas only temporarily, so it is no reason to fail or to use the primary. */
 function availableMembers(
@@ -344,9 +373,21 @@ export function ownBackups({ backups, history }: Pick<Overview, "backups" | "his
 
 /** The first scheduled time after the newest backup, if it has passed. */
 function nextDue(schedule: Schedule, overview: Overview, now: number): number | null {
-  const newest = ownBackups(overview).findLast(({ damaged }) => !damaged);
-  const due = newest === undefined
-    ? overview.history.createdAt
-    : nextRun(schedule, timeOfName(newest.name));
+  const intact = ownBackups(overview).filter(({ damaged }) => !damaged);
+  const { createdAt } = overview.history;
+  const last = latestOf(intact.map(({ name }) => timeOfName(name)), now) || createdAt;
+  const due = intact.length === 0 ? createdAt : nextRun(schedule, last);
   return due !== null && due <= now ? due : null;
+}
+
+/** The first scheduled time after the last drill, if it has passed. */
+function drillDue(schedule: Schedule, overview: Overview, now: number): number | null {
+  const due = overview.backups.length === 0 ? null : nextRun(schedule, drilledAt(overview, now));
+  return due !== null && due <= now ? due : null;
+}
+
+/** Before the first drill, the schedule counts from a time that retention does not move. */
+function drilledAt({ lastDrill, backups, history }: Overview, now: number): number {
+  const first = Math.min(history.createdAt, backups[0]?.takenAt ?? now);
+  return latestOf([lastDrill?.endedAt ?? first], now) || first;
 }

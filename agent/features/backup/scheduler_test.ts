@@ -3,6 +3,7 @@ import type { DonorCandidate } from "../../../backup/physical/donor.ts";
 import type { JobSummary } from "../../base/schemas/jobs.ts";
 import { timeOfName } from "../../../backup/local/directory.ts";
 import { BackupScheduler, type SchedulerOptions } from "./scheduler.ts";
+import { backupWarnings } from "./warnings.ts";
 import type { Overview } from "../../base/schemas/backup.ts";
 
 /** Three members with their jobs, and a repository with yesterday's backup. "a" is the primary. */
@@ -16,6 +17,7 @@ class Cluster {
   donor: string | undefined;
   hasBlockHashes = true;
   gap = "";
+  cron = "0 2 * * *";
   drills = "";
   lastDrill: Overview["lastDrill"] = null;
   readonly versions: Record<string, string> = { a: "8.0.40", b: "8.0.40", c: "8.0.40" };
@@ -27,7 +29,7 @@ class Cluster {
     return this.scheduler = new BackupScheduler({
       date: () => this.now,
       schedules: () => ({
-        backup: { cron: "0 2 * * *", timeZone },
+        backup: { cron: this.cron, timeZone },
         drill: { cron: this.drills, timeZone },
       }),
       members: () => Promise.resolve(["a", "b", "c"].map((id) => this.#member(id))),
@@ -266,5 +268,63 @@ Deno.test("without differential backups, each retry uses the next replica", asyn
     await cluster.pass(60);
     assert.deepEqual([cluster.jobs.at(-1)?.node, cluster.donor], [expected, undefined]);
     cluster.end("failed");
+  }
+});
+
+Deno.test("a due drill runs although each backup takes longer than its interval", async () => {
+  for (const failsOver of [false, true]) {
+    const cluster = Object.assign(new Cluster(), { drills: "0 4 * * 0", cron: "0 * * * *" });
+    cluster.lastDrill = { endedAt: cluster.now, node: "b", ok: true, seconds: 1, message: "" };
+    cluster.now = Date.parse("2026-07-05T00:00:05Z");
+    const dueAt: unknown[] = [];
+    for (let job = 0; job < 5; job++) {
+      await cluster.pass(10);
+      cluster.now += 3 * 3_600_000;
+      dueAt.push(cluster.scheduler.status(cluster.overview).drillDueAt);
+      cluster.end("done");
+      if (cluster.jobs.at(-1)?.kind === "restore-drill") {
+        cluster.lastDrill = { ...cluster.lastDrill, endedAt: cluster.now };
+      }
+      if (failsOver) cluster.elect();
+    }
+    assert.equal(cluster.jobs.filter(({ kind }) => kind === "restore-drill").length, 1);
+    assert.deepEqual([dueAt[0], dueAt[1], dueAt[4]], [null, Date.parse("2026-07-05T04:00Z"), null]);
+  }
+});
+
+Deno.test("a drill that is a day late is a warning", () => {
+  const cluster = Object.assign(new Cluster(), { drills: "0 4 * * 0" });
+  cluster.lastDrill = { endedAt: cluster.now, node: "b", ok: true, seconds: 1, message: "" };
+  const warnsAt = (date: string) => {
+    const now = cluster.now = Date.parse(date);
+    const own = cluster.scheduler.status(cluster.overview);
+    const repository = { ...own, location: "", lagSeconds: 0, error: null };
+    const status = { repository, committed: "", accessError: null };
+    return backupWarnings(status, { now, archiveIntervalMs: 0 })
+      .some(({ name }) => name === "restore_drill_overdue");
+  };
+  assert.deepEqual([warnsAt("2026-07-06T03:00Z"), warnsAt("2026-07-06T05:00Z")], [false, true]);
+});
+
+Deno.test("after a jump of the clock, backups and drills keep their schedules", async () => {
+  for (const offsetMs of [365, -365].map((days) => days * 86_400_000)) {
+    for (const state of ["done", "failed"] as const) {
+      const cluster = Object.assign(new Cluster(), { names: ["2026-07-02T02-00-00Z"] });
+      cluster.drills = "0 4 * * *";
+      cluster.lastDrill = { endedAt: cluster.now, node: "b", ok: true, seconds: 1, message: "" };
+      const runJobs = async (end: JobSummary["state"]) => {
+        const first = cluster.jobs.length;
+        for (const _ of [1, 2, 3]) {
+          await cluster.pass(10);
+          if (cluster.jobs.at(-1)?.state === "running") cluster.end(end);
+        }
+        return cluster.jobs.slice(first).map(({ kind }) => kind).sort();
+      };
+      cluster.now += offsetMs;
+      await runJobs(state);
+      cluster.now += 86_400_000 - offsetMs;
+      assert.notEqual(cluster.scheduler.status(cluster.overview).backupDueAt, null);
+      assert.deepEqual(await runJobs("done"), ["repository-backup", "restore-drill"]);
+    }
   }
 });

@@ -15,6 +15,7 @@ import { Follower } from "./follower.ts";
 import { Leadership, leadershipKey } from "./leadership.ts";
 import { notConfigured, repositorySettings } from "../../base/config/config_shape.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
+import { policyOf } from "./retention_guard.ts";
 import { backupWarnings } from "./warnings.ts";
 import type {
   BackupStatus,
@@ -95,7 +96,7 @@ export class BackupService implements AsyncDisposable {
       location,
       lagSeconds,
       error: archive.error ?? archive.logError,
-      maintenance: archive.maintenance,
+      maintenance: archive.retention.outcome,
       ...scheduler.status(archive.overview),
     };
     return { repository, committed: position.committed, accessError: leadership.accessError };
@@ -142,7 +143,11 @@ export class BackupService implements AsyncDisposable {
 
   methods(): RpcMethods {
     return serve({
-      "backup.status": () => ({ ...this.status(), format: formatVersion }),
+      "backup.status": () => ({
+        ...this.status(),
+        format: formatVersion,
+        retention: policyOf(this.#options.config.repository),
+      }),
       "backup.test": (params) =>
         refusing(() => checkAccess(this.#options.config, params, this.#abort.signal)),
       "backup.start": (params) => refusing(() => this.#startJob(params)),
@@ -245,7 +250,10 @@ export class BackupService implements AsyncDisposable {
     this.#summary.at = -Infinity;
     const status = this.status();
     if (status.repository?.overview) this.#reported = status.repository;
-    report(backupWarnings(status, { now: Date.now(), archiveIntervalMs }));
+    report([
+      ...backupWarnings(status, { now: Date.now(), archiveIntervalMs }),
+      ...this.#leadership?.archive.retention.findings ?? [],
+    ]);
   }
 }
 

@@ -10,6 +10,8 @@ import type { BackupStatus, Overview, RepositoryStatus } from "../../base/schema
 const lagToleranceMs = 25_000;
 /** A backup that is due may take this long before it counts as overdue. */
 const backupToleranceMs = 6 * 3_600_000;
+/** A drill waits for a running backup, and takes hours itself. */
+const drillToleranceMs = 24 * 3_600_000;
 const newHistoryMs = 3_600_000;
 const shownMax = 200;
 
@@ -39,6 +41,7 @@ export function backupWarnings(
         `check the connection to ${location} and repository.bandwidth-mb`,
     ],
     ["backup_overdue", overdue(repository, now)],
+    ["restore_drill_overdue", drillOverdue(repository, now)],
     ...ofStorage(repository),
     ...overview === null ? [] : ofContents(overview, now),
   ];
@@ -83,6 +86,13 @@ function overdue({ lastBackupError, backupDueAt }: RepositoryStatus, now: number
   return `the backup that was due at ${dueAt} is not finished: see xenon backup list`;
 }
 
+function drillOverdue({ drillDueAt = null }: RepositoryStatus, now: number): string | null {
+  if (drillDueAt === null || now - drillDueAt < drillToleranceMs) return null;
+  const dueAt = formatTime(drillDueAt);
+  return `the restore drill that was due at ${dueAt} is not finished. ` +
+    "Unless xenon backup list shows it as running, run: xenon backup drill";
+}
+
 function ofContents(
   { gap, missingObjects, history, lastDrill, backups, applierErrors }: Overview,
   now: number,
@@ -123,7 +133,7 @@ function ofContents(
     ],
     [
       "archive_new_history",
-      reason !== "first" && (!hasBackup || now - createdAt < newHistoryMs) &&
+      reason !== "first" && (!hasBackup || Math.abs(now - createdAt) < newHistoryMs) &&
       `history ${number} of the archive started at ${formatTime(createdAt)} ` +
         `${describeReason(reason)}: see xenon backup list`,
     ],

@@ -26,6 +26,7 @@ const progressEveryMs = 250;
 /** Time for an aborted drill to stop its server. */
 const cleanupMs = 15_000;
 const backgroundNice = 10;
+const archiverTasks: readonly WorkerRequest["task"][] = ["readRetention", "archive"];
 
 export async function runWorker(): Promise<number> {
   const abort = new AbortController();
@@ -41,7 +42,7 @@ export async function runWorker(): Promise<number> {
   let needsCleanup = false;
   for await (const line of createInterface({ input: process.stdin })) {
     const { settings, task, params }: WorkerRequest = JSON.parse(line);
-    if (tasks === null) lowerPriority(task === "archive" ? 0 : backgroundNice);
+    if (tasks === null) lowerPriority(archiverTasks.includes(task) ? 0 : backgroundNice);
     tasks ??= new WorkerTasks(settings, abort.signal, emit);
     needsCleanup = task === "drill";
     running = tasks[task](params as never).then(

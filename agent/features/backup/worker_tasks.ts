@@ -15,6 +15,11 @@ import { keysNeeded } from "../../../backup/repository/catalog.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { NoRepository } from "../../../backup/repository/marker.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
+import {
+  readRetention,
+  type RetentionRecord,
+  writeRetention,
+} from "../../../backup/repository/retention_record.ts";
 import type { RepositorySettings } from "../../../backup/repository/settings.ts";
 import { formatLine } from "../../../mysql/gtid.ts";
 import type { ServerChecksums } from "../../../mysql/verify/server_checksums.ts";
@@ -31,6 +36,13 @@ interface DrillTask extends JobParams {
   readonly mysqld: string;
   readonly variables: Readonly<Record<string, string>>;
   readonly checksums: ServerChecksums | null;
+}
+
+interface MaintenanceTask extends MaintenanceOptions {
+  readonly repository: string;
+  readonly cluster: string;
+  /** Null if the stored one is recent. */
+  readonly record: RetentionRecord | null;
 }
 
 export const temporaryServerMemoryBytes = 256 * 2 ** 20;
@@ -70,7 +82,7 @@ export class WorkerTasks {
       throw error;
     });
     return result === null ? null : {
-      ...overviewOf(repository.id, result, round.damage),
+      ...overviewOf(repository.id, result, round.damage, Date.now()),
       format: repository.format,
       behind: result.behind,
       logError: result.logError,
@@ -87,12 +99,23 @@ export class WorkerTasks {
     return formatLine(await new Archiver(await this.#open(task.repository)).fill(task, task.log));
   }
 
-  async maintain(task: Omit<MaintenanceOptions, "now"> & { readonly repository: string }) {
+  async readRetention({ cluster, create }: { readonly cluster: string; readonly create: boolean }) {
+    const repository = await Repository.open(this.#settings, { create, signal: this.#signal });
+    return { id: repository.id, ...await readRetention(repository, cluster) };
+  }
+
+  async maintain({ cluster, record, ...task }: MaintenanceTask) {
     const repository = await this.#open(task.repository);
-    const result = await maintain(repository, { ...task, now: Date.now() });
+    // A full repository refuses this write, and needs the deletions all the more.
+    const writtenAt = record === null
+      ? undefined
+      : await writeRetention(repository, cluster, record).catch(() => undefined);
+    const storeNow = record?.clock.differsForMs === 0 ? writtenAt : undefined;
+    const result = await maintain(repository, { ...task, storeNow });
     // The archiver reports a repository that refuses writes.
     return {
       ...result,
+      isRecorded: writtenAt !== undefined,
       conditionalWrites: await repository.hasConditionalWrites().catch(() => undefined),
     };
   }

@@ -99,6 +99,11 @@ export function backupMetrics({ repository, accessError }: BackupStatus): readon
       "When a backup that is still missing was due.",
       seconds(repository?.backupDueAt),
     ),
+    gauge(
+      "xenon_drill_due_timestamp_seconds",
+      "When a restore drill that is still missing was due.",
+      seconds(repository?.drillDueAt),
+    ),
     gauge("xenon_drill_success", "1 if the last restore drill succeeded.", drill?.ok ?? null),
     gauge(
       "xenon_drill_timestamp_seconds",

@@ -266,11 +266,14 @@ export class BinlogPurger {
     this.#closedAt = new Map(
       logs.slice(0, -1).map(({ name }) => [name, this.#closedAt.get(name) ?? now]),
     );
+    // A file with a time in the future is at least as old as the next one.
+    let nextAt = now;
+    const aged = logs.toReversed().map(({ name, bytes, writtenAt = this.#closedAt.get(name) }) => {
+      if (writtenAt === undefined || writtenAt <= now) nextAt = writtenAt ?? now;
+      return { bytes, ageMs: now - nextAt };
+    });
     const facts = {
-      logs: logs.map(({ name, bytes, writtenAt = this.#closedAt.get(name) ?? now }) => ({
-        bytes,
-        ageMs: Math.max(0, now - writtenAt),
-      })),
+      logs: aged.reverse(),
       retentionMs: config.raft.purgeBinlogRetentionMs,
       disk: await administration.binaryLogDisk(),
     };

@@ -390,3 +390,16 @@ Deno.test("where purging is off, a filling disk is reported and nothing is remov
   assert.match(await fillQuickly(world), /in about 1 min.*xenon does not purge/);
   assert.equal(world.files.length, 16);
 });
+
+Deno.test("a file with a time in the future expires with the next one", async () => {
+  const world = new World();
+  world.retentionMs = intervalMs;
+  const ages = [1, -1_000, 1, 0, 0];
+  world.files = world.files.map((file, index) => ({
+    ...file,
+    writtenAt: world.clock.now() - ages[index]! * intervalMs,
+  }));
+  await world.rounds.round();
+  await world.rounds.round();
+  assert.deepEqual(world.names, ["4", "5"]);
+});

@@ -12,6 +12,7 @@ import {
   keysNeeded,
   lineageOf,
 } from "../../../backup/repository/catalog.ts";
+import { presentOf, withPlausibleTimes } from "../../../backup/repository/clock_jumps.ts";
 import { leaseOf, rivalOf } from "../../../backup/repository/ownership.ts";
 import { describeTable } from "../../../mysql/facts/engines.ts";
 import { contains, emptySet, formatLine, isEmpty, subtract } from "../../../mysql/gtid.ts";
@@ -19,12 +20,17 @@ import type { Overview } from "../../base/schemas/backup.ts";
 
 const listedMax = 50;
 
-export function contentsOf(catalog: Catalog): Pick<Overview, "ranges" | "backups" | "lastDrill"> {
+export function contentsOf(
+  stored: Catalog,
+  now = Infinity,
+): Pick<Overview, "ranges" | "backups" | "lastDrill"> {
+  const present = presentOf(stored, now);
+  const catalog = withPlausibleTimes(stored, present);
   const drill = catalog.drills.filter(({ applier }) => !applier).toSorted((a, b) =>
     a.endedAt - b.endedAt
   ).at(-1);
   return {
-    ranges: listedRanges(catalog),
+    ranges: listedRanges(catalog, present),
     backups: catalog.backups.toSorted((a, b) => a.takenAt - b.takenAt).map((backup) =>
       summaryOf(catalog, backup)
     ),
@@ -66,8 +72,9 @@ export function overviewOf(
   id: string,
   { catalog, history, covered, unavailable, purged }: RoundResult,
   damage: Damage,
+  now = Infinity,
 ): Overview {
-  const { ranges, backups, lastDrill } = contentsOf(catalog);
+  const { ranges, backups, lastDrill } = contentsOf(catalog, now);
   const lineage = lineageOf(catalog, history);
   const newest = lineage.backups.at(-1);
   const replayed = lineage.segments.filter(({ gtids }) => newest && !contains(newest.gtids, gtids));

@@ -3,10 +3,11 @@ import { formatVariables } from "../../../mysql/sql/cluster_variables.ts";
 import type { Value } from "../../base/config/config_key.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 
+type Recorded = Pick<Config, "mysql" | "replication" | "repository">;
 type Settings = Readonly<Record<string, Value>>;
 
 /** With the default retention, a recovered cluster would delete backups that the lost one kept. */
-const readers: Readonly<Record<string, (config: Config) => Value>> = {
+const readers: Readonly<Record<string, (config: Recorded) => Value>> = {
   "mysql.variables": ({ mysql }) => formatVariables(mysql.variables).join(";"),
   "replication.user": ({ replication }) => replication.user,
   "repository.schedule": ({ repository }) => repository.schedule,
@@ -21,7 +22,7 @@ const readers: Readonly<Record<string, (config: Config) => Value>> = {
   "repository.bandwidth-mb": ({ repository }) => repository.bandwidthMegabytes,
 };
 
-export function recordedSettings(config: Config): Settings {
+export function recordedSettings(config: Recorded): Settings {
   return Object.fromEntries(Object.entries(readers).map(([key, read]) => [key, read(config)]));
 }
 
