@@ -22,6 +22,11 @@ export async function read(call: string, path: string): Promise<string | null> {
   return await accessFile(subject, readText(path));
 }
 
+/** Like `read`, for a file that is too large to hold as a string. */
+export function readBytes(call: string, path: string): Promise<Uint8Array | null> {
+  return accessFile(`Cannot read ${JSON.stringify(path)} for ${call}`, readSmall(path));
+}
+
 /** Replaces a file atomically. Once it resolves, the text survives a power loss. */
 export async function writeDurably(call: string, path: string, text: string): Promise<void> {
   const subject = `Cannot write ${JSON.stringify(path)} for ${call}`;
@@ -68,11 +73,20 @@ async function readNames(directory: string): Promise<readonly string[]> {
 }
 
 async function readText(path: string): Promise<string> {
+  await assertSmall(path);
+  return await Deno.readTextFile(path);
+}
+
+async function readSmall(path: string): Promise<Uint8Array> {
+  await assertSmall(path);
+  return await Deno.readFile(path);
+}
+
+async function assertSmall(path: string): Promise<void> {
   const { size } = await Deno.stat(path);
   if (size > FILE_BYTES_MAX) {
     throw new RangeError(`it has ${size} bytes; the limit is ${FILE_BYTES_MAX}`);
   }
-  return await Deno.readTextFile(path);
 }
 
 /** An earlier write's failure was reported to its own caller, and does not block the next write. */

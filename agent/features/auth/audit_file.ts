@@ -1,6 +1,8 @@
 /** An append-only file for the audit log. When it is full, it replaces its predecessor PATH.1. */
 import type { AuditFile } from "./audit_log.ts";
-import { read } from "../../base/host/files.ts";
+import { readBytes } from "../../base/host/files.ts";
+
+const newline = "\n".charCodeAt(0);
 
 /** The caller must not append concurrently. */
 export function openAuditFile(path: string, bytesMax: number): AuditFile {
@@ -22,16 +24,28 @@ export function openAuditFile(path: string, bytesMax: number): AuditFile {
       using directory = await Deno.open(path.replace(/[^/]*$/, ""));
       await directory.sync();
     },
-    async read() {
-      const texts = await Promise.all([rotated, path].map((file) => read("the audit log", file)));
-      return texts.map((text) => text ?? "").join("\n");
+    async readNewestFirst() {
+      const files = [path, rotated].map((file) => readBytes("the audit log", file));
+      return linesFromEnd(await Promise.all(files));
     },
   };
+}
+
+/** Decodes only the lines that are used. As text, the files of a few readers would fill the heap. */
+function* linesFromEnd(files: readonly (Uint8Array | null)[]): Generator<string> {
+  const decoder = new TextDecoder();
+  for (const bytes of files.filter((file) => file !== null)) {
+    for (let end = bytes.length; end > 0;) {
+      const previous = bytes.lastIndexOf(newline, end - 1);
+      yield decoder.decode(bytes.subarray(previous + 1, end));
+      end = previous;
+    }
+  }
 }
 
 async function endsWithNewline(file: Deno.FsFile): Promise<boolean> {
   const last = new Uint8Array(1);
   await file.seek(-1, Deno.SeekMode.End);
   await file.read(last);
-  return last[0] === "\n".charCodeAt(0);
+  return last[0] === newline;
 }

@@ -18,8 +18,8 @@ import type { Context } from "../context.ts";
 export interface AuditFile {
   /** Resolves when the lines are on disk. */
   append(lines: string): Promise<void>;
-  /** The predecessor and the current file, concatenated. */
-  read(): Promise<string>;
+  /** The lines of the current file and its predecessor. */
+  readNewestFirst(): Promise<Iterable<string>>;
 }
 
 export interface AuditOptions extends Pick<Context, "clock" | "date" | "log"> {
@@ -99,7 +99,7 @@ export class AuditLog {
     const names = kind === "all" ? ["changes", "denied"] as const : [kind];
     const stored = await Promise.all(names.map(async (name) => {
       await this.#writing[name];
-      return newestEntries(await this.#options.files[name].read(), limit);
+      return newestEntries(await this.#options.files[name].readNewestFirst(), limit);
     }));
     const counted = kind === "changes" ? [] : this.#repetitions();
     return newest([...stored.flat(), ...counted].filter(({ at }) => at >= since), limit);
@@ -155,9 +155,9 @@ export class AuditLog {
 }
 
 /** Skips a line that a crash cut short, and lines of a newer format. */
-function newestEntries(text: string, limit: number): readonly AuditEntry[] {
+function newestEntries(lines: Iterable<string>, limit: number): readonly AuditEntry[] {
   const entries: AuditEntry[] = [];
-  for (const line of text.split("\n").reverse()) {
+  for (const line of lines) {
     if (entries.length === limit) break;
     const decoded = v.safeParse(lineSchema, parseJson(line));
     if (!decoded.success) continue;
