@@ -34,7 +34,7 @@ import { ErrantServer } from "../errant/errant_server.ts";
 import { replacePassword } from "./passwords.ts";
 import { type Hint, readHint } from "../verify/unlogged_hints.ts";
 import type { CloneDonorParts } from "../operations/clone_donor.ts";
-import { readPreviousGtids } from "../binary_log/previous_gtids.ts";
+import { samplePreviousGtids } from "../binary_log/previous_gtids.ts";
 
 /** An account as `getuser` shows it. */
 export interface Account {
@@ -65,7 +65,6 @@ const purgePauseMsMin = 50;
 const preflightMs = 3_000;
 /** More would not fit in a response. */
 const accountsMax = 30_000;
-const readMax = 100;
 const dumpsQuery = "SELECT PROCESSLIST_ID AS id FROM performance_schema.threads " +
   "WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%'";
 
@@ -208,19 +207,18 @@ export class Administration {
     await this.#parts.queued("set global variables", [settings]);
   }
 
-  /** The binary logs, oldest first, with Previous_gtids for the oldest `readMax` and as many spread over the rest. */
+  /** The binary logs, oldest first, with the Previous_gtids of `samplePreviousGtids`. */
   async binaryLogs(): Promise<readonly BinaryLog[]> {
     return await this.#parts.sessions.withFresh(async (connection) => {
       const limits = { deadlineMs: this.#parts.statementMs() };
       const rows = rowsOf(await connection.query("SHOW BINARY LOGS", { deadlineMs: purgeMs }));
       const directory = await this.#binaryLogDirectory();
+      const names = rows.map((row) => text(row, "Log_name"));
+      const sets = await samplePreviousGtids((sql) => connection.query(sql, limits), names);
       const logs: BinaryLog[] = [];
       for (const [index, row] of rows.entries()) {
-        const name = text(row, "Log_name");
-        const previous =
-          index > 0 && (index <= readMax || index % Math.ceil(rows.length / readMax) === 0)
-            ? await readPreviousGtids((sql) => connection.query(sql, limits), name)
-            : null;
+        const name = names[index]!;
+        const previous = sets.get(name) ?? null;
         const file = await Deno.stat(`${directory}/${name}`).catch(() => null);
         const written = file?.mtime ? { writtenAt: file.mtime.getTime() } : {};
         logs.push({ name, bytes: integer(row, "File_size"), previous, ...written });

@@ -52,6 +52,9 @@ export interface DeletedLogs {
   readonly path: string;
 }
 
+/** MySQL limits a file name to 512 characters. */
+const lastEntriesLength = 1_536;
+
 /** Finds files that were deleted or emptied behind the server, which goes on writing to them. */
 export class DeletedLogFinder {
   /** The state of the directory at the last search of the older files, and its result. */
@@ -64,16 +67,19 @@ export class DeletedLogFinder {
     const list = await unlessMissing(Deno.readTextFile(index));
     if (list === null && this.#index !== index) return null;
     this.#index = index;
-    const [current, ...older] = (list ?? "").split("\n").filter(Boolean).reverse()
-      .map((name) => isAbsolute(name) ? name : join(dirname(base), basename(name)));
-    if (current === undefined || reusesNumber(current, older[0] ?? "")) {
+    // This runs every second, and the index may have many thousand lines.
+    const pathsIn = (text: string) =>
+      text.split("\n").filter(Boolean).reverse()
+        .map((name) => isAbsolute(name) ? name : join(dirname(base), basename(name)));
+    const [current, previous = ""] = pathsIn(list?.slice(-lastEntriesLength) ?? "");
+    if (current === undefined || reusesNumber(current, previous)) {
       return { kind: "index", path: index };
     }
     if (!await isLog(current)) return { kind: "current", path: current };
-    const key = `${(await Deno.stat(dirname(current))).mtime?.getTime()} ${older.length}`;
+    const key = `${(await Deno.stat(dirname(current))).mtime?.getTime()} ${list?.length}`;
     if (key !== this.#older.key) {
       this.#older = { key, path: "" };
-      for (const path of older) {
+      for (const path of pathsIn(list ?? "").slice(1)) {
         this.#older.path ||= await isLog(path) ? "" : path;
       }
     }

@@ -11,3 +11,24 @@ export async function readPreviousGtids(query: Query, file: string): Promise<str
   const event = rowsOf(rows).find((row) => text(row, "Event_type", "") === "Previous_gtids");
   return event === undefined ? null : text(event, "Info", "").replaceAll(/\s+/g, "");
 }
+
+const sampleFilesMax = 100;
+/** With 10,000 server UUIDs, the sets of 200 files would fill the heap. */
+const sampleCharactersMax = 4 * 2 ** 20;
+
+/** By name: those of the oldest files after the first, and of as many spread over the rest. */
+export async function samplePreviousGtids(
+  query: Parameters<typeof readPreviousGtids>[0],
+  names: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
+  const sets = new Map<string, string>();
+  const step = Math.ceil(names.length / sampleFilesMax);
+  let left = sampleCharactersMax;
+  for (const [index, name] of names.entries()) {
+    if (index === 0 || (index > sampleFilesMax && index % step !== 0)) continue;
+    const set = await readPreviousGtids(query, name);
+    if (set !== null) sets.set(name, set);
+    if ((left -= set?.length ?? 0) <= 0) break;
+  }
+  return sets;
+}
