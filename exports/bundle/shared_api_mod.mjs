@@ -655,6 +655,10 @@ var spans = {
     from: "8.0.4",
     source: notes("8.0.4")
   },
+  "commit times in the binary log": {
+    from: "8.0.1",
+    source: notes("8.0.1")
+  },
   "utf8mb4_0900_ai_ci": {
     from: "8.0.1",
     source: notes("8.0.1")
@@ -2971,6 +2975,8 @@ var repositoryStatusSchema = v9.object({
   nextBackupAt: v9.nullable(time),
   /** A scheduled backup that is not in the repository yet was due at this time. */
   backupDueAt: v9.nullable(time),
+  /** Likewise for a restore drill. */
+  drillDueAt: v9.optional(v9.nullable(time)),
   running: v9.nullable(v9.object({
     node: v9.string(),
     kind: jobKindSchema,
@@ -2985,7 +2991,13 @@ var backupStatusSchema = v9.object({
   /** Why this node cannot use the repository. The leader names the members that have none configured. */
   accessError: v9.nullable(v9.string()),
   /** The newest repository format that this agent reads. Absent for format 1. */
-  format: v9.optional(v9.number())
+  format: v9.optional(v9.number()),
+  /** This member's own settings. Absent up to xenon 0.7.0. */
+  retention: v9.optional(v9.object({
+    keepCount: v9.number(),
+    keepDays: v9.number(),
+    keepMonths: v9.number()
+  }))
 });
 var repositorySummarySchema = v9.object({
   /** The time of this report, from which ages are computed. */
