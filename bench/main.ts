@@ -18,6 +18,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   undo: ["undo.ts", "Time and memory of xenon undo, by rows and by database size"],
   verify: ["verify.ts", "cluster verify beside pt-table-checksum; needs XENON_MYSQLD of 8.0"],
   warm: ["warm.ts", "Reads on a new primary with and without warming; needs root"],
+  year: ["year.ts", "Commands with the binary logs, GTIDs, history and audit log of a year"],
 };
 
 const [name = "", ...args] = Deno.args;
