@@ -4,8 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { parseConfig } from "../agent/base/config/config.ts";
-import { type Effect, formatValue, withUnit } from "../agent/base/config/config_key.ts";
+import { type Effect, formatValue, type Value, withUnit } from "../agent/base/config/config_key.ts";
 import { sectionNames, type Setting, settings } from "../agent/base/config/config_schema.ts";
+import { defaultTiming, standardTiming } from "../agent/base/config/timing.ts";
+import { renderSettings } from "../agent/base/config/toml_text.ts";
+import { fillIn } from "./fakes/example_config.ts";
 
 const effects: Readonly<Record<Effect, string>> = {
   now: "reload",
@@ -17,31 +20,42 @@ const effects: Readonly<Record<Effect, string>> = {
   restart: "restart",
 };
 
-const essentials = `[server]
-endpoint = "10.0.0.1:8801"   # this host, as the other members reach it
+/** What `xenon init` writes on Debian, where that is not the default. */
+const recommended: Readonly<Record<string, Value>> = {
+  "raft.election-timeout": standardTiming.electionMs,
+  "mysql.socket": "/var/run/mysqld/mysqld.sock",
+  "mysql.warm-interval": 300_000,
+  "vip.lease": standardTiming.vipLeaseMs,
+  "rpc.secret-file": "/etc/xenon/secret",
+};
 
-[raft]
-election-timeout = "3s"      # tolerates disturbances of up to 2 s
+/** The values that these keys have with the standard timing. */
+const derivedSamples: Readonly<Record<string, Value>> = {
+  "raft.lease-timeout": defaultTiming(standardTiming.electionMs).leaseMs,
+  "raft.fence-timeout": defaultTiming(standardTiming.electionMs).fenceMs,
+  "raft.max-missed-heartbeats": 15,
+  "mysql.max-missed-pings": 3,
+};
 
-[mysql]
-socket = "/var/run/mysqld/mysqld.sock"
-passwd-file = "/etc/xenon/mysql.passwd"   # unless root logs in without a password
+const introduction =
+  `# A configuration for xenon, with every key. Save it as /etc/xenon/xenon.toml with mode 0600, and
+# enter:
+#
+#   [server] endpoint          this host's address, as the other members reach it
+#   [mysql] passwd             the password of MySQL's root, unless it logs in without one
+#   [replication] passwd       a password of your choice, the same on every member
+#   [vip] address, interface   only for a virtual IP; also prefix, unless the subnet is a /24
+#
+# Create the cluster secret on one host, and copy it to the others:
+#
+#   (umask 077; head -c 32 /dev/urandom | base64 >/etc/xenon/secret)
+#
+# The timeouts are those that "xenon init" writes. A value is the key's default unless its comment
+# says otherwise. A key that is commented out is unset or derived by default, and shows a sample.
+`;
 
-[replication]
-passwd-file = "/etc/xenon/replication.passwd"
-
-[rpc]
-secret-file = "/etc/xenon/secret"   # the same on every member`;
-
-const example = [
-  comment('Most hosts need only these keys, which "xenon init" writes:'),
-  `#\n${essentials.replace(/^/gm, "#   ").replace(/ +$/gm, "")}\n#\n`,
-  comment(
-    "Every setting follows, with its default. A key that is commented out is unset or derived by " +
-      "default, and shows a sample value.",
-  ),
-  ...sectionNames.map((name) => `\n[${name}]\n${keysOf(name).map(exampleEntry).join("")}`),
-].join("");
+const example = introduction +
+  sectionNames.map((name) => `\n[${name}]\n${keysOf(name).map(exampleEntry).join("")}`).join("");
 
 Deno.test("config.example.toml is current", () => {
   assertCurrent("config.example.toml", () => example);
@@ -60,25 +74,35 @@ Deno.test("every key is documented", () => {
   assert.deepEqual(settings.filter(({ doc }) => !doc.endsWith(".")).map(({ path }) => path), []);
 });
 
-Deno.test("the example equals the defaults, and parses without warnings", () => {
+Deno.test("the example has the defaults, apart from what init writes", () => {
   const result = parseConfig(example);
-  assert.deepEqual(result, parseConfig("#"));
+  assert.deepEqual(result, parseConfig(renderSettings(new Map(Object.entries(recommended)))));
   assert.ok(result.kind === "config");
   assert.deepEqual(result.warnings, []);
 });
 
-Deno.test("the keys at the top of the example are a complete configuration", () => {
-  const result = parseConfig(essentials);
-  assert.deepEqual(result.kind === "config" ? result.warnings : result.problems, []);
+Deno.test("the example needs only addresses and passwords, also with a virtual IP", () => {
+  const plain = { "server.endpoint": "10.0.0.1", "mysql.passwd": "a", "replication.passwd": "b" };
+  const withVip = { ...plain, "vip.address": "10.0.0.100", "vip.interface": "eth0" };
+  for (const values of [plain, withVip]) {
+    const result = parseConfig(fillIn(example, values));
+    assert.deepEqual(result.kind === "config" ? result.warnings : result.problems, []);
+    assert.ok(result.kind === "config");
+    assert.equal(result.config.server.id, "10.0.0.1:8801");
+    assert.equal(result.config.raft.electionMs, standardTiming.electionMs);
+    assert.equal(result.config.vip?.leaseMs, values === plain ? undefined : 2000);
+  }
 });
 
-Deno.test("the sample values of the example are valid", () => {
+Deno.test("the sample values of the example are valid, and keep its timing", () => {
   for (const [line] of example.matchAll(/^#[a-z-]+ = .*$/gm)) {
     const result = parseConfig(example.replace(line, line.slice(1)));
     // A key may be valid only together with another one.
     const errors = result.kind === "wrong" ? result.problems.map(({ message }) => message) : [];
     assert.doesNotMatch(errors.join("\n"), /^Expected|TOML/m, line);
-    if (/^#(lease|fence)-timeout/.test(line)) assert.deepEqual(result, parseConfig("#"), line);
+    if (/^#((lease|fence)-timeout|max-missed)/.test(line)) {
+      assert.deepEqual(result, parseConfig(example), line);
+    }
   }
 });
 
@@ -94,9 +118,13 @@ function keysOf(name: string): readonly Setting[] {
 }
 
 function exampleEntry(setting: Setting): string {
-  const { name, doc, fallback, example } = setting;
-  const value = formatValue(example, setting);
-  return `${comment(doc)}${fallback === null ? "#" : ""}${name} = ${value}\n`;
+  const { section, name, doc, fallback, example } = setting;
+  const key = `${section}.${name}`;
+  const chosen = recommended[key];
+  const line = `${name} = ${formatValue(chosen ?? derivedSamples[key] ?? example, setting)}\n`;
+  if (chosen === undefined) return `${comment(doc)}${fallback === null ? "#" : ""}${line}`;
+  const usual = fallback === null ? "unset" : withUnit(setting, fallback);
+  return comment(doc.includes("Default:") ? doc : `${doc} Default: ${usual}.`) + line;
 }
 
 function comment(text: string): string {
