@@ -144,7 +144,7 @@ export function invalidConfigError(
 ): CommandError {
   const count = problems === 1 ? "one problem" : `${problems} problems`;
   return new CommandError(`Cannot use the config "${path}": it has ${count}`, {
-    next: "correct the file; config.example.toml documents every setting",
+    next: "correct the file; xenon config example describes every key",
     details,
   });
 }

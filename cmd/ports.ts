@@ -75,6 +75,7 @@ export interface Services {
   loadRestore(): Promise<RestoreCommand>;
   loadUndo(): Promise<UndoCommand>;
   loadJoin(): Promise<JoinCommands>;
+  loadInstall(): Promise<InstallCommands>;
 }
 
 export interface Archive {
@@ -109,6 +110,11 @@ export interface JoinCommands {
   startFirstHost(context: CommandContext, nodes: readonly string[]): Promise<Output>;
   invite(context: CommandContext, request: InviteRequest): Promise<Output>;
   join(context: CommandContext, request: JoinRequest): Promise<Output>;
+}
+
+export interface InstallCommands {
+  install(context: CommandContext): Promise<Outcome>;
+  uninstall(context: CommandContext, options: { readonly yes: boolean }): Promise<Outcome>;
 }
 
 export interface RemoteAccess {
@@ -154,12 +160,23 @@ export interface Doctor {
   replication?(config: Config): Promise<NodeReplication>;
   /** Writes xenon's own MySQL option file. */
   writeOptions(path: string, text: string): Promise<void>;
-  /** Writes the drop-in of `stop_hook.ts` for this unit and reloads systemd. */
-  installStopHook(unit: string, configPath: string): Promise<void>;
+  /** The stop hook for `hookUnit`, and the agent's unit if it is missing. Null if neither is due. */
+  planFix(configPath: string, hookUnit: string | null): Promise<Installation | null>;
+  /** All that starting the agent needs. Null if this user cannot start it with systemd. */
+  planSetup?(configPath: string): Promise<Installation | null>;
   /** Adds xenon's rule to mysqld's AppArmor profile, and reloads that. Only root has it. */
   installAppArmorRule?(profile: { file: string; localFile: string }): Promise<void>;
   /** Executes statements with the agent's MySQL account. */
   execute(config: Config, statements: readonly string[]): Promise<void>;
+}
+
+/** Files of xenon that the host lacks, or has in another version. */
+export interface Installation {
+  readonly paths: readonly string[];
+  /** About the files that are left as they are. */
+  readonly warnings: readonly string[];
+  /** Writes the files and reloads systemd. Returns further warnings. */
+  apply(): Promise<readonly string[]>;
 }
 
 /** Full-screen output. Disposing of it restores the terminal. */

@@ -29,6 +29,7 @@ import { errantCommand } from "./errant/command.ts";
 import { exitCodes, explain, failure, type Outcome, success } from "./exit.ts";
 import { historyCommand } from "./history.ts";
 import { initCommand } from "./init/command.ts";
+import { installCommand, uninstallCommand } from "./install/command.ts";
 import { jobsCommand } from "./jobs.ts";
 import { inviteCommand, joinCommand } from "./join/command.ts";
 import { mysqlCommand } from "./mysql/command.ts";
@@ -150,7 +151,14 @@ const commands: readonly Declaration[] = [
     reportCommand(run),
   ]),
   section("Security", [tlsCommand, secretCommand, tokenCommand, auditCommand]),
-  section("Program", [agentCommand, pingCommand, versionCommand, completionCommand]),
+  section("Program", [
+    agentCommand,
+    pingCommand,
+    versionCommand,
+    completionCommand,
+    installCommand,
+    uninstallCommand,
+  ]),
   section("Compatibility with xenoncli", [raftCommand, perfCommand, xenonCommand]),
 ];
 

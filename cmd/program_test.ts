@@ -128,6 +128,7 @@ function servicesOf(cluster = createFakeCluster({})) {
     loadRepository: () => Promise.reject(new Error("no repository")),
     loadUndo: () => Promise.reject(new Error("no repository")),
     loadRestore: () => Promise.reject(new Error("no repository")),
+    loadInstall: () => Promise.reject(new Error("no host")),
     loadJoin: () => Promise.reject(new Error("no repository")),
     readOwnCa: () => Promise.resolve(null),
     runDemo: (options: DemoOptions) => {

@@ -39,12 +39,12 @@ is_private "$cache" || {
 
 # Deno does not run TypeScript under node_modules, so it reads the sources through symlinks in the cache.
 place=$cache/npm-$(printf '%s %s' "$sources" "$libraries" | sha256sum | cut -c 1-16)
-if [ ! -e "$place/main.ts" ]; then
+if [ ! -e "$place/main.ts" ] || [ ! -e "$place/packaging" ]; then
   (umask 022 && mkdir -p "$place") 2>/dev/null ||
     die "Cannot create \"$place\": set XENON_HOME to a writable directory"
   ln -sfn "$libraries" "$place/node_modules"
   # main.ts comes last, because its presence marks the links as complete.
-  for one in agent backup cmd lab lib mysql raft ui deno.json package.json main.ts; do
+  for one in agent backup cmd lab lib mysql packaging raft ui config.example.toml deno.json package.json main.ts; do
     ln -sfn "$sources/$one" "$place/$one"
   done
 fi

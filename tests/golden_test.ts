@@ -49,6 +49,7 @@ async function printed(
       loadRepository: () => Promise.reject(new Error("no repository")),
       loadUndo: () => Promise.reject(new Error("no repository")),
       loadRestore: () => Promise.reject(new Error("no repository")),
+      loadInstall: () => Promise.reject(new Error("no host")),
       loadJoin: () => Promise.reject(new Error("no repository")),
       readOwnCa: () => Promise.resolve(null),
     },

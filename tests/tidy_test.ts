@@ -215,6 +215,8 @@ function isFixtureOfBenchmark(path: string, target: string): boolean {
 
 function isPureImport(path: string, target: string): boolean {
   if (target.endsWith(".json")) return true;
+  // Files that are imported as text.
+  if (/^packaging\/|\.toml$/.test(target) && !isSource(target)) return true;
   if (target === "node:crypto") return pureCrypto.test(texts.get(path) ?? "");
   return isSource(target) ? isPure(target) : pureLibraries.has(target);
 }

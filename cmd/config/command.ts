@@ -28,6 +28,7 @@ import { describe } from "../../agent/base/schemas/checks.ts";
 import { privilegeFindings } from "../../agent/shared/checks/vip_privileges.ts";
 import { withSudoTested } from "./address_hooks.ts";
 import { convertConfig } from "./convert.ts";
+import { exampleCommand } from "./example.ts";
 import { haproxyCommand } from "./haproxy.ts";
 import { reloadCommand } from "./reload.ts";
 import { setCommand } from "./set.ts";
@@ -117,7 +118,16 @@ export const configCommand = group({
   name: "config",
   description: "Check, show and change the agent's configuration",
   examples: ["xenon config check", "xenon config convert xenon.json"],
-  commands: [check, show, reloadCommand, setCommand, haproxyCommand, convert, downgrade],
+  commands: [
+    check,
+    show,
+    reloadCommand,
+    setCommand,
+    exampleCommand,
+    haproxyCommand,
+    convert,
+    downgrade,
+  ],
 });
 
 function withFile(line: CommandLine) {

@@ -15,7 +15,7 @@ import { type Finding, passed } from "../../agent/base/schemas/checks.ts";
 import { observedFindings } from "../../agent/procedures/observed_findings.ts";
 import { checkHost, diagnosticsOf } from "../../agent/shared/checks/host.ts";
 import type { HostFacts } from "../../agent/shared/checks/host_facts.ts";
-import { lacksStopHook, stopHookPath } from "../../agent/shared/checks/stop_hook.ts";
+import { lacksStopHook } from "../../agent/shared/checks/stop_hook.ts";
 import { Refusal } from "../../agent/shared/cluster/agents.ts";
 import { ownFileText } from "../../mysql/server/option_files.ts";
 import { outputOption } from "../arguments.ts";
@@ -182,23 +182,22 @@ export async function applyFixes(
   const { env, doctor } = context;
   const fixes = findings.flatMap((finding) => finding.autoFix ?? []);
   const { login, config, stopHook } = facts;
-  const hook = stopHook !== null && configPath !== null && lacksStopHook(stopHook, configPath)
-    ? { unit: stopHook.unit, configPath }
-    : null;
+  const hookUnit = stopHook && lacksStopHook(stopHook, configPath ?? "") ? stopHook.unit : null;
+  const installation = configPath === null ? null : await doctor.planFix(configPath, hookUnit);
+  const { paths = [], warnings = [] } = installation ?? {};
+  for (const warning of warnings) env.report(`Warning: ${warning}`);
   const { ownFile = null, ownLines = [] } = login?.kind === "in" ? login.options : {};
   const lines = ownFile === null ? [] : fixes.filter((fix) => fix.kind === "line");
   const statements = fixes.flatMap((fix) => fix.kind === "statement" ? [fix.sql] : []);
   const appArmor = appArmorFix(facts, context);
-  if (lines.length + statements.length === 0 && hook === null && appArmor === null) return false;
+  if (lines.length + statements.length + paths.length === 0 && appArmor === null) return false;
   appArmor?.announce();
   if (lines.length > 0) env.report(`New in ${ownFile}, for the next start of MySQL:`);
   for (const { name, value } of lines) env.report(`  ${name} = ${value}`);
   if (statements.length > 0) env.report("Statements for the running MySQL:");
   for (const sql of statements) env.report(`  ${sql}`);
-  if (hook !== null) {
-    env.report(`New in ${stopHookPath(hook.unit)}, followed by systemctl daemon-reload:`);
-    env.report("  an ExecStop that runs xenon mysql prestop");
-  }
+  if (paths.length > 0) env.report("Files to install, followed by systemctl daemon-reload:");
+  for (const path of paths) env.report(`  ${path}`);
   if (!yes) {
     const next = "pass --yes to confirm, or list the findings with xenon doctor";
     await requireConfirmation(context, {
@@ -210,7 +209,7 @@ export async function applyFixes(
   if (ownFile !== null && lines.length > 0) {
     await doctor.writeOptions(ownFile, ownFileText(ownLines, lines));
   }
-  if (hook !== null) await doctor.installStopHook(hook.unit, hook.configPath);
+  for (const warning of await installation?.apply() ?? []) env.report(`Warning: ${warning}`);
   await appArmor?.apply();
   await doctor.execute(config, statements);
   return true;

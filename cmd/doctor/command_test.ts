@@ -41,10 +41,7 @@ async function doctor(words: string, host: Host = {}) {
       written[path] = options;
       return Promise.resolve();
     },
-    installStopHook: (unit, configPath) => {
-      written[unit] = configPath;
-      return Promise.resolve();
-    },
+    planFix: () => Promise.resolve(null),
     ...host.installAppArmorRule && { installAppArmorRule: host.installAppArmorRule },
     execute: (_config, statements) => {
       told.push(...statements);

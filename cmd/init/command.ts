@@ -165,7 +165,7 @@ async function writeConfig(
 function render(settings: Settings): string {
   return renderSettings(
     new Map(Object.entries(settings)),
-    "Written by xenon init. config.example.toml lists all settings and their defaults.",
+    'Written by xenon init. "xenon config example" describes every key.',
   );
 }
 
@@ -420,7 +420,7 @@ function summary(request: Complete, { path, secretIsNew, messages }: {
 
 /** A node that already had the secret is not the first one. */
 function nextSteps({ port }: Complete, first: boolean): readonly string[] {
-  const ready = "run xenon doctor and fix what it finds, then systemctl enable --now xenon";
+  const ready = "run xenon doctor --fix and fix what remains, then systemctl enable --now xenon";
   const form = `on one node: xenon cluster add HOST:${port},HOST:${port}`;
   if (!first) return [`on every node: ${ready}`, `when all are ready, ${form}`];
   return [

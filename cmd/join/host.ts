@@ -87,7 +87,10 @@ export function joinPorts(
 
 function localSystem(context: HostContext): LocalSystem {
   const { services, settings, found } = context;
+  let installed: Promise<boolean> | undefined;
   return {
+    configPath: found.path,
+    installAgent: () => installed ??= installAgent(context),
     async readReplication() {
       const { replication = readNodeReplication } = await services.openDoctor();
       return await replication(settings);
@@ -101,6 +104,18 @@ function localSystem(context: HostContext): LocalSystem {
     },
     execute: async (sql) => await (await services.openDoctor()).execute(settings, sql),
   };
+}
+
+async function installAgent({ env, services, found }: HostContext): Promise<boolean> {
+  const installation = await (await services.openDoctor()).planSetup?.(found.path);
+  if (!installation) return false;
+  const { paths, warnings } = installation;
+  if (paths.length > 0) env.report("Installing these files:");
+  for (const path of paths) env.report(`  ${path}`);
+  for (const warning of [...warnings, ...await installation.apply()]) {
+    env.report(`Warning: ${warning}`);
+  }
+  return true;
 }
 
 function agentLogin({ env, services, settings, found }: HostContext): AgentLogin {

@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { prepareHost } from "../../agent/procedures/join/host.ts";
 import { checkNewServer, needsRestart } from "../../agent/procedures/join/new_server.ts";
 import type { HostFacts, OptionFiles } from "../../agent/shared/checks/host_facts.ts";
+import { stopHookPath } from "../../agent/shared/checks/stop_hook.ts";
 import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import { createFakeCluster } from "../../tests/fakes/cluster.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { hostWith, loginWith, placeWith, serverWith } from "../../tests/fakes/host_facts.ts";
 import { fakeReplication } from "../../tests/fakes/replication.ts";
@@ -17,15 +19,21 @@ async function prepare(facts: HostFacts, { hasData = false, takenIds = [] as num
     replication: () => Promise.resolve(fakeReplication(1, { hasData })),
     writeOptions: () => Promise.resolve(),
     execute: () => Promise.resolve(),
-    installStopHook(unit, path) {
-      facts = { ...facts, stopHook: { unit, commands: [`xenon --config ${path} mysql prestop`] } };
-      return Promise.resolve();
+    planFix(path, unit) {
+      if (unit === null) return Promise.resolve(null);
+      const apply = () => {
+        const commands = [`xenon --config ${path} mysql prestop`];
+        facts = { ...facts, stopHook: { unit, commands } };
+        return Promise.resolve([]);
+      };
+      return Promise.resolve({ paths: [stopHookPath(unit)], warnings: [], apply });
     },
   };
   const host = {
     env: createFakeEnvironment({ report: (line) => lines.push(line) }),
     found: { path: "/etc/xenon/xenon.toml" },
     settings: facts.config,
+    cluster: createFakeCluster({}),
     services: {
       openDoctor: () => Promise.resolve(doctor),
       checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
@@ -66,10 +74,15 @@ Deno.test("MySQL is restarted only if that changes a setting", () => {
   assert.ok(!restarts(withServerId1({ ownFile: null })));
 });
 
+Deno.test("nothing is changed for a restart after which the agent could not start", async () => {
+  const output = await prepare({ ...withServerId1({}), port: "foreign" }, { takenIds: [1] });
+  assert.match(output, /^- \S+ is not an address of this host.*\nThis host is not ready[^\n]*$/);
+});
+
 Deno.test("a stop hook that was just installed is not reported as missing", async () => {
   for (const hasData of [false, true]) {
     const facts = hostWith({ stopHook: { unit: "mysql.service", commands: [] } });
-    assert.match(await prepare(facts, { hasData }), /xenon mysql prestop$/);
+    assert.match(await prepare(facts, { hasData }), /xenon-switchover\.conf$/);
   }
 });
 

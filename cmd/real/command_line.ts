@@ -23,6 +23,9 @@ export async function runCommandLine(args: readonly string[], version: string): 
   if (args[0] === "__before-removal") {
     return await (await import("./removal.ts")).prepareRemoval(createEnvironment(version));
   }
+  if (args[0] === "__after-installation") {
+    return await (await import("./install/run.ts")).handOverToPackage(createEnvironment(version));
+  }
   const outcome = await run(args, {
     env: createEnvironment(version),
     services: {
@@ -52,6 +55,7 @@ export async function runCommandLine(args: readonly string[], version: string): 
       readOwnCa: (found) => readOwnCa(readConfig(found).tls),
       openDoctor: async () => (await import("./doctor.ts")).doctor,
       loadRepository: () => import("../backup/repository.ts"),
+      loadInstall: () => import("./install/run.ts"),
       loadJoin: () => import("../join/run.ts"),
       loadRestore: () => import("../restore/run.ts"),
       loadUndo: () => import("../undo/run.ts"),

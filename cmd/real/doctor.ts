@@ -4,15 +4,12 @@ import { installRule } from "../../agent/base/host/apparmor.ts";
 import { connectAsAgent } from "../../agent/features/server/database.ts";
 import { readHostFacts } from "../../agent/features/checks/read_host_facts.ts";
 import { readNodeReplication } from "../../agent/features/adoption/replication.ts";
-import { stopHookPath, stopHookText } from "../../agent/shared/checks/stop_hook.ts";
-import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";
-import { executablePath, selfCommand } from "./environment.ts";
+import { planFix, planSetup } from "./install/plan.ts";
 import { writeAtomically } from "../../lib/files.ts";
 
 const statementMs = 10_000;
-const reloadMs = 60_000;
 /** MySQL reads the file as its own user, and ignores it if it is world-writable. */
 const optionMode = 0o644;
 
@@ -23,7 +20,8 @@ export const doctor: Doctor = {
   readHost: readHostFacts,
   replication: readNodeReplication,
   writeOptions,
-  installStopHook,
+  planFix,
+  planSetup,
   ...Deno.uid() === 0 && { installAppArmorRule: installRule },
   execute,
 };
@@ -34,22 +32,6 @@ async function writeOptions(path: string, text: string): Promise<void> {
     await writeAtomically(path, text, { mode: optionMode });
   } catch (cause) {
     throw new CommandError(`Cannot write "${path}"`, { next: "run it as root", cause });
-  }
-}
-
-async function installStopHook(unit: string, configPath: string): Promise<void> {
-  const path = stopHookPath(unit);
-  const program = selfCommand(executablePath());
-  // If this fails, so does the write, which names the remedy.
-  await Deno.mkdir(path.replace(/\/[^/]*$/, ""), { recursive: true }).catch(() => {});
-  await writeOptions(path, stopHookText(program, await Deno.realPath(configPath)));
-  const result = await run(["systemctl", "--no-ask-password", "daemon-reload"], {
-    deadlineMs: reloadMs,
-  });
-  if (!succeeded(result)) {
-    throw new CommandError(`Cannot reload systemd: ${describeResult(result)}`, {
-      next: "run systemctl daemon-reload",
-    });
   }
 }
 

@@ -32,6 +32,8 @@ The package starts nothing. Configure the host with "xenon init", then run
 # Does not start the agent.
 if [ -d /run/systemd/system ]; then
   systemctl --system daemon-reload || :
+  # Takes over from the single file.
+  if [ -f /etc/systemd/system/xenon.service ]; then /usr/bin/xenon __after-installation || :; fi
   if getent passwd mysql >/dev/null; then systemd-tmpfiles --create xenon.conf || :; fi
 fi
 

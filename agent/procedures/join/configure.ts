@@ -219,6 +219,6 @@ export async function useClusterLogin(joining: Joining): Promise<void> {
 function render(settings: Settings): string {
   return renderSettings(
     new Map(Object.entries(settings)),
-    "Written by xenon join. config.example.toml lists all settings and their defaults.",
+    'Written by xenon join. "xenon config example" describes every key.',
   );
 }

@@ -1,8 +1,9 @@
 /** Gets a configured host ready for a cluster: runs doctor's checks, sets up a new MySQL, and starts the agent. */
+import { quoteShell } from "../../../lib/text.ts";
 import { compare, parse } from "../../../mysql/gtid.ts";
 import { changeUnit, readUnit } from "../../../mysql/server/server_service.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
-import { describe, type Finding, toJson } from "../../base/schemas/checks.ts";
+import { type CheckName, describe, type Finding, toJson } from "../../base/schemas/checks.ts";
 import { featureRefusal } from "../../base/schemas/features.ts";
 import type { NodeReplication } from "../../base/schemas/replication.ts";
 import { checkHost } from "../../shared/checks/host.ts";
@@ -51,13 +52,16 @@ interface Preparation {
 export async function prepareHost(host: Host, how: Preparation = {}): Promise<void> {
   const { system, notify } = host;
   const { takenIds = [] } = how;
+  if (!await agentResponds(host)) await system.installAgent();
   const node = await system.readReplication();
   const isNew = node.server !== null &&
     (isUnused(node.server) || how.discardData === true || how.isRestored === true);
   let facts = await system.readFacts();
   const fixes = isNew ? checkNewServer(facts, takenIds) : [];
+  const restarts = needsRestart(facts, fixes);
+  if (restarts) await requireNoObstacle(host, fixes);
   const isChanged = await system.applyFixes(facts, lastForEach(fixes));
-  if (facts.service !== null && needsRestart(facts, fixes)) {
+  if (facts.service !== null && restarts) {
     notify({ kind: "restarting_server" });
     await changeUnit({ service: facts.service }, ["restart"]);
   }
@@ -78,11 +82,32 @@ export async function prepareHost(host: Host, how: Preparation = {}): Promise<vo
     } else if (["error", "warning"].includes(severity)) notify({ kind: "finding", finding });
   }
   for (const message of files.warnings) notify({ kind: "file_warning", message });
-  if (errors.length === 0) return;
-  throw new Refusal("This host is not ready, for the reasons above", {
-    details: errors.map((error) => `- ${error}`),
-    next,
-  });
+  if (errors.length > 0) throw notReady(errors, next);
+}
+
+/** The checks whose errors neither new settings nor a restart of MySQL can resolve. */
+const obstacles: readonly CheckName[] = [
+  "agent_port",
+  "command_missing",
+  "disk_nearly_full",
+  "folder_closed",
+  "option_invalid",
+  "semi_sync_missing",
+  "sysvars_unsafe",
+  "virtual_address",
+];
+
+/** MySQL is not restarted for a setup that would fail afterwards. */
+async function requireNoObstacle({ system }: Host, findings: readonly Finding[]): Promise<void> {
+  const errors = findings
+    .filter((finding) => obstacles.includes(finding.name) && toJson(finding).severity === "error")
+    .map((finding) => describe(finding)).concat((await system.checkFiles()).problems);
+  if (errors.length > 0) throw notReady(errors, "correct them, and repeat the command");
+}
+
+function notReady(errors: readonly string[], next: string): Refusal {
+  const details = errors.map((error) => `- ${error}`);
+  return new Refusal("This host is not ready, for the reasons above", { details, next });
 }
 
 /** A restored server is set up like a new one. The others can copy its data once it is writable. */
@@ -113,11 +138,15 @@ export async function enableAgent(host: Host): Promise<boolean> {
   const unit = await readUnit(agentUnit).catch(() => null);
   // An agent that runs outside the unit was started in another way, which is the operator's choice.
   if (unit?.active === "active" ? unit.enabled : await agentResponds(host)) return false;
+  const { configPath, installAgent } = host.system;
+  const hasUnit = await installAgent();
   await changeUnit(agentUnit, ["enable", "--now"]).catch((cause) => {
-    throw new Refusal("Cannot start the agent", {
-      cause,
-      next:
-        "read journalctl -u xenon, or start xenon agent without systemd; then repeat the command",
+    if (hasUnit) {
+      const next = "read journalctl -u xenon, and repeat the command";
+      throw new Refusal("Cannot start the agent", { cause, next });
+    }
+    throw new Refusal("Cannot start the agent, because that needs root and systemd", {
+      next: `start xenon agent --config ${quoteShell(configPath)} yourself, and repeat the command`,
     });
   });
   host.notify({ kind: "agent_started" });

@@ -19,6 +19,9 @@ export interface JoinLimits {
 
 /** This host and its MySQL, reached without an agent. */
 export interface LocalSystem {
+  readonly configPath: string;
+  /** Installs what the agent's unit needs. False if this user cannot start it with systemd. */
+  installAgent(): Promise<boolean>;
   readReplication(): Promise<NodeReplication>;
   readFacts(): Promise<HostFacts>;
   /** Checks the files that the configuration refers to. */

@@ -27,6 +27,11 @@ export function stopHookText(program: readonly string[], configPath: string): st
   ].join("\n");
 }
 
+/** A command line for a unit file. */
+export function unitWords(words: readonly string[]): string {
+  return words.map((word) => /^[\w/.-]+$/.test(word) ? word : quoted(word)).join(" ");
+}
+
 function quoted(word: string): string {
   return JSON.stringify(word).replace(/[%$]/g, "$&$&");
 }

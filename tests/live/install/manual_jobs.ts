@@ -27,6 +27,8 @@ interface Job {
   readonly commandsMax?: number;
   /** Clients stay connected to the primary, and must see no error. */
   readonly undisturbed?: true;
+  /** There is no cluster before the job, or after it. */
+  readonly cluster?: "created" | "dissolved";
 }
 
 /** Only the repository and its key remain. */
@@ -116,7 +118,7 @@ export async function runJobs(
 async function runJob(
   test: Deno.TestContext,
   site: Site,
-  { name, run, commandsMax = Infinity, undisturbed }: Job,
+  { name, run, commandsMax = Infinity, undisturbed, cluster }: Job,
 ): Promise<void> {
   const { hosts, ledger } = site;
   const locator = undisturbed
@@ -127,14 +129,14 @@ async function runJob(
   const operator = new Operator(hosts);
   const earlierWrites = ledger.acknowledged.length;
   // A new installation has no clients before it is complete.
-  const isInstallation = run === install || run === recoverCluster;
+  const isInstallation = run === install || run === recoverCluster || cluster === "created";
   if (isInstallation) await run(site, operator);
   workload.start();
   await workload.waitForWrites();
   if (!isInstallation) await run(site, operator);
   await workload.waitForWrites(10);
   await workload.stop();
-  if (run !== uninstall) await waitHealthy(site);
+  if (run !== uninstall && cluster !== "dissolved") await waitHealthy(site);
   const checksum = await verify(site);
   const { commands, prompts } = operator;
   const writes = ledger.acknowledged.length - earlierWrites;

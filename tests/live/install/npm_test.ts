@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
+import { DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { skippable } from "../../programs.ts";
 import { assertSafe } from "../../../lab/safety.ts";
@@ -34,6 +35,26 @@ Deno.test("npm installs xenon from its own tarball", async () => {
   const xenon = await install(directory.path, `${directory.path}/${tarball}`);
   assert.match(await xenon(["help", "cluster", "add"], installMs), /^Usage: xenon cluster add /);
 });
+
+Deno.test(
+  skippable("an installation by npm sets up a host, with any configuration", whyNoDebianHosts()),
+  async () => {
+    using directory = new TemporaryDirectory();
+    await must(["npm", "pack", "--silent", "--pack-destination", directory.path], root);
+    const [tarball] = [...Deno.readDirSync(directory.path)].map(({ name }) => name);
+    await install(directory.path, `${directory.path}/${tarball}`);
+    await using hosts = await DebianHosts.open(1, `${directory.path}/${tarball}`);
+    const host = hosts.host(1);
+    await must(["cp", "-r", `${directory.path}/prefix`, host.systemd.path("/opt/npm")], "/");
+    const xenon = "/opt/npm/bin/xenon --config /srv/xenon.toml";
+    const init = `${xenon} init --invite ${host.address}`;
+    await host.refuses(`chown nobody /opt/npm; ${init}`, /can write to \/opt\/npm/);
+    await host.must(`chown root /opt/npm; ${init}
+      systemctl is-active xenon; ${xenon} ping
+      systemctl show -P ExecStop mysql | grep '/srv/xenon.toml /opt/npm/'
+      /opt/npm/bin/xenon uninstall --yes; test ! -e /etc/systemd/system/xenon.service.d`);
+  },
+);
 
 Deno.test("deno installs xenon from its unpacked tarball", async () => {
   using directory = new TemporaryDirectory();

@@ -164,7 +164,13 @@ export class SystemdHost implements AsyncDisposable {
   /** Wraps a command to run as root on this host. */
   command(command: readonly string[]): readonly string[] {
     const spaces = ["--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--root", "--wd"];
-    const env = ["env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LC_ALL=C.UTF-8"];
+    const env = [
+      "env",
+      "-i",
+      "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+      "HOME=/root",
+      "LC_ALL=C.UTF-8",
+    ];
     return ["nsenter", `--target=${this.#first}`, ...spaces, "--", ...env, ...command];
   }
 

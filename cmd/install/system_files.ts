@@ -1,0 +1,96 @@
+/** The files of the package that xenon itself installs on a host without the package. Pure. */
+import { sha256 } from "../../agent/base/credentials/hashes.ts";
+import { stopHookPath, stopHookText, unitWords } from "../../agent/shared/checks/stop_hook.ts";
+import aws from "../../packaging/publish/aws" with { type: "text" };
+import azure from "../../packaging/publish/azure" with { type: "text" };
+import common from "../../packaging/publish/common.sh" with { type: "text" };
+import dns from "../../packaging/publish/dns" with { type: "text" };
+import gcp from "../../packaging/publish/gcp" with { type: "text" };
+import hetzner from "../../packaging/publish/hetzner" with { type: "text" };
+import logrotate from "../../packaging/xenon.logrotate" with { type: "text" };
+import service from "../../packaging/xenon.service" with { type: "text" };
+import tmpfiles from "../../packaging/xenon.tmpfiles" with { type: "text" };
+
+export interface SystemFile {
+  readonly path: string;
+  readonly text: string;
+  readonly mode: number;
+}
+
+/** In /etc, because /usr/local may be mounted only after systemd has read its units. */
+export const unitPath = "/etc/systemd/system/xenon.service";
+export const configDropInPath = `${unitPath}.d/xenon-config.conf`;
+/** The package's directory: `[publish] command` names it, and is the same on every member. */
+export const recipeDirectory = "/usr/lib/xenon/publish";
+
+const checksumPrefix = "# xenon updates and removes this file unless it is edited. Checksum: ";
+
+function withChecksum(text: string): string {
+  return `${text}${checksumPrefix}${sha256(text).slice(0, 16)}\n`;
+}
+
+function withoutChecksum(text: string): string {
+  return text.split(checksumPrefix)[0] ?? "";
+}
+
+function file(path: string, text: string, mode = 0o644): SystemFile {
+  return { path, text: withChecksum(text), mode };
+}
+
+/** `program` is the command that runs xenon. */
+export function unitFile(program: readonly string[]): SystemFile {
+  const text = service.replace(/^Documentation=man:.*\n/m, "")
+    .replace("=/usr/bin/xenon ", () => `=${unitWords(program)} `);
+  return file(unitPath, text);
+}
+
+export function stopHookFile(
+  unit: string,
+  program: readonly string[],
+  configPath: string,
+): SystemFile {
+  return file(stopHookPath(unit), stopHookText(program, configPath));
+}
+
+/** A drop-in, so that it also applies to the unit of a package that is installed later. */
+export function configDropIn(configPath: string): SystemFile {
+  const path = configPath.replaceAll("%", "%%");
+  const lines = [
+    "[Unit]",
+    "ConditionPathExists=",
+    `ConditionPathExists=${path}`,
+    "[Service]",
+    `Environment=${JSON.stringify(`XENON_CONFIG=${path}`)}`,
+  ];
+  return file(configDropInPath, `${lines.join("\n")}\n`);
+}
+
+export const tmpfilesFile = file("/etc/tmpfiles.d/xenon.conf", tmpfiles);
+
+/** Without a checksum: dpkg asks a question if the package's file differs from an existing one. */
+export const logrotateFile: SystemFile = {
+  path: "/etc/logrotate.d/xenon",
+  text: logrotate,
+  mode: 0o644,
+};
+
+export const recipeFiles: readonly SystemFile[] = [
+  file(`${recipeDirectory}/common.sh`, common),
+  ...Object.entries({ dns, aws, gcp, azure, hetzner })
+    .map(([name, text]) => file(`${recipeDirectory}/${name}`, text, 0o755)),
+];
+
+/** The configuration that a stop hook names; null for another text. */
+export function configOfStopHook(text: string): string | null {
+  const word = /^ {2}("(?:[^"\\]|\\["\\])*") "/m.exec(text)?.[1];
+  return word === undefined ? null : String(JSON.parse(word)).replace(/([%$])\1/g, "$1");
+}
+
+/** Whether a file has the text that some version of xenon gave it. */
+export function isUnedited(text: string): boolean {
+  if (text === withChecksum(withoutChecksum(text)) || text === logrotate) return true;
+  // Up to 0.7.0, the manual copied the unit with another path, and stop hooks had no checksum.
+  const words = /^ {2}".*\n$/m;
+  return text.replace(/^(ExecStart=)\/\S+/m, "$1/usr/bin/xenon") === service ||
+    text.replace(words, "") === stopHookText([], "").replace(words, "");
+}
