@@ -21,11 +21,17 @@ RUN_TESTS = $(DENO) run -A tests/run.ts $(if $(RESUME),--resume) $(if $(LANES),-
 GIT_LOG := $(wildcard $(shell git rev-parse --git-path logs/HEAD 2>/dev/null))
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \
 	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json \
-	agent/features/dashboard/assets.json package.json $(wildcard packaging/*.*) $(GIT_LOG)
-PACKAGED := $(SOURCES) $(wildcard $(addprefix packaging/,debian/* publish/* redhat/* prometheus/* grafana/*)) \
-	$(wildcard docs/*.md docs/*/* packaging/ansible/*/*/*) config.example.toml README.md CHANGELOG.md
+	agent/features/dashboard/assets.json package.json config.example.toml $(GIT_LOG) \
+	$(wildcard $(addprefix packaging/,*.* debian/* publish/* prometheus/* grafana/*))
+PACKAGED := $(SOURCES) $(wildcard packaging/redhat/* docs/*.md docs/*/* packaging/ansible/*/*/*) README.md CHANGELOG.md
+# CPU=amd64 or CPU=arm64 selects what build, deb and rpm build. The files for the other CPU have it in their name.
+cpu_name = $(patsubst x86_64,amd64,$(patsubst aarch64,arm64,$(1)))
+OWN_CPU := $(call cpu_name,$(shell uname -m))
+OTHER_CPU := $(filter-out $(OWN_CPU),$(call cpu_name,$(CPU)))
+PROGRAM := dist/xenon$(OTHER_CPU:%=-%)
+FOR_CPU = CPU=$(if $(findstring xenon-,$@),$(OTHER_CPU),$(OWN_CPU))
 # The packages that this machine can build.
-PACKAGES := dist/xenon.deb $(if $(shell command -v rpmbuild),dist/xenon.rpm)
+PACKAGES := $(PROGRAM).deb $(if $(shell command -v rpmbuild),$(PROGRAM).rpm)
 NEEDS_PACKAGES = $(if $(PARTS),$(findstring package,$(PARTS))$(findstring /install/,$(PARTS)),$(THOROUGH))
 WRITERS ?= 4
 TIMING ?= standard
@@ -48,7 +54,7 @@ MIXED ?=
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 28
 
-build: dist/xenon ## Build dist/xenon, a self-extracting executable, with checksums and an SBOM.
+build: $(PROGRAM) ## Build dist/xenon, a self-extracting executable, with an SBOM; CPU=arm64 or amd64.
 
 ui: $(DENO) ## Bundle the dashboard after a change in ui/.
 	$(DENO) run -A ui/build.ts
@@ -59,11 +65,11 @@ library: $(DENO) ## Bundle the library after a change in what mod.ts imports.
 compile: $(DENO) ## Build dist/xenon-compiled with deno compile; downloads Deno's base binary.
 	packaging/compile.sh
 
-deb: dist/xenon.deb ## Build the Debian and Ubuntu package, dist/xenon_VERSION_CPU.deb.
+deb: $(PROGRAM).deb ## Build the Debian and Ubuntu package, dist/xenon_VERSION_CPU.deb.
 
-rpm: dist/xenon.rpm ## Build the RPM package, dist/xenon-VERSION-1.CPU.rpm; needs rpmbuild.
+rpm: $(PROGRAM).rpm ## Build the RPM package, dist/xenon-VERSION-1.CPU.rpm; needs rpmbuild.
 
-release: $(DENO) ## Build dist/release, if make test-all and npm audit pass; SKIP_AUDIT=1 omits the audit.
+release: $(DENO) ## Build dist/release for both CPUs, if make test-all and npm audit pass; SKIP_AUDIT=1 omits the audit.
 	@packaging/release.sh
 
 try-deb: dist/xenon.deb ## Test the package on clean Debian 12 and 13; needs root, lintian and mmdebstrap.
@@ -170,7 +176,7 @@ downloads: $(DENO)
 	$(DENO) cache --quiet main.ts
 
 # Sequential, because each package build writes dist/SHA256SUMS.
-packages: dist/xenon
+packages: $(PROGRAM)
 	$(MAKE) --no-print-directory --jobs=1 $(PACKAGES)
 
 # If a MySQL version cannot be downloaded, its tests are skipped with a reason.
@@ -179,15 +185,15 @@ servers:
 	for series in 8.0 $(if $(filter 1,$(THOROUGH)),8.4 5.7); do packaging/fetch_series.sh $$series || true; done
 	packaging/fetch_s3_server.sh seaweedfs || true
 
-dist/xenon: $(SOURCES) | $(DENO)
-	packaging/build.sh
+$(sort dist/xenon $(PROGRAM)): $(SOURCES) | $(DENO)
+	$(FOR_CPU) packaging/build.sh
 
 # A symlink to the versioned package file.
-dist/xenon.deb: $(PACKAGED) | $(DENO)
-	packaging/deb.sh
+$(sort dist/xenon.deb $(PROGRAM).deb): $(PACKAGED) | $(DENO)
+	$(FOR_CPU) packaging/deb.sh
 
-dist/xenon.rpm: $(PACKAGED) | $(DENO)
-	packaging/rpm.sh
+$(sort dist/xenon.rpm $(PROGRAM).rpm): $(PACKAGED) | $(DENO)
+	$(FOR_CPU) packaging/rpm.sh
 
 # Runs only if Deno is missing: a fresh checkout has new file times, and npm ci would delete the runtime
 # while it is in use. After changing package-lock.json, run `make clean` first.

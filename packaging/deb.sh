@@ -2,16 +2,15 @@
 # Builds the Debian package, dist/xenon_VERSION_ARCHITECTURE.deb, with the program, runtime, systemd unit, man
 # pages and completions. The build is reproducible for the same sources, runtime and commit time.
 #
-#     packaging/deb.sh
+#     [CPU=amd64|arm64] packaging/deb.sh
 set -eu
 
 main() {
   cd "$(dirname -- "$0")/.."
   . packaging/parts.sh
   command -v dpkg-deb >/dev/null || { echo "deb: Cannot build without dpkg-deb: install dpkg" >&2; exit 1; }
-  runtime=$(find_runtime)
+  choose_cpu
   version=$(package_version)
-  architecture=$(dpkg --print-architecture)
   SOURCE_DATE_EPOCH=$(time_of_sources)
   export SOURCE_DATE_EPOCH
   mkdir -p dist
@@ -21,10 +20,10 @@ main() {
   root=$scratch/root
   lay_out_tree "$root" usr/lib/systemd/system
   debian_files "$root"
-  package=dist/xenon_${version}_$architecture.deb
+  package=dist/xenon_${version}_$cpu.deb
   dpkg-deb --root-owner-group -Zxz -z1 --build "$root" "$scratch/xenon.deb" >/dev/null
   mv -f "$scratch/xenon.deb" "$package"
-  ln -sfn "${package#dist/}" dist/xenon.deb
+  ln -sfn "${package#dist/}" "dist/xenon$suffix.deb"
   write_sums dist
   echo "build: $package, $(($(wc -c <"$package") / 1000000)) MB" >&2
 }
@@ -49,7 +48,7 @@ debian_files() {
     install -m 755 "packaging/debian/$script" "$1/DEBIAN/$script"
   done
   echo /etc/logrotate.d/xenon >"$1/DEBIAN/conffiles"
-  sed -e "s/@VERSION@/$version/" -e "s/@ARCHITECTURE@/$architecture/" \
+  sed -e "s/@VERSION@/$version/" -e "s/@ARCHITECTURE@/$cpu/" \
     -e "s/@SIZE@/$(du -sk --apparent-size "$1" | cut -f 1)/" packaging/debian/control >"$1/DEBIAN/control"
   (cd "$1" && find . -type f ! -path './DEBIAN/*' -printf '%P\n' | LC_ALL=C sort | xargs md5sum) \
     >"$1/DEBIAN/md5sums"

@@ -2,7 +2,7 @@
 # The program and the runtime are appended to this script. Each is unpacked once into the cache, under a name
 # that contains its SHA-256.
 program_sum=@PROGRAM_SUM@ program_size=@PROGRAM_SIZE@
-runtime_sum=@RUNTIME_SUM@ runtime_size=@RUNTIME_SIZE@
+runtime_sum=@RUNTIME_SUM@ runtime_size=@RUNTIME_SIZE@ machine=@MACHINE@
 program=$cache/xenon-$program_sum.js
 runtime=$cache/deno-$runtime_sum
 stamp=$cache/verified-$program_sum-$runtime_sum
@@ -58,8 +58,12 @@ repair_cache() {
   # Remove what an interrupted start left behind. Unpacking never takes an hour.
   find "$cache" -maxdepth 1 -name '.new.*' -mmin +60 -exec rm -rf {} + 2>/dev/null
   runtime_is_good || unpack "$runtime" "$runtime_sum" 755 0 "$runtime_size"
-  "$runtime" --version >/dev/null 2>&1 ||
-    die "Cannot execute \"$runtime\" (noexec mount or wrong CPU architecture): set XENON_HOME"
+  "$runtime" --version >/dev/null 2>&1 || {
+    [ "$(uname -m)" != "$machine" ] ||
+      die "Cannot execute \"$runtime\", which needs glibc and a mount without noexec: set XENON_HOME"
+    rm -f -- "$runtime"
+    die "This file is for $machine, but this host is $(uname -m): use the file for that CPU"
+  }
   rm -rf -- "$stamp" "$program" "$DENO_DIR"
   unpack "$program" "$program_sum" 644 "$runtime_size" "$program_size"
   fresh=$cache/.new.$$

@@ -13,6 +13,50 @@ find_runtime() {
   exit 1
 }
 
+# Debian's name for a CPU.
+cpu_name() {
+  case $1 in
+    amd64 | x86_64) echo amd64 ;;
+    arm64 | aarch64) echo arm64 ;;
+    *) echo "build: Deno has no runtime for the CPU \"$1\": set CPU to amd64 or arm64" >&2 && exit 1 ;;
+  esac
+}
+
+# Reads $CPU, by default this machine's. Sets $cpu, the kernel's name for it in $machine, the $runtime that runs the
+# build, the $shipped runtime, and a $suffix for the names of files that this machine cannot run.
+# shellcheck disable=SC2034 # The build scripts use the variables.
+choose_cpu() {
+  runtime=$(find_runtime)
+  cpu=$(cpu_name "${CPU:-$(uname -m)}")
+  if [ "$cpu" = amd64 ]; then machine=x86_64 platform=x64; else machine=aarch64 platform=arm64; fi
+  shipped=$runtime suffix=
+  [ "$machine" != "$(uname -m)" ] || return 0
+  suffix=-$cpu
+  fetch_runtime "@deno/linux-$platform-glibc"
+}
+
+# fetch_runtime PACKAGE: sets $shipped to its binary, with the version and checksum of package-lock.json.
+# npm installs only the package for this machine.
+fetch_runtime() {
+  locked="require('./package-lock.json').packages['node_modules/$1']"
+  wanted=$1@$(node -p "$locked.version")
+  shipped=.cache/runtimes/$wanted/deno
+  [ ! -x "$shipped" ] || return 0
+  mkdir -p "${shipped%/*}"
+  download=$(mktemp -d "${shipped%/*}/.new.XXXXXX")
+  npm pack --loglevel=error --pack-destination "$download" "$wanted" >/dev/null
+  expected=$(node -p "Buffer.from($locked.integrity.replace('sha512-', ''), 'base64').toString('hex')")
+  if [ "$(cat "$download"/*.tgz | sha512sum)" != "$expected  -" ]; then
+    rm -r "$download"
+    echo "build: The download of $wanted does not have the checksum in package-lock.json" >&2
+    exit 1
+  fi
+  tar -xzf "$download"/*.tgz -C "$download" package/deno
+  chmod 755 "$download/package/deno"
+  mv -f "$download/package/deno" "$shipped"
+  rm -r "$download"
+}
+
 # bundle_program RUNTIME FILE: bundles main.ts into one JavaScript file.
 # Libraries come from node_modules, so that the module paths in the bundle are the same on every machine.
 # Do not add --minify: the minifier drops `using` declarations whose variable is unused, and so their cleanup.
@@ -70,7 +114,7 @@ lay_out_tree() {
   documents=$1/usr/share/doc/xenon
   manual=$1/usr/share/man/man1
   mkdir -p "$1/usr/lib/xenon" "$1/usr/bin" "$documents/examples" "$manual"
-  install -m 755 "${runtime:?}" "$1/usr/lib/xenon/deno"
+  install -m 755 "$shipped" "$1/usr/lib/xenon/deno"
   bundle_program "$runtime" "$program"
   write_launcher <packaging/find_installed.sh >"$1/usr/bin/xenon"
   chmod 755 "$1/usr/bin/xenon"
@@ -79,7 +123,7 @@ lay_out_tree() {
   "$runtime" run -A packaging/manual.ts "$manual" "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)"
   gzip -9n "$manual"/*.1
   ln -s xenon.1.gz "$manual/xenoncli.1.gz"
-  "$runtime" run -A packaging/contents.ts licences "$program" "$runtime" "$documents/licences"
+  "$runtime" run -A packaging/contents.ts licences "$program" "$shipped" "$documents/licences"
   install -m 644 README.md CHANGELOG.md "$documents"
   find docs -type f -exec install -D -m 644 {} "$documents/{}" \;
   install -m 644 config.example.toml "$documents/examples/xenon.toml"

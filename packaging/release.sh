@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the files of a release in dist/release: the executable, its SBOM, the packages and their checksums.
+# Builds the files of a release in dist/release: for both CPUs, the executable, its SBOM and the packages.
 # It refuses uncommitted changes, sources that have not passed the full suite, and vulnerable dependencies.
 # SKIP_AUDIT=1 omits the dependency audit, which xenon.audit.txt records. RELEASE_TAG must match the version.
 set -eu
@@ -27,14 +27,23 @@ $changes"
     audit=passed
   fi
 
-  make --no-print-directory packages
   rm -rf dist/release
-  mkdir dist/release
-  cp dist/xenon dist/xenon.cdx.json "$(readlink -f dist/xenon.deb)" "$(readlink -f dist/xenon.rpm)" dist/release
+  mkdir -p dist/release
+  add_files amd64 xenon
+  add_files arm64 xenon-arm64
   echo "Dependency audit: $audit" >dist/release/xenon.audit.txt
   write_sums dist/release
   echo "release: xenon $(build_version) is in dist/release"
   cat dist/release/SHA256SUMS dist/release/xenon.audit.txt
+}
+
+# add_files CPU NAME: NAME is that of the executable in the release, whichever machine builds it.
+add_files() {
+  make --no-print-directory packages CPU="$1"
+  if [ "$1" = "$(cpu_name "$(uname -m)")" ]; then built=dist/xenon; else built=dist/xenon-$1; fi
+  cp "$built" "dist/release/$2"
+  cp "$built.cdx.json" "dist/release/$2.cdx.json"
+  cp "$(readlink -f "$built.deb")" "$(readlink -f "$built.rpm")" dist/release
 }
 
 refuse() {

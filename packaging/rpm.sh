@@ -2,14 +2,14 @@
 # Builds the RPM package, dist/xenon-VERSION-1.ARCHITECTURE.rpm, with the same files as the Debian package.
 # The build is reproducible for the same sources, runtime and commit time.
 #
-#     packaging/rpm.sh
+#     [CPU=amd64|arm64] packaging/rpm.sh
 set -eu
 
 main() {
   cd "$(dirname -- "$0")/.."
   . packaging/parts.sh
   command -v rpmbuild >/dev/null || { echo "rpm: Cannot build without rpmbuild: install rpm" >&2; exit 1; }
-  runtime=$(find_runtime)
+  choose_cpu
   version=$(package_version)
   SOURCE_DATE_EPOCH=$(time_of_sources)
   export SOURCE_DATE_EPOCH
@@ -23,11 +23,11 @@ main() {
   list_files "$root" >"$scratch/files"
   find "$root" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
   rpmbuild -bb --quiet --buildroot "$root" --define "_topdir $scratch" --define "_rpmdir $scratch" \
-    --define "_rpmfilename xenon.rpm" --define "xenon_version $version" \
+    --define "_rpmfilename xenon.rpm" --define "xenon_version $version" --target "$machine-linux" \
     --define "xenon_files $scratch/files" packaging/redhat/xenon.spec >&2
-  package=dist/xenon-$version-1.$(rpm --eval '%{_target_cpu}').rpm
+  package=dist/xenon-$version-1.$machine.rpm
   mv -f "$scratch/xenon.rpm" "$package"
-  ln -sfn "${package#dist/}" dist/xenon.rpm
+  ln -sfn "${package#dist/}" "dist/xenon$suffix.rpm"
   write_sums dist
   echo "build: $package, $(($(wc -c <"$package") / 1000000)) MB" >&2
 }
