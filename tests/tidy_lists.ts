@@ -256,6 +256,7 @@ export const impureFiles: readonly string[] = [
   "backup/repository/retention_record.ts",
   "backup/repository/directory_store.ts",
   "backup/repository/expire.ts",
+  "backup/repository/holes.ts",
   "backup/repository/marker.ts",
   "backup/repository/repository.ts",
   "backup/repository/reservations.ts",

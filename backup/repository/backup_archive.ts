@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { type beginManifest, openManifest } from "../local/backup_files.ts";
 import { dataName, type ManifestFile, manifestName } from "../local/manifest.ts";
+import { findCompressedPage, restoreHoles } from "./holes.ts";
 import { sha256Of } from "./records.ts";
 import { StreamedPages } from "./streamed_pages.ts";
 import { type Chunks, reusedBlocks, throughPrograms } from "./streams.ts";
@@ -17,6 +18,12 @@ import {
 } from "./tar_reader.ts";
 
 export type OpenManifest = Awaited<ReturnType<typeof beginManifest>>;
+
+export interface Unpacking {
+  readonly into: string;
+  readonly mysqld?: string | undefined;
+  readonly signal?: AbortSignal;
+}
 
 export interface Unpacked {
   /** For `checkPages`. */
@@ -38,7 +45,7 @@ export async function* archiveOf(
   const chunksOf = (name: string) =>
     throughPrograms([[...create, "--directory", path, name]], undefined, reusedBlocks);
   const summed: ManifestFile[] = [];
-  const data = dataReader(pages, (file) => summed.push(file));
+  const data = dataReader((file) => pages.observe(file), (file) => summed.push(file));
   let files = 0;
   for await (const chunk of chunksOf(dataName)) {
     yield data.write(chunk);
@@ -58,11 +65,17 @@ export async function* archiveOf(
 /** Creates `manifest.json` and `data/` in an existing directory. */
 export async function unpackArchive(
   archive: Chunks,
-  { into, mysqld }: { readonly into: string; readonly mysqld?: string | undefined },
+  { into, mysqld, signal }: Unpacking,
 ): Promise<Unpacked> {
   await using pages = await StreamedPages.open(mysqld);
   let unpacked = 0n;
-  const reader = dataReader(pages, (file) => unpacked += fingerprintOf(file));
+  const compressed: string[] = [];
+  const reader = dataReader(
+    (
+      file,
+    ) => [...pages.observe(file), ...findCompressedPage(file, (path) => compressed.push(path))],
+    (file) => unpacked += fingerprintOf(file),
+  );
   async function* observed(): Chunks {
     for await (const chunk of archive) {
       reader.write(chunk);
@@ -71,6 +84,7 @@ export async function unpackArchive(
     }
   }
   await Array.fromAsync(throughPrograms([[...extract, "--directory", into]], observed()));
+  for (const name of compressed) await restoreHoles(into, name, signal);
   // Up to xenon 0.5.0, the format was the default of the host's tar.
   if (reader.state === "unknown") return { validFlags: [], differs: false };
   let listed = 0n;
@@ -79,8 +93,8 @@ export async function unpackArchive(
   return { validFlags: await pages.validFlags(), differs: hasChecksums && listed !== unpacked };
 }
 
-/** Checks the pages and computes the checksum of each file below `data/`. */
-function dataReader(pages: StreamedPages, onFile: (file: ManifestFile) => void): TarReader {
+/** Observes each file below `data/`, and computes its checksum. */
+function dataReader(observe: TarReader["open"], onFile: (file: ManifestFile) => void): TarReader {
   const checksum = ({ path, bytes }: TarFile): FileObserver => {
     const hash = createHash("sha256");
     const end = () =>
@@ -88,7 +102,7 @@ function dataReader(pages: StreamedPages, onFile: (file: ManifestFile) => void):
     return { write: (piece) => hash.update(piece), end };
   };
   return new TarReader((file) =>
-    file.path.startsWith(`${dataName}/`) ? [...pages.observe(file), checksum(file)] : []
+    file.path.startsWith(`${dataName}/`) ? [...observe(file), checksum(file)] : []
   );
 }
 

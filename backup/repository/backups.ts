@@ -10,7 +10,7 @@ import { type BackupFacts, beginManifest } from "../local/backup_files.ts";
 import { backupName, timeOfName } from "../local/directory.ts";
 import { dataName } from "../local/manifest.ts";
 import { checkPages } from "../physical/pages.ts";
-import { archiveOf, type OpenManifest, unpackArchive } from "./backup_archive.ts";
+import { archiveOf, type OpenManifest, unpackArchive, type Unpacking } from "./backup_archive.ts";
 import { recordingHashes } from "./block_hashes.ts";
 import { MalformedStream } from "./byte_reader.ts";
 import { applyChanges, changesOf } from "./changes.ts";
@@ -176,8 +176,7 @@ async function readBackup(repository: Repository, name: string): Promise<BackupR
     await repository.read(backupSchema, keys.differential(name));
 }
 
-interface Download extends Pick<Upload, "name" | "mysqld" | "onPart"> {
-  readonly into: string;
+interface Download extends Unpacking, Pick<Upload, "name" | "onPart"> {
   /** An existing directory that keeps the downloaded parts for another attempt. */
   readonly cache?: string | undefined;
   /** With it, files that differ from the manifest cause a warning instead of an error. */

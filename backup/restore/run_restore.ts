@@ -232,6 +232,7 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
     name: backup.name,
     mysqld: run.host.mysqld,
     into: work,
+    signal,
     cache: run.singleAttempt ? undefined : await prepareCache(run, plan),
     warn: run.allowDamaged ? (message) => reporter.report(`Warning: ${message}`) : undefined,
     onPart: (bytes) => {
