@@ -24,6 +24,7 @@ import {
   withDamage,
 } from "../repository/catalog.ts";
 import { CatalogReader } from "../repository/catalog_reader.ts";
+import { renewLease } from "../repository/leases.ts";
 import { admissionOf, lastSeen, leaseOf } from "../repository/ownership.ts";
 import { type History, keys, type Lease, type SegmentRecord } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -105,7 +106,6 @@ export class Archiver {
   #open: SegmentRecord | null = null;
   /** Of the open segment. */
   #statements = new StatementIndex();
-  #renewedAt = -Infinity;
   #proposed: string | null = null;
 
   constructor(repository: Repository) {
@@ -225,7 +225,6 @@ export class Archiver {
     history: History,
     { cluster, leaseMs, log, settings }: ArchiveRound,
   ): Promise<void> {
-    if (performance.now() - this.#renewedAt < leaseMs / 4) return;
     const catalog = this.#catalog!;
     const gtids = formatLine(subtract(parse(log.executed), originOf(catalog, history)));
     const lease: Lease = {
@@ -238,10 +237,9 @@ export class Archiver {
         ? undefined
         : { at: log.executedAt, history: history.number, gtids },
     };
-    await this.#repository.write(keys.lease(cluster), lease);
-    this.#renewedAt = performance.now();
+    const renewed = await renewLease(this.#repository, leaseOf(catalog, cluster), lease);
     const others = catalog.leases.filter((lease) => lease.cluster !== cluster);
-    this.#catalog = { ...catalog, leases: [...others, lease] };
+    this.#catalog = { ...catalog, leases: [...others, renewed] };
   }
 
   /** An older file that is deleted or encrypted becomes a gap, and does not hold up the later ones. */

@@ -10,7 +10,7 @@
  *                                               backups/NAME.diff-RANDOM/base.NAME
  *     catalog/binlog/000001/SEGMENT.json        binlog/000001/SEGMENT/000.zst[.age].000000 ...
  *     catalog/drills/NAME.json
- *     catalog/leases/CLUSTER.json
+ *     catalog/leases/CLUSTER.json               leases/CLUSTER/000.json ...
  *     catalog/claim.json
  *     index/RANDOM.summaries                    summaries of the records
  *     .../damaged.OBJECT.mark                   beside a data object whose checksum is wrong
@@ -156,6 +156,8 @@ export const leaseSchema = v.object({
   settings: v.optional(v.record(v.string(), v.union([v.string(), v.number(), v.boolean()]))),
   /** For a cluster that waits for admission: when the owner had last been seen at its arrival. */
   ownerSeenAt: v.optional(time),
+  /** The `renewedAt` of the record in the catalog, and the number of renewals after it. */
+  renewals: v.optional(v.object({ since: time, count })),
 });
 
 /** An operator's choice of the owner. */
@@ -182,6 +184,9 @@ export const keys = {
   segment: ({ history, name }: SegmentName) => `catalog/binlog/${padded(history)}/${name}.json`,
   drill: (name: string) => `catalog/drills/${name}.json`,
   lease: (cluster: string) => `catalog/leases/${cluster}.json`,
+  renewals: (cluster: string) => `leases/${cluster}/`,
+  renewal: (cluster: string, index: number): string =>
+    `${keys.renewals(cluster)}${padded(index, 3)}.json`,
   claim: "catalog/claim.json",
   backupDirectory: ({ directory }: Pick<BackupRecord, "directory">) => `backups/${directory}/`,
   segmentDirectory: ({ history, name }: SegmentName) => `binlog/${padded(history)}/${name}/`,

@@ -183,8 +183,12 @@ export class Repository {
 
   /** False if the storage overwrites an object in spite of `ifAbsent`. */
   async hasConditionalWrites(): Promise<boolean> {
-    const put = () => this.store.put(probeKey, new Uint8Array(1), { ifAbsent: true });
-    return !await put() || !await put();
+    // Such storage would keep a version for each test, so the object records the hour of the last.
+    const hour = Buffer.from(String(Math.floor(Date.now() / 3_600_000)));
+    const found = await this.store.get(probeKey);
+    if (found === null) await this.store.put(probeKey, new Uint8Array(1), { ifAbsent: true });
+    else if (hour.equals(found)) return false;
+    return !await this.store.put(probeKey, hour, { ifAbsent: true });
   }
 
   /** Throws unless the key file decrypts all of these. */

@@ -20,6 +20,8 @@ export class S3Mock implements AsyncDisposable {
   requests = 0;
   /** The size of all overwritten versions, which a versioned bucket keeps. */
   overwrittenBytes = 0;
+  /** The number of writes, by key. */
+  readonly versions = new Map<string, number>();
   conditionalWrites: "honored" | "ignored" | "refused" = "honored";
   /** Answers every request. `serve` executes it, so a fault may come before or after that. */
   intercept = (_request: Request, serve: () => Response): Response | Promise<Response> => serve();
@@ -81,6 +83,7 @@ export class S3Mock implements AsyncDisposable {
     if (condition === "refused") return s3Error(501, "NotImplemented");
     if (condition === "honored" && this.objects.has(key)) return s3Error(412, "PreconditionFailed");
     this.overwrittenBytes += this.objects.get(key)?.content.length ?? 0;
+    this.versions.set(key, (this.versions.get(key) ?? 0) + 1);
     this.objects.set(key, { content, modifiedAt: Date.now() });
     return new Response();
   }
