@@ -50,6 +50,13 @@ export interface Damage {
   readonly objects: readonly string[];
 }
 
+/** The items with objects in a storage class that may need a retrieval. */
+export interface ColdCandidates {
+  readonly backups: readonly Backup[];
+  /** By `lastAt`. Null if there is no such segment. */
+  readonly logs: { readonly oldest: Segment; readonly newest: Segment } | null;
+}
+
 export const noDamage: Damage = { names: [], objects: [] };
 
 /** All but the lists of parts. */

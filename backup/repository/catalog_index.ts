@@ -3,7 +3,7 @@
  * the catalog still decides what exists, so an index file that is outdated, damaged or missing only costs time.
  */
 import { PackedRows } from "./packed_rows.ts";
-import type { Store } from "./store.ts";
+import { ColdObject, type Store } from "./store.ts";
 
 /** A record as the listing shows it. */
 export type Version = readonly [key: string, bytes: number, modifiedAt: number];
@@ -27,7 +27,11 @@ export async function readIndex(store: Store): Promise<readonly IndexFile[]> {
   const objects = await Array.fromAsync(store.list("index/"));
   const files = await Promise.all(
     objects.filter(({ key }) => ownFile.test(key)).map(async ({ key, modifiedAt }) => {
-      const rows = PackedRows.decode<Row>(await store.get(key) ?? new Uint8Array());
+      const content = await store.get(key).catch((error) => {
+        if (error instanceof ColdObject) return null;
+        throw error;
+      });
+      const rows = PackedRows.decode<Row>(content ?? new Uint8Array());
       return { key, modifiedAt, rows };
     }),
   );

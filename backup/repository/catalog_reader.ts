@@ -4,6 +4,7 @@ import {
   type Backup,
   baseOf,
   type Catalog,
+  type ColdCandidates,
   type Damage,
   isFull,
   isReadable,
@@ -12,12 +13,14 @@ import {
 import { CatalogBuilder, summarize } from "./catalog_builder.ts";
 import { currentRow, extendIndex, readIndex, type Row, type Version } from "./catalog_index.ts";
 import { ListedParts, setMark } from "./damage_marks.ts";
+import { lastRenewal } from "./leases.ts";
 import { type PackedRows, sortRows } from "./packed_rows.ts";
 import type { Parts } from "./part_list.ts";
-import type { Bytes, Store, StoredObject } from "./store.ts";
+import { type Bytes, ColdObject, type Store, type StoredObject } from "./store.ts";
 import {
   backupSchema,
   DamagedObject,
+  isRestoredPart,
   keys,
   type Part,
   segmentSchema,
@@ -76,7 +79,9 @@ export class CatalogReader {
       else if (row !== null) builder.add(row);
     }
     this.#rows = builder.rows;
-    return builder.build(unreadable);
+    const catalog = builder.build(unreadable);
+    const leases = catalog.leases.map((record) => lastRenewal(this.#repository, record));
+    return { ...catalog, leases: await Promise.all(leases) };
   }
 
   /** Adds the records that the index lacks. */
@@ -176,16 +181,27 @@ async function missingBases({ store }: Repository, catalog: Catalog): Promise<re
 }
 
 /** Finds missing, truncated and marked objects by listing, without downloading any data. */
-export async function findDamage(repository: Repository, catalog: Catalog): Promise<Damage> {
+export async function findDamage(
+  repository: Repository,
+  catalog: Catalog,
+): Promise<Damage & { readonly cold: ColdCandidates }> {
   const { store } = repository;
+  let cold: ColdCandidates = { backups: [], logs: null };
   const suspects = mapAhead(listingGroups(catalog), requestsInFlight, async (items) => {
     const totals = new Map(items.map((item) => [storeDirectoryOf(item), { objects: 0, bytes: 0 }]));
-    for await (const { key, bytes } of objectsIn(store, [...totals.keys()])) {
-      const total = totals.get(key.slice(0, key.lastIndexOf("/") + 1));
+    const coldDirectories = new Set<string>();
+    for await (const { key, bytes, coldClass } of objectsIn(store, [...totals.keys()])) {
+      const directory = key.slice(0, key.lastIndexOf("/") + 1);
+      const total = totals.get(directory);
       if (total === undefined) continue;
+      if (coldClass !== undefined && isRestoredPart(key)) coldDirectories.add(directory);
       total.objects++;
       total.bytes += bytes;
     }
+    cold = items.filter((item) => coldDirectories.has(storeDirectoryOf(item))).reduce(
+      withCold,
+      cold,
+    );
     return items.filter((item) => {
       const { objects, bytes } = totals.get(storeDirectoryOf(item))!;
       return objects !== item.objects || bytes !== item.storedBytes;
@@ -205,7 +221,14 @@ export async function findDamage(repository: Repository, catalog: Catalog): Prom
     if (missing.length > 0) names.push(name);
     if (objects.length < namedObjectsMax) objects.push(...missing);
   }
-  return { names, objects: objects.slice(0, namedObjectsMax) };
+  return { names, objects: objects.slice(0, namedObjectsMax), cold };
+}
+
+function withCold({ backups, logs }: ColdCandidates, item: Backup | Segment): ColdCandidates {
+  if ("directory" in item) return { backups: [...backups, item], logs };
+  const oldest = logs && logs.oldest.lastAt <= item.lastAt ? logs.oldest : item;
+  const newest = logs && logs.newest.lastAt > item.lastAt ? logs.newest : item;
+  return { backups, logs: { oldest, newest } };
 }
 
 async function* flattened<Item>(groups: AsyncIterable<readonly Item[]>): AsyncIterable<Item> {
@@ -256,6 +279,8 @@ export interface Verified {
   /** The name of the backup or segment whose data has the problem. */
   readonly owner?: string;
   readonly isMissing?: boolean;
+  /** It cannot be checked before it is retrieved. */
+  readonly isCold?: boolean;
   /** Why the result could not be recorded. */
   readonly warning: string | null;
 }
@@ -298,6 +323,9 @@ export async function* verifyObjects(
         }
         return { bytes: part.bytes, problem: null, warning };
       } catch (error) {
+        if (error instanceof ColdObject) {
+          return { bytes: part.bytes, problem: error.message, isCold: true, warning };
+        }
         if (!(error instanceof DamagedObject)) throw error;
         const expired = await store.get(recordKeyOf(item)) === null;
         if (error instanceof WrongChecksum && !expired && !marked) {

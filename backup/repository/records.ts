@@ -204,6 +204,11 @@ export const keys = {
     `${keys.segmentDirectory(segment)}${padded(index, 3)}`,
 };
 
+/** True for a part of a backup's data or of a binary log, unlike block hashes, marks and reservations. */
+export function isRestoredPart(key: string): boolean {
+  return /\/(data\.tar|changes|\d+)\.zst(\.age)?\.\d+$/.test(key);
+}
+
 export function padded(number: number | bigint, digits = 6): string {
   return String(number).padStart(digits, "0");
 }

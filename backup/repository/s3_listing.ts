@@ -11,15 +11,26 @@ export interface ListedPage {
   readonly next: string | null;
 }
 
+export const tieringClass = "INTELLIGENT_TIERING";
+/** Its optional archive tiers take objects that nothing has read for at least this long. */
+const tieringMs = 90 * 86_400_000;
+
 /** Null if the text is no complete listing. `root` is removed from the keys. */
-export function readListing(xml: string, root: string): ListedPage | null {
+export function readListing(xml: string, root: string, now = 0): ListedPage | null {
   if (!xml.includes("</ListBucketResult>")) return null;
-  const objects = xml.split("<Contents>").slice(1).map((entry) => ({
-    // A plain substring would keep the whole page in memory.
-    key: ` ${field(entry, "Key")}`.slice(1 + root.length),
-    bytes: Number(field(entry, "Size")),
-    modifiedAt: Date.parse(field(entry, "LastModified")),
-  }));
+  const objects = xml.split("<Contents>").slice(1).map((entry) => {
+    const object = {
+      // A plain substring would keep the whole page in memory.
+      key: ` ${field(entry, "Key")}`.slice(1 + root.length),
+      bytes: Number(field(entry, "Size")),
+      modifiedAt: Date.parse(field(entry, "LastModified")),
+    };
+    const name = field(entry, "StorageClass");
+    const isCold = name === tieringClass
+      ? now - object.modifiedAt > tieringMs
+      : /^\w{0,20}(GLACIER|ARCHIVE)$/i.test(name);
+    return isCold ? { ...object, coldClass: name } : object;
+  });
   const isTruncated = field(xml, "IsTruncated") === "true";
   return { objects, next: isTruncated ? field(xml, "NextContinuationToken") : null };
 }

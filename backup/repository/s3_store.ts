@@ -5,9 +5,9 @@ import { messageOf } from "../../lib/text.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { openHttpsClient } from "../../lib/trust_store.ts";
 import { CommandFailure, S3Credentials } from "./s3_credentials.ts";
-import { readListing } from "./s3_listing.ts";
+import { readListing, tieringClass } from "./s3_listing.ts";
 import { bucketUrl, type S3Location } from "./settings.ts";
-import type { Bytes, PutOptions, Store, StoredObject } from "./store.ts";
+import { type Bytes, ColdObject, type PutOptions, type Store, type StoredObject } from "./store.ts";
 
 /** Enough for one part of 16 MB at 140 kB/s. */
 const transferMs = 120_000;
@@ -30,6 +30,7 @@ const credentialCodes = [
   "InvalidToken",
   "InvalidAccessKeyId",
 ];
+const coldCode = "InvalidObjectState";
 const expireVersions = "add a lifecycle rule that expires noncurrent versions";
 
 /** By CA file. Stores share them, because a store is opened again after every failure and never closed. */
@@ -41,7 +42,7 @@ export function closeHttpsClients(): void {
 }
 
 interface S3Request {
-  readonly method: "GET" | "PUT" | "DELETE";
+  readonly method: "GET" | "HEAD" | "PUT" | "DELETE";
   /** Below the bucket, with the query. */
   readonly path: string;
   readonly body?: Bytes;
@@ -51,6 +52,7 @@ interface S3Request {
 
 interface S3Response {
   readonly status: number;
+  readonly headers: Headers;
   readonly body: Bytes;
 }
 
@@ -80,7 +82,19 @@ export class S3Store implements Store {
     const timeoutMs = key.endsWith(".json") ? smallRequestMs : transferMs;
     const response = await this.#send({ method: "GET", path: this.#path(key), timeoutMs });
     if (response.status === 404 && errorCode(response) !== "NoSuchBucket") return null;
+    if (errorCode(response) === coldCode) throw new ColdObject(key);
     return this.#accept(response, `read ${key}`);
+  }
+
+  async needsRetrieval({ key, coldClass }: StoredObject): Promise<boolean> {
+    const path = this.#path(key);
+    if (coldClass !== tieringClass) {
+      const headers = { Range: "bytes=0-0" };
+      return errorCode(await this.#send({ method: "GET", path, headers })) === coldCode;
+    }
+    // A read would move the object to the most expensive tier.
+    const { headers } = await this.#send({ method: "HEAD", path });
+    return headers.has("x-amz-archive-status");
   }
 
   async put(key: string, body: Bytes, options: PutOptions = {}): Promise<boolean> {
@@ -111,7 +125,7 @@ export class S3Store implements Store {
     while (true) {
       const response = await this.#send({ method: "GET", path: `?${query}` });
       const xml = new TextDecoder().decode(this.#accept(response, `list ${prefix}`));
-      const page = readListing(xml, root);
+      const page = readListing(xml, root, Date.now());
       if (page === null) {
         throw new Error(`${this.#location.endpoint} is not an S3 server: check s3-endpoint`);
       }
@@ -219,8 +233,8 @@ function rangeAfter({ chunks, etag }: Received): Record<string, string> {
 /** Adds to `received` as the data arrives, so that the next attempt can continue there. */
 async function receive(response: Response, received: Received): Promise<S3Response> {
   const { status, headers } = response;
-  if (!response.ok) return { status, body: await response.bytes() };
-  const continues = status === 206;
+  if (!response.ok) return { status, headers, body: await response.bytes() };
+  const continues = status === 206 && received.etag !== null && received.chunks.length > 0;
   if (continues && headers.get("ETag") !== received.etag) {
     received.etag = null;
     await response.body?.cancel();
@@ -229,7 +243,7 @@ async function receive(response: Response, received: Received): Promise<S3Respon
   if (!continues) received.chunks = [];
   received.etag = headers.get("ETag");
   for await (const chunk of response.body ?? []) received.chunks.push(chunk);
-  return { status, body: Buffer.concat(received.chunks) };
+  return { status, headers, body: Buffer.concat(received.chunks) };
 }
 
 /** Only the code is shown, because the rest of an S3 error may repeat the credentials. */

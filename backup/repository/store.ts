@@ -6,6 +6,22 @@ export interface StoredObject {
   readonly key: string;
   readonly bytes: number;
   readonly modifiedAt: number;
+  /** Its storage class, if objects of that class may have to be retrieved before they are read. */
+  readonly coldClass?: string;
+}
+
+export const retrievalAdvice =
+  "retrieve the data, for example with aws s3api restore-object, and wait until that has finished";
+
+/** The object is intact, but in an archive storage class such as Glacier. */
+export class ColdObject extends Error {
+  override readonly name = "ColdObject";
+
+  constructor(key: string) {
+    super(
+      `The repository object ${key} is in an archive storage class, such as Glacier: ${retrievalAdvice}`,
+    );
+  }
 }
 
 export interface PutOptions {
@@ -16,7 +32,7 @@ export interface PutOptions {
 }
 
 export interface Store {
-  /** Null if the object does not exist. */
+  /** Null if the object does not exist. May throw `ColdObject`. */
   get(key: string): Promise<Bytes | null>;
   /** Atomic and durable. False if `ifAbsent` found an object. */
   put(key: string, content: Bytes, options?: PutOptions): Promise<boolean>;
@@ -24,6 +40,8 @@ export interface Store {
   list(prefix: string): AsyncIterable<StoredObject>;
   /** Those whose keys follow `after`, in order. Absent if the storage cannot start a listing there. */
   listAfter?(prefix: string, after: string): AsyncIterable<StoredObject>;
+  /** For an object with a `coldClass`: whether `get` would throw `ColdObject`. */
+  needsRetrieval?(object: StoredObject): Promise<boolean>;
   /** A missing object is not an error. */
   remove(key: string): Promise<void>;
 }

@@ -34,11 +34,13 @@ import {
   withDamage,
 } from "../repository/catalog.ts";
 import { findDamage, readCatalog, storeDirectoryOf } from "../repository/catalog_reader.ts";
+import { type ColdData, coldDataIn } from "../repository/cold_storage.ts";
 import { ListedParts } from "../repository/damage_marks.ts";
 import { presentOf, withPlausibleTimes } from "../repository/clock_jumps.ts";
 import { latestHistory, rivalOf } from "../repository/ownership.ts";
 import { DamagedObject, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
+import { ColdObject, retrievalAdvice } from "../repository/store.ts";
 import { failedDrills, untilNow } from "./ranges.ts";
 import { type Resolved, resolveTime } from "./time_target.ts";
 import {
@@ -64,6 +66,8 @@ export interface PlanRequest {
   readonly committed?: GtidSet;
   /** Avoids the backups that need this object, whose damage the repository has not recorded. */
   readonly damagedKey?: string;
+  /** An interrupted restore has already read some of the data. */
+  readonly isContinued?: boolean;
 }
 
 export interface ShownTransaction {
@@ -128,13 +132,19 @@ export async function planRestore(
   const wanted = subtract(gtids, route.backup.gtids);
   const replayed = route.segments.filter((segment) => !isEmpty(intersect(segment.gtids, wanted)));
   repository.assertKeysFor([route.backup, ...replayed]);
+  const base = route.backup.base === undefined ? undefined : baseOf(catalog, route.backup);
+  if (!request.isContinued) {
+    const backups = [route.backup, ...base === undefined ? [] : [base]];
+    const segments = recordsWith(replayed, wanted);
+    refuseCold(repository, await coldDataIn(repository.store, { backups, segments }, damage.cold));
+  }
   const logBytes = await measure(repository, route.segments, wanted).catch((error) => {
     throw error instanceof DamagedObject ? explain(`${error.key} is missing or damaged`) : error;
   });
   return {
     history: history.number,
     ...route,
-    base: route.backup.base === undefined ? undefined : baseOf(catalog, route.backup),
+    base,
     gtids,
     transactions: Number(count(wanted)),
     logBytes,
@@ -145,6 +155,18 @@ export async function planRestore(
       ...warningsOf({ catalog, lineage }, { ...route, gtids }, request),
     ],
   };
+}
+
+function refuseCold({ location }: Repository, cold: readonly ColdData[]): void {
+  if (cold.length === 0) return;
+  const places = cold.map(({ directory, storageClass }) => {
+    const later = directory.startsWith("binlog/") ? ", and perhaps later binary logs" : "";
+    return `${location}/${directory} (${storageClass})${later}`;
+  });
+  throw new Error(
+    `Cannot restore: objects in ${places.join(" and in ")} are in an archive storage class: ` +
+      retrievalAdvice,
+  );
 }
 
 function warningsOf(
@@ -413,7 +435,7 @@ async function show(
     }
   } catch (error) {
     // The restore may not need this piece. If it does, the replay reports it.
-    if (!(error instanceof DamagedObject)) throw error;
+    if (!(error instanceof DamagedObject || error instanceof ColdObject)) throw error;
   }
   return null;
 }

@@ -34,9 +34,11 @@ export interface Destination {
 /** The plan for this host's MySQL version, or that of the interrupted restore. */
 export async function planFor(run: Destination, state: RestoreState | null): Promise<Plan> {
   const request = { ...run.request, serverVersion: (await versionOf(run.host.mysqld)).text };
-  return state === null
-    ? await planRestore(run.repository, request, run.gtids)
-    : await planRestore(run.repository, { ...request, ...state }, parse(state.gtids));
+  return state === null ? await planRestore(run.repository, request, run.gtids) : await planRestore(
+    run.repository,
+    { ...request, ...state, isContinued: true },
+    parse(state.gtids),
+  );
 }
 
 /** The binary logs may be much larger than the data that they leave behind, so only the backup must fit. */

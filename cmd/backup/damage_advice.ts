@@ -15,6 +15,12 @@ export function damageAdvice(
   storage: Location["kind"],
 ): string {
   const steps: string[] = [];
+  if (failures.some(({ isCold }) => isCold)) {
+    steps.push(
+      "remove any lifecycle rule of the bucket that moves objects to an archive storage class",
+    );
+    if (failures.every(({ isCold }) => isCold)) return steps.join("; ");
+  }
   if (storage === "s3" && failures.some(({ isMissing }) => isMissing)) {
     steps.push("remove any lifecycle rule of the bucket that deletes current objects");
   }

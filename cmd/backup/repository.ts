@@ -19,6 +19,7 @@ import {
   type Verified,
   verifyObjects,
 } from "../../backup/repository/catalog_reader.ts";
+import { type ColdListing, sampleColdData } from "../../backup/repository/cold_storage.ts";
 import { claimFor } from "../../backup/repository/ownership.ts";
 import { type Drill, keys } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
@@ -28,7 +29,7 @@ import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { formatBytes } from "../jobs.ts";
 import type { Output } from "../output/formats.ts";
-import { markerKey } from "../../backup/repository/store.ts";
+import { markerKey, retrievalAdvice } from "../../backup/repository/store.ts";
 import type { CommandContext, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
 import { damageAdvice } from "./damage_advice.ts";
@@ -57,6 +58,7 @@ export async function list(context: CommandContext, flags: RepositoryFlags): Pro
     location,
     catalog,
     damage,
+    cold: await sampleColdData(repository.store, catalog, damage.cold),
     now: context.env.date(),
     status: status?.location === location ? status : null,
   });
@@ -211,12 +213,13 @@ interface Listing {
   readonly location: string;
   readonly catalog: Catalog;
   readonly damage: Damage;
+  readonly cold?: ColdListing;
   readonly now: number;
   /** Null if no agent answered. */
   readonly status: RepositoryStatus | null;
 }
 
-export function listOutput({ location, catalog, damage, now, status }: Listing): Output {
+export function listOutput({ location, catalog, damage, cold, now, status }: Listing): Output {
   const { backups, ranges, lastDrill } = contentsOf(catalog, now);
   const histories = catalog.histories.map((history) => {
     const { number, reason, createdAt } = history;
@@ -247,6 +250,7 @@ export function listOutput({ location, catalog, damage, now, status }: Listing):
       `Warning: ${message}; a restore past it may need a later backup`
     ),
     ...damage.objects.map((key) => `Missing or damaged: ${key}`),
+    ...cold === undefined ? [] : coldLines(cold),
     `Last drill: ${lastDrill === null ? "none" : describeDrill(lastDrill)}`,
     ...status === null ? [] : statusLines(status),
   ];
@@ -261,7 +265,7 @@ export function listOutput({ location, catalog, damage, now, status }: Listing):
         backup.source,
         formatBytes(backup.bytes),
         formatBytes(backup.storedBytes),
-        stateOf(backup),
+        stateOf(backup, cold),
         backup.monthly ? "monthly" : backup.kind ?? "full",
         backup.base ?? "",
       ]),
@@ -269,7 +273,11 @@ export function listOutput({ location, catalog, damage, now, status }: Listing):
     below: joinLines(lines.map(withoutControls)),
     value: {
       location,
-      backups: backups.map((backup) => ({ ...backup, takenAt: formatTime(backup.takenAt) })),
+      backups: backups.map((backup) => ({
+        ...backup,
+        takenAt: formatTime(backup.takenAt),
+        ...cold?.backups.has(backup.name) && { needsRetrieval: cold.backups.get(backup.name) },
+      })),
       ranges: ranges.map(({ from, to, ...range }) => ({
         ...range,
         from: formatTime(from),
@@ -280,6 +288,13 @@ export function listOutput({ location, catalog, damage, now, status }: Listing):
         createdAt: formatTime(history.createdAt),
       })),
       missingObjects: damage.objects,
+      ...cold?.logs && {
+        logsNeedRetrieval: {
+          ...cold.logs,
+          from: formatTime(cold.logs.from),
+          to: formatTime(cold.logs.to),
+        },
+      },
       ...applierErrors.length > 0 && { applierErrors },
       lastDrill: lastDrill === null
         ? null
@@ -289,9 +304,26 @@ export function listOutput({ location, catalog, damage, now, status }: Listing):
   };
 }
 
-function stateOf(backup: ReturnType<typeof contentsOf>["backups"][number]): string {
+function stateOf(
+  backup: ReturnType<typeof contentsOf>["backups"][number],
+  cold?: ColdListing,
+): string {
   if (backup.damaged) return "DAMAGED";
+  if (cold?.backups.has(backup.name)) return "COLD";
   return backup.excluded?.length ? "PARTIAL" : "ok";
+}
+
+function coldLines({ backups, logs }: ColdListing): readonly string[] {
+  const lines = [...backups].map(([name, { directory, storageClass }]) =>
+    `The backup ${name} needs ${directory}, which is in the storage class ${storageClass}`
+  );
+  if (logs !== null) {
+    const times = `${formatTime(logs.from)} and ${formatTime(logs.to)}`;
+    lines.push(`Binary logs between ${times} are in the storage class ${logs.storageClass}`);
+  }
+  return lines.length === 0
+    ? []
+    : [...lines, `Before a restore that needs them, ${retrievalAdvice}`];
 }
 
 function describeDrill({ endedAt, node, ok, seconds, message }: Drill): string {

@@ -22,6 +22,9 @@ export class S3Mock implements AsyncDisposable {
   overwrittenBytes = 0;
   /** The number of writes, by key. */
   readonly versions = new Map<string, number>();
+  /** By key. Such an object cannot be read until its key is in `retrieved`. */
+  readonly coldClasses = new Map<string, "GLACIER" | "DEEP_ARCHIVE" | "INTELLIGENT_TIERING">();
+  readonly retrieved = new Set<string>();
   conditionalWrites: "honored" | "ignored" | "refused" = "honored";
   /** Answers every request. `serve` executes it, so a fault may come before or after that. */
   intercept = (_request: Request, serve: () => Response): Response | Promise<Response> => serve();
@@ -72,6 +75,11 @@ export class S3Mock implements AsyncDisposable {
     const key = decodeURIComponent(pathname.slice(`/${bucket}/`.length));
     if (method === "PUT") return this.#put(key, headers, body);
     if (method === "GET") return key === "" ? this.#list(searchParams) : this.#get(key, headers);
+    if (method === "HEAD") {
+      const isArchived = this.coldClasses.get(key) === "INTELLIGENT_TIERING" && this.#isCold(key);
+      const headers = isArchived ? { "x-amz-archive-status": "ARCHIVE_ACCESS" } : {};
+      return new Response(null, { status: this.objects.has(key) ? 200 : 404, headers });
+    }
     this.objects.delete(key);
     return new Response(null, { status: 204 });
   }
@@ -83,6 +91,7 @@ export class S3Mock implements AsyncDisposable {
     if (condition === "refused") return s3Error(501, "NotImplemented");
     if (condition === "honored" && this.objects.has(key)) return s3Error(412, "PreconditionFailed");
     this.overwrittenBytes += this.objects.get(key)?.content.length ?? 0;
+    this.coldClasses.delete(key);
     this.versions.set(key, (this.versions.get(key) ?? 0) + 1);
     this.objects.set(key, { content, modifiedAt: Date.now() });
     return new Response();
@@ -91,11 +100,16 @@ export class S3Mock implements AsyncDisposable {
   #get(key: string, headers: Headers): Response {
     const content = this.objects.get(key)?.content;
     if (content === undefined) return s3Error(404, "NoSuchKey");
-    const offset = Number(/^bytes=(\d+)-$/.exec(headers.get("Range") ?? "")?.[1] ?? 0);
-    return new Response(content.subarray(offset), {
-      status: offset > 0 ? 206 : 200,
+    if (this.#isCold(key)) return s3Error(403, "InvalidObjectState");
+    const [range, first = 0, last] = /^bytes=(\d+)-(\d+)?$/.exec(headers.get("Range") ?? "") ?? [];
+    return new Response(content.subarray(Number(first), Number(last ?? content.length) + 1), {
+      status: range === undefined ? 200 : 206,
       headers: { ETag: `"${md5(content)}"` },
     });
+  }
+
+  #isCold(key: string): boolean {
+    return this.coldClasses.has(key) && !this.retrieved.has(key);
   }
 
   #list(query: URLSearchParams): Response {
@@ -110,6 +124,7 @@ export class S3Mock implements AsyncDisposable {
     const entries = page.map((key) => {
       const { content, modifiedAt } = this.objects.get(key)!;
       return `<Contents><Key>${key}</Key><Size>${content.length}</Size>` +
+        `<StorageClass>${this.coldClasses.get(key) ?? "STANDARD"}</StorageClass>` +
         `<LastModified>${new Date(modifiedAt).toISOString()}</LastModified></Contents>`;
     });
     const isTruncated = page.length === pageSize;
