@@ -254,6 +254,7 @@ export const impureFiles: readonly string[] = [
   "backup/repository/changes.ts",
   "backup/repository/choose_base.ts",
   "backup/repository/retention_record.ts",
+  "backup/repository/cold_storage.ts",
   "backup/repository/directory_store.ts",
   "backup/repository/expire.ts",
   "backup/repository/holes.ts",

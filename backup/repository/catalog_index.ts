@@ -22,6 +22,9 @@ const ownFile = /^index\/[0-9a-f-]{36}\.summaries$/;
 /** xenon 0.7.0 and earlier copied whole records, which do not fit in memory. They work without these files. */
 const earlierFile = /^index\/[0-9a-f-]{36}\.json\.zst$/;
 
+const rewriteMs = 300_000;
+const deferredRowsMax = 64;
+
 /** Largest first. */
 export async function readIndex(store: Store): Promise<readonly IndexFile[]> {
   const objects = await Array.fromAsync(store.list("index/"));
@@ -67,6 +70,10 @@ export async function extendIndex(store: Store, rows: PackedRows<Row>): Promise<
     total += countOf(file);
     absorbed.push(file);
   }
+  // A versioned bucket keeps every copy, and a few records are quickly read one by one.
+  const newestAt = rows.slice().reduce((newest, [, , at]) => Math.max(newest, at), 0);
+  const isRecent = newestAt - (absorbed.at(-1)?.modifiedAt ?? -Infinity) < rewriteMs;
+  if (isRecent && counts.get(undefined)! < deferredRowsMax) return;
   const written = new PackedRows<Row>();
   for (const row of rows.slice()) {
     const file = fileOf(row);

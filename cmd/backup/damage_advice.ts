@@ -11,7 +11,7 @@ import { contains } from "../../mysql/gtid.ts";
 
 export function damageAdvice(
   catalog: Catalog,
-  failures: readonly Pick<Verified, "owner" | "isMissing">[],
+  failures: readonly Pick<Verified, "owner" | "isMissing" | "isCold">[],
   storage: Location["kind"],
 ): string {
   const steps: string[] = [];

@@ -161,9 +161,9 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
   let bytesDone = 0;
   let failed = 0;
   // One for each backup or segment, and kind of problem.
-  const failures = new Map<string, Pick<Verified, "owner" | "isMissing">>();
+  const failures = new Map<string, Pick<Verified, "owner" | "isMissing" | "isCold">>();
   for await (const result of verifyObjects(repository, catalog)) {
-    const { bytes, problem, warning, owner, isMissing } = result;
+    const { bytes, problem, warning, owner, isMissing, isCold } = result;
     if (screen.detached) {
       throw new CommandError("The verification was interrupted", { next: "run it again" });
     }
@@ -171,10 +171,7 @@ export async function verify(context: CommandContext, flags: RepositoryFlags): P
     if (problem !== null) {
       screen.line(problem);
       failed++;
-      failures.set(`${owner} ${isMissing}`, {
-        ...owner && { owner },
-        ...isMissing && { isMissing },
-      });
+      failures.set(`${owner} ${isMissing} ${isCold}`, result);
     }
     if (warning !== null) screen.line(warning);
     screen.progress(`Verified ${formatBytes(bytesDone += bytes)} of ${formatBytes(total)}`);

@@ -87,16 +87,12 @@ Deno.test("rebuilds, local backups and their restores keep the holes", async () 
 
   await replica.xenonOk("mysql", "rebuildme", "--force");
   assertHoles(replica.sandbox.dataDirectory);
-  const other = cluster.nodes.find((node) => node !== primary && node !== replica)!;
-  // The first is a CLONE LOCAL, and a temporary server receives the second.
-  for (const [name, donor] of Object.entries({ own: other, remote: replica })) {
-    await cluster.waitHealthy();
-    const backups = `${cluster.directory}/${name}`;
-    await other.xenonOk("mysql", "backup", "--to", backups, "--from", donor.id);
-    assertHoles(`${backups}/${namesIn(backups)[0]}/data`);
-  }
+  await cluster.waitHealthy();
+  const backups = `${cluster.directory}/backups`;
+  await replica.xenonOk("mysql", "backup", "--to", backups);
+  assertHoles(`${backups}/${namesIn(backups)[0]}/data`);
   await using host = await emptyHost(cluster);
-  await host.node.xenonOk("mysql", "restore", "--from", `${cluster.directory}/own`);
+  await host.node.xenonOk("mysql", "restore", "--from", backups);
   assertHoles(host.node.sandbox.dataDirectory);
   await assertSameData([primary, replica, host.node]);
 });

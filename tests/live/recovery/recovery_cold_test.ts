@@ -37,7 +37,8 @@ Deno.test({
   async fn() {
     await using s3 = new S3Mock();
     using scene = await SyntheticBackups.start(settingsOf(s3.options()).location);
-    const [base, differential] = [await scene.backUp(), await scene.backUp()];
+    const base = await scene.backUp();
+    const differential = await scene.backUp();
     assert.equal(differential.base, base.name);
     const repository = await scene.open();
     move(s3, keys.blockHashes(base), "GLACIER");

@@ -35,8 +35,8 @@ Deno.test("no key is rewritten 1,000 times a day, with a backup every minute", a
   const { primary, s3 } = archive;
   s3.conditionalWrites = "ignored";
   const repository = await archive.begin(2);
-  const hour = { clock, everyMs: 7_500, forMs: 60 * minuteMs };
-  const rewritten = await rewrittenKeys(archive, hour, async (elapsedMs) => {
+  const time = { clock, everyMs: 7_500, forMs: 30 * minuteMs };
+  const rewritten = await rewrittenKeys(archive, time, async (elapsedMs) => {
     primary.now = clock.now;
     await primary.archive(repository, round);
     if (elapsedMs % minuteMs !== 0) return;

@@ -46,8 +46,8 @@ Deno.test("merging changes no plan and no search result, and needs fewer objects
   assert.deepEqual(await observe(), before);
   s3.requests = 0;
   await find(repository, { table: "absent" });
-  // The listings, the index, the lease, both records, and the piece that has no statement index yet.
-  assert.ok(s3.requests <= 8, `${s3.requests} requests`);
+  // The listings, the index, the lease and its renewal, the newest records, and the piece that has no statement index yet.
+  assert.ok(s3.requests <= 11, `${s3.requests} requests`);
   for (const key of archive.keys("index/")) {
     await repository.store.put(key, new Uint8Array(randomBytes(99)));
   }
