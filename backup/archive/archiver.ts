@@ -208,7 +208,7 @@ export class Archiver {
     // The next round must see whether the owner has renewed its lease.
     this.#catalog = null;
     if (leaseOf(catalog, cluster) === undefined) {
-      const ownerSeenAt = lastSeen(catalog, owner);
+      const ownerSeenAt = lastSeen(catalog, owner, Date.now());
       const lease: Lease = { cluster, renewedAt: Date.now(), durationMs: leaseMs, ownerSeenAt };
       await this.#repository.write(keys.lease(cluster), lease);
     }

@@ -3,6 +3,7 @@
  * differ only in whether the original still runs. So the owner renews a lease, and a newcomer waits until that ends.
  */
 import type { Catalog } from "./catalog.ts";
+import { isFuture, presentOf } from "./clock_jumps.ts";
 import type { Claim, History } from "./records.ts";
 
 export const leaseMsMin = 30_000;
@@ -20,12 +21,15 @@ export function admissionOf(catalog: Catalog, cluster: string, now: number): Adm
   if (catalog.claim?.dismissed.includes(cluster)) {
     return { kind: "refused", owner: catalog.claim.cluster };
   }
-  const owner = owners.toSorted((a, b) => lastSeen(catalog, a) - lastSeen(catalog, b)).at(-1);
+  const seenAt = (owner: string) => lastSeen(catalog, owner, now);
+  const owner = owners.toSorted((a, b) => seenAt(a) - seenAt(b)).at(-1);
   if (owner === undefined) return { kind: "admitted" };
   // Both have run at the same time, so this is a copy. It must not take over during an outage of the owner.
-  if (lastSeen(catalog, owner) > (leaseOf(catalog, cluster)?.ownerSeenAt ?? Infinity)) {
+  if (seenAt(owner) > (leaseOf(catalog, cluster)?.ownerSeenAt ?? Infinity)) {
     return { kind: "refused", owner };
   }
+  // One of the clocks is wrong, so only the operator knows whether the owner runs.
+  if (isFuture(seenAt(owner), now)) return { kind: "refused", owner };
   return isActive(catalog, owner, now) ? { kind: "waiting", owner } : { kind: "admitted" };
 }
 
@@ -78,7 +82,8 @@ export function ownHistories(catalog: Catalog, history: History, now: number): R
 }
 
 /** By that cluster's clock. An agent of 0.3.0 has no lease, and is seen only by its uploads. */
-export function lastSeen(catalog: Catalog, cluster: string): number {
+export function lastSeen(catalog: Catalog, cluster: string, now = -Infinity): number {
+  const present = catalog.leases.length === 0 ? Infinity : presentOf(catalog, now);
   const histories = catalog.histories.filter((history) => history.cluster === cluster);
   const isOwn = (item: { history: number }) =>
     histories.some(({ number }) => number === item.history);
@@ -86,7 +91,10 @@ export function lastSeen(catalog: Catalog, cluster: string): number {
     ...histories.map(({ createdAt }) => createdAt),
     ...catalog.backups.filter(isOwn).map(({ takenAt }) => takenAt),
     ...catalog.segments.filter(isOwn).map(({ lastAt }) => lastAt),
-  ].reduce((a, b) => Math.max(a, b), leaseOf(catalog, cluster)?.renewedAt ?? 0);
+  ].filter((at) => !isFuture(at, present)).reduce(
+    (a, b) => Math.max(a, b),
+    leaseOf(catalog, cluster)?.renewedAt ?? 0,
+  );
 }
 
 export function leaseOf({ leases }: Catalog, cluster: string) {
@@ -96,7 +104,8 @@ export function leaseOf({ leases }: Catalog, cluster: string) {
 function isActive(catalog: Catalog, cluster: string, now: number): boolean {
   const claimedAt = catalog.claim?.cluster === cluster ? catalog.claim.at : 0;
   const durationMs = leaseOf(catalog, cluster)?.durationMs ?? leaseMsMin;
-  return now < Math.max(claimedAt, lastSeen(catalog, cluster)) + durationMs;
+  return [claimedAt, lastSeen(catalog, cluster, now)]
+    .some((at) => now < at + durationMs && !isFuture(at, now));
 }
 
 function ownersOf({ histories, claim }: Catalog): readonly string[] {
