@@ -2,6 +2,7 @@
  * Lets `restore --copy` and `undo` write to the primary. The agent's MySQL account may be local, so they
  * use a temporary one.
  */
+import { hasAgent, ownServerRoute } from "../../agent/base/host/own_route.ts";
 import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
 import { callPeer } from "../../agent/base/schemas/calls.ts";
 import type { NodeStatus } from "../../agent/base/schemas/status.ts";
@@ -36,7 +37,7 @@ export async function connectToPrimary(
   resources: AsyncDisposableStack,
   count: number,
 ): Promise<Connection[]> {
-  const { replication: { transport } } = readConfig(await findConfig(context.env, context.config));
+  const config = readConfig(await findConfig(context.env, context.config));
   const { nodes, view } = await gather(cluster, queryDeadlineMs(context));
   const primary = statusesOf(nodes).find(({ id }) => id === view.leader);
   const address = parseEndpoint(primary?.mysql.endpoint ?? "");
@@ -75,7 +76,11 @@ export async function connectToPrimary(
       context.screen.line(`Warning: the account ${user} remains until the next copy or undo`);
     }
   });
-  const login = { ...address, user, password, transport, connectMs: deadlineMs };
+  const own = primary.id === config.server.id && hasAgent(config)
+    ? await ownServerRoute(config)
+    : null;
+  const { transport } = own === null ? config.replication : config.mysql;
+  const login = { ...own ?? address, user, password, transport, connectMs: deadlineMs };
   const connect = async () => resources.use(await Connection.connect(login));
   const connections = await Array.fromAsync({ length: count }, connect);
   await connections[0]!.query(`ALTER USER ${quoteAccount(user, "%")} ACCOUNT LOCK`, { deadlineMs });

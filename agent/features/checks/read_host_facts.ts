@@ -1,4 +1,5 @@
 /** Collects the facts about this host for the checks in `agent/shared/checks/`. Changes nothing. */
+import { ownServerRoute } from "../../base/host/own_route.ts";
 import { toolVersionIn } from "../../../backup/physical/xtrabackup/sending.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { readOnlyPolicy } from "../../../raft/priority.ts";
@@ -157,10 +158,12 @@ function mayLead({ raft }: Config): boolean {
 type LoggedIn = LoginFacts & { readonly kind: "in" };
 
 /**
- * Whether MySQL accepts connections at the node's address. Null if it listens only locally, or the
- * cluster is local.
+ * Whether MySQL accepts connections at the node's address. Null if it listens only locally, the
+ * cluster is local, or the address is behind NAT, where only other members can check it.
  */
-async function reaches({ mysql: { advertised } }: Config, { server }: LoggedIn) {
+async function reaches(config: Config, { server }: LoggedIn) {
+  if (await ownServerRoute(config) !== null) return null;
+  const { advertised } = config.mysql;
   const { skipNetworking } = server.listenAddress;
   if (isLoopback(advertised.host) || skipNetworking || listensLocally(server.listenAddress)) {
     return null;

@@ -1,4 +1,5 @@
 /** Builds the copy methods of a recipient, and the donor's side of an XtraBackup stream over ssh. */
+import { ownServerRoute } from "../../base/host/own_route.ts";
 import type { AgentContext } from "../context.ts";
 import type { Host } from "../../../backup/job/ports.ts";
 import { copyAccount } from "./clone_donor.ts";
@@ -38,9 +39,10 @@ export function copyMethods(
   ];
 }
 
-function localServer({ self, endpoint, mysqlServer }: AgentContext): LocalServer {
+function localServer({ self, config, endpoint, mysqlServer }: AgentContext): LocalServer {
   return {
     id: self,
+    route: () => ownServerRoute(config),
     connect: () => Connection.connect({ ...endpoint, connectMs, programName: "xenon-job" }),
     process: () => mysqlServer.identify(),
   };

@@ -11,6 +11,7 @@ import { messageOf } from "../../../lib/text.ts";
 import { memberOf } from "../../../raft/quorum.ts";
 import type { Context } from "../context.ts";
 import { read } from "../../base/host/files.ts";
+import { isTranslated } from "../../base/host/own_route.ts";
 import { Store, type Stored } from "../../base/state/store.ts";
 
 const loginMs = 15_000;
@@ -92,9 +93,9 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
  * The socket file can be deleted while the server runs, so the TCP addresses serve as a fallback.
  */
 export function serverAddress({ mysql }: Config): Omit<Endpoint, "user" | "password"> {
-  const { host, port, socket } = mysql;
+  const { host, port, socket, advertised } = mysql;
   if (socket === null) return { host, port };
-  const elsewhere = [{ host, port }, mysql.advertised];
+  const elsewhere = [{ host, port }, ...isTranslated(advertised, port) ? [] : [advertised]];
   return { socketPath: socket, elsewhere };
 }
 

@@ -73,11 +73,6 @@ const serverChecks: Checks<LoggedIn> = {
     const address = formatEndpoint(config.mysql.advertised);
     if (reachable) return passed(`MySQL accepts connections at ${address}`);
     const message = `MySQL accepts no connections at ${address}, which other nodes use`;
-    if (config.mysql.advertise !== null) {
-      // Some NAT devices do not forward connections from the inside.
-      const fix = "check mysql.advertise and the port forward from another host";
-      return { message, fix, severity: "warning" };
-    }
     return { message, fix: `${remedies.network()} (now ${listenAddress.bindAddress})` };
   },
   virtual_address_unbound: ({ config: { vip }, server }) =>

@@ -64,6 +64,10 @@ const donorBusyRetryMs = 2_000;
 export function createClone(options: CloneOptions): CopyMethod {
   const { local } = options;
   let isolation: Isolation | null = null;
+  const routed = async (request: CopyRequest): Promise<CopyRequest> => {
+    const mysql = local?.id === request.donor.id ? await local.route?.() : null;
+    return mysql ? { ...request, donor: { ...request.donor, mysql } } : request;
+  };
   const early = new EarlyCopy(async (asked, control) => {
     const { workDirectory, owner, inPlace: sharesKeys = false, externalTablespaces = false } =
       asked.request;
@@ -73,11 +77,15 @@ export function createClone(options: CloneOptions): CopyMethod {
       sharesKeys,
       externalTablespaces,
     });
-    return await copy(options, { ...asked, isolation }, control);
+    return await copy(
+      options,
+      { ...asked, request: await routed(asked.request), isolation },
+      control,
+    );
   });
   return {
     name: "clone",
-    check: (request, control) => check(options, request, control),
+    check: async (request, control) => check(options, await routed(request), control),
     begin: (request, start) => void early.begin(request, start),
     copy: async (request, control) => {
       const own = local?.id === request.donor.id

@@ -12,12 +12,14 @@ import { killAndVerify, sendKill } from "../../../mysql/client/kill.ts";
 import { quoteString } from "../../../mysql/sql/quote.ts";
 import { flag, integer, text } from "../../../mysql/sql/rows.ts";
 import { realDirectories } from "../../files/real_directories.ts";
-import type { Copied, CopyControl, CopyRequest } from "../copy_method.ts";
+import type { Copied, CopyControl, CopyDonor, CopyRequest } from "../copy_method.ts";
 import { cloneOnce, copyMsMax } from "./statement.ts";
 
 export interface LocalServer {
   /** `host:port` of this agent. */
   readonly id: string;
+  /** Its local TCP address, if this host may not reach the published one. */
+  readonly route?: () => Promise<CopyDonor["mysql"] | null>;
   readonly connect: () => Promise<Connection>;
   /** Null if mysqld is not running. */
   readonly process: () => Promise<{ readonly pid: number } | null>;

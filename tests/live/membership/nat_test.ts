@@ -1,0 +1,117 @@
+/** Members behind NAT routers that forward nothing from the inside to the published address. */
+import assert from "node:assert/strict";
+import { assertSameData } from "../../../lab/safety.ts";
+import { must } from "../../lab/hosts/cleanup.ts";
+import { agentPort, mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
+import { type Host, hostInterface } from "../../lab/hosts/network.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { gtidsOf } from "../recovery/undo_steps.ts";
+import { testWithHosts } from "../support/hosts.ts";
+
+const inside = "192.168.77.2";
+const gateway = "192.168.77.1";
+/** One way to configure NAT for each member. */
+const listeners = [
+  { lines: 'bind = "0.0.0.0"', port: agentPort },
+  { lines: `bind = "${inside}"`, port: agentPort },
+  { lines: 'bind = "0.0.0.0"\nbind-port = 9901', port: 9901 },
+] as const;
+
+/** Moves the host's address to the router, which counts and drops what is sent to it from the inside. */
+async function putBehind(router: Host, host: Host, port: number): Promise<void> {
+  const sh = (on: Host, script: string) => must(on.command(["sh", "-ec", script]));
+  await sh(
+    host,
+    `ip addr flush dev ${hostInterface}; ip link set ${hostInterface} down
+    ip link add lan type veth peer name lan netns ${router.namespace}
+    ip addr add ${inside}/24 dev lan; ip link set lan up; ip route add default via ${gateway}`,
+  );
+  await sh(
+    router,
+    `ip addr flush dev ${hostInterface}; ip addr add ${host.address}/24 dev ${hostInterface}
+    ip addr add ${gateway}/24 dev lan; ip link set lan up; sysctl -qw net.ipv4.ip_forward=1
+    nft 'table ip nat {
+      chain in { type nat hook prerouting priority -100
+        iifname ${hostInterface} tcp dport ${agentPort} dnat to ${inside}:${port}
+        iifname ${hostInterface} tcp dport ${mysqlPort} dnat to ${inside}; }
+      chain out { type nat hook postrouting priority 100; oifname ${hostInterface} masquerade; }
+      chain own { type filter hook input priority 0
+        iifname lan tcp dport ${agentPort} counter drop
+        iifname lan tcp dport ${mysqlPort} counter drop; }
+    }'`,
+  );
+}
+
+async function doctor(node: NamespaceNode): Promise<void> {
+  const { stdoutTail } = await node.xenon(["doctor", "-o", "json"]);
+  assert.match(stdoutTail, /"findings"/);
+  assert.doesNotMatch(stdoutTail, new RegExp(`${node.host.address}:${mysqlPort}|unreachable`));
+}
+
+await testWithHosts("a host behind NAT never calls its own published address", async (test) => {
+  await using cluster = await startCluster({
+    hosts: "namespace",
+    spareHosts: listeners.length,
+    vip: false,
+    bootstrap: false,
+    edit: (config, { setup }) =>
+      config.replace("[rpc]\n", `$&${listeners[setup.number - 1]?.lines}\n`),
+  });
+  const routers = cluster.network.hosts.slice(listeners.length);
+  const [first, ...others] = cluster.nodes as [NamespaceNode, ...NamespaceNode[]];
+  for (const [index, { port }] of listeners.entries()) {
+    await putBehind(routers[index]!, cluster.nodes[index]!.host, port);
+  }
+  const step = (name: string, work: () => Promise<unknown>) =>
+    test.step(name, async () => {
+      await work();
+      for (const router of routers) {
+        const rules = await must(router.command(["nft", "list", "chain", "nat", "own"]));
+        assert.doesNotMatch(rules, /packets [1-9]/);
+      }
+    });
+
+  await cluster.startAgents();
+  await step("cluster add", async () => {
+    await first.xenonOk("cluster", "add", others.map(({ id }) => id).join(), "--wait");
+    const primary = await cluster.waitHealthy();
+    await primary.sql(
+      "CREATE DATABASE shop",
+      "CREATE TABLE shop.t (id INT PRIMARY KEY, a INT)",
+      "INSERT INTO shop.t VALUES (1, 1)",
+    );
+  });
+  await step("status and doctor", async () => {
+    for (const node of cluster.nodes) {
+      await node.xenonOk("cluster", "status");
+      await doctor(node);
+    }
+  });
+  await step("undo, verify and a switchover on the primary", async () => {
+    const { primary } = await cluster.roles();
+    const gtid = await gtidsOf(primary, "UPDATE shop.t SET a = 0");
+    await primary.xenonOk("undo", gtid, "--yes");
+    assert.deepEqual(await primary.sql("SELECT a FROM shop.t"), [{ a: 1 }]);
+    await primary.xenonOk("cluster", "verify");
+    await primary.xenonOk("switchover", "--yes");
+  });
+  await step("a backup of a member's own server", async () => {
+    const { primary } = await cluster.roles();
+    await primary.xenonOk("backup", "setup", `${cluster.directory}/repository`, "--no-encryption");
+  });
+  await step("a restart and a rebuild", async () => {
+    const { replica } = await cluster.roles();
+    await replica.xenonOk("mysql", "stop");
+    await replica.xenonOk("mysql", "start");
+    await cluster.waitHealthy();
+    await replica.xenonOk("mysql", "rebuildme");
+  });
+  await step("a failover", async () => {
+    const { primary } = await cluster.roles();
+    await primary.signalServer("SIGKILL");
+    await cluster.waitForPrimary({ except: primary });
+    await cluster.waitHealthy();
+    await assertSameData(cluster.nodes);
+  });
+  await step("a release", () => first.xenonOk("cluster", "release", "--yes"));
+});
