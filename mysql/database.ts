@@ -303,6 +303,11 @@ export class MysqlDatabase implements AsyncDisposable {
     });
   }
 
+  /** For a server with new data, whose accounts may accept a password that was refused. */
+  retryLogins(): void {
+    this.#sessions.retryLogins();
+  }
+
   /** Closes the sessions that have tried to write on this read-only server, and returns them. */
   async closeRejectedWriters(): Promise<readonly Session[]> {
     // The query reads the history of every session, so it waits until a large pool is closed.

@@ -38,6 +38,7 @@ export class Node implements RunningNode {
   #roleSince: number;
   #lastMessage = "";
   #leaderEnd: LeaderEnd | null = null;
+  #introducedTo: string | null = null;
 
   constructor(services: Services) {
     this.#services = services;
@@ -54,6 +55,10 @@ export class Node implements RunningNode {
 
   get site(): Pick<NodeParts, "standby" | "access"> {
     return this.#parts;
+  }
+
+  get introducedTo(): string | null {
+    return this.#introducedTo;
   }
 
   get state(): State {
@@ -238,7 +243,10 @@ export class Node implements RunningNode {
       ...serve({
         "node.ping": () => ({}),
         "node.status": () => this.status(),
-        "node.introduce": () => this.#parts.nodeInfo(),
+        "node.introduce": (_, { from, cluster }) => {
+          if (cluster !== null) this.#introducedTo = from;
+          return this.#parts.nodeInfo();
+        },
       }),
       ...membership.methods(),
       ...adoption.methods(),

@@ -93,6 +93,8 @@ export interface RunningNode {
   readonly state: State;
   /** The latest poll of the local server; null while it is not responding. */
   readonly facts: ServerFacts | null;
+  /** The member that last asked about this node, as "cluster add" does. */
+  readonly introducedTo?: string | null;
   /** The status behind `node.status` and the health check endpoints. */
   status(): NodeStatus;
   /** The known leader, with the `host:port` of its agent and of its MySQL server. */

@@ -120,7 +120,7 @@ export interface Host {
   serverRuns(): Promise<boolean>;
   /** Records what the stopped server can have acknowledged, so that its vote counts after the rebuild. */
   recordBound(): Promise<void>;
-  /** Makes the agent poll the server now. */
+  /** Makes the agent poll the server now, even if the old data refused its login. */
   pollNow(): void;
   /** Ends the effect of "mysql shutdown", because a job has started the server on new data. */
   forgetShutdown(): Promise<void>;

@@ -61,6 +61,10 @@ export async function readTableList(
   return list.filter((entry) => !others.has(entry));
 }
 
+export function hasTables(list: TableList): boolean {
+  return ofKind(list, "table").length > 0;
+}
+
 /** For a call between agents, and for the work directory of a rebuild. */
 export function packTableList(list: TableList): string {
   const packed = gzipSync(list.join("\n")).toString("base64");

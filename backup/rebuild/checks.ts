@@ -49,6 +49,7 @@ import {
   realLocations,
   realPathOf,
 } from "../files/locations.ts";
+import { rebuildCommand, unknownClusterProblem } from "./new_host.ts";
 import { discardProblems, spaceProblems } from "./space.ts";
 
 export interface RebuildRequest {
@@ -119,9 +120,13 @@ export async function checkRebuild(
     readClusterState(options),
     findLocations(options),
   ]);
-  control.report(
-    cluster.leader === null ? "The cluster has no primary" : `Primary: ${cluster.leader.id}`,
-  );
+  const knowsCluster = cluster.voters.length > 0 || cluster.leader !== null;
+  if (!knowsCluster && request.from === null) {
+    const problem = await unknownClusterProblem(host, { ...local, ...found });
+    return { kind: "problems", problems: [problem, ...found.problems] };
+  }
+  if (cluster.leader !== null) control.report(`Primary: ${cluster.leader.id}`);
+  else if (knowsCluster) control.report("The cluster has no primary");
   const members = cluster.members.filter(({ id }) => !skipped.includes(id));
   const from = skipped.length === 0 ? request.from : null;
   const choice = chooseDonor(members, { self: host.self, from });
@@ -134,7 +139,9 @@ export async function checkRebuild(
     ...request.discardOld && found.holdsData
       ? discardProblems(host.self, { local, cluster, extra, force: request.force })
       : [],
-    ...await errantProblems(options, { local, extra, empty: !found.holdsData }),
+    ...knowsCluster || choice.kind === "donor"
+      ? await errantProblems(options, { local, extra, empty: !found.holdsData, cluster })
+      : [],
     ...found.holdsData ? objectProblems(options, objects) : [],
   ];
   if (choice.kind === "none" || found.locations.length === 0) return { kind: "problems", problems };
@@ -301,10 +308,18 @@ function errantTransactions(local: LocalNode, cluster: ClusterState): GtidSet | 
 
 async function errantProblems(
   { host, request, localTransactionsMax, control }: CheckOptions,
-  findings: { readonly local: LocalNode; readonly extra: GtidSet | null; readonly empty: boolean },
+  findings: {
+    readonly local: LocalNode;
+    readonly cluster: ClusterState;
+    readonly extra: GtidSet | null;
+    readonly empty: boolean;
+  },
 ): Promise<readonly string[]> {
   const { extra, empty, local } = findings;
   if (empty) return [];
+  const force = findings.cluster.member
+    ? "use --force"
+    : `run "${rebuildCommand(request.from, true)}"`;
   if (local.unloggedWrites !== undefined && (!request.force || request.discardOld)) {
     return [
       `${local.unloggedWrites}. To give up those changes, use --force without --discard-old, ` +
@@ -317,7 +332,7 @@ async function errantProblems(
     const why = local.alive ? "the cluster has no primary" : "MySQL on this node is not responding";
     return [
       `Cannot check this node for errant transactions because ${why}: ` +
-      "fix that, or use --force, which keeps the old data",
+      `fix that, or ${force}, which keeps the old data`,
     ];
   }
   if (isEmpty(extra)) return [];
@@ -336,7 +351,7 @@ async function errantProblems(
   if (!request.automatic && !request.force && number > BigInt(localTransactionsMax)) {
     problems.push(
       `${here}, but backup.max-allowed-local-trx-count is ` +
-        `${localTransactionsMax}: use --force, which saves them to files first`,
+        `${localTransactionsMax}: ${force}, which saves them to files first`,
     );
   }
   return problems;

@@ -116,6 +116,11 @@ export class Sessions implements AsyncDisposable {
     return this.#login.refusal;
   }
 
+  /** Ends the backoff after refused logins. */
+  retryLogins(): void {
+    for (const login of [this.#login, this.#fallback]) login.retryNow();
+  }
+
   /** The session IDs of all open connections. */
   get ids(): ReadonlySet<number> {
     const all = [...this.#kept.values(), ...this.#fresh, ...this.#dedicated];
@@ -321,7 +326,7 @@ export class Sessions implements AsyncDisposable {
       this.#kept.set(name, connection);
       connection.closed.then(() => {
         // An earlier refusal must not hide a shutdown, which could confirm unacknowledged commits.
-        if (name === "poll") [this.#login, this.#fallback].forEach((login) => login.retryNow());
+        if (name === "poll") this.retryLogins();
         if (!this.#disposed && this.#kept.get(name) === connection) this.#settings.lost?.();
       });
       return connection;

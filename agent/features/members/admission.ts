@@ -52,7 +52,7 @@ export async function checkJoin(
   const { joiners, report } = await readJoiners(options, leader, newNodes);
   const blockers = [
     ...newNodes.flatMap((node) => dataBlockers(leader, node, joiners)),
-    ...serverProblems(newNodes),
+    ...newNodes.flatMap(joinProblems),
   ];
   if (primary !== undefined && primary !== leader.id) {
     const fix = `omit --primary, and run "xenon cluster switchover --to ${primary}" afterwards`;
@@ -68,6 +68,12 @@ export async function checkJoin(
   const problems = await options.checkNodes({ members, newNodes, leader: options.leader() });
   if (problems.length > 0) return refusal(newNodes, problems);
   return joiners.length === 0 ? formed : { ...formed, joiners };
+}
+
+/** MySQL cannot run on a new host without data. */
+function joinProblems(node: NodeInfo): readonly string[] {
+  const hint = node.server === undefined ? `; if that host has no data yet, ${rebuildFirst}` : "";
+  return serverProblems([node]).map((problem) => problem + hint);
 }
 
 /** `leader` is the local node if there is no leader. */

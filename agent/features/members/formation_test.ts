@@ -145,7 +145,10 @@ Deno.test("a node that cannot poll MySQL is refused with its reason", async () =
   };
   assert.deepEqual(await addMembers(asked, ["b:1"]), {
     kind: "refused",
-    reason: ["b:1: its MySQL is unknown"],
+    reason: [
+      "b:1: its MySQL is unknown; if that host has no data yet, rebuild it first with " +
+      '"xenon mysql rebuildme"',
+    ],
   });
 });
 

@@ -46,7 +46,10 @@ export function createRebuildHost(
   return {
     ...tools,
     self: node.status().id,
-    pollNow: () => node.pollNow(),
+    pollNow() {
+      context.database.retryLogins();
+      node.pollNow();
+    },
     async forgetShutdown() {
       const { store } = context;
       if (store.current.memory.stopped) await store.remember({ stopped: false, unitStop: null });
@@ -58,7 +61,7 @@ export function createRebuildHost(
       if (bound !== null) node.recordBound(position(bound));
     },
     local: () => localOf(node),
-    cluster: (from) => readCluster(context.peers, node.status(), from),
+    cluster: (from) => readCluster(context.peers, node, from),
     dataBytes: calls.size,
     fixedSettings: calls.settings,
     inventory: calls.inventory,
@@ -106,13 +109,14 @@ function localOf(node: RunningNode): LocalNode {
   };
 }
 
-/** Gets the members from the leader if one is known, otherwise from the named donor. */
+/** Gets the members from the leader if one is known, otherwise from the donor or a "cluster add". */
 async function readCluster(
   peers: Peers,
-  own: NodeStatus,
+  node: RunningNode,
   from: string | null,
 ): Promise<ClusterState> {
-  const first = await listOf(peers, own, from);
+  const own = node.status();
+  const first = await listOf(peers, own, from ?? node.introducedTo ?? null);
   const ids = new Set([...(first?.members ?? []), ...(from === null ? [] : [from]), own.id]);
   const answers = await Promise.all([...ids].map(async (id) => {
     const status = id === own.id ? own : await statusOrNull(peers, id, statusMs);
