@@ -6,7 +6,7 @@ import { callLocal } from "./calls/request.ts";
 import { tableOf, versionColumns } from "./cluster/node_tables.ts";
 import { command, type Declaration, group } from "./command.ts";
 import { exitWith, success } from "./exit.ts";
-import { findConfig } from "./lookup.ts";
+import { findAgentConfig } from "./lookup.ts";
 
 const defaultPingMs = 1000;
 
@@ -15,7 +15,7 @@ export const agentCommand = command({
   description: "Run the agent in the foreground",
   examples: ["xenon agent --config /etc/xenon/xenon.toml"],
   async run({ env, services, config }) {
-    return exitWith(await services.runAgent(await findConfig(env, config), env));
+    return exitWith(await services.runAgent(await findAgentConfig(env, config), env));
   },
 });
 

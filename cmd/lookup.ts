@@ -1,14 +1,14 @@
 /**
  * Finds the config file. In order: `--config`, XENON_CONFIG, the path in a file named config.path,
- * and the default location.
+ * the default location, and the config of the agent that runs on this host.
  */
 import { CommandError } from "./exit.ts";
-import type { CommandContext, Environment, FoundConfig } from "./ports.ts";
+import type { CommandContext, Environment, FoundConfig, RunningAgent } from "./ports.ts";
 import type { Config } from "../agent/base/config/config_shape.ts";
 import {
   describeConfigMessage,
   type DetailedConfig,
-  readConfigText,
+  readFoundConfig,
 } from "../agent/base/config/config.ts";
 import { canManageVip, isJsonConfig } from "../agent/base/config/json_config.ts";
 
@@ -19,13 +19,33 @@ const pointerName = "config.path";
 
 /** Finds and reads the config, or throws an error that lists every location tried. */
 export async function findConfig(env: Environment, flag: string | undefined): Promise<FoundConfig> {
-  const { found, tried } = await lookForConfig(env, flag);
+  return required(await lookForConfig(env, flag));
+}
+
+/** A new agent never takes the config of a running one. */
+export async function findAgentConfig(
+  env: Environment,
+  flag: string | undefined,
+): Promise<FoundConfig> {
+  return required(await lookInFiles(env, flag));
+}
+
+function required({ found, tried, others = [] }: Lookup): FoundConfig {
   if (found !== null) return found;
   const paths = tried.map((path) => `"${path}"`).join(", ");
-  throw new CommandError(
-    `Cannot find the config: --config and XENON_CONFIG are not set, and there is no ${paths}`,
-    { next: "create one with xenon init or xenon join, or specify one with --config FILE" },
-  );
+  const message =
+    `Cannot find the config: --config and XENON_CONFIG are not set, and there is no ${paths}`;
+  const specify = "or specify the config with --config FILE";
+  const [other] = others;
+  if (other === undefined) {
+    throw new CommandError(message, {
+      next: `start the agent, create a config with xenon init or xenon join, ${specify}`,
+    });
+  }
+  const why = other.isTrusted ? "its config cannot be read" : "it belongs to another user";
+  throw new CommandError(`${message}. An agent runs with pid ${other.pid}, but ${why}`, {
+    next: `run the command as its user (uid ${other.uid}), ${specify}`,
+  });
 }
 
 /** Where `xenon init` and `xenon join` write the config. */
@@ -46,10 +66,35 @@ export interface Lookup {
   readonly found: FoundConfig | null;
   /** The locations tried without success. */
   readonly tried: readonly string[];
+  /** The running agents whose config is not used. */
+  readonly others?: readonly RunningAgent[];
 }
 
 /** Like `findConfig`, for commands that also work without a config. */
 export async function lookForConfig(env: Environment, flag: string | undefined): Promise<Lookup> {
+  const lookup = await lookInFiles(env, flag);
+  if (lookup.found !== null) return lookup;
+  const agents = await env.runningAgents?.() ?? [];
+  const trusted = agents.filter(({ isTrusted }) => isTrusted);
+  const configs = await Promise.all(trusted.map((agent) => configOf(env, agent)));
+  if (trusted.length < 2) return { ...lookup, found: configs[0] ?? null, others: agents };
+  throw new SeveralAgents(`Cannot find the config: ${trusted.length} agents run on this host`, {
+    next: "choose one with --config FILE or XENON_CONFIG",
+    details: trusted.map(({ pid }, index) => `pid ${pid}: ${configs[index]?.path ?? "unknown"}`),
+  });
+}
+
+class SeveralAgents extends CommandError {}
+
+/** Repeats the lookup that the agent made when it started. */
+async function configOf(env: Environment, agent: RunningAgent): Promise<FoundConfig | null> {
+  const { config, workingDirectory, executable, variable } = agent;
+  if (workingDirectory === "" && !config?.startsWith("/")) return null;
+  const start = { ...env, workingDirectory, executable, variable };
+  return await lookInFiles(start, config).then(({ found }) => found, () => null);
+}
+
+async function lookInFiles(env: Environment, flag: string | undefined): Promise<Lookup> {
   const named = flag ?? (env.variable("XENON_CONFIG") || undefined);
   if (named !== undefined) {
     const by = flag === undefined ? "XENON_CONFIG" : "--config";
@@ -62,7 +107,7 @@ export async function lookForConfig(env: Environment, flag: string | undefined):
   );
   const tried: string[] = [];
   for (const pointer of new Set(pointers)) {
-    const target = (await read(env, pointer))?.trim();
+    const target = await readPointer(env, pointer);
     if (target === undefined) {
       tried.push(pointer);
       continue;
@@ -85,6 +130,17 @@ export async function lookForConfig(env: Environment, flag: string | undefined):
   return { found: null, tried: [...tried, packagedConfig] };
 }
 
+/** After su or sudo, the working directory may be closed to this user. */
+async function readPointer(env: Environment, pointer: string): Promise<string | undefined> {
+  try {
+    return (await read(env, pointer))?.trim();
+  } catch (error) {
+    const cause = await env.readText(directoryOf(pointer)).catch((cause: unknown) => cause);
+    if (cause instanceof Error && cause.name === "PermissionDenied") return undefined;
+    throw error;
+  }
+}
+
 async function readNamed(env: Environment, path: string, by: string): Promise<FoundConfig> {
   const text = await read(env, path);
   if (text !== undefined) return await foundAt(env, path, text);
@@ -95,9 +151,10 @@ async function readNamed(env: Environment, path: string, by: string): Promise<Fo
 }
 
 async function foundAt(env: Environment, path: string, text: string): Promise<FoundConfig> {
-  return isJsonConfig(text) && await keepsHooks(env)
+  const found = isJsonConfig(text) && await keepsHooks(env)
     ? { path, text, keepsHooks: true }
     : { path, text };
+  return env.locatePaths ? { ...found, paths: env.locatePaths(found, env) } : found;
 }
 
 /** Whether an agent with the privileges of this process could not replace hooks with [vip]. */
@@ -149,9 +206,15 @@ export function invalidConfigError(
   });
 }
 
-/** Null on a host without a configuration. */
-export async function optionalConfig({ env, config }: CommandContext): Promise<Config | null> {
-  const { found } = await lookForConfig(env, config);
+/** Null on a host without a configuration. A command that names its repository needs none. */
+export async function optionalConfig(
+  { env, config }: CommandContext,
+  { repository }: { readonly repository?: string | undefined } = {},
+): Promise<Config | null> {
+  const { found } = await lookForConfig(env, config).catch((error: unknown) => {
+    if (error instanceof SeveralAgents && repository !== undefined) return { found: null };
+    throw error;
+  });
   return found === null ? null : readConfig(found);
 }
 
@@ -160,8 +223,9 @@ export function readConfig(found: FoundConfig): Config {
 }
 
 /** Parses a config. The error lists each problem as `path:line:column key: message`. */
-export function readDetailedConfig({ path, text, keepsHooks }: FoundConfig): DetailedConfig {
-  const result = readConfigText(text, keepsHooks);
+export function readDetailedConfig(found: FoundConfig): DetailedConfig {
+  const { path } = found;
+  const result = readFoundConfig(found);
   if (result.kind === "config") return result;
   const details = result.problems.map((problem) => describeConfigMessage(path, problem));
   throw invalidConfigError(path, details.length, details);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { createFakeEnvironment } from "../tests/fakes/environment.ts";
 import { CommandError } from "./exit.ts";
-import { findConfig, packagedConfig } from "./lookup.ts";
-import type { Environment } from "./ports.ts";
+import { findAgentConfig, findConfig, packagedConfig } from "./lookup.ts";
+import type { Environment, RunningAgent } from "./ports.ts";
 
 interface Place {
   readonly files?: Readonly<Record<string, string>>;
@@ -110,4 +110,30 @@ Deno.test("findConfig() lists config.path once if the executable is in the worki
     findConfig(env, undefined),
     /there is no "\/home\/op\/config\.path", "\/etc\/xenon\/xenon\.toml"$/,
   );
+});
+
+function agentOf(changes: Partial<RunningAgent>): RunningAgent {
+  const start = { workingDirectory: "/data", executable: "/opt/xenon", variable: () => undefined };
+  return { pid: 7, uid: 27, isTrusted: true, config: "a.toml", ...start, ...changes };
+}
+
+function hostOf(agents: readonly RunningAgent[], files = {}): Environment {
+  const env = worldOf({ files: { "/data/a.toml": "a", "/data/b.toml": "b", ...files } });
+  return { ...env, runningAgents: () => Promise.resolve(agents) };
+}
+
+Deno.test("findConfig() uses the config of the running agent as the last resort", async () => {
+  const agents = [agentOf({}), agentOf({ isTrusted: false, config: "b.toml" })];
+  assert.equal((await findConfig(hostOf(agents), undefined)).path, "/data/a.toml");
+  const packaged = hostOf(agents, { [packagedConfig]: "packaged" });
+  assert.equal((await findConfig(packaged, undefined)).path, packagedConfig);
+  await assert.rejects(findAgentConfig(hostOf(agents), undefined), /Cannot find the config/);
+});
+
+Deno.test("findConfig() does not guess among agents, or trust another user's", async () => {
+  const refuses = (agents: readonly RunningAgent[], expected: RegExp) =>
+    assert.rejects(findConfig(hostOf(agents), undefined), expected);
+  await refuses([agentOf({}), agentOf({ config: "b.toml" })], /2 agents run on this host/);
+  await refuses([agentOf({ isTrusted: false })], /pid 7, but it belongs to another user/);
+  await refuses([agentOf({ workingDirectory: "" })], /pid 7, but its config cannot be read/);
 });

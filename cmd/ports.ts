@@ -3,7 +3,7 @@
 import type { VipPrivileges } from "../agent/shared/checks/vip_privileges.ts";
 import type { StagingCopy } from "../mysql/operations/staging_copy.ts";
 import type { Config } from "../agent/base/config/config_shape.ts";
-import type { FileFindings, FoundConfig } from "../agent/base/config/config.ts";
+import type { FileFindings, FoundConfig, HostPaths } from "../agent/base/config/config.ts";
 import type { NodeReplication } from "../agent/base/schemas/replication.ts";
 import type { HostFacts } from "../agent/shared/checks/host_facts.ts";
 import type { ListedAddress } from "../agent/base/config/ip_address.ts";
@@ -278,4 +278,19 @@ export interface Environment {
   variable(name: string): string | undefined;
   /** Returns undefined if the file does not exist. Rejects if it cannot be read. */
   readText(path: string): Promise<string | undefined>;
+  /** Resolves the relative and default paths of a config, for an agent that starts in this way. */
+  locatePaths?(found: FoundConfig, start: ProcessStart): HostPaths;
+  runningAgents?(): Promise<readonly RunningAgent[]>;
+}
+
+export type ProcessStart = Pick<Environment, "workingDirectory" | "executable" | "variable">;
+
+/** An agent process of this host. What the kernel hides from this user is empty. */
+export interface RunningAgent extends ProcessStart {
+  readonly pid: number;
+  readonly uid: number;
+  /** It runs as root or as this user. */
+  readonly isTrusted: boolean;
+  /** The value of its `--config`. */
+  readonly config: string | undefined;
 }

@@ -1,6 +1,6 @@
 /** Runs `xenon secret rotate`. */
 import * as v from "valibot";
-import { parseConfig } from "../agent/base/config/config.ts";
+import { readFoundConfig } from "../agent/base/config/config.ts";
 import { secretStepParams } from "../agent/base/schemas/tls.ts";
 import { nodesOf } from "../agent/procedures/gather.ts";
 import { rotateSecret } from "../agent/procedures/secret_rotation.ts";
@@ -29,7 +29,7 @@ export const secretCommand = group({
     async run(context, { from }) {
       const cluster = await openCluster(context);
       const ids = await nodesOf(cluster, "all", readDeadlineMs(context));
-      const config = parseConfig((await findConfig(context.env, context.config)).text);
+      const config = readFoundConfig(await findConfig(context.env, context.config));
       const path = config.kind === "config" ? config.config.rpc.secretFile : null;
       if (path === null) {
         throw new CommandError("This host's configuration has no rpc.secret-file", {

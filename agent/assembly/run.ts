@@ -7,7 +7,9 @@ import {
 } from "../base/config/config.ts";
 import { decodeFileText } from "../base/config/file_text.ts";
 import { RunningConfig } from "../base/config/running_config.ts";
-import type { Log } from "../base/ports.ts";
+import { discardGuess, recordStateDirectory } from "../base/state/config_paths.ts";
+import { checkFiles } from "../features/reload/check_files.ts";
+import type { Clock, Log } from "../base/ports.ts";
 import { Node } from "./node.ts";
 import { createClock, within } from "../../lib/real_clock.ts";
 import { checkCommandSyntax } from "../features/hooks/syntax.ts";
@@ -23,6 +25,7 @@ import {
   type StopPlan,
 } from "../base/host/service_manager.ts";
 import { endpointsOf } from "../features/status/endpoints.ts";
+import { Periodic } from "../../lib/periodic.ts";
 import { messageOf } from "../../lib/text.ts";
 import { readOnlyPolicy } from "../../raft/priority.ts";
 import { checkAutoStart } from "../features/server/server.ts";
@@ -43,6 +46,7 @@ import { reportTo } from "../base/host/service_status.ts";
 import type { Logger } from "../features/log/logger.ts";
 
 const closeMs = 200;
+const guessCheckMs = 200;
 
 export interface Start {
   readonly found: FoundConfig;
@@ -55,6 +59,7 @@ export interface Start {
 /** Returns exit code 0 after a stop signal. Rejects if the agent cannot start or continue. */
 export async function runProcess({ found, read, version }: Start): Promise<number> {
   raisePriority();
+  const { path, paths } = found;
   const config = new RunningConfig(read);
   const manager = findServiceManager();
   const [loaded, commands] = await Promise.all([loadSecrets(config), checkCommandSyntax(config)]);
@@ -67,14 +72,15 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
   await logWarnings({ found, read }, logger, [
     ...secretWarnings(config, loaded),
     ...commands.warnings,
+    ...[await recordStateDirectory(found) ?? []].flat(),
   ]);
   lockProgram().then((locked) => locked || logger.write("info", notLockedMessage));
-  const password = new PasswordCache(found.path, loaded.passwords.admin, logger);
+  const password = new PasswordCache(path, loaded.passwords.admin, logger);
   await password.renew();
   try {
     await using resources = new AsyncDisposableStack();
     const base = { config, clock, version, log: logger, node: () => node };
-    const security = resources.use(await Security.open({ ...base, path: found.path, loaded }));
+    const security = resources.use(await Security.open({ ...base, path, paths, loaded }));
     const secrets = security.follow(() => password.secret);
     const renewPassword = () => password.renew();
     const fingerprint = await readFingerprint(found, config, logger);
@@ -84,9 +90,10 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     node = new Node(services);
     // Jobs must stop before their connections are closed.
     resources.defer(() => jobs.stop());
-    const reload = new Reload({ path: found.path, config, secrets, security, logger });
+    const reload = new Reload({ path, config, secrets, security, logger });
     const join = await JoinService.open({ ...services, config, tls: security.tls.files });
-    const editor = configEditor({ path: found.path, logger, reload: () => reload.run() });
+    const check = ({ text }: FoundConfig) => checkFiles(config.withText(path, text));
+    const editor = configEditor({ path, logger, check, reload: () => reload.run() });
     const methods = release.methods(node, {
       ...node.methods(),
       ...reload.methods(),
@@ -107,14 +114,36 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     jobs.resume();
     resources.use(backups).start();
     resources.defer(startRejoin(services, jobs));
-    const stopPlan = () => planStop(found.path, config, location.service);
-    return await runUntilSignal(node, stopPlan, logger, reload, manager);
+    const stopPlan = () => planStop(path, config, location.service);
+    using guess = paths?.isGuess ? stopIfReplacing(node, clock) : null;
+    const code = await runUntilSignal(node, stopPlan, logger, reload, manager);
+    if (!guess?.hasStopped) return code;
+    await resources.disposeAsync();
+    throw await discardGuess(found, config.raft.stateDirectory);
   } catch (error) {
     logger.write("error", messageOf(error), {});
     throw error;
   } finally {
     await logger.flush(flushMs);
   }
+}
+
+/**
+ * Stops a node that the cluster knows with another state file. Only the first member list tells a
+ * new node from one whose state is in another directory.
+ */
+function stopIfReplacing(node: Node, clock: Clock) {
+  const watch = { hasStopped: false, [Symbol.dispose]: () => checks.stop() };
+  const run = () => {
+    const { member, membership } = node.state.durable;
+    if (membership === null) return;
+    checks.stop();
+    const { id } = node.status();
+    watch.hasStopped = membership.members.some((one) => one.id === id && one.member !== member);
+    if (watch.hasStopped) node.stop();
+  };
+  const checks: Periodic = new Periodic({ clock, run, intervalMs: guessCheckMs }).start();
+  return watch;
 }
 
 /** A restart counts as a stop if the edited configuration would not let the next process resume. */

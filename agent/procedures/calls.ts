@@ -1,4 +1,5 @@
 /** Calls agents, and turns a failed call into a refusal with the next step. */
+import { agentControl } from "../base/config/agent_control.ts";
 import {
   type AgentCall,
   type CallFailure,
@@ -35,7 +36,9 @@ export function callError(
   const { kind, message } = failure;
   if (isUnreachable(failure)) {
     return new Refusal(`Cannot reach the agent at "${node}": ${message}`, {
-      next: kind === "timeout" ? lateNext : `start it with systemctl start xenon, or ${elsewhere}`,
+      next: kind === "timeout"
+        ? lateNext
+        : `start it with ${agentControl().start}, or ${elsewhere}`,
     });
   }
   if (kind === "denied" || wording === undefined) {

@@ -15,7 +15,7 @@ export async function differential(
   flags: RepositoryFlags,
   state: "on" | "off",
 ): Promise<Outcome> {
-  const settings = settingsFor(flags, await optionalConfig(context));
+  const settings = settingsFor(flags, await optionalConfig(context, flags));
   const repository = await Repository.open(settings, { catalogOnly: true });
   if (state === "on") await assertMembersReady(context, repository);
   await repository.setDifferentials(state === "on");

@@ -45,7 +45,7 @@ export { setup } from "./setup.ts";
 const progressEveryMs = 5_000;
 
 export async function list(context: CommandContext, flags: RepositoryFlags): Promise<Output> {
-  const config = await optionalConfig(context);
+  const config = await optionalConfig(context, flags);
   const repository = await Repository.open(settingsFor(flags, config), {
     catalogOnly: true,
     withoutMarker: true,
@@ -65,7 +65,7 @@ export async function list(context: CommandContext, flags: RepositoryFlags): Pro
 }
 
 export async function find(context: CommandContext, options: FindOptions): Promise<Output> {
-  const settings = settingsFor(options, await optionalConfig(context));
+  const settings = settingsFor(options, await optionalConfig(context, options));
   const repository = await Repository.open(settings, { withoutMarker: true });
   reportMarker(context, repository);
   const { catalog } = await checkedCatalog(repository);
@@ -125,7 +125,7 @@ export async function claim(
   flags: RepositoryFlags,
   cluster: string,
 ): Promise<Outcome> {
-  const settings = settingsFor(flags, await optionalConfig(context));
+  const settings = settingsFor(flags, await optionalConfig(context, flags));
   const repository = await Repository.open(settings, { catalogOnly: true });
   const record = claimFor(await readCatalog(repository), cluster, context.env.date());
   if ("problem" in record) {
@@ -140,7 +140,7 @@ export async function claim(
 }
 
 export async function verify(context: CommandContext, flags: RepositoryFlags): Promise<Outcome> {
-  const settings = settingsFor(flags, await optionalConfig(context));
+  const settings = settingsFor(flags, await optionalConfig(context, flags));
   using screen = await context.services.openScreen();
   const repository = await Repository.open(settings, { withoutMarker: true }).catch(
     async (error) => {

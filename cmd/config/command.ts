@@ -19,7 +19,13 @@ import { type CommandLine, withOutput } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { command, group } from "../command.ts";
 import { CommandError, success, withFailure } from "../exit.ts";
-import { findConfig, invalidConfigError, keepsHooks, readDetailedConfig } from "../lookup.ts";
+import {
+  findConfig,
+  invalidConfigError,
+  keepsHooks,
+  readDetailedConfig,
+  resolvePath,
+} from "../lookup.ts";
 import type { Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster, Environment, FoundConfig, Services } from "../ports.ts";
@@ -80,9 +86,11 @@ const convert = command({
     const json = parseLenientJson(text);
     if (json.kind === "wrong") throw noJson(from, text, json);
     const found = { path: from, text, keepsHooks: await keepsHooks(env) };
+    const path = resolvePath(env.workingDirectory, from);
     const { toml, notes, problems } = convertConfig(json.value, {
       withSecrets: to !== undefined,
       keepsHooks: (await withSudoTested(found, services)).keepsHooks === true,
+      replaced: env.locatePaths?.({ path, text }, env).replaced ?? [],
     });
     if (to !== undefined && toml !== "") await services.writePrivate(to, toml, { replace: force });
     const twice = json.twice.map((name) => `${name}: appears twice, the last value is used`);

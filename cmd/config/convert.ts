@@ -1,5 +1,9 @@
 /** Converts a radondb/xenon JSON configuration to TOML, and lists every difference. */
-import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
+import {
+  describeConfigMessage,
+  parseConfig,
+  type ReplacedPath,
+} from "../../agent/base/config/config.ts";
 import { renderSettings } from "../../agent/base/config/toml_text.ts";
 import { convertSettings } from "../../agent/base/config/json_config.ts";
 
@@ -13,10 +17,17 @@ export interface Converted {
 
 export function convertConfig(
   json: unknown,
-  { withSecrets, keepsHooks }: { readonly withSecrets: boolean; readonly keepsHooks?: boolean },
+  { withSecrets, keepsHooks, replaced = [] }: {
+    readonly withSecrets: boolean;
+    readonly keepsHooks?: boolean;
+    /** The paths that an agent with the JSON file uses on this host. */
+    readonly replaced?: readonly ReplacedPath[];
+  },
 ): Converted {
   const { settings, notes, problems } = convertSettings(json, keepsHooks);
   if (settings.size === 0) return { toml: "", notes, problems };
+  for (const { key, used } of replaced) settings.set(key, used);
+  notes.push(...replaced.map(({ key, used }) => `${key}: set to ${used}, as used on this host`));
   const checked = parseConfig(renderSettings(settings));
   const messages = checked.kind === "config" ? checked.warnings : checked.problems;
   const lines = messages.map((message) =>

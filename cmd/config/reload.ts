@@ -1,4 +1,5 @@
 /** `config reload`: makes agents reread their files, and prints what changed. */
+import { agentControl } from "../../agent/base/config/agent_control.ts";
 import { countProblems, describeFinding } from "../../agent/base/config/findings.ts";
 import {
   describeSettingChange,
@@ -51,7 +52,7 @@ async function reloadOne(cluster: Cluster, id: string, deadlineMs: number): Prom
   const answer = await callPeer(cluster, id, { method: "node.reload", params: {}, deadlineMs });
   if ("failed" in answer) {
     const action = `reload the configuration of "${id}"`;
-    const next = "if the agent is an older version, restart it with systemctl restart xenon";
+    const next = `if the agent is an older version, restart it with ${agentControl().restart}`;
     return { id, reloaded: null, failed: callError(id, answer.failed, { action, next }) };
   }
   const reloaded = answer.ok;

@@ -5,7 +5,7 @@
 import {
   describeConfigMessage,
   parseConfig,
-  readConfigText,
+  readFoundConfig,
 } from "../../agent/base/config/config.ts";
 import type { Config } from "../../agent/base/config/config_shape.ts";
 import { agentPort, formatEndpoint, isLoopback } from "../../agent/base/config/endpoint.ts";
@@ -132,7 +132,7 @@ async function readConfig(
     const findings = [{ name: "config_missing", message, fix: "xenon init" }] as const;
     return { config: await firstConfig(await services.openSetup()), findings };
   }
-  const read = readConfigText(found.text, found.keepsHooks);
+  const read = readFoundConfig(found);
   const { problems = [], warnings = [] } = read.kind === "config"
     ? await services.checkFiles(found)
     : {};

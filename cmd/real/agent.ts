@@ -2,28 +2,42 @@
 import { runProcess } from "../../agent/assembly/run.ts";
 import { ownPrivileges } from "../../agent/features/vip/privileges.ts";
 import { withSudoTested } from "../config/address_hooks.ts";
+import { missingSecretAdvice, unwritablePathAdvice } from "../../agent/base/state/path_advice.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import { CommandError } from "../exit.ts";
 import type { Environment, FoundConfig } from "../ports.ts";
 import { readDetailedConfig } from "../lookup.ts";
+import { adviseForHost } from "./environment.ts";
 
 /** Runs the agent, which logs by itself, and returns the exit code. */
 export async function runAgent(given: FoundConfig, env: Environment): Promise<number> {
   const found = await withSudoTested(given, { readVipPrivileges: ownPrivileges });
+  const read = readDetailedConfig(found);
+  const { config } = read;
+  adviseForHost(found.path, config);
   try {
-    return await runProcess({ found, read: readDetailedConfig(found), version: env.version });
+    if (found.paths?.problem) throw new Error(found.paths.problem);
+    return await runProcess({ found, read, version: env.version });
   } catch (error) {
-    throw error instanceof InvariantError ? error : withNextStep(error);
+    if (error instanceof InvariantError) throw error;
+    const commands = [
+      ...unwritablePathAdvice(found, config),
+      ...missingSecretAdvice(found, config),
+    ];
+    throw withNextStep(error, commands);
   }
 }
 
 /** Turns a startup error, whose message already names the fix, into a command error. */
-function withNextStep(error: unknown): unknown {
+function withNextStep(error: unknown, commands: readonly string[]): unknown {
   if (error instanceof CommandError || !(error instanceof Error)) return error;
-  const next = "fix that, then start the agent again";
+  const action = commands.length > 0 ? "run the commands above" : "fix that";
+  const next = `${action}, then start the agent again`;
   const several = error instanceof AggregateError ? error.errors.map(String) : [];
-  if (several.length < 2) return new CommandError(error.message, { next, cause: error.cause });
+  if (several.length < 2) {
+    return new CommandError(error.message, { next, cause: error.cause, details: commands });
+  }
   const message = `Cannot start the agent: ${several.length} of its files are unusable`;
   const details = several.map((text) => text.replace(/^Error: /, ""));
-  return new CommandError(message, { next, details });
+  return new CommandError(message, { next, details: [...details, ...commands] });
 }

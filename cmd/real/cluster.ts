@@ -1,10 +1,11 @@
 /** Connects a command to the agents with the local config, and reads the local agent's files. */
 import * as v from "valibot";
 import type { Config } from "../../agent/base/config/config_shape.ts";
-import { type Endpoint, isWildcard } from "../../agent/base/config/endpoint.ts";
+import { hasAgent, ownAgentRoute } from "../../agent/base/host/own_route.ts";
 import { createPeers } from "../../agent/transport/rpc/peers.ts";
 import { loadTls } from "../../agent/transport/tls/files.ts";
 import { readSecretRing } from "../../agent/base/credentials/secrets.ts";
+import { missingSecretAdvice } from "../../agent/base/state/path_advice.ts";
 import { membershipSchema } from "../../agent/base/schemas/membership.ts";
 import { type LeadershipRecord, recordsIn } from "../../agent/base/schemas/history.ts";
 import type { SecretRing } from "../../agent/base/credentials/secret_ring.ts";
@@ -13,13 +14,17 @@ import { canVote } from "../../raft/quorum.ts";
 import { CommandError } from "../exit.ts";
 import { readConfig } from "../lookup.ts";
 import type { Cluster, FoundConfig, KnownMembers } from "../ports.ts";
+import { adviseForHost } from "./environment.ts";
 import { decodeState } from "../../agent/base/state/codec.ts";
 
 /** Reads only the config and the cluster secret. Commands do not need the MySQL passwords. */
 export async function openCluster(found: FoundConfig): Promise<Cluster> {
   const config = readConfig(found);
+  adviseForHost(found.path, config);
   const { secretFile } = config.rpc;
-  const ring = secretFile === null ? null : await readClusterSecret(secretFile);
+  const ring = secretFile === null
+    ? null
+    : await readClusterSecret(secretFile, () => missingSecretAdvice(found, config));
   const tls = await loadTls(config.tls, null).catch((error: Error) => {
     throw new CommandError(error.message, { next: "correct the file, and run this as its owner" });
   });
@@ -29,7 +34,7 @@ export async function openCluster(found: FoundConfig): Promise<Cluster> {
     user: invokingUser(),
     ...secrets,
     tls: () => tls,
-    via: localRoute(config),
+    ...hasAgent(config) && { via: ownAgentRoute(config) },
   });
   const { stateDirectory } = config.raft;
   return {
@@ -45,18 +50,6 @@ function invokingUser(): string {
   return `${account}@${Deno.hostname()}`;
 }
 
-/** Many port forwards do not work from the inside, so the local agent is called where it listens. */
-function localRoute(
-  { server, rpc: { bindHost, bindPort } }: Config,
-): ReadonlyMap<string, Endpoint> {
-  if (bindPort === null) return new Map();
-  const loopback = bindHost.includes(":") ? "::1" : "127.0.0.1";
-  return new Map([[server.id, {
-    host: isWildcard(bindHost) ? loopback : bindHost,
-    port: bindPort,
-  }]]);
-}
-
 /** For a machine without an agent, which has no state file with the member list. */
 function namedBy({ server, rpc: { agents } }: Config): KnownMembers | null {
   if (agents.length === 0) return null;
@@ -64,13 +57,19 @@ function namedBy({ server, rpc: { agents } }: Config): KnownMembers | null {
   return { members, voters: members };
 }
 
-async function readClusterSecret(path: string): Promise<SecretRing> {
+async function readClusterSecret(
+  path: string,
+  advice: () => readonly string[],
+): Promise<SecretRing> {
   try {
     return await readSecretRing(path, "rpc.secret-file");
   } catch (error) {
+    const details = advice();
     throw new CommandError((error as Error).message, {
-      next: "run it as the owner of that file; every node needs the same secret, with mode 0600 " +
-        "(create one with openssl rand -hex 32)",
+      next: details.length > 0
+        ? "run the commands above"
+        : "run it as the owner of that file; every node needs the same secret, with mode 0600",
+      details,
     });
   }
 }

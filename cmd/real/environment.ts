@@ -1,5 +1,13 @@
 /** The process that a command runs in, its files, and how it starts xenon again. */
+import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import {
+  processControl,
+  setAgentControl,
+  unitControl,
+} from "../../agent/base/config/agent_control.ts";
+import type { Config } from "../../agent/base/config/config_shape.ts";
+import { locatePaths } from "../../agent/base/state/config_paths.ts";
 import { decodeFileText } from "../../agent/base/config/file_text.ts";
 import { unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { pause } from "../../lib/real_clock.ts";
@@ -28,7 +36,19 @@ export function createEnvironment(version: string): Environment {
     readSecret,
     variable: (name) => Deno.env.get(name),
     readText,
+    locatePaths: (found, start) => locatePaths(found, { ...start, home: start.variable("HOME") }),
+    runningAgents: async () => (await import("./running_agents.ts")).findRunningAgents(),
   };
+}
+
+const unitDirectories = ["/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib"];
+
+/** Makes advice name the commands that start and stop the agent on this host. */
+export function adviseForHost(configPath: string, { raft: { stateDirectory } }: Config): void {
+  const hasUnit = existsSync("/run/systemd/system") &&
+    unitDirectories.some((directory) => existsSync(`${directory}/systemd/system/xenon.service`));
+  const program = selfCommand(executablePath());
+  setAgentControl(hasUnit ? unitControl : processControl({ program, configPath, stateDirectory }));
 }
 
 async function readText(path: string): Promise<string | undefined> {

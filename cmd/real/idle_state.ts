@@ -1,4 +1,5 @@
 /** Edits the state of a stopped agent, for `xenon cluster leave` and `readdress`. */
+import { agentControl } from "../../agent/base/config/agent_control.ts";
 import { applyAddresses } from "../../agent/shared/cluster/readdress.ts";
 import { lockStateDirectory } from "../../agent/base/state/lock.ts";
 import { read, writeDurably } from "../../agent/base/host/files.ts";
@@ -8,16 +9,21 @@ import { messageOf } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";
 import type { FoundConfig, StoppedAgentState } from "../ports.ts";
 import { readConfig } from "../lookup.ts";
+import { adviseForHost } from "./environment.ts";
 
 /** Locks the state directory until disposed of. Fails if the agent is running. */
 export async function openStoppedState(found: FoundConfig): Promise<StoppedAgentState> {
-  const { stateDirectory } = readConfig(found).raft;
+  const config = readConfig(found);
+  const { stateDirectory } = config.raft;
+  const { problem } = found.paths ?? {};
+  if (problem) throw new CommandError(problem, { next: `edit ${found.path}, then retry` });
+  adviseForHost(found.path, config);
   const lock = await lockStateDirectory(stateDirectory).catch((cause: unknown) => {
     throw new CommandError(
       `Cannot change the agent's state while the agent runs: ${messageOf(cause)}`,
       {
         next:
-          "stop the agent with systemctl stop xenon, which makes its server read-only, then retry",
+          `stop the agent with ${agentControl().stop}, which makes its server read-only, then retry`,
         cause,
       },
     );

@@ -55,7 +55,7 @@ const commitKnownMs = 3_000;
 export async function restore(context: CommandContext, options: RestoreOptions): Promise<Outcome> {
   const { env, services } = context;
   const { datadir } = options;
-  const config = await optionalConfig(context);
+  const config = await optionalConfig(context, options);
   const usual = `${config === null ? defaultWorkDirectory : workDirectoryOf(config)}/restore`;
   const directory = resolve(env.workingDirectory, datadir ?? options.dir ?? usual);
   if (options.stop) return await stop(directory);

@@ -1,4 +1,5 @@
 /** `xenon tls`: sets up mutual TLS between the agents. */
+import { lookForConfig } from "../lookup.ts";
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
 import { callEach } from "../../agent/base/schemas/calls.ts";
@@ -22,6 +23,14 @@ import {
 
 const days = quantityBetween(1, 36_500, units.days);
 
+/** An agent that cannot write the default directory reads another one. */
+async function directoryOf({ dir }: { readonly dir: string }, { env, config }: CommandContext) {
+  if (dir !== TLS_DIRECTORY) return dir;
+  const lookup = await lookForConfig(env, config).catch(() => null);
+  const ca = lookup?.found?.paths?.replaced.find(({ key }) => key === "tls.ca-file");
+  return ca?.used.replace(/\/[^/]*$/, "") ?? dir;
+}
+
 export const tlsCommand = group({
   name: "tls",
   description: "Set up mutual TLS between the agents",
@@ -35,9 +44,10 @@ export const tlsCommand = group({
         line.option("--dir <directory>", "Where to write ca.pem and ca.key", TLS_DIRECTORY)
           .option("--days <days>", "Validity", days, AUTHORITY_DAYS),
       async run(context, options) {
-        await writeAuthority(options, context);
+        const dir = await directoryOf(options, context);
+        await writeAuthority({ ...options, dir }, context);
         return success(
-          `Created a CA in ${options.dir}. Keep ca.key private: only xenon tls issue needs it.\n` +
+          `Created a CA in ${dir}. Keep ca.key private: only xenon tls issue needs it.\n` +
             "Next: run xenon tls issue HOST for each host, then xenon tls enable\n",
         );
       },
@@ -57,10 +67,12 @@ export const tlsCommand = group({
           .option("--days <days>", "Validity", days, CERTIFICATE_DAYS)
           .option("--force", "Replace an existing certificate", false),
       async run(context, options, [names]) {
-        const out = await writeCertificate({ ...options, names }, context);
+        const dir = await directoryOf(options, context);
+        const out = await writeCertificate({ ...options, dir, names }, context);
+        const home = await directoryOf({ dir: TLS_DIRECTORY }, context);
         return success(
           `Wrote ca.pem, node.pem and node.key to ${out}, valid for ${options.days} days\n` +
-            `On ${names[0]} they belong in ${TLS_DIRECTORY}, readable only by the agent's user\n`,
+            `On ${names[0]} they belong in ${home}, readable only by the agent's user\n`,
         );
       },
     }),

@@ -30,6 +30,23 @@ export interface FoundConfig {
   readonly text: string;
   /** For a radondb/xenon file: this process could not manage the address that its hooks move. */
   readonly keepsHooks?: boolean;
+  readonly paths?: HostPaths | undefined;
+}
+
+/** While the setting has the value `written`, this host uses the path `used`. */
+export interface ReplacedPath {
+  readonly key: string;
+  readonly written: string;
+  readonly used: string;
+}
+
+/** What agent/base/state/config_paths.ts has decided about relative and default paths. */
+export interface HostPaths {
+  readonly replaced: readonly ReplacedPath[];
+  /** Why the state directory is unknown. */
+  readonly problem?: string;
+  /** No earlier state was found, but a relative path may have put one anywhere. */
+  readonly isGuess?: boolean;
 }
 
 /** Errors and warnings about the files that a configuration refers to. */
@@ -64,6 +81,7 @@ export interface DetailedConfig extends Valid {
   readonly given: ReadonlySet<string>;
   /** Those whose value is written in another form than in `values`, such as "3s" for 3000. */
   readonly converted: ReadonlySet<string>;
+  readonly paths?: HostPaths;
 }
 
 export type ConfigResult = Valid | Invalid;
@@ -73,6 +91,17 @@ export function parseConfig(text: string, keepsHooks = false): ConfigResult {
   const read = readConfigText(text, keepsHooks);
   if (read.kind === "wrong") return read;
   return { kind: "config", config: read.config, warnings: read.warnings };
+}
+
+/** Parses a file of this host, with the paths that are used here. */
+export function readFoundConfig({ text, keepsHooks, paths }: FoundConfig): DetailedResult {
+  const read = readConfigText(text, keepsHooks);
+  if (read.kind === "wrong" || paths === undefined) return read;
+  const values = new Map(read.values);
+  for (const { key, written, used } of paths.replaced) {
+    if (values.get(key) === written) values.set(key, used);
+  }
+  return { ...read, config: shapeConfig(values, read.given), values, paths };
 }
 
 /** Like `parseConfig`, and also returns the raw values. */

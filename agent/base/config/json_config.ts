@@ -64,7 +64,7 @@ export function convertSettings(json: unknown, keepsHooks = false): Work {
   if (!settings.has("rpc.secret-file")) {
     settings.set("rpc.secret-file", secretFile);
     notes.push(
-      `rpc.secret-file: agents sign their calls now: put the same secret into ${secretFile} on every ` +
+      "rpc.secret-file: agents sign their calls now: put the same secret into that file on every " +
         "node, mode 0600 (openssl rand -hex 32)",
     );
   }
@@ -170,13 +170,6 @@ function missingForVip(electionMs: number, keepsHooks: boolean): string | null {
 }
 
 function convertServer({ settings, notes }: Work): void {
-  const directory = String(settings.get("raft.meta-datadir") ?? "/");
-  if (!directory.startsWith("/")) {
-    notes.push(
-      `raft.meta-datadir: ${JSON.stringify(directory)} depends on the agent's working directory: ` +
-        "use an absolute path",
-    );
-  }
   const basedir = String(settings.get("mysql.basedir") ?? "").replace(/\/+$/, "");
   if (basedir !== "/usr" && basedir !== "") {
     const mysqld = `${basedir}/bin/mysqld`;

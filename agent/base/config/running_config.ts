@@ -3,7 +3,7 @@
  * keep the values that the agent started with.
  */
 import { isHookName, type Value } from "./config_key.ts";
-import { type DetailedConfig, readConfigText } from "./config.ts";
+import { type DetailedConfig, type FoundConfig, readFoundConfig } from "./config.ts";
 import { checkRules } from "./config_rules.ts";
 import { displayName, settings } from "./config_schema.ts";
 import { type Config, shapeConfig } from "./config_shape.ts";
@@ -41,6 +41,11 @@ export class RunningConfig {
     );
   }
 
+  /** A new text of the file, with what was decided about this host at the start. */
+  withText(path: string, text: string): FoundConfig {
+    return { path, text, keepsHooks: this.#used.config.vip === null, paths: this.#used.paths };
+  }
+
   /** How the file differs from the settings in use, and when each change would apply. */
   compare(written: DetailedConfig): readonly SettingChange[] {
     return compare(this.#used, written).changes;
@@ -61,7 +66,7 @@ export class RunningConfig {
   /** Whether this file text differs from the settings in use. Called often, so it is cached. */
   differsFrom(text: string): boolean {
     if (this.#cached?.text !== text) {
-      const read = readConfigText(text, this.#used.config.vip === null);
+      const read = readFoundConfig(this.withText("", text));
       this.#cached = { text, differs: read.kind === "wrong" || this.compare(read).length > 0 };
     }
     return this.#cached.differs;

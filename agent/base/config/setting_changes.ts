@@ -1,4 +1,5 @@
 /** Describes a setting whose value in the file differs from the one that the agent uses. */
+import { agentControl } from "./agent_control.ts";
 import { type Effect, formatValue, type Value } from "./config_key.ts";
 import { displayName, findSetting } from "./config_schema.ts";
 
@@ -43,5 +44,5 @@ export function describeWaiting(changes: readonly SettingChange[]): string | nul
   const waiting = changes.filter(({ effect }) => effect === "restart").length;
   if (waiting === 0) return null;
   const what = waiting === 1 ? "1 setting needs" : `${waiting} settings need`;
-  return `${what} an agent restart: systemctl restart xenon`;
+  return `${what} an agent restart: ${agentControl().restart}`;
 }

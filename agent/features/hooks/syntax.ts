@@ -3,6 +3,8 @@
  * fail, and with the same file on every node, no node could become the primary.
  */
 import { run } from "../../../lib/process.ts";
+import { isHookName } from "../../base/config/config_key.ts";
+import { settings } from "../../base/config/config_schema.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import type { FileFindings } from "../../base/config/config.ts";
 
@@ -14,7 +16,8 @@ const safeErrors =
   /unexpected EOF while looking for matching `..?'|unexpected end of file|unexpected token `([();&|<>{}]+|newline|then|elif|else|fi|do|done|esac)'/;
 
 /** Invalid start and stop commands are only warnings, because 0.1.0 started with them. */
-export async function checkCommandSyntax({ raft, mysql, publish }: Config): Promise<FileFindings> {
+export async function checkCommandSyntax(config: Config): Promise<FileFindings> {
+  const { raft, mysql, publish } = config;
   const [problems, warnings] = await Promise.all([
     syntaxErrors([
       ["raft.leader-check-command", raft.leaderCheckCommand],
@@ -27,8 +30,17 @@ export async function checkCommandSyntax({ raft, mysql, publish }: Config): Prom
       ["raft.leader-stop-command", raft.leaderStopCommand],
     ]),
   ]);
-  return { problems, warnings };
+  const relative = settings.filter(({ name }) => isHookName(name)).filter(({ section, field }) =>
+    relativeProgram.test(String(Reflect.get(Reflect.get(config, section) ?? {}, field)))
+  ).map(({ section, name }) =>
+    `${section}.${name}: it names a program by a relative path, which fails if the agent is ` +
+    "started in another directory: use an absolute path"
+  );
+  return { problems, warnings: [...warnings, ...relative] };
 }
+
+/** The first word, also after sudo or a shell. A later command may follow a `cd`. */
+const relativeProgram = /^\s*((sudo|bash|sh)\s+)*[\w.-]+\//;
 
 type Named = readonly [name: string, text: string | null];
 

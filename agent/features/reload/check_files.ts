@@ -1,7 +1,8 @@
 /** Checks the files that a configuration refers to, as the agent does at startup. */
-import { type FileFindings, type FoundConfig, parseConfig } from "../../base/config/config.ts";
+import { type FileFindings, type FoundConfig, readFoundConfig } from "../../base/config/config.ts";
 import { nearestName } from "../../base/config/nearest_name.ts";
 import { checkCommandSyntax } from "../hooks/syntax.ts";
+import { missingSecretAdvice } from "../../base/state/path_advice.ts";
 import { localAddressOf, loopbackOnlyWarning } from "../../base/host/own_address.ts";
 import {
   checkConfigMode,
@@ -26,8 +27,9 @@ import { readCaFile } from "../../../lib/trust_store.ts";
 import { mayExist } from "../../../lib/files.ts";
 
 /** Problems and warnings for the files of a valid configuration. */
-export async function checkFiles({ path, text, keepsHooks }: FoundConfig): Promise<FileFindings> {
-  const read = parseConfig(text, keepsHooks);
+export async function checkFiles(found: FoundConfig): Promise<FileFindings> {
+  const { path, paths } = found;
+  const read = readFoundConfig(found);
   if (read.kind === "wrong") return { problems: [], warnings: [] };
   const { config } = read;
   const [mode, started] = await Promise.all([
@@ -36,6 +38,7 @@ export async function checkFiles({ path, text, keepsHooks }: FoundConfig): Promi
   ]);
   const unit = started === null ? {} : { unit: `${started.reason}; ${started.remedy}` };
   const commands = await checkCommandSyntax(config);
+  const known = [...commands.problems, ...paths?.problem ? [paths.problem] : []];
   const warnings = [
     ...commands.warnings,
     ...(mode === null ? [] : [mode]),
@@ -51,10 +54,14 @@ export async function checkFiles({ path, text, keepsHooks }: FoundConfig): Promi
     if (!config.raft.witness) {
       warnings.push(...await unknownSysvars(config, secrets.mysqlPassword));
     }
-    const problems = [...commands.problems, ...secretProblems(config, secrets)];
+    const problems = [...known, ...secretProblems(config, secrets)];
     return { problems, warnings, ...unit };
   } catch (error) {
-    return { problems: [...commands.problems, ...messagesOf(error)], warnings, ...unit };
+    const advice = missingSecretAdvice(found, config).join(" ");
+    const messages = [...messagesOf(error)];
+    // The secret is the last of the files that are read together.
+    if (advice !== "") messages.push(`${messages.pop()}. ${advice}`);
+    return { problems: [...known, ...messages], warnings, ...unit };
   }
 }
 

@@ -12,7 +12,7 @@ import {
   type DetailedConfig,
   type FileFindings,
   type FoundConfig,
-  readConfigText,
+  readFoundConfig,
 } from "../../base/config/config.ts";
 import {
   describeSettingChange,
@@ -105,10 +105,9 @@ export class Reload {
       message,
     });
     try {
-      const text = decodeFileText(await Deno.readFile(path));
-      const keepsHooks = config.vip === null;
-      const read = readConfigText(text, keepsHooks);
-      const files = read.kind === "config" ? await check({ path, text, keepsHooks }) : noFindings;
+      const found = config.withText(path, decodeFileText(await Deno.readFile(path)));
+      const read = readFoundConfig(found);
+      const files = read.kind === "config" ? await check(found) : noFindings;
       const findings = [...findingsOf(read, files)];
       if (read.kind === "config" && read.config.log.file !== config.log.file) {
         findings.unshift(...logFileProblems(read.config).map(wrong));

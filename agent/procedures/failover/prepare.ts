@@ -1,4 +1,5 @@
 /** The first half of a failover: collects what the reachable members have, and decides on a plan. */
+import { agentControl } from "../../base/config/agent_control.ts";
 import type { FailoverInventory } from "../../base/schemas/cluster.ts";
 import type { Cluster } from "../../shared/cluster/agents.ts";
 import { mayAcceptWrites } from "../../shared/cluster/conditions.ts";
@@ -63,7 +64,7 @@ async function inventoryFrom(
   to: string,
   isOutage: boolean,
 ): Promise<FailoverInventory> {
-  const giveUp = ", or give up its data with systemctl stop xenon there";
+  const giveUp = `, or give up its data with ${agentControl().stop} there`;
   return await callOrThrow(cluster, {
     node: to,
     method: "cluster.survey",

@@ -1,4 +1,5 @@
 /** What ends the outage when `cluster failover` is refused. */
+import { agentControl } from "../../base/config/agent_control.ts";
 import type { FailoverInventory } from "../../base/schemas/cluster.ts";
 import { assessMember } from "../../shared/cluster/assessment.ts";
 import { canStand, isCrashing, mayAcceptWrites } from "../../shared/cluster/conditions.ts";
@@ -9,7 +10,7 @@ import type { LeaderState } from "./plan.ts";
 
 /** A member without an agent can always be evicted. */
 function giveUp(nodes: string, to: string): string {
-  const stop = 'run "systemctl stop xenon" there';
+  const stop = `run "${agentControl().stop}" there`;
   return `to give up what exists only on ${nodes}, ${stop}, then: ${forced(to)}`;
 }
 
@@ -61,8 +62,8 @@ export function failoverRemedy(
       others.find((status) => canStand(status) && !isCrashing(status))?.id;
     if (other === undefined && (reason === "gtids_reset" || reason === "binlog_closed")) {
       return "bring back another member. Only if all are permanently lost and powered off, give up " +
-        `their later writes and start a new cluster on ${to}: systemctl stop xenon && ` +
-        `xenon cluster leave --force && systemctl start xenon && xenon cluster add ${to} --alone`;
+        `their later writes and start a new cluster on ${to}: ${agentControl().stop} && ` +
+        `xenon cluster leave --force && ${agentControl().startAndWait} && xenon cluster add ${to} --alone`;
     }
     return other === undefined
       ? `${repair(cluster, to, reason)}; then retry`

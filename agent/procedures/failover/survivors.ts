@@ -6,6 +6,7 @@
  * fenced, usually by killing mysqld, and is restarted only once a new leader is known. If there
  * will be no such leader, the server must be started so that its GTID set can be read.
  */
+import { agentControl } from "../../base/config/agent_control.ts";
 import { callPeer } from "../../base/schemas/calls.ts";
 import type { FailoverInventory } from "../../base/schemas/cluster.ts";
 import { Refusal } from "../../shared/cluster/agents.ts";
@@ -49,7 +50,7 @@ export async function startServers(
           `Nothing was changed: MySQL on ${node} runs, but does not respond yet`,
           {
             next: "wait for its start and retry. If it hangs, first run xenon mysql kill there; " +
-              "to give up its data, systemctl stop xenon",
+              `to give up its data, ${agentControl().stop}`,
           },
         );
       }

@@ -1,4 +1,5 @@
 /** What is wrong with one member, and the remedy. Every report of a member's health derives from this. */
+import { agentControl } from "../../base/config/agent_control.ts";
 import { severityOf } from "../../base/schemas/checks.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import { type Advice, type Remedy, remedy } from "./advice.ts";
@@ -47,7 +48,9 @@ const awaitVote: Problem = {
 export const startFailures: readonly string[] = ["option_invalid", "start_failed"];
 
 const unreachable = {
-  gone: remedy("start the agent on that host", "systemctl start xenon"),
+  get gone() {
+    return remedy("start the agent on that host", agentControl().start);
+  },
   late: { message: "check that its host is up and its agent is not frozen or overloaded" },
   unreachable: { message: "restore its host or the network to it, then start its agent" },
 } as const;
@@ -84,7 +87,8 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     },
     state_file_new: {
       ...remedy(
-        "it lost its state file; on another member",
+        "it lost its state file. If its earlier state still exists, set raft.meta-datadir to that " +
+          "directory and restart its agent; otherwise, on another member",
         `xenon cluster remove ${id} --wait && ${add}`,
       ),
       on,

@@ -1,4 +1,5 @@
 /** Decides which members a cluster restart includes, in which order, and whether it is safe. */
+import { agentControl } from "../../base/config/agent_control.ts";
 import { isNeverWritable } from "../../../raft/priority.ts";
 import { callEach, isError } from "../../base/schemas/calls.ts";
 import type { ClusterRestartRequest, RestartInspection } from "../../base/schemas/restart.ts";
@@ -223,6 +224,6 @@ export function pendingRestartLines({ nodes }: Gathered): readonly string[] {
     where.length === 0 ? [] : [`${what} needs a restart on ${listed(where, "and")}: run ${fix}`];
   return [
     ...line("MySQL", members, "xenon cluster restart --pending"),
-    ...line("The agent", agents, "systemctl restart xenon, on one host at a time"),
+    ...line("The agent", agents, `${agentControl().restart}, on one host at a time`),
   ];
 }

@@ -1,6 +1,6 @@
 /** Connects a running agent's certificates and cluster secret with its files, reloads and RPC methods. */
 import { Periodic } from "../../../lib/periodic.ts";
-import { readConfigText } from "../../base/config/config.ts";
+import { type HostPaths, readFoundConfig } from "../../base/config/config.ts";
 import { editSetting } from "../../base/config/config_edit.ts";
 import type { Config } from "../../base/config/config_shape.ts";
 import { Secret } from "../../base/config/secret.ts";
@@ -8,6 +8,7 @@ import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
 import { replaceInPlace } from "../../../lib/files.ts";
 import type { ClientTls } from "../http/transport.ts";
 import { readExactly } from "../../base/host/files.ts";
+import { ownAgentRoute } from "../../base/host/own_route.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { createPeers, type PeerConnections, type PeersOptions } from "../rpc/peers.ts";
 import type { SecretRing } from "../../base/credentials/secret_ring.ts";
@@ -27,6 +28,7 @@ export interface SecurityOptions {
   readonly log: Log;
   /** The configuration file. */
   readonly path: string;
+  readonly paths?: HostPaths | undefined;
   readonly loaded: LoadedSecrets;
   /** Null until the node has been built. */
   readonly node: () => { status(): NodeStatus } | null;
@@ -100,6 +102,7 @@ export class Security implements Disposable {
     return createPeers({
       self: this.#options.config.server.id,
       tls: this.tls.files,
+      via: ownAgentRoute(this.#options.config),
       ...options,
       otherSecrets: this.otherSecrets,
       get secret() {
@@ -137,11 +140,11 @@ export class Security implements Disposable {
   }
 
   async #setMode({ mode, write }: Params<"tls.setMode">, reload: () => Promise<unknown>) {
-    const { path, config } = this.#options;
+    const { path, paths, config } = this.#options;
     const text = await readExactly(path);
     const edited = editSetting(text, { section: "tls", name: "mode", value: mode });
     if ("refused" in edited) throw new Error(`${path}: ${edited.refused}`);
-    const read = readConfigText(edited.text);
+    const read = readFoundConfig({ path, text: edited.text, paths });
     if (read.kind === "wrong") throw new Error(`${path} has errors: run xenon config check`);
     await this.tls.prepare(read.config.tls);
     if (!write) return;

@@ -97,7 +97,7 @@ const steps: Steps = {
     const { primary, replicas, write } = scene;
     for (const node of replicas) await node.sql("STOP REPLICA");
     await scene.advised(primary, "writes_wait");
-    await runCommand(scene.other, await refusal(primary, /systemctl stop xenon/));
+    await runCommand(scene.other, await refusal(primary, stopsAgent));
     await scene.follow(primary, "servers_gone");
     await write();
     await scene.follow(scene.replica, "replication_held");
@@ -121,7 +121,7 @@ const steps: Steps = {
     replica.agentProgram = program;
     await strandLastWrite(scene);
     await scene.advised(replica, "forced_failover");
-    await runCommand(other, await refusal(replica, /systemctl stop xenon/));
+    await runCommand(other, await refusal(replica, stopsAgent));
     await runCommand(replica, forced(replica));
     await write();
     await restartAgent(replica, replica.agentProgram = primary.agentProgram);
@@ -149,7 +149,8 @@ Deno.test("the advice ends an outage", async (test) => {
     await Promise.all(replicas.map((node) => node.kill()));
     await primary.sql("RESET BINARY LOGS AND GTIDS");
     await primary.waitForStatus(({ unfit }) => unfit?.reasons[0]?.name === "gtids_reset");
-    for (const command of (await refusal(primary, /systemctl stop.*--alone/)).split(" && ")) {
+    const commands = await refusal(primary, /(systemctl stop|kill \$).*--alone/);
+    for (const command of commands.split(/ && (?!flock|until)/)) {
       await runCommand(primary, command);
     }
     assert.deepEqual(await tableChecksums(await cluster.waitForPrimary()), expected);

@@ -114,10 +114,13 @@ async function run(cluster: Cluster, advice: Advice): Promise<Advice> {
   return advice;
 }
 
+/** With and without the unit. */
+export const stopsAgent = /systemctl stop xenon|kill \$\(cat \S+\) && flock \S+ true/;
+
 /** Runs a printed command. The lab has no systemd, and no terminal for a confirmation. */
 export async function runCommand(host: ClusterNode, command = ""): Promise<string> {
-  if (command === "systemctl stop xenon") return await host.stopAgent("SIGTERM").then(() => "");
-  if (command === "systemctl start xenon") {
+  if (stopsAgent.test(command)) return await host.stopAgent("SIGTERM").then(() => "");
+  if (/^systemctl start xenon$|^\(nohup .* agent --config /.test(command)) {
     await host.startAgent();
     return await host.waitUntilReady().then(() => "");
   }
