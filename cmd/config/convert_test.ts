@@ -68,7 +68,7 @@ Deno.test("convertConfig() lists what it could not convert, without passwords", 
   const { toml, notes } = convert(guide, false);
   const text = notes.join("\n");
   assert.match(text, /^backup\.ssh-passwd: accepted, but has no effect: only ssh keys/m);
-  assert.match(text, /^rpc\.secret-file: .* \/etc\/xenon\/secret on every node/m);
+  assert.match(text, /^rpc\.secret-file: .* that file on every node/m);
   assert.match(text, /^vip: the agent manages 192\.168\.0\.11/m);
   assert.match(text, /^mysql\.passwd: passwords are not printed/m);
   assert.match(text, /^mysql\.master-sysvars: .*read_only/m, "what the agent decides itself");

@@ -252,7 +252,7 @@ tests:
               instance: a:8801
             exp_annotations:
               summary: "The agent a:8801 is unreachable"
-              description: "Run on that host: systemctl status xenon. Run on another member: xenon why"
+              description: "Run on that host: xenon ping. Run on another member: xenon why"
       - eval_time: 3m
         alertname: XenonNodeCutOff
         exp_alerts:

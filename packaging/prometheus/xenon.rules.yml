@@ -111,7 +111,7 @@ groups:
           severity: warning
         annotations:
           summary: "The agent {{ $labels.instance }} is unreachable"
-          description: "Run on that host: systemctl status xenon. Run on another member: xenon why"
+          description: "Run on that host: xenon ping. Run on another member: xenon why"
 
       - alert: XenonNodeCutOff
         expr: >-

@@ -13,7 +13,8 @@ import { testWithHosts } from "../support/hosts.ts";
 
 const executable = Deno.env.get("XENON_PROGRAM") ?? "";
 const limit = { deadlineMs: 120_000 };
-const [user, otherUser] = [60_001, 60_002];
+const user = 60_001;
+const otherUser = 60_002;
 
 /** The network namespace hides the agents of other tests. */
 class Machine {

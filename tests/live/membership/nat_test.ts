@@ -97,7 +97,8 @@ await testWithHosts("a host behind NAT never calls its own published address", a
   });
   await step("a backup of a member's own server", async () => {
     const { primary } = await cluster.roles();
-    await primary.xenonOk("backup", "setup", `${cluster.directory}/repository`, "--no-encryption");
+    const repository = await Deno.makeTempDir({ dir: cluster.directory });
+    await primary.xenonOk("backup", "setup", repository, "--no-encryption");
   });
   await step("a restart and a rebuild", async () => {
     const { replica } = await cluster.roles();

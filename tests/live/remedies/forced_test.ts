@@ -19,6 +19,7 @@ import {
   runSteps,
   type Scene,
   type Steps,
+  stopsAgent,
   writeOnReplica,
 } from "./steps.ts";
 
