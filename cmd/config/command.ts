@@ -85,12 +85,12 @@ const convert = command({
     const text = await readJson(env, from);
     const json = parseLenientJson(text);
     if (json.kind === "wrong") throw noJson(from, text, json);
-    const found = { path: from, text, keepsHooks: await keepsHooks(env) };
     const path = resolvePath(env.workingDirectory, from);
+    const found = { path, text, keepsHooks: await keepsHooks(env) };
     const { toml, notes, problems } = convertConfig(json.value, {
       withSecrets: to !== undefined,
       keepsHooks: (await withSudoTested(found, services)).keepsHooks === true,
-      replaced: env.locatePaths?.({ path, text }, env).replaced ?? [],
+      replaced: env.locatePaths?.(found, env).replaced ?? [],
     });
     if (to !== undefined && toml !== "") await services.writePrivate(to, toml, { replace: force });
     const twice = json.twice.map((name) => `${name}: appears twice, the last value is used`);

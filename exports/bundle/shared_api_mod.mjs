@@ -6491,15 +6491,6 @@ var awaitVote = {
   ...waitForJob,
   message: 'wait for its job, whose progress "xenon jobs" shows on that host. It then votes again, and writes return by themselves if a replica has every acknowledged write'
 };
-var unreachable = {
-  gone: remedy("start the agent on that host", "systemctl start xenon"),
-  late: {
-    message: "check that its host is up and its agent is not frozen or overloaded"
-  },
-  unreachable: {
-    message: "restore its host or the network to it, then start its agent"
-  }
-};
 function symptom(name5, state2, advice) {
   return {
     name: name5,
@@ -6525,7 +6516,7 @@ var text10 = v35.string();
 var time3 = about("ISO 8601, by the clock of the node that reports it", text10);
 var gtids3 = about("A GTID set", text10);
 var nodeId = about("A member's agent, as host:port", v35.pipe(text10, v35.maxLength(300)));
-var unreachable2 = about("Members whose data is missing from the response", list3(nodeId));
+var unreachable = about("Members whose data is missing from the response", list3(nodeId));
 var errorSchema = v35.object({
   because: text10,
   next: about("What to do about it", v35.optional(text10)),
@@ -6653,18 +6644,18 @@ var changeSchema = v35.object({
 });
 var historySchema2 = v35.object({
   changes: about("Newest first", list3(changeSchema)),
-  unreachable: unreachable2
+  unreachable
 });
 var samplesSchema = v35.object({
   nodes: list3(v35.object({
     node: nodeId,
     samples: about("Oldest first", list3(sampleSchema))
   })),
-  unreachable: unreachable2
+  unreachable
 });
 var jobsSchema = v35.object({
   jobs: list3(jobSchema),
-  unreachable: unreachable2
+  unreachable
 });
 var jobLogSchema = v35.object({
   job: jobSchema,
@@ -6706,7 +6697,7 @@ var nodeDetailsSchema = v35.object({
 });
 var auditSchema = v35.object({
   entries: about("Oldest first", list3(auditEntrySchema)),
-  unreachable: unreachable2
+  unreachable
 });
 var backupsSchema = v35.object({
   repository: about("Null if no repository is configured. Its times are milliseconds since 1970", v35.nullable(repositoryStatusSchema))
@@ -7095,7 +7086,7 @@ async function send2(connection, route, { input: input2, signal }) {
     body,
     signal
   }).catch((error2) => {
-    throw unreachable3(connection, messageOf(error2));
+    throw unreachable2(connection, messageOf(error2));
   });
   if (response.status === 200) return response;
   const error = v37.safeParse(errorSchema, parseJson(await readText(connection, response, signal)));
@@ -7110,7 +7101,7 @@ async function readText(connection, response, signal) {
     signal
   });
   if (body.kind === "read") return new TextDecoder().decode(body.bytes);
-  throw unreachable3(connection, body.kind === "broken" ? body.reason : "the response is too large");
+  throw unreachable2(connection, body.kind === "broken" ? body.reason : "the response is too large");
 }
 function decode(schema, text11, status) {
   const decoded = v37.safeParse(schema, parseJson(text11));
@@ -7121,7 +7112,7 @@ function decode(schema, text11, status) {
     ])}`
   });
 }
-function unreachable3({ base }, reason) {
+function unreachable2({ base }, reason) {
   return new ApiError(null, {
     because: `Cannot reach ${base.origin}: ${reason}`
   });
@@ -7156,10 +7147,10 @@ async function* events2(connection, { signal }) {
       }
       timer = watch();
     }
-    throw unreachable3(connection, "the event stream ended");
+    throw unreachable2(connection, "the event stream ended");
   } catch (error) {
     if (signal?.aborted) return;
-    throw error instanceof ApiError ? error : unreachable3(connection, messageOf(stop.signal.reason ?? error));
+    throw error instanceof ApiError ? error : unreachable2(connection, messageOf(stop.signal.reason ?? error));
   } finally {
     clearTimeout(timer);
     stop.abort();
