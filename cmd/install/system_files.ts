@@ -25,8 +25,15 @@ export const recipeDirectory = "/usr/lib/xenon/publish";
 
 const checksumPrefix = "# xenon updates and removes this file unless it is edited. Checksum: ";
 
+/** The checksums of xenon.service in 0.2.0, 0.3.0, and 0.4.0 to 0.7.0. */
+const releasedUnits = ["20b7be1c7b89be1f", "9421ee3fe5b26f6e", "4976fc9684d1678a"];
+
+function checksumOf(text: string): string {
+  return sha256(text).slice(0, 16);
+}
+
 function withChecksum(text: string): string {
-  return `${text}${checksumPrefix}${sha256(text).slice(0, 16)}\n`;
+  return `${text}${checksumPrefix}${checksumOf(text)}\n`;
 }
 
 function withoutChecksum(text: string): string {
@@ -90,7 +97,8 @@ export function configOfStopHook(text: string): string | null {
 export function isUnedited(text: string): boolean {
   if (text === withChecksum(withoutChecksum(text)) || text === logrotate) return true;
   // Up to 0.7.0, the manual copied the unit with another path, and stop hooks had no checksum.
+  const unit = text.replace(/^(ExecStart=)\/\S+/m, "$1/usr/bin/xenon");
   const words = /^ {2}".*\n$/m;
-  return text.replace(/^(ExecStart=)\/\S+/m, "$1/usr/bin/xenon") === service ||
+  return unit === service || releasedUnits.includes(checksumOf(unit)) ||
     text.replace(words, "") === stopHookText([], "").replace(words, "");
 }

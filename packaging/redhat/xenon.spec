@@ -32,8 +32,11 @@ The package starts nothing. Configure the host with "xenon init", then run
 # Does not start the agent.
 if [ -d /run/systemd/system ]; then
   systemctl --system daemon-reload || :
-  # Takes over from the single file.
-  if [ -f /etc/systemd/system/xenon.service ]; then /usr/bin/xenon __after-installation || :; fi
+  # Takes over from the single file, also if its unit has been deleted by hand.
+  unit=/etc/systemd/system/xenon.service
+  if [ -f $unit ] || [ "$(readlink /etc/systemd/system/multi-user.target.wants/xenon.service)" = $unit ]; then
+    /usr/bin/xenon __after-installation || :
+  fi
   if getent passwd mysql >/dev/null; then systemd-tmpfiles --create xenon.conf || :; fi
 fi
 

@@ -1,4 +1,5 @@
 /** Works out and makes the changes that give a host what the package would install. */
+import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { stopHookPath } from "../../../agent/shared/checks/stop_hook.ts";
 import { makeOpenDirectory, unlessMissing, writeAtomically } from "../../../lib/files.ts";
@@ -123,7 +124,7 @@ export class Plan implements Installation {
       await unlessMissing(Deno.lstat(files.unitPath)) === null;
     // A unit in /etc would hide one that the operator has put into another directory.
     if (!isElsewhere) await this.#addFile(files.unitFile(this.command));
-    for (const name of mysqlUnits) {
+    for (const name of new Set([...mysqlUnits, ...unitsWithStopHook()])) {
       const present = await unlessMissing(Deno.readTextFile(stopHookPath(name)));
       await this.addStopHook(name, files.configOfStopHook(present ?? "") ?? configPath);
     }
@@ -197,6 +198,14 @@ async function checkAgentUnit(command: readonly string[]): Promise<void> {
   throw new CommandError(`The agent would not start under systemd: ${describeResult(result)}`, {
     next: "set what it needs with Environment= in systemctl edit xenon, and repeat the command",
   });
+}
+
+/** `doctor --fix` also installs the hook for a MySQL unit with another name. */
+export function unitsWithStopHook(): readonly string[] {
+  const directory = dirname(files.unitPath);
+  if (!existsSync(directory)) return [];
+  return [...Deno.readDirSync(directory)].flatMap(({ name }) => /.+(?=\.d$)/.exec(name) ?? [])
+    .filter((unit) => existsSync(stopHookPath(unit)));
 }
 
 /** Null if the file is missing. A link, with which systemd masks a file, counts as an edit. */

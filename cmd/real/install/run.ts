@@ -1,5 +1,4 @@
 /** Runs `xenon install` and `xenon uninstall`, and hands an installation over to the package. */
-import { existsSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { stopHookPath } from "../../../agent/shared/checks/stop_hook.ts";
 import { joinLines } from "../../../agent/shared/cluster/text.ts";
@@ -13,9 +12,10 @@ import { lookForConfig, packagedConfig } from "../../lookup.ts";
 import type { CommandContext, Environment } from "../../ports.ts";
 import { restoreMysqlUnit, whyNoRemoval } from "../removal.ts";
 import { readAgentUnit, systemctl } from "./agent_unit.ts";
-import { mysqlUnits, planInstall, readOwnFile } from "./plan.ts";
+import { mysqlUnits, planInstall, readOwnFile, unitsWithStopHook } from "./plan.ts";
 import { hasPackage, isOneFile, localProgram, packagedProgram } from "./program.ts";
 
+const bootLinkPath = "/etc/systemd/system/multi-user.target.wants/xenon.service";
 const purgeMs = 120_000;
 
 export async function install({ env }: CommandContext): Promise<Outcome> {
@@ -75,7 +75,12 @@ export async function uninstall(
   for (const path of unit === null ? [] : configs) await restoreMysqlUnit(env, path);
   const { logrotateFile, tmpfilesFile, recipeFiles } = files;
   const others = [logrotateFile, tmpfilesFile, ...recipeFiles].map(({ path }) => path);
-  await removeUnedited(env, [files.unitPath, files.configDropInPath, ...stopHooks(), ...others]);
+  await removeUnedited(env, [
+    files.unitPath,
+    files.configDropInPath,
+    ...unitsWithStopHook().map(stopHookPath),
+    ...others,
+  ]);
   await Deno.remove(dirname(files.recipeDirectory)).catch(() => {});
   if (unit !== null) await systemctl("daemon-reload");
   const purged = await run(["sh", "-c", purgeScript, "sh", "purge"], { deadlineMs: purgeMs });
@@ -111,14 +116,15 @@ export async function handOverToPackage(env: Environment): Promise<number> {
   const hooks = mysqlUnits.map(stopHookPath)
     .filter((path) => files.configOfStopHook(readIfPossible(path) ?? "") === packagedConfig);
   await removeUnedited(env, [files.unitPath, files.tmpfilesFile.path, ...hooks]);
-  if (unit.program === localProgram && await isOneFile(localProgram)) {
+  if (await isOneFile(localProgram)) {
     // Scripts and cron jobs may name this path.
     await Deno.remove(localProgram);
     await Deno.symlink(packagedProgram, localProgram);
     env.report(`Replaced ${localProgram} with a link to ${packagedProgram}`);
   }
   await systemctl("daemon-reload");
-  if (unit.enabled) await systemctl("reenable", "xenon.service");
+  const bootLink = await unlessMissing(Deno.lstat(bootLinkPath));
+  if (unit.enabled || bootLink !== null) await systemctl("reenable", "xenon.service");
   await systemctl("try-restart", "xenon.service");
   return 0;
 }
@@ -129,14 +135,6 @@ async function requireRootWithoutPackage(verb: string, instead: string): Promise
   }
   if (!await hasPackage()) return;
   throw new CommandError(`Cannot ${verb} xenon: this host has the package`, { next: instead });
-}
-
-/** `doctor --fix` also installs the hook for a MySQL unit with another name. */
-function stopHooks(): readonly string[] {
-  const directory = dirname(files.unitPath);
-  if (!existsSync(directory)) return [];
-  return [...Deno.readDirSync(directory)].filter(({ name }) => name.endsWith(".service.d"))
-    .map(({ name }) => stopHookPath(name.replace(/\.d$/, "")));
 }
 
 async function removeUnedited(env: Environment, paths: readonly string[]): Promise<void> {

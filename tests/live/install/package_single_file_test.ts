@@ -18,6 +18,7 @@ import {
 const built = new URL("../../../dist/xenon", import.meta.url).pathname;
 const oldVersion = "0.7.0";
 const unit = "/etc/systemd/system/xenon.service";
+const otherHook = "/etc/systemd/system/other.service.d";
 const hook = "/etc/systemd/system/mysql.service.d/xenon-switchover.conf";
 
 Deno.test(
@@ -43,6 +44,8 @@ async function refuse(hosts: DebianHosts): Promise<void> {
   const host = hosts.host(1);
   const before = await mysqlPids([host]);
   const init = `./xenon init --invite ${hosts.host(2).address}`;
+  await host.must(`unshare --mount sh -c 'mount -t tmpfs tmpfs /run/systemd; ./xenon install'
+    test ! -e ${unit}; xenoncli version`);
   await host.must("systemctl mask xenon");
   await host.refuses(init, /systemctl unmask xenon/);
   await host.must("systemctl unmask xenon; mkdir -m 777 /srv/open");
@@ -101,7 +104,8 @@ async function upgrade({ hosts, members }: Site, operator: Operator): Promise<vo
     new URL("../../../packaging/xenon.service", import.meta.url),
   );
   Deno.writeTextFileSync(first.systemd.path(unit), oldUnit.replace("/usr/bin", "/usr/local/bin"));
-  await first.must(`sed -i '$d' ${hook}; systemctl daemon-reload
+  await first.must(`sed -i '$d' ${hook}; mkdir ${otherHook}
+    sed 's|/usr/local/bin|/tmp|' ${hook} >${otherHook}/xenon-switchover.conf; systemctl daemon-reload
     install ./xenon /usr/local/bin/xenon; systemctl restart xenon
     xenon cluster status --wait --timeout 300`);
   assert.ok((await second.must("xenon version --all --timeout 60")).includes(oldVersion));
@@ -114,7 +118,8 @@ async function upgrade({ hosts, members }: Site, operator: Operator): Promise<vo
     await operator.follow("upgrade.md", "Upgrade without a package", [host]);
   }
   assert.ok(!(await second.must("xenon version --all --timeout 60")).includes(oldVersion));
-  await first.must(`grep -q Checksum ${unit}; grep -q Checksum ${hook}`);
+  await first.must(`grep -q Checksum ${unit}; grep -q Checksum ${hook}
+    grep -q /usr/local/bin/xenon ${otherHook}/*; rm -r ${otherHook}`);
   assert.equal(await second.must(`cat ${unit} ${hook}`), edited);
   assert.equal(await agentPid(), current);
   assert.deepEqual(await mysqlPids(members), before);
@@ -137,7 +142,8 @@ async function moveToPackage({ hosts, members }: Site): Promise<void> {
   const second = hosts.host(2);
   assert.match(await second.must("dpkg --install xenon.deb 2>&1"), /still runs \/usr\/local\/bin/);
   await second.must(`xenon cluster status --wait --timeout 300
-    rm ${unit}; dpkg --install xenon.deb; ${runsPackage}; test -e /etc/systemd/system/*.wants/xenon.service`);
+    rm ${unit}; dpkg --install xenon.deb; ${runsPackage}; test -L /usr/local/bin/xenon
+    test -e /etc/systemd/system/*.wants/xenon.service`);
   assert.deepEqual(await mysqlPids(members), before);
 }
 
