@@ -18,6 +18,7 @@ import {
   type Catalog,
   coveredBy,
   type Damage,
+  entriesMax,
   lineageOf,
   originOf,
   piecesPerSegment,
@@ -79,7 +80,7 @@ export interface RoundResult {
   readonly purged: string;
   /** The round ran out of time, and the next one should start at once. */
   readonly behind: boolean;
-  /** Why the local binary log cannot be read. The repository is usable, so backups continue. */
+  /** Why the local binary log cannot be read or archived. The repository is usable, so backups continue. */
   readonly logError: string | null;
 }
 
@@ -97,6 +98,9 @@ interface Progress {
 }
 
 const roundMs = 2_000;
+const fullCatalog =
+  `the catalog has more than ${entriesMax.written} backups and runs of binary logs: ` +
+  "lower repository.keep-days and keep-count, and archiving continues once retention has run";
 
 export class Archiver {
   readonly #repository: Repository;
@@ -255,6 +259,9 @@ export class Archiver {
     if (log.error !== undefined) return { done: emptySet, behind: false, logError: log.error };
     const available = subtract(intersect(wanted, parse(log.executed)), parse(log.purged));
     const catalog = this.#catalog!;
+    if (catalog.backups.length + catalog.segments.length > entriesMax.written) {
+      return { done: emptySet, behind: false, logError: fullCatalog };
+    }
     const line = catalog.histories.find(({ number }) => number === history);
     if (line === undefined) throw new Error(`The repository has no history ${history}`);
     const recorded = subtract(committed, originOf(catalog, line));

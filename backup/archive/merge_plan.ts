@@ -16,13 +16,12 @@ export function* mergeGroups(
   const sorted = segments.toSorted((a, b) => a.name < b.name ? -1 : 1);
   const last = sorted.findLast((segment) => segment.history === history);
   const growing = last?.run?.lastName ?? last?.name;
-  const candidates = sorted.filter((segment) =>
-    !segment.damaged && hasSmallPieces(segment) &&
-    (segment.merged === undefined || dayOf(segment) < dayOf({ lastAt: now }))
-  );
+  const isCandidate = (record: Segment) =>
+    record.name !== growing && !record.damaged && hasSmallPieces(record) &&
+    (record.merged === undefined || dayOf(record) < dayOf({ lastAt: now }));
   // The records of a long backlog fit in memory only day by day.
-  for (const ofDay of [...Map.groupBy(candidates, dayOf).values()].reverse()) {
-    const records = recordsOf(ofDay).filter(({ name }) => name !== growing);
+  for (const ofDay of [...Map.groupBy(sorted, dayOf).values()].reverse()) {
+    const records = recordsOf(ofDay).filter(isCandidate);
     yield* groupsOf(records, backups)
       .filter((group) => group.length > 1 || group[0].merged === undefined).reverse();
   }

@@ -18,6 +18,12 @@ export { type Encrypted, type Segment, totalBytes };
 /** The archiver rewrites the record for each piece, and a versioned bucket keeps every copy. */
 export const piecesPerSegment = 16;
 
+/**
+ * The backups and runs of segments that fit in memory. The archiver stops well before the readers do, so
+ * restores and retention keep working.
+ */
+export const entriesMax = { written: 12_000, read: 16_000 } as const;
+
 export interface Backup
   extends Encrypted, Omit<BackupRecord, "gtids" | "parts" | "hashes" | "recipients"> {
   readonly gtids: GtidSet;

@@ -1,19 +1,12 @@
 /** Summarizes the records of a repository, and builds the catalog from these summaries. */
 import type * as v from "valibot";
-import {
-  contains,
-  emptySet,
-  type GtidSet,
-  intersect,
-  type Interval,
-  isEmpty,
-  parse,
-} from "../../mysql/gtid.ts";
+import { contains, type GtidSet, intersect, isEmpty, parse } from "../../mysql/gtid.ts";
 import type { ServerSettings } from "../temporary/server_settings.ts";
 import {
   type Backup,
   type BackupSummary,
   type Catalog,
+  entriesMax,
   isFull,
   splitSuperseded,
   summarizeBackup,
@@ -43,6 +36,7 @@ import {
   splitRun,
   summarizeSegment,
 } from "./segments.ts";
+import { SetSharer } from "./shared_sets.ts";
 
 /** The newest segments still grow, or are about to be merged. */
 const separateSegments = 100;
@@ -109,6 +103,12 @@ export class CatalogBuilder {
     else if (kind === "drills") this.#drills.push({ ...summary as Drill, name });
     else this.#backups.push(this.#reviver.backup(row));
     this.rows.push(row);
+    if (this.#runs.segments.length + this.#backups.length <= entriesMax.read) return;
+    throw new Error(
+      `The catalog has more than ${entriesMax.read} backups and runs of binary logs, which is more than ` +
+        "xenon can read: move the oldest files of catalog/binlog/ out of the repository, " +
+        "which gives up the binary logs that they list",
+    );
   }
 
   build(unreadable: readonly string[]): Catalog {
@@ -145,7 +145,7 @@ export class CatalogBuilder {
 class Reviver {
   readonly #firstRecipients: readonly string[];
   readonly #servers = new Map<string, ServerSettings>();
-  #previous = emptySet;
+  readonly #sets = new SetSharer();
 
   constructor(firstRecipients: readonly string[]) {
     this.#firstRecipients = firstRecipients;
@@ -157,32 +157,18 @@ class Reviver {
 
   segment(row: Row): Segment {
     const segment = segmentOf(this.#complete<SegmentSummary>(row));
-    return { ...segment, before: this.#shared(segment.before) };
+    return { ...segment, before: this.#sets.share(segment.before) };
   }
 
   backup(row: Row): Backup {
     const summary = this.#complete<BackupSummary>(row);
-    return { ...summary, gtids: this.#shared(parse(summary.gtids)), damaged: false };
+    return { ...summary, gtids: this.#sets.share(parse(summary.gtids)), damaged: false };
   }
 
   #complete<Summary extends SegmentSummary | BackupSummary>([, , , summary, text]: Row) {
     if (text !== "" && !this.#servers.has(text)) this.#servers.set(text, JSON.parse(text));
     const { recipients = this.#firstRecipients } = summary as Summary;
     return { ...summary as Summary, recipients, server: this.#servers.get(text) };
-  }
-
-  /** Each election that fails leaves a gap between the term markers, and so adds an interval to all later sets. */
-  #shared(set: GtidSet): GtidSet {
-    const sources = new Map<string, readonly Interval[]>();
-    set.sources.forEach((intervals, source) => {
-      const known = this.#previous.sources.get(source) ?? [];
-      const reuse = (own: Interval, at: number) =>
-        known[at]?.first === own.first && known[at].last === own.last ? known[at] : own;
-      const list = known === intervals ? known : intervals.map(reuse);
-      const isSame = list.length === known.length && list.every((one, at) => one === known[at]);
-      sources.set(source, isSame ? known : list);
-    });
-    return this.#previous = { sources };
   }
 }
 

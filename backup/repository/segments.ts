@@ -8,6 +8,8 @@ import type { SegmentRecord } from "./records.ts";
 
 const smallPieceBytes = 4 * 2 ** 20;
 const runLengthMax = 256;
+/** MySQL 5.7 logs the start of a statement instead of the commit time, so neighbors overlap. */
+const overlapMsMax = 60_000;
 const dayMs = 86_400_000;
 
 export interface Encrypted {
@@ -106,29 +108,26 @@ export class RunBuilder {
     this.#source = source;
   }
 
-  /** False if the segment has joined the previous one. */
-  add(segment: Segment, position: number): boolean {
+  add(segment: Segment, position: number): void {
     const last = this.#last;
     const joined = this.segments.at(-1);
     const start = joined?.run?.start ?? position - 1;
     this.#last = { segment, position };
     const joins = joined !== undefined && last?.position === position - 1 &&
       position - start < runLengthMax && continues(last.segment, segment);
-    if (!joins) {
-      this.segments.push(segment);
-      return true;
-    }
+    if (!joins) return void this.segments.push(segment);
     this.segments[this.segments.length - 1] = {
       ...joined,
       gtids: union(joined.gtids, segment.gtids),
-      lastAt: segment.lastAt,
+      merged: undefined,
+      firstAt: Math.min(joined.firstAt, segment.firstAt),
+      lastAt: Math.max(joined.lastAt, segment.lastAt),
       pieces: joined.pieces + segment.pieces,
       bytes: joined.bytes + segment.bytes,
       objects: joined.objects + segment.objects,
       storedBytes: joined.storedBytes + segment.storedBytes,
       run: { source: this.#source, start, end: position + 1, lastName: segment.name },
     };
-    return false;
   }
 
   /** The next segment does not join the previous one. */
@@ -137,13 +136,11 @@ export class RunBuilder {
   }
 }
 
-/** Times that go back end a run, so its own are those of its first and last record. */
+/** A clock that goes back ends a run. */
 function continues(earlier: Segment, later: Segment): boolean {
   return earlier.history === later.history && earlier.server === later.server &&
-    earlier.lastAt <= later.firstAt && dayOf(earlier) === dayOf(later) &&
+    earlier.lastAt - later.firstAt < overlapMsMax && dayOf(earlier) === dayOf(later) &&
     String(earlier.recipients) === String(later.recipients) &&
-    hasSmallPieces(earlier) === hasSmallPieces(later) &&
-    (earlier.merged === undefined) === (later.merged === undefined) &&
     earlier.damaged === later.damaged &&
     compare(union(earlier.before, earlier.gtids), later.before) === "equal";
 }

@@ -228,7 +228,7 @@ export class GeneratedRecords {
       history: 1,
       before: formatLine(this.#before(record)),
       pieces,
-      server: serverOf(term),
+      server: serverOf(piecesPerRecord === 1 ? record : term),
       recipients: [],
       statements: [this.#indexOf(record)],
       // The archive of an idle cluster has been merged.
@@ -314,8 +314,8 @@ const variables = Object.fromEntries(
 );
 
 /** Three members take turns, and have different persisted settings. */
-function serverOf(term: number) {
-  const persisted = { max_connections: String(1_000 + term % 3) };
+function serverOf(turn: number) {
+  const persisted = { max_connections: String(1_000 + turn % 3) };
   return { variables, persisted, plugins: [], systemTimeZone: "" };
 }
 
