@@ -74,6 +74,7 @@ const partBytes = 2 ** 24;
 const transactionBytes = 1_000;
 const compression = 4;
 const tablesPerRecord = 200;
+const markerUuid = "cccccccc-0000-4000-8000-000000000000";
 const anyChecksum = sha256Of("");
 
 export class GeneratedRecords {
@@ -114,6 +115,11 @@ export class GeneratedRecords {
   /** Of the last transaction, which the UUID of `synthetic_primary.ts` has. */
   get lastNumber(): number {
     return this.#numberAt(this.shape.primaries - 1, this.shape.records);
+  }
+
+  /** They precede the oldest daily backup, so retention deletes them. */
+  get needlessRecords(): number {
+    return Math.min(150, Math.floor(this.shape.records / this.shape.days / 2));
   }
 
   /** The set after this many records, with the origin. */
@@ -158,7 +164,7 @@ export class GeneratedRecords {
   }
 
   #markerOf(term: number): string {
-    return term === 0 ? "" : `${this.identity.cluster}:${2 * term + 1_000}`;
+    return term === 0 ? "" : `${markerUuid}:${2 * term}`;
   }
 
   #setIn(term: number, record: number): GtidSet {
@@ -256,7 +262,7 @@ export class GeneratedRecords {
   /** Oldest first. */
   #backups() {
     const { days, records, monthlyBackups } = this.shape;
-    const recordOf = (day: number) => Math.floor(day * records / days);
+    const recordOf = (day: number) => Math.floor(day * records / days) + this.needlessRecords;
     const nameOf = (day: number) => backupName(new Date(this.timeOf(recordOf(day))));
     const monthly = Array.from({ length: monthlyBackups }, (_, at) => 31 * (at - monthlyBackups));
     return [...monthly, ...Array(days).keys()].map((day) => {

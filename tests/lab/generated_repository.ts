@@ -114,8 +114,7 @@ function pageOf(objects: readonly StoredObject[]): string {
       `<ETag>&quot;d41d8cd98f00b204e9800998ecf8427e&quot;</ETag><Size>${bytes}</Size>` +
       "<StorageClass>STANDARD</StorageClass></Contents>";
   });
-  return `<ListBucketResult><NextContinuationToken>${objects.at(-1)?.key}</NextContinuationToken>` +
-    `<IsTruncated>${objects.length === pageSize}</IsTruncated>${
-      entries.join("")
-    }</ListBucketResult>`;
+  const token = `<NextContinuationToken>${objects.at(-1)?.key}</NextContinuationToken>`;
+  const isTruncated = `<IsTruncated>${objects.length === pageSize}</IsTruncated>`;
+  return `<ListBucketResult>${token}${isTruncated}${entries.join("")}</ListBucketResult>`;
 }
