@@ -59,7 +59,7 @@ class Maintenance {
     const repository = this.#repository;
     const options = this.#options;
     const { now, storeNow, membersFormat = formatVersion } = options;
-    const { catalog } = await this.#inspect();
+    const { catalog, damage } = await this.#inspect();
     const history = catalog.histories.find(({ number }) => number === options.history);
     const own = history === undefined ? new Set<number>() : ownHistories(catalog, history, now);
     const isOwn = (item: { readonly history: number }) => own.has(item.history);
@@ -95,8 +95,10 @@ class Maintenance {
     }
     await this.#step("renew the oldest records", () => renew(repository, now));
     await this.#step("update the index", () => this.#reader.updateIndex());
+    // A second search lists every object again, so it only shows which damage has been deleted.
+    const wasIntact = damage.objects.length === 0 && this.#corrupt.size === 0;
     return {
-      damage: (await this.#inspect()).damage,
+      damage: wasIntact ? damage : (await this.#inspect()).damage,
       expired: expired.filter((item) => deleted && "directory" in item).map(({ name }) => name),
       error: this.#error,
       behind: this.#behind,

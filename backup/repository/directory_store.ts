@@ -39,8 +39,9 @@ export class DirectoryStore implements Store {
     }
   }
 
-  async *list(prefix: string): AsyncIterable<StoredObject> {
+  async *list(prefix: string, isKnown?: (key: string) => boolean): AsyncIterable<StoredObject> {
     const files = mapAhead(this.#keysBelow(prefix), statsInFlight, async (key) => {
+      if (isKnown !== undefined && /\.\d{6,}$/.test(key) && isKnown(key)) return null;
       const file = await unlessMissing(Deno.stat(`${this.#root}/${key}`));
       return file && { key, bytes: file.size, modifiedAt: file.mtime?.getTime() ?? 0 };
     });

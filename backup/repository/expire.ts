@@ -80,9 +80,10 @@ async function removeAbandoned(
   clocks: Clocks,
 ): Promise<void> {
   const listed = await listedDirectories(catalog);
+  const isListed = (key: string) => listed.find(ownDirectory.exec(key)?.[0] ?? "") !== undefined;
   const lastWrites = new Map<string, number>();
   for (const prefix of ["backups/", "binlog/"]) {
-    for await (const { key, modifiedAt } of repository.store.list(prefix)) {
+    for await (const { key, modifiedAt } of repository.store.list(prefix, isListed)) {
       const directory = ownDirectory.exec(key)?.[0];
       if (directory === undefined || listed.find(directory)) continue;
       lastWrites.set(directory, Math.max(modifiedAt, lastWrites.get(directory) ?? 0));

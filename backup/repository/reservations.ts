@@ -70,7 +70,8 @@ export async function reservedBackups(
   const uploading = new Set<string>();
   const restoring = new Set<string>();
   const bases = new Map<string, string>();
-  for await (const { key, modifiedAt } of store.list("backups/")) {
+  const isFinished = (key: string) => finished.has(key.split("/")[1] ?? "");
+  for await (const { key, modifiedAt } of store.list("backups/", isFinished)) {
     const [, directory = "", object = ""] = key.split("/");
     const ageMs = ageOf(modifiedAt, { now, storeNow });
     if (!finished.has(directory) && ageMs <= abandonedMs) uploading.add(directory);

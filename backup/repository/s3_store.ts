@@ -114,8 +114,25 @@ export class S3Store implements Store {
     return true;
   }
 
-  list(prefix: string): AsyncIterable<StoredObject> {
-    return this.listAfter(prefix, "");
+  list(prefix: string, isKnown?: (key: string) => boolean): AsyncIterable<StoredObject> {
+    return isKnown ? this.#listSkipping(prefix, isKnown) : this.listAfter(prefix, "");
+  }
+
+  /** A stream that fills a page is skipped. In the order of keys, a colon follows the digits. */
+  async *#listSkipping(
+    prefix: string,
+    isKnown: (key: string) => boolean,
+  ): AsyncIterable<StoredObject> {
+    for (let next: string | null = ""; next !== null;) {
+      const objects = this.listAfter(prefix, next);
+      next = null;
+      for await (const object of objects) {
+        yield object;
+        if (!object.key.endsWith(".000999") || !isKnown(object.key)) continue;
+        next = object.key.replace(/\d+$/, ":");
+        break;
+      }
+    }
   }
 
   async *listAfter(prefix: string, after: string): AsyncIterable<StoredObject> {

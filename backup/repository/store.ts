@@ -36,8 +36,11 @@ export interface Store {
   get(key: string): Promise<Bytes | null>;
   /** Atomic and durable. False if `ifAbsent` found an object. */
   put(key: string, content: Bytes, options?: PutOptions): Promise<boolean>;
-  /** All objects below a prefix that ends with a slash, in no particular order. */
-  list(prefix: string): AsyncIterable<StoredObject>;
+  /**
+   * All objects below a prefix that ends with a slash, in no particular order. It may leave out the numbered
+   * parts for which `isKnown` is true, of which a backup has up to a million.
+   */
+  list(prefix: string, isKnown?: (key: string) => boolean): AsyncIterable<StoredObject>;
   /** Those whose keys follow `after`, in order. Absent if the storage cannot start a listing there. */
   listAfter?(prefix: string, after: string): AsyncIterable<StoredObject>;
   /** For an object with a `coldClass`: whether `get` would throw `ColdObject`. */

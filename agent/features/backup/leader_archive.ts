@@ -35,6 +35,9 @@ export interface LeaderArchiveOptions extends Pick<Context, "config" | "log"> {
 const restartHint =
   ". To start an empty repository there, delete repository-location in meta-datadir";
 const refreshEveryMs = 60_000;
+/** Nothing is archived while the catalog is listed, which takes seconds if it is large. */
+const refreshShareMax = 0.05;
+const refreshEveryMsMax = 300_000;
 /** One round may upload a transaction of several gigabytes. */
 const roundSilenceMs = 1_800_000;
 
@@ -42,7 +45,7 @@ export class LeaderArchive implements AsyncDisposable {
   readonly #options: LeaderArchiveOptions;
   readonly #abort = new AbortController();
   #worker: WorkerProcess | null = null;
-  #refreshedAt = -Infinity;
+  #refreshAt = -Infinity;
   /** Null until the repository has been read in this term. */
   #known: { readonly repository: string; readonly history: number | null } | null = null;
   /** Searched for once, even if the archive cannot be read there. */
@@ -112,8 +115,7 @@ export class LeaderArchive implements AsyncDisposable {
     const startedAt = performance.now();
     const { made, seen } = this.#changes;
     // While a gap exists, another member may be filling it.
-    const refresh = made !== seen || this.overview?.gap !== "" ||
-      startedAt - this.#refreshedAt > refreshEveryMs;
+    const refresh = made !== seen || this.overview?.gap !== "" || startedAt > this.#refreshAt;
     this.lagSeconds(position);
     try {
       const { config, localLog, mayCreate } = this.#options;
@@ -143,7 +145,8 @@ export class LeaderArchive implements AsyncDisposable {
       this.logError = logError;
       this.overview = overview;
       this.#changes.seen = made;
-      if (refresh) this.#refreshedAt = startedAt;
+      const sparingMs = Math.min(refreshEveryMsMax, (performance.now() - startedAt) / refreshShareMax);
+      if (refresh) this.#refreshAt = startedAt + Math.max(refreshEveryMs, sparingMs);
       if (!behind && logError === null) this.#caughtUpAt = Math.max(this.#caughtUpAt, startedAt);
       this.#known = { repository: overview.id, history: overview.history.number };
       this.#maintainIfDue(position);
