@@ -145,7 +145,10 @@ export class LeaderArchive implements AsyncDisposable {
       this.logError = logError;
       this.overview = overview;
       this.#changes.seen = made;
-      const sparingMs = Math.min(refreshEveryMsMax, (performance.now() - startedAt) / refreshShareMax);
+      const sparingMs = Math.min(
+        refreshEveryMsMax,
+        (performance.now() - startedAt) / refreshShareMax,
+      );
       if (refresh) this.#refreshAt = startedAt + Math.max(refreshEveryMs, sparingMs);
       if (!behind && logError === null) this.#caughtUpAt = Math.max(this.#caughtUpAt, startedAt);
       this.#known = { repository: overview.id, history: overview.history.number };

@@ -46,12 +46,16 @@ for (const [name, shape] of Object.entries(shapes).filter(([name]) => only.test(
 
       const executed = parse(await primary.executed());
       const token = (await primary.xenonOk("token", "create", "reader")).trim();
-      const overview = await waitFor(async () => {
-        const headers = { Authorization: `Bearer ${token}` };
-        const response = await fetch(`http://${primary.id}/api/v1/backups`, { headers });
-        const overview = v.parse(backupsSchema, await response.json()).repository?.overview;
-        return overview && contains(parse(overview.covered), executed) ? overview : null;
-      }, () => primary.log().slice(-2_000), readMs);
+      const overview = await waitFor(
+        async () => {
+          const headers = { Authorization: `Bearer ${token}` };
+          const response = await fetch(`http://${primary.id}/api/v1/backups`, { headers });
+          const overview = v.parse(backupsSchema, await response.json()).repository?.overview;
+          return overview && contains(parse(overview.covered), executed) ? overview : null;
+        },
+        () => primary.log().slice(-2_000),
+        readMs,
+      );
       assert.deepEqual([overview.history.number, overview.gap, overview.missingObjects], [
         1,
         "",

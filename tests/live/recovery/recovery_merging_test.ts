@@ -195,8 +195,24 @@ Deno.test("a restore that was interrupted during its download keeps the parts", 
   assert.equal(downloads, 1);
 });
 
-Deno.test("a restore of more pieces than it holds in memory continues after a merge", async () => {
+Deno.test("older segments that the catalog joins into runs are restored, searched, merged and expired", async () => {
   await using archive = new SyntheticArchive();
-  const repository = await archive.begin(1_050);
-  await archive.assertRestores(repository, () => mergeAll(repository));
+  const { primary } = archive;
+  const repository = await archive.begin(100);
+  const gtid = primary.commit("DROP TABLE shop.invoices");
+  await primary.addPieces(repository, 60);
+  await primary.backUp(repository);
+  const afterBackup = primary.commit("DROP TABLE shop.returns");
+  await primary.addPieces(repository, 1_700);
+  assert.equal((await readCatalog(repository)).segments.filter(({ run }) => run).length, 2);
+  const drops = async () =>
+    (await find(repository, { text: "drop" })).matches.map(({ gtid }) => gtid);
+  assert.deepEqual(await drops(), [gtid, afterBackup]);
+  assert.equal((await plan(repository, { kind: "before", gtid })).firstLeftOut?.gtid, gtid);
+  const policy = { keepCount: 1, keepDays: 0 };
+  // All objects are then older than an abandoned upload.
+  assert.equal((await maintainAt(repository, 2, { policy, membersFormat: 1 })).error, null);
+  assert.deepEqual([await drops(), archive.keys("binlog/").length], [[afterBackup], 1_700]);
+  await archive.assertRestores(repository, () => mergeAll(repository, 2));
+  assert.ok(archive.keys("binlog/").length <= 17);
 });
