@@ -20,7 +20,7 @@ import {
 } from "../arguments.ts";
 import { command } from "../command.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
-import { newConfigPath, resolvePath } from "../lookup.ts";
+import { newConfigPath, packagedConfig, resolvePath } from "../lookup.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext, Environment, SecretSource, Setup } from "../ports.ts";
 import { planTls } from "../tls/certificates.ts";
@@ -413,14 +413,18 @@ function summary(request: Complete, { path, secretIsNew, messages }: {
       : "Fast timing: a disturbance of 1 s can cause a failover",
     ...messages,
     "Next:",
-    ...nextSteps(request, secretIsNew).map((step, index) => `  ${index + 1}. ${step}`),
+    ...nextSteps(request, path, secretIsNew).map((step, index) => `  ${index + 1}. ${step}`),
   ];
   return joinLines(lines);
 }
 
 /** A node that already had the secret is not the first one. */
-function nextSteps({ port }: Complete, first: boolean): readonly string[] {
-  const ready = "run xenon doctor --fix and fix what remains, then systemctl enable --now xenon";
+function nextSteps({ port }: Complete, path: string, first: boolean): readonly string[] {
+  // Only root can install the unit, and other users have their configuration elsewhere.
+  const start = path === packagedConfig
+    ? "systemctl enable --now xenon"
+    : `start xenon agent --config ${path}`;
+  const ready = `run xenon doctor --fix and fix what remains, then ${start}`;
   const form = `on one node: xenon cluster add HOST:${port},HOST:${port}`;
   if (!first) return [`on every node: ${ready}`, `when all are ready, ${form}`];
   return [
