@@ -1,7 +1,8 @@
 /** `xenon config example`: prints the examples that the packages have in /usr/share/doc. */
 import { Argument } from "@commander-js/extra-typings";
 import agent from "../../config.example.toml" with { type: "text" };
-import grafana from "../../packaging/grafana/xenon.json" with { type: "text" };
+// In an installation by npm, Deno refuses to import a JSON file as text.
+import dashboard from "../../packaging/grafana/xenon.json" with { type: "json" };
 import alerts from "../../packaging/prometheus/xenon.rules.yml" with { type: "text" };
 import { command } from "../command.ts";
 import { success } from "../exit.ts";
@@ -21,5 +22,8 @@ export const exampleCommand = command({
       new Argument("[name]", "The file to print").choices(["agent", "alerts", "grafana"] as const)
         .default("agent" as const),
     ),
-  run: (_context, _options, [name]) => success({ agent, alerts, grafana }[name]),
+  run(_context, _options, [name]) {
+    if (name === "grafana") return success(`${JSON.stringify(dashboard, null, 2)}\n`);
+    return success({ agent, alerts }[name]);
+  },
 });
