@@ -3,20 +3,20 @@
  * server is SeaweedFS behind HAProxy with TLS, 30 ms away, which offers HTTP/1.1 or also HTTP/2.
  * The target is a ratio of 0.8. xenon's times include zstd and its checksums.
  *
- * Options: [--megabytes 320] [--runs 3] [--round-trip-ms 30] [--protocols 1.1,2]
+ * Options: [--megabytes 272] [--runs 2] [--round-trip-ms 30] [--window-kb 4096] [--protocols 1.1,2]
  *
- * The default size is above those from which rclone uses several streams. Each figure is the median
- * of the runs, of which a transfer that takes more than 15 s has only one.
+ * The default size is above those from which rclone uses several streams. Each figure is the best
+ * of the runs, of which a transfer that takes more than 15 s has only one. With a small TCP window,
+ * the network is the limit instead of the CPU.
  */
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { parseArgs } from "node:util";
-import type { Part } from "../backup/repository/records.ts";
+import type { Parts } from "../backup/repository/part_list.ts";
 import { Repository } from "../backup/repository/repository.ts";
 import { settingsOf } from "../backup/repository/settings.ts";
-import { isInstalled, reusedBlocks, throughPrograms } from "../backup/repository/streams.ts";
-import { median } from "../lab/ledger.ts";
+import { isInstalled, readBlocks, reusedBlocks } from "../backup/repository/streams.ts";
 import { writeAllSync } from "../lib/files.ts";
 import { run, succeeded } from "../lib/process.ts";
 import { stopwatch } from "../lib/real_clock.ts";
@@ -28,15 +28,17 @@ import { positiveInteger, print, table } from "./measure.ts";
 const { values: options } = parseArgs({
   args: Deno.args,
   options: {
-    megabytes: { type: "string", default: "320" },
-    runs: { type: "string", default: "3" },
+    megabytes: { type: "string", default: "272" },
+    runs: { type: "string", default: "2" },
     "round-trip-ms": { type: "string", default: "30" },
+    "window-kb": { type: "string", default: "4096" },
     protocols: { type: "string", default: "1.1,2" },
   },
 });
 const megabytes = positiveInteger("--megabytes", options.megabytes);
 const runs = positiveInteger("--runs", options.runs);
 const roundTripMs = positiveInteger("--round-trip-ms", options["round-trip-ms"]);
+const windowBytes = 1_024 * positiveInteger("--window-kb", options["window-kb"]);
 const slowMs = 15_000;
 
 interface Client {
@@ -61,7 +63,11 @@ const checksum = await checksumOf(original);
 const load = Deno.loadavg()[0]?.toFixed(1);
 const rows: string[][] = [];
 for (const protocol of options.protocols.split(",")) {
-  await using remote = await RemoteS3.start(server, { http2: protocol === "2", roundTripMs });
+  await using remote = await RemoteS3.start(server, {
+    http2: protocol === "2",
+    roundTripMs,
+    windowBytes,
+  });
   const clients = [await xenon(remote), await rclone(remote)];
   for (const direction of ["upload", "download"] as const) {
     const [own = 0, other = 0] = await ratesOf(clients, direction, protocol);
@@ -88,27 +94,29 @@ async function ratesOf(
       if (times[index]!.some((ms) => ms > slowMs)) continue;
       await run(["sync", "--file-system", original], { deadlineMs: 600_000 });
       const elapsed = stopwatch();
+      const cpuBefore = cpuSeconds();
       await client[direction](`${protocol}-${direction === "upload" ? round : 0}`);
       times[index]!.push(elapsed());
       const seconds = (elapsed() / 1_000).toFixed(1);
-      print(`HTTP/${protocol} ${direction}, ${client.name}: ${seconds} s`);
+      const cpu = (cpuSeconds() - cpuBefore).toFixed(1);
+      print(`HTTP/${protocol} ${direction}, ${client.name}: ${seconds} s, ${cpu} s of CPU time`);
       if (direction === "upload") continue;
       assert.equal(await checksumOf(copy), checksum);
       await Deno.remove(copy);
     }
   }
-  return times.map((list) => 1_000 * megabytes / median(list));
+  return times.map((list) => 1_000 * megabytes / Math.min(...list));
 }
 
-/** The transfers of a backup and of a restore, with `cat` and a file in the place of tar. */
+/** The transfers of a backup and of a restore, with a file in the place of tar. */
 async function xenon(remote: RemoteS3): Promise<Client> {
   const settings = settingsOf({ ...server.options("xenon"), ...remote.options });
   const repository = await Repository.open(settings, { create: true, patient: true });
-  const stored = new Map<string, Part[]>();
+  const stored = new Map<string, Parts>();
   return {
     name: "xenon",
     async upload(name) {
-      const input = throughPrograms([["cat", original]], undefined, reusedBlocks);
+      const input = readBlocks((await Deno.open(original)).readable, reusedBlocks);
       stored.set(name, await repository.uploadLarge(name, input, () => {}));
     },
     async download(name) {
@@ -151,6 +159,12 @@ async function runRclone(args: readonly string[]): Promise<string> {
   const result = await run(command, { deadlineMs: 3_600_000 });
   assert.ok(succeeded(result), result.stderrTail);
   return result.stdoutTail;
+}
+
+/** Of this process and its ended children, which leaves out the servers. */
+function cpuSeconds(): number {
+  const fields = Deno.readTextFileSync("/proc/self/stat").replace(/^.*\) /, "").split(" ");
+  return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
 }
 
 async function checksumOf(path: string): Promise<string> {

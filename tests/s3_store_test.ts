@@ -4,8 +4,8 @@ import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
 import { createAuthority, issueCertificate } from "../agent/transport/tls/authority.ts";
 import { Repository } from "../backup/repository/repository.ts";
-import { closeHttpsClients } from "../backup/repository/s3_store.ts";
-import { bucketUrl, settingsOf } from "../backup/repository/settings.ts";
+import { closeHttpsClients, S3Store } from "../backup/repository/s3_store.ts";
+import { bucketUrl, type S3Location, settingsOf } from "../backup/repository/settings.ts";
 import { WallClock } from "./fakes/wall_clock.ts";
 import { s3Error, S3Mock } from "./lab/s3_mock.ts";
 
@@ -170,6 +170,38 @@ Deno.test("a broken download continues where it stopped, unless the object has c
     assert.ok(content.equals((await store.get("x"))!));
     assert.deepEqual(statuses, content === data ? [200, 206] : [200, 206, 200]);
   }
+});
+
+Deno.test("a part continues after a break of its connection, and may have no known length", async () => {
+  await using s3 = new S3Mock();
+  const store = await storeOf(s3);
+  const part = Buffer.from(randomBytes(3 * 2 ** 20));
+  await store.put("x", part);
+  interceptOnce(s3, (_, serve) => new Response(ReadableStream.from([part]), serve()));
+  assert.ok(part.equals((await store.get("x"))!));
+
+  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const cut = new S3Store({
+    ...settingsOf(s3.options()).location as S3Location,
+    endpoint: `http://127.0.0.1:${listener.addr.port}`,
+  }, 2);
+  const read = cut.get("x");
+  const half = part.length / 2;
+  for (
+    const [status, length, body] of [[200, part.length, part.subarray(0, half)], [
+      206,
+      half,
+      part.subarray(half),
+    ]] as const
+  ) {
+    const connection = await listener.accept();
+    const request = Buffer.alloc(2 ** 12);
+    await connection.read(request);
+    assert.equal(request.includes(`bytes=${half}-`), status === 206);
+    const head = `HTTP/1.1 ${status} OK\r\nETag: "1"\r\nContent-Length: ${length}\r\n\r\n`;
+    await ReadableStream.from([Buffer.from(head), body]).pipeTo(connection.writable);
+  }
+  assert.ok(part.equals((await read)!));
 });
 
 Deno.test("a private CA is trusted from s3-ca-file or the system's store", async () => {

@@ -47,7 +47,7 @@ import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:cr
 import { messageOf } from "../../lib/text.ts";
 
 const partBytesMax = 16 * 2 ** 20;
-const partsInFlight = 3;
+const partsInFlight = 4;
 /** More than the header and the first block of an age file. */
 const ageStartBytes = 2 ** 17;
 const probeKey = "conditional-write-test";
@@ -283,7 +283,8 @@ export class Repository {
   async *downloadLarge(download: Download, onPart: (bytes: number) => void): Chunks {
     const stored = this.#getParts(download, onPart);
     const decrypt = this.#decrypt();
-    yield* await isInstalled("zstd")
+    // Without age, the pipes to the zstd program would take more CPU time than the decompression.
+    yield* decrypt.length > 0 && await isInstalled("zstd")
       ? throughPrograms([...decrypt, ["zstd", "--decompress"]], stored, reusedBlocks)
       : inParts(decompress(throughPrograms(decrypt, stored)), reusedBlocks.bytes);
   }

@@ -8,11 +8,15 @@ import { CommandFailure, S3Credentials } from "./s3_credentials.ts";
 import { readListing, tieringClass } from "./s3_listing.ts";
 import { bucketUrl, type S3Location } from "./settings.ts";
 import { type Bytes, ColdObject, type PutOptions, type Store, type StoredObject } from "./store.ts";
+import { readBlocks } from "./streams.ts";
 
-/** Enough for one part of 16 MB at 140 kB/s. */
-const transferMs = 120_000;
+/** Enough for one part of 16 MB at 105 kB/s, or for four at a time at 420 kB/s. */
+const transferMs = 160_000;
 const smallRequestMs = 20_000;
 const smallBytes = 2 ** 20;
+const readBytes = 2 ** 18;
+/** More than a part. The buffer grows for a larger object. */
+const allocatedBytesMax = 2 ** 25;
 const firstRetryMs = 200;
 const notImplemented = 501;
 /** 409 is a conditional write that overlapped with another one. */
@@ -58,7 +62,8 @@ interface S3Response {
 
 /** The start of an object, from attempts whose connection broke. */
 interface Received {
-  chunks: Uint8Array[];
+  buffer: Bytes;
+  bytes: number;
   etag: string | null;
 }
 
@@ -177,7 +182,7 @@ export class S3Store implements Store {
   }
 
   async #send(request: S3Request): Promise<S3Response> {
-    const received: Received = { chunks: [], etag: null };
+    const received: Received = { buffer: Buffer.alloc(0), bytes: 0, etag: null };
     for (let attempt = 1;; attempt++) {
       const last = attempt >= this.#attempts;
       try {
@@ -242,25 +247,34 @@ function isTransient(response: S3Response): boolean {
     [...transientCodes, ...credentialCodes].includes(errorCode(response));
 }
 
-function rangeAfter({ chunks, etag }: Received): Record<string, string> {
-  const offset = chunks.reduce((sum, { length }) => sum + length, 0);
-  return etag === null || offset === 0 ? {} : { Range: `bytes=${offset}-` };
+function rangeAfter({ bytes, etag }: Received): Record<string, string> {
+  return etag === null || bytes === 0 ? {} : { Range: `bytes=${bytes}-` };
 }
 
 /** Adds to `received` as the data arrives, so that the next attempt can continue there. */
 async function receive(response: Response, received: Received): Promise<S3Response> {
   const { status, headers } = response;
   if (!response.ok) return { status, headers, body: await response.bytes() };
-  const continues = status === 206 && received.etag !== null && received.chunks.length > 0;
+  const continues = status === 206 && received.etag !== null && received.bytes > 0;
   if (continues && headers.get("ETag") !== received.etag) {
     received.etag = null;
     await response.body?.cancel();
     throw new Error("the object changed during its download");
   }
-  if (!continues) received.chunks = [];
+  const announced = Math.min(Number(headers.get("Content-Length")) || 0, allocatedBytesMax);
+  if (!continues) Object.assign(received, { buffer: Buffer.alloc(announced), bytes: 0 });
   received.etag = headers.get("ETag");
-  for await (const chunk of response.body ?? []) received.chunks.push(chunk);
-  return { status, headers, body: Buffer.concat(received.chunks) };
+  const { body } = response;
+  const chunks = body !== null && announced > smallBytes
+    ? readBlocks(body, { bytes: readBytes, reuse: true }, 1)
+    : body ?? [];
+  for await (const chunk of chunks) {
+    const end = received.bytes + chunk.length;
+    if (end > received.buffer.length) received.buffer = Buffer.concat([received.buffer], 2 * end);
+    received.buffer.set(chunk, received.bytes);
+    received.bytes = end;
+  }
+  return { status, headers, body: received.buffer.subarray(0, received.bytes) };
 }
 
 /** Only the code is shown, because the rest of an S3 error may repeat the credentials. */

@@ -96,11 +96,16 @@ export async function* throughPrograms(
   );
 }
 
-async function* readBlocks(stream: ReadableStream<Uint8Array>, { bytes, reuse }: Blocks): Chunks {
+/** With a smaller `min`, it yields the data as it arrives. */
+export async function* readBlocks(
+  stream: ReadableStream<Uint8Array>,
+  { bytes, reuse }: Blocks,
+  min = bytes,
+): Chunks {
   const reader = stream.getReader({ mode: "byob" });
   try {
     for (let buffer = new ArrayBuffer(bytes);;) {
-      const { value, done } = await reader.read(new Uint8Array(buffer), { min: bytes });
+      const { value, done } = await reader.read(new Uint8Array(buffer), { min });
       if (value?.length) yield value;
       if (done) return;
       buffer = reuse ? value.buffer : new ArrayBuffer(bytes);

@@ -1,17 +1,14 @@
 /**
  * A program that relays TCP connections on loopback with a delay, for kernels without netem.
- * Arguments: its port, the target's port, and the round-trip time in milliseconds.
+ * Arguments: its port, the target's port, the round-trip time in ms, and the window in bytes.
  *
  * As in TCP, a new connection takes one round trip, and the unacknowledged data is limited. It has
  * no slow start, loss or bandwidth limit.
  */
 import { pause } from "../../lib/real_clock.ts";
 
-/** The default maximum of net.ipv4.tcp_wmem. */
-const windowBytes = 4 * 2 ** 20;
-const readBytes = 2 ** 18;
 const hostname = "127.0.0.1";
-const [port = 0, targetPort = 0, roundTripMs = 0] = Deno.args.map(Number);
+const [port = 0, targetPort = 0, roundTripMs = 0, windowBytes = 0] = Deno.args.map(Number);
 
 for await (const client of Deno.listen({ hostname, port })) relay(client).catch(() => {});
 
@@ -24,7 +21,7 @@ async function relay(accepted: Deno.TcpConn): Promise<void> {
 
 async function forward(from: Deno.TcpConn, to: Deno.TcpConn): Promise<void> {
   to.setNoDelay(true);
-  const buffer = new Uint8Array(readBytes);
+  const buffer = new Uint8Array(windowBytes / 16);
   const unacknowledged: { readonly bytes: number; readonly sent: Promise<number> }[] = [];
   let inFlight = 0;
   let sent = Promise.resolve(0);

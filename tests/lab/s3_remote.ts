@@ -19,6 +19,8 @@ interface RemoteOptions {
   /** Offers HTTP/2 beside HTTP/1.1, as HAProxy does by default. */
   readonly http2?: boolean;
   readonly roundTripMs?: number;
+  /** The unacknowledged data of a connection. The default is the maximum of Linux. */
+  readonly windowBytes?: number;
 }
 
 export class RemoteS3 implements AsyncDisposable {
@@ -33,11 +35,11 @@ export class RemoteS3 implements AsyncDisposable {
 
   static async start(
     server: { readonly endpoint: string },
-    { http2 = true, roundTripMs = 30 }: RemoteOptions = {},
+    { http2 = true, roundTripMs = 30, windowBytes = 2 ** 22 }: RemoteOptions = {},
   ): Promise<RemoteS3> {
     const remote = new RemoteS3();
     try {
-      await remote.#start(new URL(server.endpoint).host, { http2, roundTripMs });
+      await remote.#start(new URL(server.endpoint).host, { http2, roundTripMs, windowBytes });
       return remote;
     } catch (error) {
       await remote[Symbol.asyncDispose]();
@@ -53,7 +55,10 @@ export class RemoteS3 implements AsyncDisposable {
     await Deno.remove(this.#directory, { recursive: true });
   }
 
-  async #start(target: string, { http2, roundTripMs }: Required<RemoteOptions>): Promise<void> {
+  async #start(
+    target: string,
+    { http2, roundTripMs, windowBytes }: Required<RemoteOptions>,
+  ): Promise<void> {
     const directory = this.#directory;
     const [delayPort = 0, tlsPort = 0] = this.#ports;
     const authority = await createAuthority(1);
@@ -72,7 +77,7 @@ listen s3
 `;
     await Deno.writeTextFile(`${directory}/haproxy.cfg`, config);
     await this.#listen(tlsPort, ["haproxy", "-db", "-f", `${directory}/haproxy.cfg`]);
-    const numbers = [delayPort, tlsPort, roundTripMs].map(String);
+    const numbers = [delayPort, tlsPort, roundTripMs, windowBytes].map(String);
     await this.#listen(delayPort, [Deno.execPath(), "run", "-N", delayProgram, ...numbers]);
   }
 
