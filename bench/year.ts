@@ -2,6 +2,7 @@
  * Commands on a cluster whose binary logs, GTID set, history, audit log and job journal have the size
  * of a year, under the executable's heap limit. It fails if an agent exits.
  *
+ *     --members N  members of the cluster (3)
  *     --logs N     binary log files on each member (10000)
  *     --uuids N    server UUIDs in gtid_executed (1000)
  */
@@ -11,7 +12,7 @@ import { parseArgs } from "node:util";
 import { jobLineLengthMax, jobLinesMax, jobsKeptMax } from "../agent/base/schemas/jobs.ts";
 import { decodeState, encodeState } from "../agent/base/state/codec.ts";
 import type { ClusterNode } from "../lab/cluster_node.ts";
-import { killSandbox } from "../lab/sandbox.ts";
+import { killSandbox, startSandbox } from "../lab/sandbox.ts";
 import { isRecord } from "../lib/json.ts";
 import { stopwatch } from "../lib/real_clock.ts";
 import { text } from "../mysql/sql/rows.ts";
@@ -21,10 +22,12 @@ import { conditions, positiveInteger, print, table } from "./measure.ts";
 const { values } = parseArgs({
   args: Deno.args,
   options: {
+    members: { type: "string", default: "3" },
     logs: { type: "string", default: "10000" },
     uuids: { type: "string", default: "1000" },
   },
 });
+const size = positiveInteger("--members", values.members);
 const logs = positiveInteger("--logs", values.logs);
 const uuids = positiveInteger("--uuids", values.uuids);
 const changesOfPrimary = 1_000;
@@ -35,6 +38,7 @@ const patienceMs = 300_000;
 const purging = "purge-binlog-interval = 5000\npurge-binlog-retention = 0";
 
 await using cluster = await startCluster({
+  size,
   edit(config, { setup: { directory } }) {
     Deno.mkdirSync(`${directory}/repository`, { recursive: true });
     return `${config}[repository]\nurl = "${directory}/repository"\n`;
@@ -42,15 +46,22 @@ await using cluster = await startCluster({
 });
 await age(await cluster.waitForPrimary());
 const pids = cluster.nodes.map(({ agentPid }) => agentPid);
-const rows: string[][] = [];
-for (const command of ["status", "why", "history", "jobs", "backup list", "cluster switchover"]) {
+print(
+  await conditions(
+    cluster.nodes[0]!.setup.mysqld,
+    `${size} members, ${logs} binary logs, ${uuids} UUIDs`,
+  ),
+);
+print(table(["Work", "Seconds", "Largest agent so far, MB"], []));
+const commands = ["status", "history", "jobs", "backup list"];
+for (const command of size > 1 ? [...commands, "cluster switchover"] : commands) {
   await measure(`xenon ${command}`, (node) => node.xenonOk(...command.split(" ")));
 }
 await measure(
   `xenon audit, ${auditReaders} at once`,
   (node) => Promise.all(Array.from({ length: auditReaders }, () => node.xenonOk("audit"))),
 );
-await measure("The first purge", async (node) => {
+await measure("Waiting for the first purge", async (node) => {
   const config = Deno.readTextFileSync(node.configPath);
   Deno.writeTextFileSync(node.configPath, config.replace("purge-binlog-disabled = true", purging));
   const index = await indexOf(node);
@@ -59,8 +70,6 @@ await measure("The first purge", async (node) => {
   const isPurged = () => !node.agentAlive || !Deno.readTextFileSync(index).startsWith(oldest!);
   await cluster.waitFor(isPurged, "nothing was purged", 2 * patienceMs);
 });
-print(await conditions(cluster.nodes[0]!.setup.mysqld, `${logs} binary logs, ${uuids} UUIDs`));
-print(table(["Work", "Seconds", "Largest agent so far, MB"], rows));
 
 async function measure(name: string, work: (primary: ClusterNode) => Promise<unknown>) {
   const primary = await cluster.waitHealthy(patienceMs);
@@ -71,7 +80,7 @@ async function measure(name: string, work: (primary: ClusterNode) => Promise<unk
   const peaks = pids.map((pid) =>
     Number(/VmHWM:\s*(\d+)/.exec(Deno.readTextFileSync(`/proc/${pid}/status`))?.[1])
   );
-  rows.push([name, seconds, (Math.max(...peaks) / 1_024).toFixed(0)]);
+  print(`| ${name} | ${seconds} | ${(Math.max(...peaks) / 1_024).toFixed(0)} |`);
 }
 
 /** Stops the cluster, multiplies what it has stored, and starts it again. */
@@ -83,7 +92,11 @@ async function age(primary: ClusterNode): Promise<void> {
     ).flat(),
   );
   await cluster.waitApplied(patienceMs);
-  const job = await cluster.waitFor(() => cluster.nodes.map(finishedJob).find(Boolean));
+  const job = await cluster.waitFor(
+    () => cluster.nodes.map(finishedJob).find(Boolean),
+    "no backup",
+    patienceMs,
+  );
   const indexes = await Promise.all(cluster.nodes.map(indexOf));
   for (const node of cluster.nodes) {
     await node.sql("FLUSH NO_WRITE_TO_BINLOG BINARY LOGS", "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS");
@@ -100,7 +113,9 @@ async function age(primary: ClusterNode): Promise<void> {
       Deno.writeTextFileSync(path, encodeState({ ...job, number, lines }));
     }
   }
-  await Promise.all(cluster.nodes.map((node) => node.startServer()));
+  await Promise.all(
+    cluster.nodes.map((node) => startSandbox(node.sandbox, { deadlineMs: patienceMs })),
+  );
   await cluster.startAgents();
 }
 
