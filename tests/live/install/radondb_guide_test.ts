@@ -1,18 +1,23 @@
 /**
- * The setup of radondb/xenon's users, on MySQL 5.7: the agent runs as `mysql` with a xenon.json whose
- * hooks call `sudo ip`. The test adds only what docs/adopt.md lists for it.
+ * The setup of radondb/xenon's users: the one file runs as `mysql`, with a xenon.json whose hooks call
+ * `sudo ip`. The test adds only the commands that xenon prints.
  */
 import assert from "node:assert/strict";
 import { must } from "../../lab/hosts/cleanup.ts";
 import { hostInterface, HostNetwork } from "../../lab/hosts/network.ts";
 import { PackagedHost, whyNoPackagedHosts } from "../../lab/hosts/packaged_host.ts";
-import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
+import { Ledger } from "../../../lab/ledger.ts";
+import { FixedLocator } from "../../../lab/locator.ts";
+import { writtenIntegers } from "../../../lab/verdict.ts";
+import { Workload, workloadSchema } from "../../../lab/workload.ts";
+import { assertSafe, assertSameData } from "../../../lab/safety.ts";
 import { runStatements } from "../../../lab/sandbox.ts";
 import { outputOf } from "../../../lab/cluster_node.ts";
 import { waitFor } from "../../../lab/wait.ts";
-import { run } from "../../../lib/process.ts";
+import { type ProcessResult, succeeded } from "../../../lib/process.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { hasRealTool, installStandin, whyNoStandin } from "../../fixtures/xtrabackup/install.ts";
+import { whyMissing } from "../../programs.ts";
 import { whyNoBreaking, whyNoHosts } from "../support/hosts.ts";
 import { whyNoSshd } from "../support/hosts_sshd.ts";
 import { testWithSeries } from "../support/series.ts";
@@ -20,6 +25,7 @@ import { whyNotNow } from "../support/thorough.ts";
 
 const executable = Deno.env.get("XENON_PROGRAM") ?? "";
 const password = "213456";
+const account = { user: "app", password };
 const port = 5001;
 /** Only /var belongs to one host. */
 const xenon = "/var/data/xenon";
@@ -42,6 +48,7 @@ log_slave_updates=ON
 gtid_mode=ON
 enforce_gtid_consistency=ON
 innodb_log_file_size=16M
+default_authentication_plugin=mysql_native_password
 `;
 }
 
@@ -81,19 +88,37 @@ class GuideHost {
   }
 
   /** Runs a shell command as the user mysql, in xenon's directory. */
-  async sh(script: string): Promise<string> {
+  run(script: string): Promise<ProcessResult> {
     const user = ["setpriv", "--reuid=mysql", "--regid=mysql", "--clear-groups", "--reset-env"];
-    const command = [...user, "bash", "-ec", `cd ${xenon}; ${script}`];
-    return outputOf(await this.system.run(command, { deadlineMs: commandMs }));
+    const command = [...user, "bash", "-ec", `PATH=$PATH:${xenon}/bin; cd ${xenon}; ${script}`];
+    return this.system.run(command, { deadlineMs: commandMs });
+  }
+
+  async sh(script: string): Promise<string> {
+    return outputOf(await this.run(script));
   }
 
   cli(words: string): Promise<string> {
     return this.sh(`${xenon}/bin/xenoncli ${words}`);
   }
 
-  startAgent(): Promise<string> {
-    const agent = `${xenon}/bin/xenon -c ${xenon}/xenon.json`;
-    return this.sh(`nohup ${agent} >> ${xenon}/xenon.log 2>&1 & echo $! > agent.pid`);
+  async startAgent({ directory = xenon, words = "-c" } = {}): Promise<void> {
+    const agent = `${xenon}/bin/xenon ${words} ${xenon}/xenon.json`;
+    const background = `>> ${xenon}/xenon.log 2>&1 & echo $! > ${xenon}/agent.pid`;
+    await this.sh(`cd ${directory}; nohup ${agent} ${background}`);
+    await waitFor(async () => succeeded(await this.run("xenon ping")), () => this.log());
+  }
+
+  /** The first start fails, and prints commands for the first host and for each other one. */
+  async createSecret(first: GuideHost): Promise<void> {
+    const { stderrTail } = await this.run(`xenon -c ${xenon}/xenon.json`);
+    const part = stderrTail.split("On each other host")[this === first ? 0 : 1];
+    const commands = part?.match(/(?<=^\$ ).*/gm) ?? assert.fail(stderrTail);
+    await this.sh(commands.join("\n").replaceAll(/HOST/g, first.system.host.address));
+  }
+
+  sql(...statements: readonly string[]) {
+    return runStatements(this.root(), ...statements);
   }
 
   root(connectMs = commandMs): Promise<Connection> {
@@ -106,7 +131,7 @@ class GuideHost {
   }
 }
 
-/** Installs the programs and accounts, and starts sshd and MySQL. */
+/** Installs the programs and accounts, and starts sshd. */
 async function install(system: PackagedHost, [path, serverId, vip]: [string, number, string]) {
   const real = await Deno.realPath(path);
   Deno.mkdirSync(system.path("/usr/bin"), { recursive: true });
@@ -116,26 +141,31 @@ async function install(system: PackagedHost, [path, serverId, vip]: [string, num
   } else installStandin(system.path("/usr/bin"), path);
   await system.install();
   system.write("/etc/sudoers.d/mysql", "mysql ALL=(ALL) NOPASSWD: /usr/sbin/ip\n", 0o440);
+  system.write("/etc/sudoers.d/log", "Defaults logfile=/var/log/sudo.log, loglinelen=0\n", 0o440);
+  Deno.removeSync(system.path("/usr/local/bin/xenon"));
   system.write(`${server}/conf/my.cnf`, optionFile(serverId));
   system.write(`${xenon}/xenon.json`, config(system.host.address, vip));
-  system.write(`${xenon}/bin/config.path`, `${xenon}/xenon.json\n`);
   const script = `
     sed -i '/^mysql:/s|:/nonexistent:.*|:/var/home/mysql:/bin/bash|' /etc/passwd
     grep -q ^mysql: /etc/shadow || echo 'mysql:*:19000::::::' >> /etc/shadow
-    mkdir -p /var/home/mysql ${base} /run/sshd
+    mkdir -p /var/home/mysql ${base} ${xenon}/bin ${server}/data /run/sshd
     mount --bind "$0" ${base}
     cp "$1" ${xenon}/bin/xenon; cp "$1" ${xenon}/bin/xenoncli
     chown -R mysql:mysql /var/home/mysql /var/data
     ssh-keygen -A; /usr/sbin/sshd`;
-  await system.must(["sh", "-ec", script, real.replace(/\/bin\/mysqld$/, ""), executable]);
+  const words = ["sh", "-ec", script, real.replace(/\/bin\/mysqld$/, ""), executable];
+  outputOf(await system.run(words, { deadlineMs: commandMs }));
   const host = new GuideHost(system);
+  await host.sh('ssh-keygen -q -t ed25519 -N "" -f ~/.ssh/id_ed25519');
+  return host;
+}
+
+async function startServer(host: GuideHost): Promise<void> {
   await host.sh(`
-    ssh-keygen -q -t ed25519 -N "" -f ~/.ssh/id_ed25519
     echo "SET sql_log_bin = 0;
       ALTER USER root@localhost IDENTIFIED BY '${password}';" > ${server}/init.sql
     ${mysqld} --initialize-insecure
     ${mysqld} --init-file=${server}/init.sql --daemonize`);
-  return host;
 }
 
 /** What ssh-copy-id leaves behind. */
@@ -149,19 +179,17 @@ async function exchangeKeys(hosts: readonly GuideHost[]): Promise<void> {
 }
 
 async function replicate(primary: GuideHost, replicas: readonly GuideHost[]): Promise<void> {
-  await runStatements(
-    primary.root(),
-    `GRANT REPLICATION SLAVE ON *.* TO rep IDENTIFIED BY '${password}'`,
-    `GRANT INSERT ON app.* TO app IDENTIFIED BY '${password}'`,
+  await primary.sql(
+    `CREATE USER rep IDENTIFIED BY '${password}'`,
+    "GRANT REPLICATION SLAVE ON *.* TO rep",
+    ...workloadSchema(account),
     "CREATE DATABASE app",
     "CREATE DATABASE nothing_inside",
-    "CREATE TABLE app.orders (id INT PRIMARY KEY)",
     "CREATE TABLE app.legacy (id INT) ENGINE=MyISAM",
     "INSERT INTO app.legacy VALUES (1), (2)",
   );
   for (const replica of replicas) {
-    await runStatements(
-      replica.root(),
+    await replica.sql(
       `CHANGE MASTER TO MASTER_HOST='${primary.system.host.address}', MASTER_PORT=${port}, ` +
         `MASTER_USER='rep', MASTER_PASSWORD='${password}', MASTER_CONNECT_RETRY=10`,
       "CHANGE MASTER TO MASTER_AUTO_POSITION = 1",
@@ -190,72 +218,122 @@ function healthy(hosts: readonly GuideHost[], vip: string): Promise<GuideHost> {
 const blocker = Deno.env.has("XENON_TEST_RUNNER") && whyNotNow ||
   (executable === "" ? "set XENON_PROGRAM to the result of: make build" : null) ||
   await whyNoHosts() || await whyNoBreaking() || await whyNoPackagedHosts() || whyNoSshd() ||
-  await whyNoStandin() ||
-  ((await run(["sudo", "-V"], { deadlineMs: commandMs })).ended.how === "notStarted"
-    ? "run: apt-get install sudo"
-    : null);
+  await whyNoStandin() || whyMissing("sudo");
 
-await testWithSeries(
-  "a radondb/xenon setup without root fails over, and rebuilds an emptied data directory",
-  { series: ["5.7"], later: blocker },
-  async (_test, [path = ""]) => {
-    await using network = await HostNetwork.open(3);
-    await network.join();
-    const vip = network.virtual.four;
-    const hosts: GuideHost[] = [];
-    for (const host of network.hosts) {
-      const place = { host, disk: await network.disk(host), name: host.name };
-      const system = new PackagedHost({ ...place, unpacked: null, others: [] });
-      hosts.push(await install(system, [path, hosts.length + 1, vip]));
-    }
-    const [first, ...others] = hosts as [GuideHost, ...GuideHost[]];
-    await exchangeKeys(hosts);
-    await replicate(first, others);
-    const secret = crypto.getRandomValues(new Uint8Array(32)).toHex();
-    for (const host of hosts) {
-      host.system.write("/etc/xenon/secret", `${secret}\n`, 0o600);
-      await host.system.must(["chown", "mysql", "/etc/xenon/secret"]);
-      await host.startAgent();
-    }
-    for (const host of hosts) {
-      const works = async () => /"mysql_working":true/.test(await host.cli("mysql status"));
-      await waitFor(() => works().catch(() => false), () => host.log());
-    }
-    for (const host of hosts) {
-      await host.cli(`cluster add ${hosts.filter((one) => one !== host).map(({ id }) => id)}`);
-    }
-    assert.equal(await healthy(hosts, vip), first);
+interface Stage {
+  readonly hosts: readonly GuideHost[];
+  readonly vip: string;
+  readonly workload: Workload;
+}
 
-    let rows = 0;
-    const write = async () => {
-      const login = { user: "app", password, host: vip, port, connectMs: 10_000 };
-      const connection = await waitFor(() => Connection.connect(login).catch(() => null));
-      await runStatements(Promise.resolve(connection), `INSERT INTO app.orders VALUES (${++rows})`);
-    };
-    await write();
-    await first.sh(`kill $(cat ${server}/mysql.pid) $(cat agent.pid)`);
-    await healthy(others, vip);
-    await write();
-    const isGone = async () => (await first.system.processes(/xenon\.json/)).length === 0;
-    await waitFor(isGone, () => first.log());
-    await first.startAgent();
-    assert.notEqual(await healthy(hosts, vip), first);
+async function adopt({ hosts, vip }: Stage): Promise<void> {
+  const [first] = hosts as [GuideHost];
+  for (const host of hosts) {
+    await host.createSecret(first);
+    await host.sh(`echo ${xenon}/xenon.json > bin/config.path`);
+    await host.startAgent();
+    const works = async () => /"mysql_working":true/.test(await host.cli("mysql status"));
+    await waitFor(works, () => host.log());
+  }
+  for (const host of hosts) {
+    await host.cli(`cluster add ${hosts.filter((one) => one !== host).map(({ id }) => id)}`);
+  }
+  assert.equal(await healthy(hosts, vip), first);
+}
 
-    await first.sh(`rm -rf ${server}/data/*`);
-    let isRebuilt = false;
-    const rebuild = first.cli("mysql rebuildme").finally(() => isRebuilt = true);
-    const writing = (async () => {
-      while (!isRebuilt) await write();
-    })();
-    const [said] = await Promise.all([rebuild, writing]);
-    assert.match(said, /completed OK!/);
-    await healthy(hosts, vip);
-    assert.match(
-      await first.cli("mysql status"),
-      /"slave_io_running":true,"slave_sql_running":true/,
-    );
-    await assertSameData(hosts);
-    const checksums = await tableChecksums(first);
-    assert.match(checksums.get("`app`.`orders`") ?? "", new RegExp(`^${rows} rows`));
-  },
-);
+/** The address must leave the host although nothing runs there, before the successor adds it. */
+async function killPrimary({ hosts, vip, workload }: Stage, signal: string): Promise<void> {
+  const former = await healthy(hosts, vip);
+  await former.sh(`kill ${signal} $(cat ${server}/mysql.pid) $(cat agent.pid)`);
+  await healthy(hosts.filter((host) => host !== former), vip);
+  assert.ok(!await former.system.host.has(vip));
+  await workload.waitForWrites();
+  const isGone = async () => (await former.system.processes(/xenon\.json|-batch/)).length === 0;
+  await waitFor(isGone, () => former.log());
+  await former.startAgent({ directory: "~" });
+  // MySQL 5.7 cannot be rewound, so a commit that no replica received needs a rebuild.
+  const role = await waitFor(async () => {
+    const row = new RegExp(`^\\| ${former.id}.*@(INVALID|FOLLOWER.*\\[true/true])`, "m");
+    return row.exec((await former.run("xenoncli cluster status")).stdoutTail)?.[1];
+  }, () => former.log());
+  if (role === "INVALID") await former.cli("mysql rebuildme");
+  assert.notEqual(await healthy(hosts, vip), former);
+}
+
+async function rebuildEmptied({ hosts, vip }: Stage): Promise<void> {
+  const primary = await healthy(hosts, vip);
+  const replica = hosts.find((host) => host !== primary) ?? assert.fail();
+  await replica.sh(`rm -rf ${server}/data/*`);
+  assert.match(await replica.cli("mysql rebuildme"), /completed OK!/);
+  await healthy(hosts, vip);
+  assert.match(
+    await replica.cli("mysql status"),
+    /"slave_io_running":true,"slave_sql_running":true/,
+  );
+}
+
+/** This host has neither data nor config.path. */
+async function addHost({ hosts, vip }: Stage, added: GuideHost): Promise<void> {
+  const primary = await healthy(hosts, vip);
+  await added.createSecret(primary);
+  await added.startAgent({ words: "agent --config" });
+  const refusal = await primary.run(`xenoncli cluster add ${added.id}`);
+  assert.match(refusal.stderrTail, /xenon mysql rebuildme/);
+  await added.sh("xenon mysql rebuildme");
+  await primary.cli(`cluster add ${added.id}`);
+  await healthy([added, ...hosts], vip);
+  await added.sh("xenon raft trytoleader");
+  assert.equal(await healthy([added, ...hosts], vip), added);
+}
+
+async function assertNothingLost(hosts: readonly GuideHost[], ledger: Ledger): Promise<void> {
+  await assertSameData(hosts);
+  const present = await writtenIntegers(hosts[0] ?? assert.fail());
+  const lost = ledger.acknowledged.filter(({ integer }) => !present.has(integer));
+  assertSafe(lost.length === 0, `${lost.length} acknowledged writes are lost`);
+  assertSafe(!ledger.failed.some((integer) => present.has(integer)), "a refused write is present");
+  for (const { system } of hosts) {
+    const calls = Deno.readTextFileSync(system.path("/var/log/sudo.log")).trim().split("\n");
+    assert.ok(calls.length < 20, `sudo has logged ${calls.length} calls`);
+  }
+}
+
+for (const series of ["5.7", "8.0"] as const) {
+  await testWithSeries(
+    `the guide of radondb/xenon works from first to last line on MySQL ${series}`,
+    { series: [series], later: blocker },
+    async (test, [path = ""]) => {
+      await using network = await HostNetwork.open(4);
+      await network.join();
+      const vip = network.virtual.four;
+      const all: GuideHost[] = [];
+      for (const host of network.hosts) {
+        const place = { host, disk: await network.disk(host), name: host.name };
+        const system = new PackagedHost({ ...place, unpacked: null, others: [] });
+        all.push(await install(system, [path, all.length + 1, vip]));
+      }
+      await exchangeKeys(all);
+      const [first, second, third, fourth] = all as [GuideHost, GuideHost, GuideHost, GuideHost];
+      const hosts = [first, second, third];
+      await Promise.all(hosts.map(startServer));
+      await replicate(first, [second, third]);
+      const ledger = new Ledger();
+      const locator = new FixedLocator(`${vip}:${port}`);
+      await using workload = new Workload({ locator, ledger, account, writers: 2, everyMs: 50 });
+      workload.start();
+      const stage = { hosts, vip, workload };
+      const steps = {
+        "the agents adopt the replication": () => adopt(stage),
+        "kill -9 of the primary's mysqld and agent": () => killPrimary(stage, "-9"),
+        "kill of both": () => killPrimary(stage, ""),
+        "rebuildme replaces an emptied data directory": () => rebuildEmptied(stage),
+        "a fourth host is rebuilt, added and promoted": () => addHost(stage, fourth),
+      };
+      for (const [name, step] of Object.entries(steps)) {
+        if (!await test.step(name, () => step().then(() => workload.waitForWrites(10)))) return;
+      }
+      await workload.stop();
+      await assertNothingLost(all, ledger);
+    },
+  );
+}
