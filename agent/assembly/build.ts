@@ -19,6 +19,7 @@ import { openVerification } from "../features/verify/service.ts";
 import type { AgentContext } from "../features/context.ts";
 import type { ConfigFingerprint } from "../base/schemas/cluster.ts";
 import type { JobView } from "../base/ports.ts";
+import type { VipAccess } from "../features/vip/privileges.ts";
 import { openVip } from "../features/vip/service.ts";
 import { Release } from "../features/release/release.ts";
 import { rewoundMethods } from "../features/rewind/stopped_server.ts";
@@ -39,6 +40,8 @@ export interface BuildOptions
   readonly renewPassword: DatabaseOptions["renewPassword"];
   /** The configuration fingerprint that other members compare with their own. */
   readonly fingerprint: () => ConfigFingerprint;
+  /** Open if [vip] replaces hooks that release 0.7.0 would run, for a user without capabilities. */
+  readonly hookAccess: VipAccess | null;
   readonly pendingSettings?: () => readonly string[];
 }
 
@@ -79,7 +82,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...jobRunner.view,
     ...sender.busy ? { backupState: "BACKUPING" } : {},
   });
-  const { vip, vipMethods, vipProbes } = await openVip(context, resources);
+  const { vip, vipMethods, vipProbes } = await openVip(context, resources, options.hookAccess);
   const release = await Release.open({ ...context, vip, jobs });
   const start = () => appliedVariables.beforeStart().then(() => release.startServer());
   const server = { ...serverPort(context.mysqlServer), start };

@@ -216,7 +216,14 @@ export class NodeParts {
   }
 
   #createProbes(): HealthProbes {
-    const duplicates = new DuplicateAddress(this.#context);
+    const { hooks, hookAccess, config, vip } = this.#context;
+    const duplicates = new DuplicateAddress({
+      ...this.#context,
+      heldAddresses: () => [
+        ...hooks.heldAddresses?.() ?? [],
+        ...hookAccess && config.vip && vip.holds() ? [config.vip] : [],
+      ],
+    });
     return new HealthProbes({
       ...this.#context,
       nodeInfo: () => this.nodeInfo(),

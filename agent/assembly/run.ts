@@ -41,6 +41,7 @@ import { openApi } from "../features/api/service.ts";
 import { logMethods } from "../features/log/log_ring.ts";
 import { JoinService } from "../features/join/service.ts";
 import { openSettings } from "../features/settings/service.ts";
+import type { VipAccess } from "../features/vip/privileges.ts";
 import { listen } from "./listener.ts";
 import { reportTo } from "../base/host/service_status.ts";
 import type { Logger } from "../features/log/logger.ts";
@@ -54,10 +55,11 @@ export interface Start {
   readonly read: DetailedConfig;
   /** The xenon version. */
   readonly version: string;
+  readonly hookAccess: VipAccess | null;
 }
 
 /** Returns exit code 0 after a stop signal. Rejects if the agent cannot start or continue. */
-export async function runProcess({ found, read, version }: Start): Promise<number> {
+export async function runProcess({ found, read, version, hookAccess }: Start): Promise<number> {
   raisePriority();
   const { path, paths } = found;
   const config = new RunningConfig(read);
@@ -85,7 +87,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     const renewPassword = () => password.renew();
     const fingerprint = await readFingerprint(found, config, logger);
     const live = { secrets, renewPassword, fingerprint, pendingSettings: () => config.pending() };
-    const services = await openServices({ ...base, ...live, security }, resources);
+    const services = await openServices({ ...base, ...live, security, hookAccess }, resources);
     const { jobRunner: jobs, backups, release, location } = services;
     node = new Node(services);
     // Jobs must stop before their connections are closed.
@@ -115,7 +117,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
     resources.use(backups).start();
     resources.defer(startRejoin(services, jobs));
     const stopPlan = () => planStop(path, config, location.service);
-    using guess = paths?.isGuess ? stopIfReplacing(node, clock) : null;
+    using guess = paths?.isGuess ? stopIfReplacing(node, clock, found) : null;
     const code = await runUntilSignal(node, stopPlan, logger, reload, manager);
     if (!guess?.hasStopped) return code;
     await resources.disposeAsync();
@@ -132,7 +134,7 @@ export async function runProcess({ found, read, version }: Start): Promise<numbe
  * Stops a node that the cluster knows with another state file. Only the first member list tells a
  * new node from one whose state is in another directory.
  */
-function stopIfReplacing(node: Node, clock: Clock) {
+function stopIfReplacing(node: Node, clock: Clock, found: FoundConfig) {
   const watch = { hasStopped: false, [Symbol.dispose]: () => checks.stop() };
   const run = () => {
     const { member, membership } = node.state.durable;
@@ -141,6 +143,7 @@ function stopIfReplacing(node: Node, clock: Clock) {
     const { id } = node.status();
     watch.hasStopped = membership.members.some((one) => one.id === id && one.member !== member);
     if (watch.hasStopped) node.stop();
+    else void recordStateDirectory(found, false);
   };
   const checks: Periodic = new Periodic({ clock, run, intervalMs: guessCheckMs }).start();
   return watch;
@@ -161,7 +164,7 @@ async function planStop(
 }
 
 async function logWarnings(
-  { found, read }: Omit<Start, "version">,
+  { found, read }: Pick<Start, "found" | "read">,
   log: Log,
   others: readonly string[],
 ): Promise<void> {

@@ -3,14 +3,18 @@ import { parseConfig } from "../../agent/base/config/config.ts";
 import { replacesHooks } from "../../agent/shared/checks/vip_privileges.ts";
 import type { FoundConfig, Services } from "../ports.ts";
 
+/** The address that [vip] would get, if only this user's capabilities prevent the conversion. */
+export function addressOfKeptHooks({ text, keepsHooks }: FoundConfig): string | null {
+  const converted = keepsHooks ? parseConfig(text) : null;
+  return converted?.kind === "config" ? converted.config.vip?.address ?? null : null;
+}
+
 /** The test runs sudo, which logs it. Commands that only call an agent therefore leave it out. */
 export async function withSudoTested(
   found: FoundConfig,
   { readVipPrivileges }: Pick<Services, "readVipPrivileges">,
 ): Promise<FoundConfig> {
-  if (!found.keepsHooks) return found;
-  const converted = parseConfig(found.text);
-  const address = converted.kind === "config" ? converted.config.vip?.address : undefined;
-  if (address === undefined) return found;
+  const address = addressOfKeptHooks(found);
+  if (address === null) return found;
   return { ...found, keepsHooks: !replacesHooks(await readVipPrivileges(address)) };
 }

@@ -1,7 +1,8 @@
 /** Runs `xenon agent`. */
 import { runProcess } from "../../agent/assembly/run.ts";
-import { ownPrivileges } from "../../agent/features/vip/privileges.ts";
-import { withSudoTested } from "../config/address_hooks.ts";
+import { openVipAccess } from "../../agent/features/vip/privileges.ts";
+import { replacesHooks } from "../../agent/shared/checks/vip_privileges.ts";
+import { addressOfKeptHooks } from "../config/address_hooks.ts";
 import { missingSecretAdvice, unwritablePathAdvice } from "../../agent/base/state/path_advice.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import { CommandError } from "../exit.ts";
@@ -11,13 +12,17 @@ import { adviseForHost } from "./environment.ts";
 
 /** Runs the agent, which logs by itself, and returns the exit code. */
 export async function runAgent(given: FoundConfig, env: Environment): Promise<number> {
-  const found = await withSudoTested(given, { readVipPrivileges: ownPrivileges });
+  const address = addressOfKeptHooks(given);
+  using access = address === null ? null : await openVipAccess(address);
+  const hookAccess = access !== null && replacesHooks(access.privileges) ? access : null;
+  if (hookAccess === null) access?.[Symbol.dispose]();
+  const found = hookAccess === null ? given : { ...given, keepsHooks: false };
   const read = readDetailedConfig(found);
   const { config } = read;
   adviseForHost(found.path, config);
   try {
     if (found.paths?.problem) throw new Error(found.paths.problem);
-    return await runProcess({ found, read, version: env.version });
+    return await runProcess({ found, read, version: env.version, hookAccess });
   } catch (error) {
     if (error instanceof InvariantError) throw error;
     const commands = [

@@ -1,5 +1,5 @@
 /** Runs before dpkg, rpm or `xenon uninstall` removes xenon, but not for an upgrade. The agent may be stopped. */
-import { parseConfig } from "../../agent/base/config/config.ts";
+import { readFoundConfig } from "../../agent/base/config/config.ts";
 import type { Config } from "../../agent/base/config/config_shape.ts";
 import { decodeState } from "../../agent/base/state/codec.ts";
 import { unlessMissing } from "../../lib/files.ts";
@@ -30,8 +30,9 @@ export async function prepareRemoval(env: Environment): Promise<number> {
 
 async function validConfig(env: Environment, path: string): Promise<Config | null> {
   const text = await env.readText(path);
-  const read = text === undefined ? null : parseConfig(text);
-  return read?.kind === "config" ? read.config : null;
+  if (text === undefined) return null;
+  const read = readFoundConfig({ path, text, paths: env.locatePaths?.({ path, text }, env) });
+  return read.kind === "config" ? read.config : null;
 }
 
 /** The lines that explain why xenon must stay on this host; none if it may be removed. */

@@ -24,12 +24,13 @@ export class VipTestHost {
   tcpCounters: string | null = null;
   readonly address: VipLease;
 
-  constructor(clock = new FakeClock()) {
+  constructor(clock = new FakeClock(), replacesHooks = false) {
     this.clock = clock;
     this.kernel = new FakeKernel(clock, vip);
     this.confirmedAt = clock.now();
     this.address = new VipLease({
       vip,
+      replacesHooks,
       tcpCounters: () => this.tcpCounters,
       share: (connections) => this.shared.push(connections),
       tickle: (_, connections) => this.tickled.push(...connections),

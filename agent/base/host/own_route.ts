@@ -1,9 +1,10 @@
 /** Where a host reaches its own agent and server. Many NAT devices forward nothing from the inside. */
 import { lookup } from "node:dns/promises";
 import { existsSync } from "node:fs";
+import { takesConnections } from "../../../mysql/server/reach.ts";
 import type { Config } from "../config/config_shape.ts";
 import { type Endpoint, isIpv4, isIpv6, isLoopback, isWildcard } from "../config/endpoint.ts";
-import { hasAddress } from "./own_address.ts";
+import { hasAddress, ownAddresses } from "./own_address.ts";
 
 /** Maps the agent's name to the address at which it listens, if that is another one. */
 export function ownAgentRoute(
@@ -16,13 +17,25 @@ export function ownAgentRoute(
   return new Map([[server.id, { host, port: bindPort ?? server.endpoint.port }]]);
 }
 
-/** The local TCP address of MySQL, if its published one is behind NAT. Otherwise null. */
-export async function ownServerRoute({ mysql }: Config): Promise<Endpoint | null> {
-  const { host, port, advertised } = mysql;
+const connectMs = 2_000;
+
+export async function isServerBehindNat({ mysql: { advertised, port } }: Config): Promise<boolean> {
   const found = await lookup(advertised.host).catch(() => null);
-  if (!isTranslated({ host: found?.address ?? "", port: advertised.port }, port)) return null;
-  // CLONE takes "localhost" for the socket.
-  return { host: host === "localhost" || host === "" ? "127.0.0.1" : host, port };
+  return isTranslated({ host: found?.address ?? "", port: advertised.port }, port);
+}
+
+/** A local TCP address of MySQL, if this host does not reach the published one. Otherwise null. */
+export async function ownServerRoute(config: Config): Promise<Endpoint | null> {
+  const { host, port, advertised } = config.mysql;
+  if (!await isServerBehindNat(config) || await takesConnections(advertised, connectMs)) {
+    return null;
+  }
+  // CLONE takes "localhost" for the socket, and bind_address may exclude loopback.
+  const configured = host === "localhost" || host === "" ? "127.0.0.1" : host;
+  for (const local of new Set([configured, ...ownAddresses().map(({ address }) => address)])) {
+    if (await takesConnections({ host: local, port }, connectMs)) return { host: local, port };
+  }
+  return null;
 }
 
 /** Whether a published address is not the local one. A name counts as local. */

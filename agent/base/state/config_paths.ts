@@ -76,7 +76,7 @@ function locateState(path: string, read: DetailedConfig, start: StartDirectories
   if (!isRelative && read.given.has(stateKey)) return { used: written };
   const recorded = readRecord(path, written);
   if (isRelative) return locateRelative(path, read, { ...start, recorded });
-  if (recorded !== null) return { used: recorded };
+  if (recorded?.config === path) return { used: recorded.used };
   const keepsDefault = existsSync(written) || canWrite(written) || !canWrite(recordOf(path));
   return { used: keepsDefault ? written : `${path.replace(/\.(json|toml)$/, "")}.state` };
 }
@@ -85,17 +85,21 @@ function locateState(path: string, read: DetailedConfig, start: StartDirectories
 function locateRelative(
   path: string,
   { config: { raft, server } }: DetailedConfig,
-  start: StartDirectories & { readonly recorded: string | null },
+  start: StartDirectories & { readonly recorded: StateRecord | null },
 ): StatePlace {
   const { workingDirectory, executable, home, recorded } = start;
   const below = (directory: string) => realPathOf(resolve(directory, raft.stateDirectory));
   const here = below(workingDirectory);
-  const known = [recorded ?? here, here].find((directory) => memberIn(directory) !== "") ??
-    recorded;
-  if (known !== null) return { used: known };
+  // A copied or moved installation brings the record of its former place.
+  const own = recorded?.config === path ? recorded : null;
+  const known = [own?.used ?? here, here].find((directory) => memberIn(directory) !== "");
+  if (known !== undefined) return { used: known };
+  if (own !== null && !own.isGuess) return { used: own.used };
   const program = dirname(executable || path);
   const usual = [dirname(path), program, dirname(program), home || "/", "/"].map(below);
-  const earlier = [...new Set(usual)].filter((one) => memberIn(one) === server.id);
+  const earlier = [...new Set([...usual, recorded?.used ?? here])].filter((one) =>
+    memberIn(one) === server.id
+  );
   const setting = `${stateKey} is the relative path ${JSON.stringify(raft.stateDirectory)}`;
   if (earlier.length > 1) {
     const problem = `${setting}, and ${earlier.join(" and ")} each hold a state of this node: ` +
@@ -103,6 +107,7 @@ function locateRelative(
     return { used: here, problem };
   }
   if (earlier[0] !== undefined) return { used: earlier[0] };
+  if (own !== null) return { used: own.used, isGuess: true };
   if (existsSync(`${here}/state.json`)) return { used: here };
   const fresh = canWrite(here) ? here : below(dirname(path));
   if (canWrite(recordOf(path))) return { used: fresh, isGuess: true };
@@ -131,22 +136,30 @@ function memberIn(directory: string): string | null {
 const recordSchema = v.object({
   written: v.string(),
   used: v.pipe(v.string(), v.startsWith("/")),
+  config: v.string(),
+  /** No member list has confirmed the directory yet. */
+  isGuess: v.boolean(),
 });
+
+type StateRecord = v.InferOutput<typeof recordSchema>;
 
 function recordOf(configPath: string): string {
   return `${realPathOf(configPath)}.meta-datadir`;
 }
 
-function readRecord(configPath: string, written: string): string | null {
+function readRecord(configPath: string, written: string): StateRecord | null {
   const read = v.safeParse(recordSchema, parseJson(readIfPossible(recordOf(configPath)) ?? "null"));
-  return read.success && read.output.written === written ? read.output.used : null;
+  return read.success && read.output.written === written ? read.output : null;
 }
 
 /** Lets later starts and commands find the state from any directory. Returns a warning, or null. */
-export async function recordStateDirectory({ path, paths }: FoundConfig): Promise<string | null> {
+export async function recordStateDirectory(
+  { path, paths }: FoundConfig,
+  isGuess = paths?.isGuess ?? false,
+): Promise<string | null> {
   const { written, used } = paths?.replaced.find(({ key }) => key === stateKey) ?? {};
-  if (written === undefined || readRecord(path, written) === used) return null;
-  const text = `${JSON.stringify({ written, used })}\n`;
+  const text = `${JSON.stringify({ written, used, config: realPathOf(path), isGuess })}\n`;
+  if (written === undefined || readIfPossible(recordOf(path)) === text) return null;
   return await writeAtomically(recordOf(path), text, { mode: 0o644 }).then(
     () => null,
     () =>

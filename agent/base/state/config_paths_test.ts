@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { cpSync } from "node:fs";
 import { dirname } from "node:path";
 import { type FoundConfig, readFoundConfig } from "../config/config.ts";
 import { RunningConfig } from "../config/running_config.ts";
@@ -24,8 +25,8 @@ function openHost(setting = "raft.meta") {
       const membership = { cluster: "c", epoch: 1, term: 1, members };
       write(`${directory}/${setting}/state.json`, encodeState({ durable: { member, membership } }));
     },
-    startIn(directory: string): FoundConfig {
-      const found = { path: `${root}/etc/xenon.toml`, text };
+    startIn(directory: string, configDirectory = "etc"): FoundConfig {
+      const found = { path: `${root}/${configDirectory}/xenon.toml`, text };
       const start = {
         workingDirectory: `${root}/${directory}`,
         executable: `${root}/opt/bin/xenon`,
@@ -51,7 +52,9 @@ Deno.test("a relative state directory stays where the first start put it", async
     assert.equal(await recordStateDirectory(first), null);
     const second = host.startIn("b/second");
     assert.equal(stateOf(second), stateOf(first));
-    assert.equal(second.paths?.isGuess, undefined);
+    assert.equal(second.paths?.isGuess, true);
+    await recordStateDirectory(second, false);
+    assert.equal(host.startIn("b/second").paths?.isGuess, undefined);
     assert.equal(new RunningConfig(valid(second)).differsFrom(second.text), false);
   }
 });
@@ -89,4 +92,13 @@ Deno.test("a start beside a member's state corrects a record that leads to none"
   await recordStateDirectory(host.startIn("wrong"));
   await recordStateDirectory(host.startIn("right"));
   assert.equal(stateOf(host.startIn("wrong")), `${host.root}/right/raft.meta`);
+});
+
+Deno.test("a copy of an installation uses its own state, and not that of the original", async () => {
+  using host = openHost();
+  host.writeState("etc");
+  await recordStateDirectory(host.startIn("etc"));
+  cpSync(`${host.root}/etc`, `${host.root}/copy`, { recursive: true });
+  assert.equal(stateOf(host.startIn("copy", "copy")), `${host.root}/copy/raft.meta`);
+  assert.match(host.startIn("other", "copy").paths?.problem ?? "", /copy.* and .*etc/);
 });

@@ -1,5 +1,5 @@
 /** Collects the facts about this host for the checks in `agent/shared/checks/`. Changes nothing. */
-import { ownServerRoute } from "../../base/host/own_route.ts";
+import { isServerBehindNat } from "../../base/host/own_route.ts";
 import { toolVersionIn } from "../../../backup/physical/xtrabackup/sending.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { readOnlyPolicy } from "../../../raft/priority.ts";
@@ -162,7 +162,7 @@ type LoggedIn = LoginFacts & { readonly kind: "in" };
  * cluster is local, or the address is behind NAT, where only other members can check it.
  */
 async function reaches(config: Config, { server }: LoggedIn) {
-  if (await ownServerRoute(config) !== null) return null;
+  if (await isServerBehindNat(config)) return null;
   const { advertised } = config.mysql;
   const { skipNetworking } = server.listenAddress;
   if (isLoopback(advertised.host) || skipNetworking || listensLocally(server.listenAddress)) {
@@ -254,8 +254,8 @@ async function agentAt(endpoint: Endpoint): Promise<string | null> {
 
 /** Null if there is no systemd unit for the agent. */
 async function readAgentUnit(): Promise<UnitFacts | null> {
-  const properties =
-    "--property=LoadState,ActiveState,UnitFileState,After,User,AmbientCapabilities";
+  const properties = "--property=LoadState,ActiveState,UnitFileState,After,User," +
+    "AmbientCapabilities,NoNewPrivileges,LockPersonality";
   const command = ["systemctl", "--no-ask-password", "show", properties, "--", "xenon"];
   const result = await run(command, { deadlineMs: programMs });
   const value = (name: string) =>
@@ -265,6 +265,7 @@ async function readAgentUnit(): Promise<UnitFacts | null> {
     disabled: value("ActiveState") === "active" &&
       /^(disabled|linked|.*-runtime)$/.test(value("UnitFileState")),
     unused: value("ActiveState") === "inactive" && value("UnitFileState") !== "enabled",
+    forbidsSudo: [value("NoNewPrivileges"), value("LockPersonality")].includes("yes"),
     after: value("After").split(/\s+/),
     user: value("User"),
     capabilities: value("AmbientCapabilities").split(/\s+/),

@@ -7,7 +7,7 @@ import { sameAddress } from "../../base/config/ip_address.ts";
 import type { HookAddress, Hooks } from "../../base/ports.ts";
 import { findVip } from "../../base/config/vip_hooks.ts";
 import type { Config } from "../../base/config/config_shape.ts";
-import { hasAddress, ownAddresses } from "../../base/host/own_address.ts";
+import { ownAddresses } from "../../base/host/own_address.ts";
 
 /** A short grace period after SIGTERM, because writes may be down until the check ends. */
 const checkTermMs = 300;
@@ -38,7 +38,11 @@ export function createHooks(config: Config): Hooks {
       await command("leader-start-command", start, { environment, limitMs, scope });
       added = ownAddresses().filter((own) => !isAmong(before, own) || isAmong(added, own));
     },
-    lacksAddress: () => named().some(({ address }) => !hasAddress(address)),
+    // With another prefix, it may be the lease of a previous process, which is about to expire.
+    lacksAddress: () =>
+      named().some((vip) =>
+        !isAmong(ownAddresses().filter(({ prefix }) => prefix === vip.prefix), vip)
+      ),
     heldAddresses: () => {
       const known = [...named(), ...added];
       return known.length === 0 ? [] : ownAddresses().filter((own) => isAmong(known, own));

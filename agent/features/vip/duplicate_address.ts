@@ -13,7 +13,10 @@ import type { Context } from "../context.ts";
 import { probeByProgram } from "./conflict_probe.ts";
 import { announceCommands, neighborCommand, readHeard } from "./vip_commands.ts";
 
-type Options = Pick<Context, "protocol" | "clock" | "state" | "hooks" | "reportFindings">;
+type Options = Pick<Context, "protocol" | "clock" | "state" | "reportFindings"> & {
+  /** The addresses of this host that a member with hooks could have too. */
+  readonly heldAddresses: () => readonly HookAddress[];
+};
 
 /** The interval while all agents respond, and no other holder is known. */
 const calmMs = 60_000;
@@ -31,7 +34,7 @@ export class DuplicateAddress {
 
   /** Called every few seconds with the other members that responded. Never rejects. */
   async check(responding: readonly string[]): Promise<void> {
-    const { protocol, clock, state, hooks, reportFindings } = this.#options;
+    const { protocol, clock, state, heldAddresses, reportFindings } = this.#options;
     const { term, membership } = state().durable;
     const others = (membership?.members ?? []).map(({ id }) => id)
       .filter((id) => id !== protocol.id);
@@ -41,7 +44,7 @@ export class DuplicateAddress {
     if (this.#probing || isCalm && this.#duplicates.length === 0) return;
     this.#probing = true;
     const findings: Finding[] = [];
-    for (const held of isLeading(state()) ? hooks.heldAddresses?.() ?? [] : []) {
+    for (const held of isLeading(state()) ? heldAddresses() : []) {
       this.#last = { term, at: clock.now() };
       const finding = await findOtherHolder(held, { others, silent });
       if (finding !== null) findings.push(finding);

@@ -47,6 +47,11 @@ export interface VipLeaseOptions
   /** Whether this node is the leader during a pause. */
   readonly paused: () => boolean;
   readonly runCommand: typeof run;
+  /**
+   * Another member may still run the hooks, whose address does not expire. Like them, this lease is
+   * then taken although another host has the address, and the status names that host.
+   */
+  readonly replacesHooks?: boolean;
   /** Replaced in tests. */
   readonly kernel?: Kernel;
   readonly dismissMs?: number;
@@ -302,7 +307,7 @@ export class VipLease implements VirtualIp {
       if (found.kind !== "free") reason = whyNotFree(found);
       return found.kind === "free";
     });
-    if (!free) throw this.#kernel.cannot("take", reason);
+    if (!free && !this.#options.replacesHooks) throw this.#kernel.cannot("take", reason);
     signal.throwIfAborted();
   }
 

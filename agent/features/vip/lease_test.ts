@@ -405,3 +405,14 @@ Deno.test("the removal waits briefly for a dead server's connections if the kern
     );
   }
 });
+
+Deno.test("a lease that replaces hooks is taken although a member has kept the address", async () => {
+  const host = new VipTestHost(undefined, true);
+  host.kernel.otherUntil = Infinity;
+  const taken = host.address.take(host.claim({ vipReleased: false }));
+  await host.lead(2_000);
+  assert.ok(!host.kernel.present, "a lease on the other host could still expire");
+  await host.lead(1_000);
+  await taken;
+  assert.ok(host.kernel.present && host.address.holds());
+});

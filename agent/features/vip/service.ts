@@ -10,7 +10,7 @@ import type { AgentContext } from "../context.ts";
 import { leaseEnd } from "../../../raft/timing.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { type Link, openLink } from "./link.ts";
-import { openVipCommands, ownPrivileges } from "./privileges.ts";
+import { openVipAccess, type VipAccess } from "./privileges.ts";
 import { privilegeFindings } from "../../shared/checks/vip_privileges.ts";
 import { describe } from "../../base/schemas/checks.ts";
 import { readListeners } from "./listeners.ts";
@@ -23,11 +23,12 @@ const sshPort = 22;
 export async function openVip(
   context: AgentContext,
   resources: AsyncDisposableStack,
+  hookAccess: VipAccess | null,
 ): Promise<
   { readonly vip: VirtualIp; readonly vipMethods: RpcMethods; readonly vipProbes: VipProbes | null }
 > {
   const { self, store, date, node } = context;
-  const lease = await createVipLease(context, resources);
+  const lease = await createVipLease(context, resources, hookAccess);
   const tracker = resources.use(lease?.tracker);
   const vip = lease ?? noVirtualIp;
   const { durable } = store.current;
@@ -76,17 +77,19 @@ function createProbes(
 async function createVipLease(
   { config, protocol, clock, log, peers, node }: AgentContext,
   resources: AsyncDisposableStack,
+  hookAccess: VipAccess | null,
 ): Promise<VipLease | null> {
   if (config.vip === null || config.raft.witness) return null;
   const { address } = config.vip;
-  const privileges = await ownPrivileges(address);
-  const commands = resources.use(await openVipCommands(address, privileges, clock));
-  for (const finding of privilegeFindings(address, privileges)) {
+  const access = hookAccess ?? resources.use(await openVipAccess(address));
+  for (const finding of privilegeFindings(address, access.privileges)) {
+    if (finding.severity === "error") throw new Error(describe(finding));
     log.write(finding.severity === "note" ? "info" : "warning", describe(finding), {});
   }
   return new VipLease({
     vip: config.vip,
-    runCommand: commands.run,
+    runCommand: access.run,
+    replacesHooks: hookAccess !== null,
     kernelRelease: Deno.osRelease(),
     tcpCounters: readTcpCounters,
     share: (connections) => {

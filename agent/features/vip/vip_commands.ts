@@ -3,6 +3,8 @@
  * iproute2, arping(8) from iputils (not the other program of that name) and, optionally for IPv6,
  * ndisc6(8) and ndptool(8).
  */
+import type { ProcessResult } from "../../../lib/process.ts";
+import type { VipPrivileges } from "../../shared/checks/vip_privileges.ts";
 import type { VipConfig } from "../../base/config/config_shape.ts";
 import { isIpv6, parseEndpoint, unmapped } from "../../base/config/endpoint.ts";
 import { type ClientConnection, connectionsMax } from "../../base/schemas/node.ts";
@@ -120,6 +122,16 @@ export function changeTestCommand(address: string): Command {
 export function announceTestCommand(address: string): Command {
   if (isIpv6(address)) return ["ndptool", "-t", "rs", "-i", "lo", "send"];
   return probeCommand({ address, interface: "lo" });
+}
+
+/** "missing" includes the other program that is named arping. */
+export function readAnnounceTest(
+  address: string,
+  { ended, stdoutTail, stderrTail }: ProcessResult,
+): VipPrivileges["announces"] {
+  if (ended.how === "notStarted") return "missing";
+  if (isDenied(stderrTail)) return "denied";
+  return isIpv6(address) || /is not ARPable/.test(stdoutTail + stderrTail) ? "works" : "missing";
 }
 
 export function isDenied(output: string): boolean {

@@ -107,6 +107,8 @@ export interface UnitFacts {
   readonly disabled?: boolean;
   /** It is neither running nor enabled. */
   readonly unused?: boolean;
+  /** It has NoNewPrivileges, or like the packaged unit a setting that implies it. */
+  readonly forbidsSudo?: boolean;
   readonly after: readonly string[];
   /** Empty for root. */
   readonly user: string;

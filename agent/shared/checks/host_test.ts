@@ -28,7 +28,7 @@ function fixOf(changes: Partial<HostFacts>): string {
   return first?.fix ?? "";
 }
 
-const viaSudo = { access: "sudo", user: "mysql", mayAnnounce: true } as const;
+const viaSudo = { access: "sudo", user: "mysql", announces: "works" } as const;
 const vip = '[vip]\nlease = 2000\naddress = "10.0.0.100"\ninterface = "eth0"';
 
 Deno.test("checkHost() passes a healthy host, and lists the passed checks", () => {
@@ -165,13 +165,18 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
     "error virtual_address",
     /"mysql ALL=\(ALL\) NOPASSWD: .usr.sbin.ip".*AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW/,
   ],
+  "a unit that permits neither addresses nor sudo": [
+    { config: configOf(vip), vipPrivileges: { ...viaSudo, access: "none", refusal: null } },
+    "error virtual_address",
+    /^run the agent as root, or with AmbientCapabilities/,
+  ],
   "what an agent with only sudo cannot do": [
     { config: configOf(vip), vipPrivileges: viaSudo },
     "note virtual_address",
     /AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW/,
   ],
   "a user who may not announce the virtual IP": [
-    { config: configOf(vip), vipPrivileges: { ...viaSudo, access: "direct", mayAnnounce: false } },
+    { config: configOf(vip), vipPrivileges: { ...viaSudo, access: "direct", announces: "denied" } },
     "warning virtual_address",
     /setcap cap_net_raw\+ep .*arping/,
   ],

@@ -5,12 +5,13 @@ import type { Result, Severity } from "../../base/schemas/checks.ts";
 export type VipPrivileges =
   & {
     readonly user: string;
-    /** Whether arping or ndptool may open its raw socket. */
-    readonly mayAnnounce: boolean;
+    /** Whether arping or ndptool exists, and may open its raw socket. */
+    readonly announces: "works" | "denied" | "missing";
   }
   & (
     | { readonly access: "direct" | "sudo" }
-    | { readonly access: "none"; readonly refusal: string }
+    /** What sudo has reported; null if the unit does not permit sudo, or it was not tested. */
+    | { readonly access: "none"; readonly refusal: string | null }
   );
 
 const capabilities = "run the agent as root, or with " +
@@ -20,11 +21,14 @@ export function privilegeFindings(
   address: string,
   privileges: VipPrivileges,
 ): readonly (Result & { readonly severity: Severity })[] {
-  const { user, access, mayAnnounce } = privileges;
+  const { user, access, announces } = privileges;
   if (access === "none") {
+    const { refusal } = privileges;
+    const message = `${user} may not manage the virtual IP ${address}`;
+    if (refusal === null) return [{ severity: "error", message, fix: capabilities }];
     return [{
       severity: "error",
-      message: `${user} may not manage the virtual IP ${address} (${privileges.refusal})`,
+      message: `${message} (${refusal})`,
       fix:
         `add the line "${user} ALL=(ALL) NOPASSWD: /usr/sbin/ip" with visudo, or ${capabilities}`,
     }];
@@ -41,10 +45,10 @@ export function privilegeFindings(
       "switchover, and clients of a frozen or lost primary wait for their own timeout",
     fix: `to delay the former and reset the latter, ${capabilities}`,
   } as const;
-  return [...mayAnnounce ? [] : [unannounced], ...access === "sudo" ? [limited] : []];
+  return [...announces === "denied" ? [unannounced] : [], ...access === "sudo" ? [limited] : []];
 }
 
 /** Whether [vip] can do all that hooks with `sudo ip` and `arping` do. */
-export function replacesHooks({ access, mayAnnounce }: VipPrivileges): boolean {
-  return access !== "none" && mayAnnounce;
+export function replacesHooks({ access, announces }: VipPrivileges): boolean {
+  return access !== "none" && announces === "works";
 }
