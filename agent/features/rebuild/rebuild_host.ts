@@ -29,8 +29,8 @@ export type RebuildTools = Pick<
   | "saveTransactions"
 >;
 
-/** Agents answer from memory. */
-const statusMs = 2_000;
+/** Agents answer from memory. A longer rpc.request-timeout replaces it. */
+const statusMsMin = 2_000;
 export const pagesNotChecked =
   "warning: page checksums were not checked, because backup.check-pages is off";
 
@@ -61,7 +61,10 @@ export function createRebuildHost(
       if (bound !== null) node.recordBound(position(bound));
     },
     local: () => localOf(node),
-    cluster: (from) => readCluster(context.peers, node, from),
+    cluster: (from) => {
+      const statusMs = Math.max(statusMsMin, context.config.rpc.requestMs);
+      return readCluster(context.peers, node, from, statusMs);
+    },
     dataBytes: calls.size,
     fixedSettings: calls.settings,
     inventory: calls.inventory,
@@ -114,9 +117,10 @@ async function readCluster(
   peers: Peers,
   node: RunningNode,
   from: string | null,
+  statusMs: number,
 ): Promise<ClusterState> {
   const own = node.status();
-  const first = await listOf(peers, own, from ?? node.introducedTo ?? null);
+  const first = await listOf(peers, own, from ?? node.introducedTo ?? null, statusMs);
   const ids = new Set([...(first?.members ?? []), ...(from === null ? [] : [from]), own.id]);
   const answers = await Promise.all([...ids].map(async (id) => {
     const status = id === own.id ? own : await statusOrNull(peers, id, statusMs);
@@ -151,6 +155,7 @@ async function listOf(
   peers: Peers,
   own: NodeStatus,
   from: string | null,
+  statusMs: number,
 ): Promise<NodeStatus | null> {
   if (own.leader !== "" && own.leader !== own.id) {
     return await statusOrNull(peers, own.leader, statusMs) ?? own;
