@@ -44,6 +44,8 @@ interface StartOptions extends TemporaryServerOptions {
 
 /** Crash recovery of a large copy can take hours. */
 export const crashRecoveryMs = 24 * 3_600_000;
+/** An empty server initializes or starts in seconds, but takes minutes on an overloaded host. */
+export const emptyServerMs = 1_800_000;
 /** A socket's path has at most 107 bytes on Linux. */
 const socketPathMax = 100;
 const connectMs = 5_000;
@@ -132,7 +134,9 @@ export class TemporaryServer implements AsyncDisposable {
       }
       await pause(pollMs);
     }
-    throw startFailure("Cannot start the temporary MySQL server", readLog(this.directory));
+    const end = performance.now() < endsAt ? "exited" : `was not ready after ${deadlineMs} ms`;
+    const summary = "Cannot start the temporary MySQL server";
+    throw startFailure(summary, `mysqld ${end}`, readLog(this.directory));
   }
 }
 
@@ -149,14 +153,12 @@ export async function runServer(
   if (succeeded(result)) return;
   // Until it has opened its log, the server writes to standard error.
   const log = `${result.stderrTail}\n${readLog(workDirectory)}`;
-  throw startFailure(failure, log, `mysqld ${describeEnd(result, { timed: false })}`);
+  throw startFailure(failure, `mysqld ${describeEnd(result)}`, log);
 }
 
 /** Creates the data directory of an empty server, whose root account has no password. */
-export async function initializeServer(
-  options: TemporaryServerOptions,
-  deadlineMs: number,
-): Promise<void> {
+export async function initializeServer(options: TemporaryServerOptions): Promise<void> {
+  const deadlineMs = emptyServerMs;
   // mysqld calls chown unless the directory belongs to its user and that user's primary group, and
   // MySQL's AppArmor profile denies that call.
   const { uid, gid } = options.owner;
@@ -174,9 +176,9 @@ export function lastErrors(directory: string): string {
 }
 
 /** The log is deleted with the failed job's directory, so the error does not refer to it. */
-function startFailure(summary: string, log: string, end = "mysqld logged nothing"): ServerFailure {
+function startFailure(summary: string, end: string, log: string): ServerFailure {
   const errors = quoteErrors(log, startErrorsMax);
-  const cause = errors.includes("[ERROR]") ? errors : [end, errors].filter(Boolean).join(": ");
+  const cause = `${end}: ${errors || "its log is empty"}`;
   // A server that may not write its log cannot report that.
   const isDenied = errors === "" || accessError.test(errors);
   const confined = isDenied && readIfPossible(appArmorSwitch)?.trim() === "Y";

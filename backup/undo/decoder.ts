@@ -8,14 +8,13 @@ import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { runDdlBytes } from "../table_import/session.ts";
 import { isolateServer } from "../temporary/isolation.ts";
-import { initializeServer, TemporaryServer } from "../temporary/server.ts";
+import { emptyServerMs, initializeServer, TemporaryServer } from "../temporary/server.ts";
 import { imageSchema } from "./images.ts";
 import { UndoRefusal } from "./refusal.ts";
 import { longMs, numberColumn } from "./sql.ts";
 import type { Table } from "./tables.ts";
 import { checkSpaceForCopy, type WorkDirectory } from "./work_files.ts";
 
-const startMs = 300_000;
 /** ER_UNKNOWN_ERROR, which BINLOG returns if the column types of an event differ from its table's. */
 const conversionError = 1105;
 
@@ -75,13 +74,13 @@ export async function startDecoder(
     memoryBytes: 64 * 2 ** 20,
     signal,
   };
-  await initializeServer({ ...server, options }, startMs);
+  await initializeServer({ ...server, options });
   return await TemporaryServer.start({
     ...server,
     options,
     version: await versionOf(host.mysqld),
     account: { user: "root", password: "" },
-    deadlineMs: startMs,
+    deadlineMs: emptyServerMs,
   });
 }
 

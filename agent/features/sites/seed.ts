@@ -27,8 +27,6 @@ import { formatLine, lastOf, ofSource, parse } from "../../../mysql/gtid.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { purposeUuid } from "../../../mysql/sql/empty_transaction.ts";
 
-const initializeMs = 300_000;
-
 /** `force`, because `planFollow` has decided that the local transactions may be replaced. */
 export function seedRequest(from: string): RebuildRequest {
   return { from, method: "clone", force: true, dryRun: false, automatic: false };
@@ -100,7 +98,7 @@ function emptyData(context: AgentContext, host: Host): CopyMethod {
     check: () => Promise.resolve([]),
     async copy(copy, { signal }) {
       const server = await onCopy(context, copy, await host.variables());
-      await initializeServer({ ...server, signal }, initializeMs);
+      await initializeServer({ ...server, signal });
       return { gtids: null, bytes: 0 };
     },
     abandon: ({ workDirectory }) => killServerIn(workDirectory),

@@ -10,6 +10,7 @@ import { withoutDirectories } from "../fixed_settings.ts";
 import type { Owner } from "../../files/directories.ts";
 import type { Isolation } from "../../temporary/isolation.ts";
 import {
+  emptyServerMs,
   initializeServer,
   TemporaryServer,
   type TemporaryServerOptions,
@@ -27,8 +28,6 @@ export interface ScratchOptions
   readonly signal: AbortSignal;
 }
 
-const initializeMs = 300_000;
-const startMs = 120_000;
 const memoryBytes = 64 * 2 ** 20;
 /** Keyring plugins must be loaded before InnoDB starts. */
 const earlyLibrary = /^keyring_(encrypted_)?file\.so$/;
@@ -56,7 +55,7 @@ export async function startScratchServer(scratch: ScratchOptions): Promise<Tempo
       ...withOptions(readOnlyStartOptions(version, offer.libraries.join(";"))),
       version,
       account: { user: "root", password: "" },
-      deadlineMs: startMs,
+      deadlineMs: emptyServerMs,
     });
   };
   if (await template.take(dataDirectory)) {
@@ -71,7 +70,7 @@ export async function startScratchServer(scratch: ScratchOptions): Promise<Tempo
   await realDirectories.removeTree(dataDirectory);
   // Without nosync, half of the time goes to syncs that queue behind the old server's shutdown writes.
   // The run that receives the clone uses the default method, because the clone must be durable.
-  await initializeServer(withOptions(["--innodb-flush-method=nosync"]), initializeMs);
+  await initializeServer(withOptions(["--innodb-flush-method=nosync"]));
   await realDirectories.removeFile(`${dataDirectory}/auto.cnf`);
   await template.keep(dataDirectory);
   return await start();

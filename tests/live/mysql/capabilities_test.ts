@@ -73,7 +73,7 @@ Deno.test({
       const options = [`--log-error=${workDirectory}/missing/error.log`];
       const server = { mysqld, workDirectory, dataDirectory, owner, options, memoryBytes: 2 ** 26 };
       await assert.rejects(
-        initializeServer(server, 120_000),
+        initializeServer(server),
         /^Error: Cannot initialize the temporary MySQL server: .*\[ERROR\].*missing\/error\.log/,
       );
     });
