@@ -17,6 +17,7 @@ jobs:
     container:
       image: node:22-trixie
       options: --privileged --init --volume /dev:/dev --volume /tmp
+      volumes: ["/etc/apparmor.d:/runner/apparmor.d"]
     steps:
       - uses: actions/checkout@v4
         with:

@@ -14,6 +14,7 @@ jobs:
     container:
       image: node:22-trixie
       options: --privileged --init --volume /dev:/dev --volume /tmp
+      volumes: ["/etc/apparmor.d:/runner/apparmor.d"]
     steps:
       - uses: actions/checkout@v4
         with:
@@ -34,6 +35,7 @@ jobs:
     container:
       image: node:22-trixie
       options: --privileged --init --volume /dev:/dev --volume /tmp
+      volumes: ["/etc/apparmor.d:/runner/apparmor.d"]
     steps:
       - uses: actions/checkout@v4
         with:

@@ -9,14 +9,19 @@ runs:
         init-shell: none
     - run: make ci-container
       shell: bash
-    # The runner's profile also confines /usr/sbin/mysqld in a privileged container, so that the
-    # tests with systemd could not use their directories.
-    - name: Unload the AppArmor profile of mysqld
+    # The runner's profile also confines /usr/sbin/mysqld in a privileged container. The test hosts
+    # cannot see it, so it gets the manual's rule here, and one for the tests' other data directories.
+    - name: Extend the AppArmor profile of mysqld
       shell: bash
       run: |
-        # Only a privileged container can mount this, and only those start servers.
-        mount -t securityfs securityfs /mnt || exit 0
-        if grep -qs '^/usr/sbin/mysqld ' /mnt/apparmor/profiles; then
-          printf %s /usr/sbin/mysqld >/mnt/apparmor/.remove
-        fi
-        umount /mnt
+        # Only the jobs that start servers have this volume.
+        profiles=/runner/apparmor.d
+        [ -f $profiles/usr.sbin.mysqld ] || exit 0
+        printf '\n%s\n' '/**/.xenon-*/** rwk,' '/srv/** rwk,' >>$profiles/local/usr.sbin.mysqld
+        # Installing the package would load its own profiles.
+        cd "$(mktemp -d)"
+        apt-get download apparmor
+        dpkg-deb --extract apparmor_*.deb .
+        mount -t securityfs securityfs /sys/kernel/security
+        usr/sbin/apparmor_parser -r --skip-cache --base $profiles $profiles/usr.sbin.mysqld
+        umount /sys/kernel/security
