@@ -55,10 +55,11 @@ systemctl  install systemd
 zsh        install zsh
 '
 
-# The drivers for the manual's client recipes, and what runs the ARM64 build. They are installed only for
+# The drivers for the manual's client recipes, and the emulators. They are installed only for
 # make test-all, which sets THOROUGH.
 drivers='golang-go golang-github-go-sql-driver-mysql-dev php-cli php-mysql
-python3-sqlalchemy python3-pymysql python3-cryptography qemu-user libc6-arm64-cross libgcc-s1-arm64-cross'
+python3-sqlalchemy python3-pymysql python3-cryptography qemu-user libc6-arm64-cross libgcc-s1-arm64-cross
+qemu-system-x86'
 
 main() {
   wanted=$*

@@ -9,7 +9,7 @@ import { heavy, type Job, type Part, rootless } from "./suite.ts";
 import { processesOf, sampleOf, type Usage, UsageMeter } from "./usage.ts";
 
 const root = new URL("../../", import.meta.url).pathname;
-/** A hung test must not hang the machine that runs it. */
+/** A hung test must not hang the machine that runs it. A long job gets twice its recorded time. */
 const jobMinutesMax = 30;
 /** Room for the data directories of all lanes. */
 const memoryBytesMin = 8 * 2 ** 30;
@@ -48,7 +48,8 @@ export async function execute(job: Job, logPath: string, lane: Lane): Promise<Re
   await succeeds(["rm", "-rf", keptLogs]);
   const flags = [`--junit-path=${junitPath}`];
   if (coverage !== undefined) flags.push(`--coverage=${coverage}`, "--coverage-raw-data-only");
-  const timeout = AbortSignal.timeout(jobMinutesMax * 60_000);
+  const minutes = Math.max(jobMinutesMax, Math.ceil(2 * job.cost.seconds / 60));
+  const timeout = AbortSignal.timeout(minutes * 60_000);
   const mounted = wantsMemory(job) &&
     await succeeds(["mount", "-n", "-t", "tmpfs", "xenon", temporary]);
   const meter = new UsageMeter();
@@ -75,7 +76,7 @@ export async function execute(job: Job, logPath: string, lane: Lane): Promise<Re
     } else if (existsSync(keptLogs)) {
       Deno.writeTextFileSync(logPath, `Agent and server logs: ${keptLogs}\n`, { append: true });
     }
-    const note = timeout.aborted ? `\nStopped after ${jobMinutesMax} minutes.` : "";
+    const note = timeout.aborted ? `\nStopped after ${minutes} minutes.` : "";
     const output = Deno.readTextFileSync(logPath) + note;
     const result = readResult(output, Deno.readTextFileSync(junitPath), success);
     // The report names the file that registered a test, which may be a helper.

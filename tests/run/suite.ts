@@ -79,7 +79,11 @@ export const rootless: readonly string[] = [
 ].map(livePath);
 
 /** Files that saturate the CPU, or write gigabytes, too much for a tmpfs. */
-export const heavy: readonly string[] = ["failover/load", "failover/slow_server"].map(livePath);
+export const heavy: readonly string[] = [
+  "failover/load",
+  "failover/slow_server",
+  "install/apparmor",
+].map(livePath);
 
 /**
  * Files that run first and alone. The upgrade tests run released versions, which fail over or time out
@@ -94,7 +98,7 @@ const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|disk_faults|frozen_disk|crash_gap)/],
   ["copies", /^(backup|copy|rebuild|recovery|restore|stream|xtrabackup)/],
   ["series", /^(series|upgrade|adoption_series)/],
-  ["packages", /^(package|npm|single_file|compile|unit_stop)/],
+  ["packages", /^(apparmor|package|npm|single_file|compile|unit_stop)/],
 ];
 
 /** One `deno test` process. */

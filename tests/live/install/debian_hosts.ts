@@ -193,7 +193,7 @@ export class DebianHost {
   }
 }
 
-async function outputOf(command: readonly string[]): Promise<string> {
+export async function outputOf(command: readonly string[]): Promise<string> {
   const result = await run(command, { deadlineMs: bootstrapMs });
   if (succeeded(result)) return result.stdoutTail.trim();
   throw new Error(`Cannot build the hosts: ${describeResult(result)}\n${result.stderrTail}`);
