@@ -1,5 +1,5 @@
 /** Decides which backups and archived binary logs have expired. */
-import { contains } from "../../mysql/gtid.ts";
+import { contains, count } from "../../mysql/gtid.ts";
 import {
   type Backup,
   type Catalog,
@@ -59,7 +59,9 @@ export function expiryOf(stored: Catalog, options: RetentionOptions): Expiry {
   const isForeign = (backup: Backup) =>
     catalog.histories.find(({ number }) => number === backup.history)?.cluster !== history.cluster;
   const candidates = catalog.backups.filter((backup) => own.has(backup.history))
-    .sort((a, b) => Number(isForeign(a)) - Number(isForeign(b)) || b.takenAt - a.takenAt);
+    .sort((a, b) =>
+      Number(isForeign(a)) - Number(isForeign(b)) || b.history - a.history || b.takenAt - a.takenAt
+    );
   const intact = candidates.filter(({ damaged }) => !damaged);
   const full = intact.filter(isFull);
   const lineages = catalog.histories.map((history) => lineageOf(catalog, history));
@@ -130,17 +132,23 @@ function monthlyCandidates(corrected: readonly Backup[], stored: Catalog): reado
   ).map(({ name }) => byName.get(name)!);
 }
 
-/** Prefers a backup that has all tables. */
+/**
+ * Prefers a backup that has all tables. If a wrong clock makes the first by date differ from the first
+ * by its transactions, both stay.
+ */
 function firstOfEachMonth(
   backups: readonly Backup[],
   { policy: { keepMonths = 0 }, now }: RetentionOptions,
 ): readonly Backup[] {
   if (keepMonths === 0) return [];
   const isPartial = ({ excluded = [] }: Backup) => excluded.length > 0;
+  const byTables = (a: Backup, b: Backup) => Number(isPartial(a)) - Number(isPartial(b));
+  const byLog = (a: Backup, b: Backup) =>
+    byTables(a, b) || a.history - b.history || Number(count(a.gtids) - count(b.gtids));
   const preferred = backups.filter(({ takenAt }) => monthOf(now) - monthOf(takenAt) <= keepMonths)
-    .sort((a, b) => Number(isPartial(a)) - Number(isPartial(b)) || a.takenAt - b.takenAt);
+    .sort((a, b) => byTables(a, b) || a.takenAt - b.takenAt);
   const months = Map.groupBy(preferred, ({ takenAt }) => monthOf(takenAt));
-  return [...months.values()].flatMap((month) => month.slice(0, 1));
+  return [...new Set(months.values().flatMap((month) => [month[0]!, month.toSorted(byLog)[0]!]))];
 }
 
 function monthOf(time: number): number {

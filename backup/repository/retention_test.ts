@@ -167,3 +167,27 @@ Deno.test("a drill with a time in the future does not hide later ones", () => {
   assert.equal(all.drills.at(-1), failedOnBase);
   assert.equal(isUnreadable(all, backup(20)), true);
 });
+
+Deno.test("a misdated backup does not displace a monthly one", () => {
+  const policy = { keepCount: 1, keepDays: 0, keepMonths: 12 };
+  const histories = [history(1), history(2, { parent: 1, start: upTo(65), createdAt: 65 * day })];
+  for (const own of histories) {
+    const misdated = backup(70, { history: own.number, takenAt: 2 * day });
+    const all = catalog({ histories, backups: [backup(4), backup(35), backup(62), misdated] });
+    // After the jump, and during it.
+    for (const now of [71 * day, 2 * day]) {
+      const { expired } = expiryOf(all, { history: own, policy, now });
+      assert.deepEqual(expired.map(({ name }) => name), []);
+    }
+  }
+});
+
+Deno.test("while the clock is behind, an older history does not take a place of keep-count", () => {
+  const own = history(2, { parent: 1, start: upTo(15), createdAt: 15 * day });
+  const backups = [backup(10), backup(20, { history: 2 }), backup(30, { history: 2 })];
+  const all = catalog({ histories: [history(1), own], backups });
+  for (const now of [40 * day, -325 * day]) {
+    const { expired } = expiryOf(all, { history: own, policy: { keepCount: 2, keepDays: 0 }, now });
+    assert.deepEqual(expired.map(({ name }) => name), ["b10"]);
+  }
+});

@@ -107,8 +107,8 @@ export class LeaderRetention {
   }
 
   #begin() {
-    const policy = this.updatePolicy();
-    const { now, record } = this.#guard!.beginRun(Date.now(), performance.now());
+    this.updatePolicy();
+    const { now, policy, record } = this.#guard!.beginRun(Date.now(), performance.now());
     const isSteady = record.clock.differsForMs === 0;
     if (this.#isClockSteady && !isSteady) {
       const message = `The clock has jumped, or retention has not run for some time. For up to ` +

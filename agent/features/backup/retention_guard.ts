@@ -72,8 +72,11 @@ export class RetentionGuard {
     return policy;
   }
 
-  /** The time for a run that starts now, and the record to store. `policy` must have been called. */
-  beginRun(date: number, monotonic: number): { now: number; record: RetentionRecord } {
+  /** The time and policy for a run that starts now, and the record to store. `policy` must have been called. */
+  beginRun(
+    date: number,
+    monotonic: number,
+  ): { now: number; policy: Policy; record: RetentionRecord } {
     const elapsedMs = monotonic - (this.#measuredAt ?? monotonic);
     this.#measuredAt = monotonic;
     const at = this.#clock === null ? date : this.#clock.at + elapsedMs;
@@ -83,6 +86,8 @@ export class RetentionGuard {
     const clock = this.#clock = isSteady ? { at: date, differsForMs: 0 } : { at, differsForMs };
     return {
       now: Math.min(date, clock.at),
+      // With a clock that is behind, right times cannot be told from wrong ones.
+      policy: date < clock.at ? { ...this.#policy!, keepCount: 0, keepDays: 0 } : this.#policy!,
       record: {
         policy: this.#policy!,
         sources: this.#sources,

@@ -88,3 +88,16 @@ Deno.test("a new time is accepted after a day, across changes of primary", () =>
   });
   assert.deepEqual(accepted, [false, false, true]);
 });
+
+Deno.test("nothing expires while the clock is far behind", () => {
+  const guard = after(recordOf("a", usual), "a");
+  guard.policy(usual, null);
+  const behind = guard.beginRun(0, 0);
+  assert.deepEqual([behind.policy, behind.record.policy], [
+    { ...usual, keepCount: 0, keepDays: 0 },
+    usual,
+  ]);
+  for (const date of [yearMs - 60_000, 2 * yearMs]) {
+    assert.deepEqual(guard.beginRun(date, 0).policy, usual);
+  }
+});
