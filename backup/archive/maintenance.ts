@@ -44,6 +44,7 @@ class Maintenance {
   readonly #options: MaintenanceOptions;
   readonly #reader: CatalogReader;
   readonly #startedAt = performance.now();
+  readonly #elapsedMs = () => performance.now() - this.#startedAt;
   /** Objects with wrong content, which a listing does not reveal, by the name of their segment. */
   readonly #corrupt = new Map<string, string>();
   #error: string | null = null;
@@ -55,7 +56,23 @@ class Maintenance {
     this.#reader = new CatalogReader(repository);
   }
 
+  /** Two large catalogs do not fit in the heap, so each stays within the method that reads it. */
   async run(): Promise<Maintained> {
+    const { damage, expired } = await this.#expireAndMerge();
+    if (this.#corrupt.size > 0) await this.#step("merge binary logs", () => this.#removeReplaced());
+    await this.#step("renew the oldest records", () => renew(this.#repository, this.#options.now));
+    await this.#step("update the index", () => this.#reader.updateIndex());
+    // A second search lists every object again, so it only shows which damage has been deleted.
+    const wasIntact = damage.objects.length === 0 && this.#corrupt.size === 0;
+    return {
+      damage: wasIntact ? damage : (await this.#inspect()).damage,
+      expired,
+      error: this.#error,
+      behind: this.#behind,
+    };
+  }
+
+  async #expireAndMerge(): Promise<Pick<Maintained, "damage" | "expired">> {
     const repository = this.#repository;
     const options = this.#options;
     const { now, storeNow, membersFormat = formatVersion } = options;
@@ -63,7 +80,8 @@ class Maintenance {
     const history = catalog.histories.find(({ number }) => number === options.history);
     const own = history === undefined ? new Set<number>() : ownHistories(catalog, history, now);
     const isOwn = (item: { readonly history: number }) => own.has(item.history);
-    const reserved = await reservedBackups(repository, catalog, now, storeNow);
+    const clocks = { now, storeNow, elapsedMs: this.#elapsedMs };
+    const reserved = await reservedBackups(repository, catalog, clocks);
     const { expired, monthly } = history === undefined
       ? noExpiry
       : expiryOf(catalog, { ...options, history, reserved });
@@ -73,8 +91,7 @@ class Maintenance {
       const isMarked = await markMonthly(repository, monthly).then(() => true, () => false);
       await removeItems(repository, obsolete);
       await removeLeftovers(repository, catalog, {
-        now,
-        storeNow,
+        ...clocks,
         shared: own.size < catalog.histories.length,
       });
       if (!isMarked) await markMonthly(repository, monthly);
@@ -93,15 +110,9 @@ class Maintenance {
       );
       await this.#merge({ ...catalog, segments });
     }
-    await this.#step("renew the oldest records", () => renew(repository, now));
-    await this.#step("update the index", () => this.#reader.updateIndex());
-    // A second search lists every object again, so it only shows which damage has been deleted.
-    const wasIntact = damage.objects.length === 0 && this.#corrupt.size === 0;
     return {
-      damage: wasIntact ? damage : (await this.#inspect()).damage,
+      damage,
       expired: expired.filter((item) => deleted && "directory" in item).map(({ name }) => name),
-      error: this.#error,
-      behind: this.#behind,
     };
   }
 
@@ -117,7 +128,6 @@ class Maintenance {
 
   async #merge(catalog: Catalog): Promise<void> {
     const repository = this.#repository;
-    const elapsedMs = () => performance.now() - this.#startedAt;
     const endsAt = performance.now() + mergingMs;
     const segments = catalog.segments.filter((segment) =>
       isReadable(segment, repository.recipients)
@@ -130,12 +140,12 @@ class Maintenance {
       if (this.#behind) return;
       await this.#step("merge binary logs", async () => {
         try {
-          await mergeSegments(repository, group, () => this.#options.now + elapsedMs());
+          await mergeSegments(repository, group, () => this.#options.now + this.#elapsedMs());
         } catch (error) {
           if (!(error instanceof DamagedObject)) throw error;
           const at = group.findIndex((segment) => error.key.startsWith(storeDirectoryOf(segment)));
           if (at < 0) throw error;
-          await this.#reportCorrupt(group[at]!.name, error.key);
+          this.#corrupt.set(group[at]!.name, error.key);
           for (const [first, ...rest] of [group.slice(0, at), group.slice(at + 1)]) {
             if (first !== undefined && rest.length > 0) groups.push([first, ...rest]);
           }
@@ -145,14 +155,13 @@ class Maintenance {
   }
 
   /** The archiver uploads a damaged segment again. Once it has, the segment is removed. */
-  async #reportCorrupt(name: string, key: string): Promise<void> {
-    this.#corrupt.set(name, key);
+  async #removeReplaced(): Promise<void> {
     const { catalog } = await this.#inspect();
-    const replaced = replacedIn(catalog, this.#options.now).filter((segment) =>
-      segment.name === name
+    const replaced = replacedIn(catalog, this.#options.now).filter(({ name }) =>
+      this.#corrupt.has(name)
     );
     await removeItems(this.#repository, replaced);
-    if (replaced.length > 0) this.#corrupt.delete(name);
+    for (const { name } of replaced) this.#corrupt.delete(name);
   }
 
   async #step(action: string, work: () => Promise<void>): Promise<boolean> {

@@ -18,12 +18,15 @@ export interface Clocks {
   readonly now: number;
   /** By the clock of the storage, which dates its objects. */
   readonly storeNow?: number | undefined;
+  /** The time since both clocks were read. */
+  readonly elapsedMs?: () => number;
 }
 
 /** An object is old only if both clocks say so. One that is far ahead of both would never lapse, so it counts as old. */
-export function ageOf(modifiedAt: number, { now, storeNow }: Clocks): number {
+export function ageOf(modifiedAt: number, { now, storeNow, elapsedMs }: Clocks): number {
   if (storeNow === undefined) return now - modifiedAt;
-  return Math.max(Math.min(now, storeNow) - modifiedAt, modifiedAt - Math.max(now, storeNow));
+  const latest = Math.max(now, storeNow) + (elapsedMs?.() ?? 0);
+  return Math.max(Math.min(now, storeNow) - modifiedAt, modifiedAt - latest);
 }
 
 /**
@@ -63,8 +66,7 @@ export async function reserveForRestore(
 export async function reservedBackups(
   { store }: Pick<Repository, "store">,
   catalog: Catalog,
-  now: number,
-  storeNow?: number,
+  clocks: Clocks,
 ): Promise<readonly string[]> {
   const finished = new Map(catalog.backups.map(({ directory, name }) => [directory, name]));
   const uploading = new Set<string>();
@@ -73,7 +75,7 @@ export async function reservedBackups(
   const isFinished = (key: string) => finished.has(key.split("/")[1] ?? "");
   for await (const { key, modifiedAt } of store.list("backups/", isFinished)) {
     const [, directory = "", object = ""] = key.split("/");
-    const ageMs = ageOf(modifiedAt, { now, storeNow });
+    const ageMs = ageOf(modifiedAt, clocks);
     if (!finished.has(directory) && ageMs <= abandonedMs) uploading.add(directory);
     if (object.startsWith("restore.") && ageMs <= restoreLapseMs) restoring.add(directory);
     const [, base] = /^base\.(.+)/.exec(object) ?? [];

@@ -26,7 +26,8 @@ function setUp(time: FrozenTime) {
     store,
     warnings,
     reserve: () => reserveForRestore({ store }, restored, (message) => warnings.push(message)),
-    reserved: () => reservedBackups({ store }, catalog({ backups: [restored] }), time.now()),
+    reserved: () =>
+      reservedBackups({ store }, catalog({ backups: [restored] }), { now: time.now() }),
   };
 }
 
@@ -66,8 +67,7 @@ Deno.test("a reservation follows the clock of the storage, and one from the futu
     reservedBackups(
       { store },
       catalog({ backups: [restored] }),
-      time.now() + own,
-      time.now() + storage,
+      { now: time.now() + own, storeNow: time.now() + storage },
     );
   for (const offsetMs of [9 * hourMs, -9 * hourMs]) {
     assert.deepEqual(await reserved(offsetMs, 0), [restored.name]);
