@@ -74,7 +74,11 @@ export function* recordsWith(segments: Iterable<Segment>, wanted: GtidSet): Gene
   for (const segment of segments) {
     if (!isWanted(segment)) continue;
     yield* recordsOf([segment])
-      .map((record) => ({ ...record, gtids: intersect(record.gtids, segment.gtids) }))
+      .map((record) =>
+        contains(segment.gtids, record.gtids)
+          ? record
+          : { ...record, gtids: intersect(record.gtids, segment.gtids), isPartial: true }
+      )
       .filter(isWanted);
   }
 }

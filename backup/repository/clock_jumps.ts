@@ -12,11 +12,6 @@ export function isFuture(at: number, now: number): boolean {
   return at > now + skewMs;
 }
 
-/** The primary's clock counts too, because that of the reading host may be behind. */
-export function presentOf({ leases }: Catalog, now: number): number {
-  return Math.max(now, ...leases.map(({ renewedAt }) => renewedAt));
-}
-
 export function withPlausibleTimes(catalog: Catalog, now: number): Catalog {
   const times = new Map<Backup, number>();
   for (const [number, backups] of Map.groupBy(catalog.backups, ({ history }) => history)) {

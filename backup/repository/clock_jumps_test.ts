@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { backup, catalog, day, history, segment, upTo } from "../../tests/fakes/catalog.ts";
 import { beginningOf } from "./catalog.ts";
 import { withPlausibleTimes } from "./clock_jumps.ts";
-import { admissionOf, claimFor, rivalOf } from "./ownership.ts";
+import { admissionOf, claimFor, observedClaim, presentOf, rivalOf } from "./ownership.ts";
 
 const now = 40 * day;
 const future = 400 * day;
@@ -42,8 +42,44 @@ Deno.test("data with future times does not make a lost cluster seem to run", () 
   assert.equal(rivalOf({ ...lost, histories: [history(1), own], leases }, own), undefined);
 });
 
-Deno.test("a lease in the future needs a claim, which is then accepted", () => {
-  const lost = catalog({ leases: [lease("c", future), lease("new", now)] });
-  assert.deepEqual(admissionOf(lost, "new", now), { kind: "refused", owner: "c" });
-  assert.deepEqual(claimFor(lost, "new", now), { cluster: "new", at: now, dismissed: ["c"] });
+/** The claim of "new", while the owner renews its lease every 10 s or not at all. */
+async function claimBeside(renewedAt: number, { isRunning }: { readonly isRunning: boolean }) {
+  let waitedMs = 0;
+  const read = () => {
+    const owner = lease("c", renewedAt + (isRunning ? waitedMs - waitedMs % 10_000 : 0));
+    return Promise.resolve(catalog({ leases: [owner, lease("new", now)] }));
+  };
+  const claim = await observedClaim(read, "new", {
+    date: () => now + waitedMs,
+    sleep: (ms) => Promise.resolve(void (waitedMs += ms)),
+    report: () => {},
+  });
+  return ["problem" in claim ? claim.problem : claim.dismissed, waitedMs];
+}
+
+Deno.test("a lease in the future needs a claim, which is accepted only if it is not renewed", async () => {
+  const ahead = catalog({ leases: [lease("c", future), lease("new", now)] });
+  assert.deepEqual(admissionOf(ahead, "new", now), { kind: "refused", owner: "c" });
+  const refusal = "the cluster c is still archiving there";
+  for (const at of [now + 360_000, future]) {
+    assert.deepEqual(await claimBeside(at, { isRunning: true }), [refusal, 30_000]);
+    assert.deepEqual(await claimBeside(at, { isRunning: false }), [["c"], 30_000]);
+  }
+  assert.deepEqual(await claimBeside(now, { isRunning: true }), [refusal, 0]);
+  assert.deepEqual(await claimBeside(now - day, { isRunning: false }), [["c"], 0]);
+});
+
+Deno.test("the future lease of another cluster does not make a running owner seem lost", () => {
+  const running = catalog({
+    segments: [segment(2, 20, { lastAt: future })],
+    leases: [lease("c", now), lease("copy", future)],
+  });
+  assert.ok("problem" in claimFor(running, "copy", now));
+});
+
+Deno.test("only the lease of the current owner tells the present", () => {
+  const leases = [lease("c", future), lease("new", now)];
+  assert.equal(presentOf(catalog({ leases }), now), future);
+  const histories = [history(1), history(2, { cluster: "new", parent: 1 })];
+  assert.equal(presentOf(catalog({ histories, leases }), now - day), now);
 });

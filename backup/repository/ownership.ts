@@ -3,8 +3,8 @@
  * differ only in whether the original still runs. So the owner renews a lease, and a newcomer waits until that ends.
  */
 import type { Catalog } from "./catalog.ts";
-import { isFuture, presentOf } from "./clock_jumps.ts";
-import type { Claim, History } from "./records.ts";
+import { isFuture } from "./clock_jumps.ts";
+import type { Claim, History, Lease } from "./records.ts";
 
 export const leaseMsMin = 30_000;
 /** A cluster that seemed lost may only have been stopped, so its objects stay this long. */
@@ -33,12 +33,55 @@ export function admissionOf(catalog: Catalog, cluster: string, now: number): Adm
   return isActive(catalog, owner, now) ? { kind: "waiting", owner } : { kind: "admitted" };
 }
 
-/** The record that makes `cluster` the only owner. Refused while another one archives. */
-export function claimFor(
-  catalog: Catalog,
+type ClaimResult = Claim | { readonly problem: string; readonly fix: string };
+
+interface Observer {
+  date(): number;
+  sleep(ms: number): Promise<void>;
+  report(line: string): void;
+}
+
+/** Like `claimFor`. A lease in the future has no known age, so it is read again after its duration. */
+export async function observedClaim(
+  read: () => Promise<Catalog>,
   cluster: string,
-  now: number,
-): Claim | { readonly problem: string; readonly fix: string } {
+  observer: Observer,
+): Promise<ClaimResult> {
+  const first = await read().then((catalog) => {
+    const now = observer.date();
+    const ahead = ownersOf(catalog).filter((owner) => owner !== cluster)
+      .map((owner) => renewalOf(catalog, owner))
+      .filter(({ renewedAt }) => isFuture(renewedAt, now));
+    return { claim: claimFor(catalog, cluster, now), ahead };
+  });
+  if ("problem" in first.claim || first.ahead.length === 0) return first.claim;
+  const waitMs = Math.max(...first.ahead.map(({ durationMs }) => durationMs));
+  observer.report(
+    `The owner's clock is ahead of this host's. Waiting ${Math.ceil(waitMs / 1_000)} s ` +
+      "to see whether it is still archiving",
+  );
+  await observer.sleep(waitMs);
+  const catalog = await read();
+  const renewed = first.ahead.find(({ cluster, renewedAt }) =>
+    renewalOf(catalog, cluster).renewedAt !== renewedAt
+  );
+  return renewed ? stillArchiving(renewed.cluster) : claimFor(catalog, cluster, observer.date());
+}
+
+function renewalOf(catalog: Catalog, cluster: string): Lease {
+  return leaseOf(catalog, cluster) ??
+    { cluster, renewedAt: lastSeen(catalog, cluster, Infinity), durationMs: leaseMsMin };
+}
+
+function stillArchiving(owner: string): ClaimResult {
+  return {
+    problem: `the cluster ${owner} is still archiving there`,
+    fix: "give one of the two clusters another [repository] url, and wait a minute",
+  };
+}
+
+/** The record that makes `cluster` the only owner. Refused while another one archives. */
+export function claimFor(catalog: Catalog, cluster: string, now: number): ClaimResult {
   const known = new Set([...catalog.histories, ...catalog.leases].map((record) => record.cluster));
   if (!known.has(cluster)) {
     return {
@@ -49,12 +92,7 @@ export function claimFor(
   const active = ownersOf(catalog).find((owner) =>
     owner !== cluster && isActive(catalog, owner, now)
   );
-  if (active !== undefined) {
-    return {
-      problem: `the cluster ${active} is still archiving there`,
-      fix: "give one of the two clusters another [repository] url, and wait a minute",
-    };
-  }
+  if (active !== undefined) return stillArchiving(active);
   return { cluster, at: now, dismissed: [...known].filter((owner) => owner !== cluster) };
 }
 
@@ -62,6 +100,11 @@ export function claimFor(
 export function latestHistory({ histories, claim }: Catalog): History | undefined {
   return histories.findLast(({ cluster }) => !claim?.dismissed.includes(cluster)) ??
     histories.at(-1);
+}
+
+/** The owner's clock counts too, because that of the reading host may be behind. */
+export function presentOf(catalog: Catalog, now: number): number {
+  return Math.max(now, leaseOf(catalog, latestHistory(catalog)?.cluster ?? "")?.renewedAt ?? now);
 }
 
 /** A history of another cluster that has archived at the same time, as when a stopped owner returns. */
@@ -83,7 +126,9 @@ export function ownHistories(catalog: Catalog, history: History, now: number): R
 
 /** By that cluster's clock. An agent of 0.3.0 has no lease, and is seen only by its uploads. */
 export function lastSeen(catalog: Catalog, cluster: string, now = -Infinity): number {
-  const present = catalog.leases.length === 0 ? Infinity : presentOf(catalog, now);
+  const renewedAt = leaseOf(catalog, cluster)?.renewedAt;
+  const known = Math.max(presentOf(catalog, now), renewedAt ?? now);
+  const present = catalog.leases.length === 0 || known === -Infinity ? Infinity : known;
   const histories = catalog.histories.filter((history) => history.cluster === cluster);
   const isOwn = (item: { history: number }) =>
     histories.some(({ number }) => number === item.history);
@@ -93,7 +138,7 @@ export function lastSeen(catalog: Catalog, cluster: string, now = -Infinity): nu
     ...catalog.segments.filter(isOwn).map(({ lastAt }) => lastAt),
   ].filter((at) => !isFuture(at, present)).reduce(
     (a, b) => Math.max(a, b),
-    leaseOf(catalog, cluster)?.renewedAt ?? 0,
+    renewedAt ?? 0,
   );
 }
 

@@ -36,13 +36,13 @@ import {
 import { findDamage, readCatalog, storeDirectoryOf } from "../repository/catalog_reader.ts";
 import { type ColdData, coldDataIn } from "../repository/cold_storage.ts";
 import { ListedParts } from "../repository/damage_marks.ts";
-import { presentOf, withPlausibleTimes } from "../repository/clock_jumps.ts";
-import { latestHistory, rivalOf } from "../repository/ownership.ts";
+import { withPlausibleTimes } from "../repository/clock_jumps.ts";
+import { latestHistory, presentOf, rivalOf } from "../repository/ownership.ts";
 import { DamagedObject, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { ColdObject, retrievalAdvice } from "../repository/store.ts";
 import { failedDrills, untilNow } from "./ranges.ts";
-import { type Resolved, resolveTime } from "./time_target.ts";
+import { ambiguityOf, type Resolved, resolveTime } from "./time_target.ts";
 import {
   allTables,
   describeSelection,
@@ -125,7 +125,7 @@ export async function planRestore(
   if (typeof resolved === "string") throw explain(resolved);
   const gtids = union(resolved.gtids, originOf(catalog, history));
   const edges = await edgesOf(repository, lineage, gtids);
-  const ambiguity = resolved.cut?.problem(edges);
+  const ambiguity = resolved.cut && await ambiguityOf(repository, lineage, resolved.cut, edges);
   if (ambiguity) throw explain(ambiguity);
   const route = routeTo(gtids, lineage, { ...request, catalog });
   if (typeof route === "string") throw explain(route);
@@ -289,7 +289,12 @@ async function resolve(
     }
     return `${target.gtid} is not in the archive. It has expired or is not archived yet`;
   }
-  return await resolveTime(repository, lineage, { at: target.at, committed, now });
+  return await resolveTime(repository, lineage, {
+    at: target.at,
+    committed,
+    now,
+    hostNow: Date.now(),
+  });
 }
 
 function intactFirst(segments: readonly Segment[]): readonly Segment[] {

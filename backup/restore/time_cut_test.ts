@@ -5,7 +5,7 @@ import { TimeCut } from "./time_cut.ts";
 
 /** The number of transactions up to `at`, or the refusal. */
 function keptOf(times: readonly number[], at: number): number | string {
-  const cut = new TimeCut({ at, from: 0, now: 20 * day, hasCommitTimes: true });
+  const cut = new TimeCut({ at, from: 0, now: 20 * day, hostNow: 20 * day, hasCommitTimes: true });
   for (const [index, time] of times.entries()) {
     cut.add({ firstAt: time, lastAt: time }, () => parse(upTo(index)));
   }

@@ -2,7 +2,8 @@
 import { joinLines } from "../../agent/shared/cluster/text.ts";
 import type { Found, Match } from "../../backup/archive/find.ts";
 import { type Catalog, gapsOf, lineageOf } from "../../backup/repository/catalog.ts";
-import { isFuture, presentOf } from "../../backup/repository/clock_jumps.ts";
+import { isFuture } from "../../backup/repository/clock_jumps.ts";
+import { presentOf } from "../../backup/repository/ownership.ts";
 import { formatTime } from "../../backup/restore/target.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { formatLine } from "../../mysql/gtid.ts";

@@ -20,7 +20,7 @@ import {
   verifyObjects,
 } from "../../backup/repository/catalog_reader.ts";
 import { type ColdListing, sampleColdData } from "../../backup/repository/cold_storage.ts";
-import { claimFor } from "../../backup/repository/ownership.ts";
+import { observedClaim } from "../../backup/repository/ownership.ts";
 import { type Drill, keys } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import { messageOf, plural } from "../../lib/text.ts";
@@ -127,7 +127,7 @@ export async function claim(
 ): Promise<Outcome> {
   const settings = settingsFor(flags, await optionalConfig(context, flags));
   const repository = await Repository.open(settings, { catalogOnly: true });
-  const record = claimFor(await readCatalog(repository), cluster, context.env.date());
+  const record = await observedClaim(() => readCatalog(repository), cluster, context.env);
   if ("problem" in record) {
     throw new CommandError(`Cannot claim ${repository.location}: ${record.problem}`, {
       next: record.fix,

@@ -38,7 +38,7 @@ export class SyntheticPrimary implements Disposable {
   }
 
   /** Returns the GTID. */
-  commit(sql?: string): string {
+  commit(sql?: string | readonly string[]): string {
     const number = this.transactions.length + 1;
     this.transactions.push(this.#append(transaction(number, this.now, sql)));
     return `${uuid}:${number}`;
@@ -117,11 +117,13 @@ export function logHeader(earlier: number): Uint8Array {
 export function transaction(
   number: number,
   at: number,
-  sql = "UPDATE shop.orders SET paid = 1",
+  sql: string | readonly string[] = "UPDATE shop.orders SET paid = 1",
 ): Uint8Array {
   const gtid = [Buffer.alloc(1), uuidBytes, int64(number), Buffer.alloc(17), int64(at * 1_000)];
-  const query = [Buffer.alloc(14), Buffer.from(sql)];
-  return Buffer.concat([event(eventType.gtid, gtid), event(eventType.query, query)]);
+  const queries = [sql].flat().map((text) =>
+    event(eventType.query, [Buffer.alloc(14), Buffer.from(text)])
+  );
+  return Buffer.concat([event(eventType.gtid, gtid), ...queries]);
 }
 
 function event(type: number, body: readonly Uint8Array[]): Uint8Array {

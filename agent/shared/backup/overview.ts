@@ -12,8 +12,8 @@ import {
   keysNeeded,
   lineageOf,
 } from "../../../backup/repository/catalog.ts";
-import { presentOf, withPlausibleTimes } from "../../../backup/repository/clock_jumps.ts";
-import { leaseOf, rivalOf } from "../../../backup/repository/ownership.ts";
+import { withPlausibleTimes } from "../../../backup/repository/clock_jumps.ts";
+import { leaseOf, presentOf, rivalOf } from "../../../backup/repository/ownership.ts";
 import { describeTable } from "../../../mysql/facts/engines.ts";
 import { contains, emptySet, formatLine, isEmpty, subtract } from "../../../mysql/gtid.ts";
 import type { Overview } from "../../base/schemas/backup.ts";
