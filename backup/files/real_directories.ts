@@ -114,13 +114,7 @@ export const realDirectories: Directories = {
   },
   async usedBytes(directory, names) {
     let bytes = 0;
-    for (const name of names) {
-      const path = `${directory}/${name}`;
-      const info = await unlessMissing(Deno.lstat(path));
-      bytes += info?.isDirectory
-        ? await realDirectories.usedBytes(path, await realDirectories.list(path) ?? [])
-        : 512 * (info?.blocks ?? 0);
-    }
+    for (const name of names) bytes += await usedBytesOf(`${directory}/${name}`);
     return bytes;
   },
   async device(path) {
@@ -129,6 +123,21 @@ export const realDirectories: Directories = {
     return info?.isDirectory === true ? info.dev : null;
   },
 };
+
+/** The download of a large backup has more files than names fit in memory. */
+async function usedBytesOf(path: string): Promise<number> {
+  const info = await unlessMissing(Deno.lstat(path));
+  if (!info?.isDirectory) return 512 * (info?.blocks ?? 0);
+  let bytes = 0;
+  try {
+    for await (const { name } of Deno.readDir(path)) bytes += await usedBytesOf(`${path}/${name}`);
+  } catch (error) {
+    if (!(error instanceof Deno.errors.NotFound)) {
+      throw failure(`list ${JSON.stringify(path)}`, error);
+    }
+  }
+  return bytes;
+}
 
 /** A rename would silently replace an empty directory. */
 async function refuseExisting(path: string): Promise<void> {

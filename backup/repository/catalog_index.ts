@@ -83,6 +83,7 @@ export async function extendIndex(store: Store, rows: PackedRows<Row>): Promise<
   await store.put(absorbed.pop()?.key ?? `index/${crypto.randomUUID()}${suffix}`, written.encode());
   for (const { key } of absorbed) await store.remove(key);
   for await (const { key } of store.list("index/")) {
-    if (earlierFile.test(key)) await store.remove(key);
+    // Where deleting is forbidden, they only take space.
+    if (earlierFile.test(key)) await store.remove(key).catch(() => {});
   }
 }

@@ -2,10 +2,10 @@
 import { messageOf, plural } from "../../lib/text.ts";
 import { Periodic } from "../../lib/periodic.ts";
 import { after, stopwatch } from "../../lib/real_clock.ts";
-import { formatLine, parse, subtract } from "../../mysql/gtid.ts";
+import { formatLine, intersect, parse, subtract } from "../../mysql/gtid.ts";
 import { compareChecksums, type ServerChecksums } from "../../mysql/verify/server_checksums.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
-import { piecesOf } from "../archive/pieces.ts";
+import { piecesOf, recordsWith } from "../archive/pieces.ts";
 import { abbreviateNames } from "../physical/copy_losses.ts";
 import { DamagedObject, type Drill, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -18,7 +18,7 @@ import { connectToRestored } from "./replay_server.ts";
 import { ServerFailure } from "../temporary/server.ts";
 import { DamagedPages } from "../physical/copy_method.ts";
 import { readCatalog } from "../repository/catalog_reader.ts";
-import { lineageOf } from "../repository/catalog.ts";
+import { lineageOf, type Segment } from "../repository/catalog.ts";
 import { backupName } from "../local/directory.ts";
 
 export interface DrillOptions extends Omit<RestoreOptions, "request" | "result" | "reporter"> {
@@ -123,14 +123,17 @@ async function effectOf(
   if (base !== undefined && failure.key.startsWith(keys.backupDirectory(base))) {
     return { unreadable: true, backup: base.name };
   }
-  for await (const piece of piecesOf(repository, segments, replayed)) {
-    if (!failure.key.startsWith(piece.key)) continue;
-    return {
-      limit: {
-        gtids: formatLine(piece.gtids),
-        at: Math.max(backup.takenAt, piece.firstAt - microsecond),
-      },
-    };
+  const limitAt = ({ gtids, firstAt }: Pick<Segment, "gtids" | "firstAt">) => ({
+    limit: { gtids: formatLine(gtids), at: Math.max(backup.takenAt, firstAt - microsecond) },
+  });
+  for (const segment of recordsWith(segments, replayed)) {
+    if (failure.key === keys.segment(segment)) {
+      return limitAt({ ...segment, gtids: intersect(segment.gtids, replayed) });
+    }
+    if (!failure.key.startsWith(keys.segmentDirectory(segment))) continue;
+    for await (const piece of piecesOf(repository, [segment], replayed)) {
+      if (failure.key.startsWith(piece.key)) return limitAt(piece);
+    }
   }
   return {};
 }

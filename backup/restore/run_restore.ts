@@ -1,5 +1,5 @@
 /** Runs a point-in-time restore: download, replay, and then either a running temporary server or a data directory. */
-import { makeOpenDirectory } from "../../lib/files.ts";
+import { makeOpenDirectory, unlessMissing } from "../../lib/files.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { describeTable } from "../../mysql/facts/engines.ts";
 import { contains, emptySet, formatLine, isEmpty, parse, union } from "../../mysql/gtid.ts";
@@ -197,8 +197,8 @@ async function prepareCache(
   plan: Plan,
 ): Promise<string | undefined> {
   const cache = `${work}/${cacheName}`;
-  const kept = (await realDirectories.list(cache) ?? []).length;
-  const remaining = Math.max(0, downloadBytes(plan) - (kept > 0 ? await sizeOf(cache) : 0));
+  const kept = await unlessMissing(sizeOf(cache)) ?? 0;
+  const remaining = Math.max(0, downloadBytes(plan) - kept);
   if (await realDirectories.freeBytes(work) < plan.backup.bytes + remaining + reservedBytes) {
     reporter.report(
       "There is no space to keep the download, so it starts again if it is interrupted",
