@@ -56,7 +56,8 @@ const startErrorsMax = 8;
 const logBytesMax = 2 ** 20;
 /** The errors of mysqld's file functions have only the program's name as a prefix. */
 const errorLine = /\[ERROR\]|^\S*mysqld\S*: /;
-const accessError = /Permission denied|not permitted|err(no:?|or number) 13\b/;
+/** mysqld tries to create a data directory that it may not read, and reports that it exists. */
+const accessError = /Permission denied|not permitted|create directory|err(no:?|or number) 13\b/;
 const appArmorSwitch = "/sys/module/apparmor/parameters/enabled";
 
 /** The message quotes the server's log, which may hold row data. The summary does not. */

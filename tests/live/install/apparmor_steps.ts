@@ -66,7 +66,7 @@ async function undo({ confined, other }: Members): Promise<void> {
     mysql -Ne "UPDATE shop.t SET n = 0; SELECT GTID_SUBTRACT(@@gtid_executed, '$before')"`);
   await confined.must(resetRules);
   const command = `xenon undo ${gtid} --yes --timeout 120`;
-  assert.match((await confined.run(command)).stderrTail, /Permission denied.*xenon doctor/s);
+  assert.match((await confined.run(command)).stderrTail, /AppArmor.*xenon doctor/);
   assert.equal((await findingOf(confined))?.severity, "warning");
   await confined.run("xenon doctor --here --fix --yes");
   await confined.must(command);
