@@ -25,6 +25,6 @@ Deno.test(
       xenon status --wait --timeout 120
       runuser -u mysql -- xenon doctor --timeout 60 >&2
       install -d -o mysql /srv/backups
-      xenon mysql backup --to /srv/backups --from ${host.id}`);
+      xenon backup setup /srv/backups --no-encryption --timeout 60`);
   },
 );
