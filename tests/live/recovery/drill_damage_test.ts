@@ -11,7 +11,8 @@ import { createTable, inserts, RecoveryLab } from "./recovery_lab.ts";
 
 Deno.test("a drill names the transactions of a damaged piece or record", async () => {
   await using lab = new RecoveryLab(await findMysqld());
-  const [server, repository] = [await lab.server(), await lab.repository()];
+  const server = await lab.server();
+  const repository = await lab.repository();
   await server.sql(...createTable);
   await server.archive(repository);
   await server.backUp(repository);
