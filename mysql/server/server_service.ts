@@ -24,6 +24,8 @@ export interface UnitState {
 }
 
 const systemctlMs = 5_000;
+/** A busy systemd may be slow to accept a start or stop, and carries it out after a timeout too. */
+const requestMs = 60_000;
 /** A start or stop of MySQL may include crash recovery. */
 const changeMs = 600_000;
 const journalLines = 50_000;
@@ -123,12 +125,12 @@ export async function changeUnit(unit: Unit, args: readonly string[]): Promise<v
 export async function startUnit(unit: Unit): Promise<void> {
   // This fails harmlessly for a unit that is not loaded.
   await runSystemctl(unit, ["reset-failed"]);
-  await systemctl(unit, ["start", "--no-block"]);
+  await systemctl(unit, ["start", "--no-block"], requestMs);
 }
 
 /** Requests a stop without waiting. */
 export async function stopUnit(unit: Unit): Promise<void> {
-  await systemctl(unit, ["stop", "--no-block"]);
+  await systemctl(unit, ["stop", "--no-block"], requestMs);
 }
 
 /**
@@ -140,8 +142,12 @@ function unitCommand(text: string): readonly string[] {
   return argv.split(/\s+/).filter((arg) => arg !== "" && !arg.startsWith("$"));
 }
 
-async function systemctl(unit: Unit, args: readonly string[]): Promise<string> {
-  const result = await runSystemctl(unit, args);
+async function systemctl(
+  unit: Unit,
+  args: readonly string[],
+  deadlineMs = systemctlMs,
+): Promise<string> {
+  const result = await runSystemctl(unit, args, deadlineMs);
   if (succeeded(result)) return result.stdoutTail;
   throw new Error(
     `Cannot manage the service "${unit.service}": ${describeResult(result)};` +
