@@ -283,8 +283,7 @@ export class Repository {
   async *downloadLarge(download: Download, onPart: (bytes: number) => void): Chunks {
     const stored = this.#getParts(download, onPart);
     const decrypt = this.#decrypt();
-    // Without age, the pipes to the zstd program would take more CPU time than the decompression.
-    yield* decrypt.length > 0 && await isInstalled("zstd")
+    yield* await isInstalled("zstd")
       ? throughPrograms([...decrypt, ["zstd", "--decompress"]], stored, reusedBlocks)
       : inParts(decompress(throughPrograms(decrypt, stored)), reusedBlocks.bytes);
   }
