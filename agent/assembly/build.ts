@@ -82,7 +82,11 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...jobRunner.view,
     ...sender.busy ? { backupState: "BACKUPING" } : {},
   });
-  const { vip, vipMethods, vipProbes } = await openVip(context, resources, options.hookAccess);
+  const { vip, vipMethods, vipProbes, vipPrivileges } = await openVip(
+    context,
+    resources,
+    options.hookAccess,
+  );
   const release = await Release.open({ ...context, vip, jobs });
   const start = () => appliedVariables.beforeStart().then(() => release.startServer());
   const server = { ...serverPort(context.mysqlServer), start };
@@ -101,7 +105,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...restart.methods,
     ...jobMethods(jobRunner),
     ...rewoundMethods(config),
-    ...diagnosticMethods(config),
+    ...diagnosticMethods(config, vipPrivileges),
   };
   const services = { backups, jobRunner, history, vip, release, restart, certificates, warming };
   return { ...context, ...services, appliedVariables, vipProbes, objects, server, jobs, methods };

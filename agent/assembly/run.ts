@@ -171,6 +171,7 @@ async function logWarnings(
   const { config } = read;
   const warnings = [
     ...read.warnings.map((warning) => describeConfigMessage(found.path, warning)),
+    found.hooksWarning ?? [],
     await checkConfigMode(found.path, config) ?? [],
     ...others,
   ].flat();

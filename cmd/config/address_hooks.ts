@@ -1,6 +1,6 @@
 /** Decides whether [vip] replaces the hooks of a radondb/xenon file for a user without capabilities. */
 import { parseConfig } from "../../agent/base/config/config.ts";
-import { replacesHooks } from "../../agent/shared/checks/vip_privileges.ts";
+import { type VipPrivileges, whyHooksStay } from "../../agent/shared/checks/vip_privileges.ts";
 import type { FoundConfig, Services } from "../ports.ts";
 
 /** The address that [vip] would get, if only this user's capabilities prevent the conversion. */
@@ -15,6 +15,16 @@ export async function withSudoTested(
   { readVipPrivileges }: Pick<Services, "readVipPrivileges">,
 ): Promise<FoundConfig> {
   const address = addressOfKeptHooks(found);
-  if (address === null) return found;
-  return { ...found, keepsHooks: !replacesHooks(await readVipPrivileges(address)) };
+  return address === null
+    ? found
+    : withPrivileges(found, address, await readVipPrivileges(address));
+}
+
+export function withPrivileges(
+  found: FoundConfig,
+  address: string,
+  privileges: VipPrivileges,
+): FoundConfig {
+  const hooksWarning = whyHooksStay(address, privileges);
+  return hooksWarning === null ? { ...found, keepsHooks: false } : { ...found, hooksWarning };
 }

@@ -78,10 +78,11 @@ const convert = command({
     "xenon config convert xenon.json --to /etc/xenon/xenon.toml",
   ],
   options: (line) =>
-    line.argument("<file>", "The radondb/xenon configuration, usually xenon.json")
+    line.argument("[file]", "The radondb/xenon configuration; by default, that of the agent")
       .option("--to <file>", "Write to this file with mode 0600 instead of standard output")
       .option("--force", "Overwrite the file", false),
-  async run({ env, services }, { to, force }, [from]) {
+  async run({ env, services, config }, { to, force }, [file]) {
+    const from = file ?? (await findConfig(env, config)).path;
     const text = await readJson(env, from);
     const json = parseLenientJson(text);
     if (json.kind === "wrong") throw noJson(from, text, json);

@@ -128,8 +128,10 @@ async function readConfig(
   services: Services,
 ): Promise<{ readonly config: Config | null; readonly findings: readonly Finding[] }> {
   if (found === null) {
-    const message = "the agent has no configuration yet, so the checks use detected settings";
-    const findings = [{ name: "config_missing", message, fix: "xenon init" }] as const;
+    const message = "no configuration was found, so the checks use detected settings";
+    const fix =
+      "if this host has one, repeat the command with --config FILE; otherwise run xenon init";
+    const findings = [{ name: "config_missing", message, fix }] as const;
     return { config: await firstConfig(await services.openSetup()), findings };
   }
   const read = readFoundConfig(found);

@@ -143,7 +143,7 @@ Deno.test("xenon doctor --fix writes nothing if only a restart is left", async (
 Deno.test("xenon doctor checks a host that has no configuration yet", async () => {
   const { code, stdout, seen } = await doctor("", { config: null });
   assert.equal(code, 1);
-  assert.match(stdout, /the agent has no configuration yet.*\n {4}xenon init\n/);
+  assert.match(stdout, /no configuration was found.*\n.*--config FILE; otherwise run xenon init\n/);
   assert.deepEqual(seen, ["10.0.0.1:8801"]);
 });
 

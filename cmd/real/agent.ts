@@ -1,8 +1,7 @@
 /** Runs `xenon agent`. */
 import { runProcess } from "../../agent/assembly/run.ts";
 import { openVipAccess } from "../../agent/features/vip/privileges.ts";
-import { replacesHooks } from "../../agent/shared/checks/vip_privileges.ts";
-import { addressOfKeptHooks } from "../config/address_hooks.ts";
+import { addressOfKeptHooks, withPrivileges } from "../config/address_hooks.ts";
 import { missingSecretAdvice, unwritablePathAdvice } from "../../agent/base/state/path_advice.ts";
 import { InvariantError } from "../../raft/invariant.ts";
 import { CommandError } from "../exit.ts";
@@ -14,9 +13,9 @@ import { adviseForHost } from "./environment.ts";
 export async function runAgent(given: FoundConfig, env: Environment): Promise<number> {
   const address = addressOfKeptHooks(given);
   using access = address === null ? null : await openVipAccess(address);
-  const hookAccess = access !== null && replacesHooks(access.privileges) ? access : null;
+  const found = address && access ? withPrivileges(given, address, access.privileges) : given;
+  const hookAccess = found.keepsHooks ? null : access;
   if (hookAccess === null) access?.[Symbol.dispose]();
-  const found = hookAccess === null ? given : { ...given, keepsHooks: false };
   const read = readDetailedConfig(found);
   const { config } = read;
   adviseForHost(found.path, config);

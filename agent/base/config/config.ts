@@ -30,6 +30,8 @@ export interface FoundConfig {
   readonly text: string;
   /** For a radondb/xenon file: this process could not manage the address that its hooks move. */
   readonly keepsHooks?: boolean;
+  /** Why a test of sudo has kept them. */
+  readonly hooksWarning?: string;
   readonly paths?: HostPaths | undefined;
 }
 

@@ -77,7 +77,13 @@ export function convertSettings(json: unknown, keepsHooks = false): Work {
 /** radondb/xenon matched names without regard to case. */
 function takeSection(work: Work, name: string, section: unknown): void {
   const known = name.toLowerCase();
-  if (!sectionNames.includes(known) || known === "vip") {
+  if (known === "vip") {
+    work.problems.push(
+      `${name}: only TOML has this section: remove it, and run xenon config convert`,
+    );
+    return;
+  }
+  if (!sectionNames.includes(known)) {
     const nearest = nearestName(known, sectionNames);
     if (nearest === null) work.notes.push(`${name}: unknown section, ignored`);
     else work.problems.push(`${name}: unknown section, did you mean ${nearest}?`);

@@ -27,6 +27,10 @@ Deno.test("a file that needs corrections is refused with all of them, and no pas
   assert.match(problemsOf('{\n"passwd": s3cret }'), /^x.json:2:\d+ Invalid JSON$/);
 });
 
+Deno.test("a vip section is refused with the conversion as the remedy", () => {
+  assert.match(problemsOf('{ "vip": { "address": "10.0.0.9" } }'), /vip: .*xenon config convert$/m);
+});
+
 Deno.test("hooks become [vip] only if the agent can manage the address", () => {
   const start = "sudo ip a a 10.0.0.9/24 dev em1";
   const read = (keepsHooks: boolean, electionMs = 3000) => {

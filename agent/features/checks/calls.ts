@@ -3,16 +3,19 @@ import type { Config } from "../../base/config/config_shape.ts";
 import type { RpcMethods } from "../../base/schemas/rpc.ts";
 import type { Diagnostics } from "../../base/schemas/checks.ts";
 import { diagnosticsOf } from "../../shared/checks/host.ts";
+import type { VipPrivileges } from "../../shared/checks/vip_privileges.ts";
 import { gtidModeMethods } from "../adoption/gtid_mode.ts";
 import { readNodeReplication } from "../adoption/replication.ts";
 import { serve } from "../../transport/rpc/serve.ts";
 import { readHostFacts, remoteScanMs } from "./read_host_facts.ts";
 
 /** Concurrent calls to `node.checkup` share one result, because each check costs a login. */
-export function diagnosticMethods(config: Config): RpcMethods {
+export function diagnosticMethods(config: Config, vipPrivileges: VipPrivileges | null): RpcMethods {
   let running: Promise<Diagnostics> | null = null;
   const check = () =>
-    readHostFacts(config, remoteScanMs).then((facts) => diagnosticsOf(facts, Date.now()));
+    readHostFacts(config, remoteScanMs, vipPrivileges).then((facts) =>
+      diagnosticsOf(facts, Date.now())
+    );
   return {
     ...gtidModeMethods(config),
     ...serve({

@@ -51,8 +51,12 @@ const reachMs = 2_000;
 export const localScanMs = 60_000;
 export const remoteScanMs = 5_000;
 
-/** Reads the facts in parallel, because some reads are slow. */
-export async function readHostFacts(config: Config, scanMs = localScanMs): Promise<HostFacts> {
+/** Reads the facts in parallel, because some reads are slow. A running agent passes its privileges. */
+export async function readHostFacts(
+  config: Config,
+  scanMs = localScanMs,
+  vipPrivileges: VipPrivileges | null = null,
+): Promise<HostFacts> {
   const { witness } = config.raft;
   const location = await readServerLocation(config);
   const login = witness ? null : await readServerSettings(config, location, scanMs);
@@ -83,7 +87,7 @@ export async function readHostFacts(config: Config, scanMs = localScanMs): Promi
     addressPrograms: helpers.map(whyFailed),
     vipPrivileges: witness || config.vip === null
       ? null
-      : await agentPrivileges(config.vip.address, unit),
+      : vipPrivileges ?? await agentPrivileges(config.vip.address, unit),
     refusesClients: config.vip === null || await hasNft(),
     clockSynchronized: clockKept,
     port,

@@ -40,6 +40,7 @@ export async function checkFiles(found: FoundConfig): Promise<FileFindings> {
   const commands = await checkCommandSyntax(config);
   const known = [...commands.problems, ...paths?.problem ? [paths.problem] : []];
   const warnings = [
+    ...found.hooksWarning === undefined ? [] : [found.hooksWarning],
     ...commands.warnings,
     ...(mode === null ? [] : [mode]),
     ...await bindHostWarnings(config),

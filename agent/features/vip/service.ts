@@ -11,7 +11,7 @@ import { leaseEnd } from "../../../raft/timing.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { type Link, openLink } from "./link.ts";
 import { openVipAccess, type VipAccess } from "./privileges.ts";
-import { privilegeFindings } from "../../shared/checks/vip_privileges.ts";
+import { privilegeFindings, type VipPrivileges } from "../../shared/checks/vip_privileges.ts";
 import { describe } from "../../base/schemas/checks.ts";
 import { readListeners } from "./listeners.ts";
 import type { VipProbes } from "./reachability.ts";
@@ -19,16 +19,24 @@ import { readTcpCounters } from "./tcp_counters.ts";
 
 const sshPort = 22;
 
+interface OpenedVip {
+  readonly vip: VirtualIp;
+  readonly vipMethods: RpcMethods;
+  readonly vipProbes: VipProbes | null;
+  readonly vipPrivileges: VipPrivileges | null;
+}
+
 /** Removes a stale virtual IP now, and releases it when the agent stops. */
 export async function openVip(
   context: AgentContext,
   resources: AsyncDisposableStack,
   hookAccess: VipAccess | null,
-): Promise<
-  { readonly vip: VirtualIp; readonly vipMethods: RpcMethods; readonly vipProbes: VipProbes | null }
-> {
-  const { self, store, date, node } = context;
-  const lease = await createVipLease(context, resources, hookAccess);
+): Promise<OpenedVip> {
+  const { config, self, store, date, node } = context;
+  const access = config.vip === null || config.raft.witness
+    ? null
+    : hookAccess ?? resources.use(await openVipAccess(config.vip.address));
+  const lease = access && createVipLease(context, access, hookAccess !== null);
   const tracker = resources.use(lease?.tracker);
   const vip = lease ?? noVirtualIp;
   const { durable } = store.current;
@@ -48,7 +56,8 @@ export async function openVip(
       return {};
     },
   });
-  return { vip, vipMethods, vipProbes: createProbes(context, lease, resources) };
+  const vipProbes = createProbes(context, lease, resources);
+  return { vip, vipMethods, vipProbes, vipPrivileges: access?.privileges ?? null };
 }
 
 function createProbes(
@@ -74,22 +83,20 @@ function createProbes(
   };
 }
 
-async function createVipLease(
+function createVipLease(
   { config, protocol, clock, log, peers, node }: AgentContext,
-  resources: AsyncDisposableStack,
-  hookAccess: VipAccess | null,
-): Promise<VipLease | null> {
-  if (config.vip === null || config.raft.witness) return null;
-  const { address } = config.vip;
-  const access = hookAccess ?? resources.use(await openVipAccess(address));
-  for (const finding of privilegeFindings(address, access.privileges)) {
+  access: VipAccess,
+  replacesHooks: boolean,
+): VipLease | null {
+  if (config.vip === null) return null;
+  for (const finding of privilegeFindings(config.vip.address, access.privileges)) {
     if (finding.severity === "error") throw new Error(describe(finding));
     log.write(finding.severity === "note" ? "info" : "warning", describe(finding), {});
   }
   return new VipLease({
     vip: config.vip,
     runCommand: access.run,
-    replacesHooks: hookAccess !== null,
+    replacesHooks,
     kernelRelease: Deno.osRelease(),
     tcpCounters: readTcpCounters,
     share: (connections) => {

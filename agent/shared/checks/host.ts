@@ -343,11 +343,16 @@ export function checkTiming({ raft, mysql, vip }: Config): Result {
   if (raft.electionMs < electionMs) changes.push(`set raft.election-timeout = ${electionMs}`);
   else {
     if (raft.heartbeatMs !== heartbeatMs || raft.leaseMs <= silenceMs) {
-      changes.push("remove raft.heartbeat-timeout, lease-timeout and max-missed-heartbeats");
+      changes.push(
+        `set raft.heartbeat-timeout = ${heartbeatMs}, remove lease-timeout and max-missed-heartbeats`,
+      );
     }
     if (mysql.hungMs < electionMs) changes.push("remove mysql.ping-timeout and max-missed-pings");
   }
-  if (vip !== null && vip.leaseMs < vipLeaseMs) changes.push(`set vip.lease = ${vipLeaseMs}`);
+  // The default lease follows the heartbeat.
+  if (vip !== null && (vip.leaseMs < vipLeaseMs || raft.heartbeatMs > heartbeatMs)) {
+    changes.push(`set vip.lease = ${vipLeaseMs}`);
+  }
   const detection = `a lost host is detected after ${raft.electionMs / 1_000} s`;
   if (changes.length === 0) {
     return passed(`${detection}, and a disturbance of up to 2 s causes no failover`);

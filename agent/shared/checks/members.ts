@@ -62,7 +62,8 @@ function* compareConfigs(one: Fingerprint, other: Fingerprint): Iterable<Found> 
   const promotable = (node: Fingerprint) => !node.witness && !node.superIdle && !node.takesNoWrites;
   if (promotable(one) && promotable(other) && one.config.vip !== other.config.vip) {
     const vip = ({ id, config }: Fingerprint) => `${id} has ${config?.vip || "no virtual IP"}`;
-    const fix = "set the same address and prefix in [vip] on every node that can be the primary";
+    const fix = "set the same address and prefix in [vip] on every node that can be the primary. " +
+      "With a xenon.json, run xenon config check on the node without one, and restart its agent";
     yield differs("vip", `${vip(one)} and ${vip(other)}`, fix);
   }
 }

@@ -1,6 +1,6 @@
 /** What the agent's privileges mean for the virtual IP, for doctor, `config check` and the log. */
 import { isIpv6 } from "../../base/config/endpoint.ts";
-import type { Result, Severity } from "../../base/schemas/checks.ts";
+import { describe, type Result, type Severity } from "../../base/schemas/checks.ts";
 
 export type VipPrivileges =
   & {
@@ -48,7 +48,18 @@ export function privilegeFindings(
   return [...announces === "denied" ? [unannounced] : [], ...access === "sudo" ? [limited] : []];
 }
 
-/** Whether [vip] can do all that hooks with `sudo ip` and `arping` do. */
-export function replacesHooks({ access, announces }: VipPrivileges): boolean {
-  return access !== "none" && announces === "works";
+/** Null if [vip] can do all that hooks with `sudo ip` and `arping` do. Otherwise the reason, with the fix. */
+export function whyHooksStay(address: string, privileges: VipPrivileges): string | null {
+  if (privileges.access !== "none" && privileges.announces === "works") return null;
+  const missing = {
+    message: `the program that announces ${address} is missing`,
+    fix: `install the package ${isIpv6(address) ? "libndp-tools" : "iputils-arping"}`,
+  };
+  const obstacle = privilegeFindings(address, privileges).find(({ severity }) =>
+    severity !== "note"
+  );
+  return `The hooks move ${address} instead of [vip], so a promotion fails unless sudo permits their ` +
+    `commands, and the address does not expire. ${
+      describe(obstacle ?? missing)
+    }; then restart the agent`;
 }

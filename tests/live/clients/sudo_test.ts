@@ -69,6 +69,8 @@ async function commands(system: PackagedHost): Promise<void> {
   assert.ok(!succeeded(start) && start.stderrTail.includes(line), start.stderrTail);
   system.write(sudoers, `mysql ALL=(ALL) NOPASSWD: /usr/sbin/${hook("a").slice(5)}\n`, 0o440);
   assert.equal(await converts(), false, "a line with arguments permits only the hooks");
+  const { stdoutTail: kept } = await xenon(system, "config", "check", "xenon.json");
+  assert.ok(kept.includes(line), kept);
 
   system.write(sudoers, `${line}\n`, 0o440);
   assert.deepEqual((await check()).map(({ severity }) => severity), ["warning"]);
