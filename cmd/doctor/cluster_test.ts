@@ -49,7 +49,11 @@ async function doctor(
   const cluster = createFakeCluster({ ...well, ...changes });
   const services = {
     openCluster: () => Promise.resolve(cluster),
-    openDoctor: () => Promise.resolve({ readHost: () => Promise.resolve(hostWith()) }),
+    openDoctor: () =>
+      Promise.resolve({
+        readHost: () => Promise.resolve(hostWith()),
+        planFix: () => Promise.resolve(null),
+      }),
     openSetup: () => Promise.resolve({ interactive: false }),
     checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
   } as unknown as Services;
