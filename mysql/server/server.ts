@@ -50,6 +50,8 @@ export type ShutdownResult =
 
 const versionMs = 20_000;
 const serviceStartMs = 20_000;
+/** On a busy host, the ExecStartPre commands of a unit can take minutes. */
+const activatingMs = 600_000;
 const pollMs = 20;
 const killedMs = 30_000;
 /** Freeing a large buffer pool can take minutes. */
@@ -285,8 +287,14 @@ export class MysqlServer {
   async #startService(settings: ServiceSettings): Promise<ServerProcess> {
     await startUnit(settings);
     const found = await pollFor(
-      { everyMs: 10 * pollMs, limitMs: serviceStartMs },
-      async () => (await readUnit(settings)).active === "failed" ? "failed" : await this.identify(),
+      { everyMs: 10 * pollMs, limitMs: activatingMs },
+      async (waitedMs) => {
+        // A busy systemd may not answer in time.
+        const active = await readUnit(settings).then(({ active }) => active, () => "activating");
+        if (active === "failed") return "failed";
+        const isLate = waitedMs > serviceStartMs && active !== "activating";
+        return await this.identify() ?? (isLate ? "failed" : null);
+      },
     );
     if (found !== null && found !== "failed") return found;
     const unit = await readUnit(settings);

@@ -354,6 +354,20 @@ Deno.test("a server that is a service is managed by systemctl and killed by its 
     assert.match(manager.calls(), /stop --no-block -- mysql-lab/);
   });
 
+  await test.step("a start waits while the unit is activating, or systemd does not answer", async () => {
+    const slow = `${systemctl}-slow`;
+    const script = `#!/bin/sh
+      [ "$2" != start ] || { (sleep 25; '${systemctl}' "$@"; touch "$0.done") >/dev/null 2>&1 & touch "$0.asked"; exit; }
+      [ -e "$0.asked" ] && [ ! -e "$0.done" ] || exec '${systemctl}' "$@"
+      [ -e "$0.failed" ] || { touch "$0.failed"; exit 1; }
+      echo ActiveState=activating`;
+    Deno.writeTextFileSync(slow, script, { mode: 0o755 });
+    const busy = new MysqlServer({ kind: "service", service, systemctl: slow, pidFile, errorLog });
+    assert.deepEqual(await busy.start(), await server.identify());
+    await startSandbox(sandbox, { deadlineMs: startMs });
+    assert.equal((await server.shutdown({ termMs: 30_000 })).kind, "stopped");
+  });
+
   await test.step("a failed service start names the command to diagnose it", async () => {
     Deno.renameSync(sandbox.myCnfPath, `${sandbox.myCnfPath}.away`);
     await assert.rejects(() => server.start(), /it is "failed" after the start; see "systemctl st/);
