@@ -24,15 +24,16 @@ export async function isServerBehindNat({ mysql: { advertised, port } }: Config)
   return isTranslated({ host: found?.address ?? "", port: advertised.port }, port);
 }
 
-/** A local TCP address of MySQL, if this host does not reach the published one. Otherwise null. */
+/** A local TCP address at which MySQL listens, if its published one is behind NAT. Otherwise null. */
 export async function ownServerRoute(config: Config): Promise<Endpoint | null> {
-  const { host, port, advertised } = config.mysql;
-  if (!await isServerBehindNat(config) || await takesConnections(advertised, connectMs)) {
-    return null;
-  }
-  // CLONE takes "localhost" for the socket, and bind_address may exclude loopback.
+  if (!await isServerBehindNat(config)) return null;
+  const { host, port } = config.mysql;
+  // CLONE takes "localhost" for the socket.
   const configured = host === "localhost" || host === "" ? "127.0.0.1" : host;
-  for (const local of new Set([configured, ...ownAddresses().map(({ address }) => address)])) {
+  const others = ownAddresses().map(({ address }) => address)
+    .filter((address) => !isLoopback(address) && address !== config.vip?.address);
+  // bind_address may exclude loopback, and there an anonymous account would take precedence.
+  for (const local of isLoopback(configured) ? [...others, configured] : [configured]) {
     if (await takesConnections({ host: local, port }, connectMs)) return { host: local, port };
   }
   return null;
