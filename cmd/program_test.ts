@@ -111,6 +111,8 @@ function servicesOf(cluster = createFakeCluster({})) {
       return Promise.resolve(0);
     },
     checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
+    readVipPrivileges: () =>
+      Promise.resolve({ access: "direct", user: "root", announces: "works" }),
     replaceInPlace: () => Promise.resolve(),
     writePrivate: () => Promise.resolve(),
     openAuthority: () => Promise.reject(new Error("not used")),

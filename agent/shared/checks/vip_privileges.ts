@@ -58,8 +58,7 @@ export function whyHooksStay(address: string, privileges: VipPrivileges): string
   const obstacle = privilegeFindings(address, privileges).find(({ severity }) =>
     severity !== "note"
   );
+  const cause = describe(obstacle ?? missing);
   return `The hooks move ${address} instead of [vip], so a promotion fails unless sudo permits their ` +
-    `commands, and the address does not expire. ${
-      describe(obstacle ?? missing)
-    }; then restart the agent`;
+    `commands, and the address does not expire. ${cause}; then restart the agent`;
 }

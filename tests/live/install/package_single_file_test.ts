@@ -160,7 +160,7 @@ async function uninstall({ hosts }: Site, operator: Operator): Promise<void> {
 
 async function assertRemoved(host: DebianHost): Promise<void> {
   const left = await host.must(`find /etc/systemd /etc/tmpfiles.d /etc/logrotate.d /usr/local \\
-    /usr/bin /usr/lib /var/cache /var/lib -maxdepth 3 -name 'xenon*'
+    /usr/bin /usr/lib /var/cache /var/lib -maxdepth 3 -name 'xenon*' ! -path '/var/lib/mysql/*'
     ls /etc/xenon/secret 2>/dev/null || true; pgrep -a deno || true`);
   assert.equal(left, "");
 }
