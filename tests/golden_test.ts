@@ -34,6 +34,8 @@ async function printed(
       openRemote: () => Promise.reject(new Error("no token is set")),
       runAgent: () => Promise.resolve(1),
       checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
+      readVipPrivileges: () =>
+        Promise.resolve({ access: "direct", user: "root", announces: "works" }),
       replaceInPlace: () => Promise.resolve(),
       writePrivate: () => Promise.resolve(),
       openAuthority: () => Promise.reject(new Error("not used")),
