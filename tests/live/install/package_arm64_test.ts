@@ -1,17 +1,16 @@
 /**
  * The ARM64 build on an x86-64 machine. qemu-user runs its runtime and program as the agent of a
- * real, native MySQL. It is too slow for failovers.
+ * real, native MySQL. It is too slow for the deadlines of `cluster add`, and for failovers.
  */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
-import { isWritable } from "../../../lab/safety.ts";
 import { findFreePorts } from "../../../lab/sandbox.ts";
 import { waitFor } from "../../../lab/wait.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { program, v8Flags } from "../../lab/checkout.ts";
 import { skippable, whyMissing } from "../../programs.ts";
-import { connectAsXenon, LabServer, TemporaryDirectory } from "../support/lab.ts";
+import { LabServer, TemporaryDirectory } from "../support/lab.ts";
 
 const root = new URL("../../../", import.meta.url).pathname;
 const libraries = "/usr/aarch64-linux-gnu";
@@ -62,7 +61,7 @@ Deno.test(skippable("the ARM64 build runs under qemu-user", whyNot()), async (te
     },
   });
 
-  await test.step("its agent makes a server the primary for a native command", () => lead(path));
+  await test.step("its agent polls a server, and answers a native command", () => monitor(path));
 });
 
 /** Does what the launcher does, whose runtime cannot start here. */
@@ -76,7 +75,7 @@ function unpack(file: string, directory: string): void {
   Deno.writeFileSync(`${directory}/deno`, gunzipSync(bytes.subarray(runtimeAt)), { mode: 0o755 });
 }
 
-async function lead(directory: string): Promise<void> {
+async function monitor(directory: string): Promise<void> {
   await using server = await LabServer.start();
   const { socket, port, rootPassword } = server.sandbox;
   const id = `127.0.0.1:${findFreePorts(1)[0]}`;
@@ -107,8 +106,7 @@ async function lead(directory: string): Promise<void> {
     return /^xenon_mysql_health\S*"alive"\S* 1$/m.test(metrics);
   };
   await waitFor(seesServer, "the agent does not find its server", stepMs);
-  await must(...xenon, "cluster", "add", id, "--alone", "--wait");
-  assert.ok(await isWritable({ id, root: () => connectAsXenon(server.sandbox) }));
+  assert.equal(JSON.parse(await must(...xenon, "mysql", "status")).mysql_working, true);
   agent.kill("SIGTERM");
   assert.equal((await agent.status).code, 0);
 }

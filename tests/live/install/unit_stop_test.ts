@@ -112,7 +112,9 @@ async function fixHost(host: SystemdHost): Promise<void> {
   assert.doesNotMatch(await findings(), new RegExp(Object.keys(hostFaults).join("|")));
 
   await host.must("mv /etc/xenon /etc/xenon.kept");
-  assert.match(await findings("xenon"), /config_missing.*xenon init/);
+  assert.match((await host.run("xenon doctor --here")).stderrTail, /--config FILE/);
+  // Another network namespace hides the running agents.
+  assert.match(await findings("unshare --net xenon"), /config_missing.*xenon init/);
   // Without a terminal, the answers to its prompts are options.
   await host.must("xenon init --address 127.0.0.1 --replpwd Xr1-example");
   assert.doesNotMatch(await findings("xenon"), /config_missing|config_wrong/);
