@@ -149,6 +149,8 @@ test("a base that the storage refuses to return causes a full backup", async (sc
 });
 
 test("a damaged record that the index hides causes a full backup", async (scene, base) => {
+  // A recent index would not be extended by a few records.
+  Deno.removeSync(`${scene.directory}/repository/index`, { recursive: true });
   await scene.maintain(keepOne);
   const path = `${scene.directory}/repository/${keys.backup(base.name)}`;
   Deno.writeFileSync(path, Deno.readFileSync(path).fill(0));
