@@ -163,7 +163,7 @@ export class TimeCut {
 
   #resumesAt(at: number, behind: Span): boolean {
     const pauseMs = at - this.#later.lastAt;
-    // If such pauses are usual, the clock may have been set back for good.
+    // If such pauses are usual, the clock may have been set back permanently.
     const usualMs = Math.max(pauseMs, this.#later.firstAt - this.keptUntil);
     return behind.lastAt <= this.keptUntil && pauseMs >= -this.#toleranceMs &&
       usualMs < resumeShare * (at - behind.lastAt);
