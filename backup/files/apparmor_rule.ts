@@ -3,9 +3,10 @@ import { ownPrefix } from "./locations.ts";
 
 /**
  * A temporary server keeps all its files in a directory with this prefix, wherever a command or the
- * configuration places it. The rule does not let mysqld create such a directory, or read finished backups.
+ * configuration places it. InnoDB syncs that directory itself, and aborts if it cannot open it. The rule
+ * does not let mysqld create such a directory, or read finished backups.
  */
-export const appArmorRule = `/**/${ownPrefix}*/** rwk,`;
+export const appArmorRule = `/**/${ownPrefix}*/ r, /**/${ownPrefix}*/** rwk,`;
 
 /** An enforced profile of mysqld that denies some of those directories. */
 export interface ConfiningProfile {

@@ -17,7 +17,7 @@ runs:
         # Only the jobs that start servers have this volume.
         profiles=/runner/apparmor.d
         [ -f $profiles/usr.sbin.mysqld ] || exit 0
-        printf '\n%s\n' '/**/.xenon-*/** rwk,' '/srv/** rwk,' >>$profiles/local/usr.sbin.mysqld
+        printf '\n%s\n' '/**/.xenon-*/ r, /**/.xenon-*/** rwk,' '/srv/** rwk,' >>$profiles/local/usr.sbin.mysqld
         # Installing the package would load its own profiles.
         cd "$(mktemp -d)"
         apt-get download apparmor

@@ -13,7 +13,7 @@ const reloadMs = 120_000;
 export interface AppArmorHost {
   read(path: string): string | null;
   realPath(path: string): Promise<string>;
-  /** Whether the profile lets InnoDB use the file; null if it is not loaded. */
+  /** Whether the profile lets InnoDB use the file, or a directory that ends with a slash; null if it is not loaded. */
   allows(profile: string, file: string): boolean | null;
 }
 
@@ -40,7 +40,8 @@ export async function confiningProfile(
   const isEnforced = host.read(`${kernel}/profiles`)?.split("\n").includes(`${name} (enforce)`) ??
     (!header.includes("complain") && host.read(`${profiles}/force-complain/${base}`) === null);
   const denies = (directory: string) =>
-    host.allows(name, `${directory}/${ownPrefix}restore/data/ibdata1`) === false;
+    ["", "data/ibdata1"]
+      .some((file) => host.allows(name, `${directory}/${ownPrefix}restore/${file}`) === false);
   const deniesWorkDirectory = denies(`${await host.realPath(workDirectory)}/restore`);
   if (!isEnforced || !(deniesWorkDirectory || denies("/any/directory"))) return null;
   const local = /^\s*#?include\s+(?:if exists\s+)?<(local\/.+)>/m.exec(text)?.[1];
@@ -75,8 +76,9 @@ function linesOf(text: string): readonly string[] {
   return text.split("\n").map((line) => line.replace(/#.*/, "").trim());
 }
 
-/** AA_MAY_WRITE, AA_MAY_READ and AA_MAY_LOCK. */
-const neededAccess = 0x2 | 0x4 | 0x8000;
+/** AA_MAY_READ, and for a file also AA_MAY_WRITE and AA_MAY_LOCK. */
+const directoryAccess = 0x4;
+const fileAccess = directoryAccess | 0x2 | 0x8000;
 const fileClass = "\x02";
 
 /**
@@ -90,7 +92,8 @@ function askKernel(profile: string, file: string): boolean | null {
     const bytes = new Uint8Array(256);
     const answer = new TextDecoder().decode(bytes.subarray(0, query.readSync(bytes) ?? 0));
     const mask = (name: string) => Number(new RegExp(`^${name} (\\w+)`, "m").exec(answer)?.[1]);
-    return (mask("allow") & ~mask("deny") & neededAccess) === neededAccess;
+    const needed = file.endsWith("/") ? directoryAccess : fileAccess;
+    return (mask("allow") & ~mask("deny") & needed) === needed;
   } catch {
     return null;
   }
