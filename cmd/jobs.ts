@@ -105,7 +105,8 @@ export async function startJob(
   context: CommandContext,
 ): Promise<number> {
   const params = encodeSubmitParams(kind, request);
-  const call = { method: "jobs.submit", params, deadlineMs: submitMs, next: jobsAdvice } as const;
+  const deadlineMs = Math.max(submitMs, context.timeoutMs ?? 0);
+  const call = { method: "jobs.submit", params, deadlineMs, next: jobsAdvice } as const;
   const kinds = routineKinds.filter((routine) => routine !== kind);
   return (await startWhenFree(cluster, call, { kinds }, context)).number;
 }
