@@ -180,14 +180,26 @@ async function missingBases({ store }: Repository, catalog: Catalog): Promise<re
   return [...missing].filter((key) => !catalog.unreadable.includes(key));
 }
 
-/** Finds missing, truncated and marked objects by listing, without downloading any data. */
+export type ListedDamage = Damage & { readonly cold: ColdCandidates };
+
+/** Whether listing its objects takes more than a few seconds. That is about 160 GB. */
+export function isLarge({ objects }: Backup): boolean {
+  return objects > 10 * objectsPerListing;
+}
+
+/**
+ * Finds missing, truncated and marked objects by listing, without downloading any data. `only` limits
+ * that to these backups and segments.
+ */
 export async function findDamage(
   repository: Repository,
   catalog: Catalog,
-): Promise<Damage & { readonly cold: ColdCandidates }> {
+  only: Partial<Pick<Catalog, "backups" | "segments" | "superseded">> = {},
+): Promise<ListedDamage> {
   const { store } = repository;
   let cold: ColdCandidates = { backups: [], logs: null };
-  const suspects = mapAhead(listingGroups(catalog), requestsInFlight, async (items) => {
+  const groups = listingGroups({ ...catalog, ...only });
+  const suspects = mapAhead(groups, requestsInFlight, async (items) => {
     const totals = new Map(items.map((item) => [storeDirectoryOf(item), { objects: 0, bytes: 0 }]));
     const coldDirectories = new Set<string>();
     for await (const { key, bytes, coldClass } of objectsIn(store, [...totals.keys()])) {

@@ -33,7 +33,13 @@ import {
   unionOf,
   withDamage,
 } from "../repository/catalog.ts";
-import { findDamage, readCatalog, storeDirectoryOf } from "../repository/catalog_reader.ts";
+import {
+  findDamage,
+  isLarge,
+  type ListedDamage,
+  readCatalog,
+  storeDirectoryOf,
+} from "../repository/catalog_reader.ts";
 import { type ColdData, coldDataIn } from "../repository/cold_storage.ts";
 import { ListedParts } from "../repository/damage_marks.ts";
 import { withPlausibleTimes } from "../repository/clock_jumps.ts";
@@ -100,7 +106,32 @@ export async function planRestore(
   fixed: GtidSet | null = null,
 ): Promise<Plan> {
   const listed = await readCatalog(repository);
-  const damage = await findDamage(repository, listed);
+  // A large backup is listed only if the plan needs it.
+  const unlisted = new Set(listed.backups.filter(isLarge));
+  const backups = listed.backups.filter((backup) => !unlisted.has(backup));
+  let damage = await findDamage(repository, listed, { backups });
+  while (true) {
+    const plan = await planAround(repository, { listed, damage }, request, fixed);
+    const needed = [...unlisted]
+      .filter(({ name }) => name === plan.backup.name || name === plan.base?.name);
+    if (needed.length === 0) return plan;
+    for (const backup of needed) unlisted.delete(backup);
+    const only = { backups: needed, segments: [], superseded: [] };
+    const { names, objects, cold } = await findDamage(repository, listed, only);
+    damage = {
+      names: [...damage.names, ...names],
+      objects: [...new Set([...damage.objects, ...objects])],
+      cold: { ...damage.cold, backups: [...damage.cold.backups, ...cold.backups] },
+    };
+  }
+}
+
+async function planAround(
+  repository: Repository,
+  { listed, damage }: { readonly listed: Catalog; readonly damage: ListedDamage },
+  request: PlanRequest,
+  fixed: GtidSet | null,
+): Promise<Plan> {
   const avoided = listed.backups
     .filter((backup) => request.damagedKey?.startsWith(keys.backupDirectory(backup)))
     .map(({ name }) => name);

@@ -15,6 +15,7 @@ import {
 import {
   CatalogReader,
   findDamage,
+  isLarge,
   readCatalog,
   type Verified,
   verifyObjects,
@@ -68,7 +69,7 @@ export async function find(context: CommandContext, options: FindOptions): Promi
   const settings = settingsFor(options, await optionalConfig(context, options));
   const repository = await Repository.open(settings, { withoutMarker: true });
   reportMarker(context, repository);
-  const { catalog } = await checkedCatalog(repository);
+  const { catalog } = await checkedCatalog(repository, { searchesLogs: true });
   const segments = catalog.segments.toSorted((a, b) =>
     a.history - b.history || (a.name < b.name ? -1 : 1)
   );
@@ -80,9 +81,10 @@ function reportMarker({ env }: CommandContext, { markerProblem }: Repository): v
   if (markerProblem !== null) env.report(`Warning: ${markerProblem}`);
 }
 
-async function checkedCatalog(repository: Repository) {
+async function checkedCatalog(repository: Repository, { searchesLogs = false } = {}) {
   const listed = await readCatalog(repository);
-  const damage = await findDamage(repository, listed);
+  const backups = listed.backups.filter((backup) => !(searchesLogs && isLarge(backup)));
+  const damage = await findDamage(repository, listed, { backups });
   return { catalog: withDamage(listed, damage), damage };
 }
 

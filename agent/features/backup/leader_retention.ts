@@ -31,6 +31,8 @@ interface Target {
 }
 
 const everyMs = 1_800_000;
+const pauseFactor = 20;
+const everyMsMax = 6 * 3_600_000;
 const soonMs = 60_000;
 const retryMs = 300_000;
 const silenceMs = 6 * 3_600_000;
@@ -86,10 +88,16 @@ export class LeaderRetention {
     const { settings, log, signal, onChanged } = this.#options;
     if (signal.aborted || this.running !== null || performance.now() < this.#dueAt) return;
     const params = { ...target, ...this.#begin(), membersFormat: this.membersFormat };
-    this.#dueAt = performance.now() + everyMs;
+    const startedAt = performance.now();
+    this.#dueAt = startedAt + everyMs;
     this.running = runInWorker(settings, { task: "maintain", params }, { signal, silenceMs })
       .then(({ damage, expired, behind, isRecorded, ...outcome }) => {
         this.outcome = outcome;
+        // Listing a year of large backups takes minutes, and S3 charges for each request.
+        const pauseMs = Math.min(pauseFactor * (performance.now() - startedAt), everyMsMax);
+        if (this.#dueAt === startedAt + everyMs) {
+          this.#dueAt = startedAt + Math.max(everyMs, pauseMs);
+        }
         if (params.record !== null && !isRecorded) this.#recorded.at = -Infinity;
         if (outcome.error !== null) this.runSoon(retryMs);
         if (behind) this.runSoon();

@@ -77,12 +77,14 @@ async function configure(primary: ClusterNode, { s3 }: GeneratedRepository): Pro
   const settings = {
     schedule: "",
     "drill-schedule": "",
-    "keep-days": "400",
+    "keep-days": 400,
     "s3-endpoint": s3.endpoint,
     "s3-credentials-file": s3.credentialsFile,
     url: s3.options().url,
   };
-  for (const [key, value] of Object.entries(settings)) {
-    await primary.xenonOk("config", "set", `repository.${key}`, value, "--cluster", "--yes");
-  }
+  const lines = Object.entries(settings).map(([key, value]) =>
+    `${key} = ${JSON.stringify(value)}\n`
+  );
+  await Deno.writeTextFile(primary.configPath, `[repository]\n${lines.join("")}`, { append: true });
+  await primary.xenonOk("config", "reload");
 }

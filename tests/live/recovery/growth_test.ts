@@ -135,7 +135,11 @@ async function plan(scene: Scene): Promise<void> {
     const { output } = await xenon(scene, "restore", ...target, "--dry-run", ...host);
     return /Resulting GTIDs: (.*)/.exec(output)?.[1] ?? output;
   };
+  scene.generated.listings = 0;
   assert.equal(await gtidsOf("--latest"), formatLine(records.executed()));
+  // One full backup of 10 TB has 660 pages.
+  const pages = records.shape.records * (records.shape.piecesPerRecord + 1) / 500 + 800;
+  assert.ok(scene.generated.listings < pages, `${scene.generated.listings} listings`);
   // Between two records, no data is needed to find the point.
   const record = records.needlessRecords + 333;
   const time = new Date(Math.round(records.timeOf(record))).toISOString().replace("Z", "200Z");
