@@ -14,6 +14,7 @@ import {
   tableIdOf,
   type TableMap,
 } from "../../mysql/binary_log/row_events.ts";
+import { readingsOf } from "../../mysql/sql/tokens.ts";
 import { type EventPart, visitEvents } from "./transaction_events.ts";
 
 export interface Statement {
@@ -38,7 +39,6 @@ export interface CountedStatement extends Statement {
 const accountStatement = /^\s*(CREATE USER|ALTER USER|GRANT)\b.*\bIDENTIFIED\b/is;
 /** The server writes these itself, so their spelling is fixed. */
 const controlStatement = /^(SAVEPOINT|ROLLBACK|XA)\b/;
-const comments = /\/\*(?!!).*?\*\/|(?:#|--\s)[^\n]*/gs;
 const removesRows =
   /^(truncate|drop (tables?|database|schema)|alter .* ((drop|truncate|exchange) partition|discard))\b/;
 const unknownTable: TableMap = { database: "", table: "", columns: null };
@@ -134,7 +134,7 @@ class Collector {
   }
 
   #mayChangeRows(sql: string): boolean {
-    if (!this.#begun) return removesRows.test(withoutQuotes(sql.replace(comments, " ")));
+    if (!this.#begun) return readingsOf(sql).some((one) => removesRows.test(withoutQuotes(one)));
     // The rows of CREATE TABLE ... SELECT follow as row events.
     return !controlStatement.test(sql) && !sql.startsWith("CREATE TABLE");
   }
@@ -156,9 +156,9 @@ export function summarizeStatements(statements: readonly Statement[], lengthMax 
   return text.length > lengthMax ? `${text.slice(0, lengthMax - 3)}...` : text;
 }
 
-/** Quotes depend on the client's sql_mode, and a versioned comment is part of its statement. */
+/** Quotes depend on the client's sql_mode. */
 function withoutQuotes(sql: string): string {
-  return sql.replace(/[`"]*\.[`"]*/g, ".").replace(/[`"]+|\/\*!\d*|\*\//g, " ")
+  return sql.replace(/[`"]*\.[`"]*/g, ".").replace(/[`"]+/g, " ")
     .replace(/\s+/g, " ").trim().toLowerCase();
 }
 
@@ -168,7 +168,7 @@ export function touchesTable({ text, table, database }: Statement, name: string)
   const [schema, wanted = ""] = plain.includes(".") ? plain.split(/\.(.*)/s) : [undefined, plain];
   const inSchema = schema === undefined || schema === withoutQuotes(database);
   if (table !== null) return inSchema && withoutQuotes(table) === wanted;
-  const sql = withoutQuotes(text);
+  const sql = readingsOf(text).map(withoutQuotes).join(" ; ");
   const word = (pattern: string) => new RegExp(`(?<![\\w$.])${pattern}(?![\\w$])`).test(sql);
   if (schema === undefined) return word(`(?:[\\w$]*\\.)?${RegExp.escape(wanted)}`);
   return word(`${RegExp.escape(schema)} ?\\. ?${RegExp.escape(wanted)}`) ||

@@ -16,6 +16,13 @@ Deno.test("DDL on a table is recognized in any spelling", () => {
     "DROP DATABASE shop",
     "DROP INDEX `PRIMARY` ON t",
     "CREATE UNIQUE INDEX u ON t (a)",
+    "--\n-- note\n--\nALTER TABLE t MODIFY s ENUM('new', 'paid')",
+    "--\r\nALTER--\nTABLE shop./* x */t DROP a",
+    "ALTER TABLE other COMMENT 'a\\', RENAME t -- '",
+    "REPAIR TABLE t",
+    "ALTER ONLINE TABLE t DROP a",
+    `/* ${"x".repeat(2 ** 16)}`,
+    `ALTER TABLE t ADD INDEX (a) /* ${"x".repeat(2 ** 16)}`,
   ];
   assert.deepEqual(statements.filter((sql) => !changes(sql)), []);
 });
@@ -29,6 +36,9 @@ Deno.test("statements that leave the columns and the row key alone are no obstac
     "CREATE INDEX i ON t (a)",
     "ANALYZE TABLE t",
     "DROP TRIGGER t",
+    "-- ALTER TABLE t\nUPDATE t SET a = a--1",
+    "ALTER DEFINER = root EVENT t DISABLE",
+    "REPAIR TABLE x",
   ];
   assert.deepEqual(statements.filter(changes), []);
 });

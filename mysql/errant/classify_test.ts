@@ -83,6 +83,6 @@ Deno.test("a table is named under any sql_mode, and a keyword is never taken for
   assert.deepEqual(named('use `d`; DROP TABLE IF EXISTS "a""b"'), ['d.a"b', "tables"]);
   assert.deepEqual(named('use `x`; TRUNCATE d."t"'), ["d.t", "tables"]);
   assert.deepEqual(named('use `d`; TRUNCATE TABLE"t"'), ["none"]);
-  assert.deepEqual(named("use `d`; DROP TABLE IF /* old */ EXISTS t"), ["none"]);
+  assert.deepEqual(named("use `d`; DROP TABLE IF /* old */ EXISTS t"), ["d.t", "tables"]);
   assert.equal(classify(`DELETE FROM "d"."m"${generated}`).kind, "memory");
 });

@@ -3,6 +3,7 @@ import type { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import { plural } from "../../lib/text.ts";
 import { integer, type Query, rowsOf, text } from "../sql/rows.ts";
+import { firstWord } from "../sql/tokens.ts";
 import {
   blockingLocks,
   demotionLocks,
@@ -15,6 +16,7 @@ import {
 const rowsMax = 20_000;
 /** A write that has already run this long may run much longer. */
 const secondsMax = 2;
+const ddlVerbs = ["ALTER", "CREATE", "DROP", "OPTIMIZE", "RENAME", "TRUNCATE"];
 
 const sessionColumns = "PROCESSLIST_ID AS id, PROCESSLIST_USER AS user, " +
   "PROCESSLIST_HOST AS host, PROCESSLIST_TIME AS seconds";
@@ -25,10 +27,10 @@ const query = `SELECT ${sessionColumns}, ` +
   `WHERE trx_rows_modified > ${rowsMax} OR (trx_rows_modified > 0 AND trx_query IS NOT NULL ` +
   `AND PROCESSLIST_TIME > ${secondsMax}) ORDER BY trx_rows_modified DESC LIMIT 1`;
 
-/** In-place DDL counts no rows. The statement text is not read, since it may contain a secret. */
-const definitionQuery = `SELECT ${sessionColumns} FROM performance_schema.threads ` +
-  `WHERE PROCESSLIST_COMMAND = 'Query' AND PROCESSLIST_TIME > ${secondsMax} AND PROCESSLIST_INFO ` +
-  "REGEXP '^[[:space:]]*(ALTER|CREATE|DROP|OPTIMIZE|RENAME|TRUNCATE)[[:space:]]' LIMIT 1";
+/** In-place DDL counts no rows. The statement is never shown, since it may contain a secret. */
+const longStatementsQuery = `SELECT ${sessionColumns}, LEFT(PROCESSLIST_INFO, 1000) AS info ` +
+  "FROM performance_schema.threads WHERE PROCESSLIST_COMMAND = 'Query' AND " +
+  `PROCESSLIST_TIME > ${secondsMax} AND PROCESSLIST_INFO REGEXP '${ddlVerbs.join("|")}' LIMIT 500`;
 
 /** Why a switchover would be refused for prepared XA transactions; null if there are none. */
 export async function preparedXa(
@@ -52,8 +54,8 @@ export async function largeTransaction(
   deadlineMs: number,
 ): Promise<string | null> {
   const ask = optionalQuery(connection, deadlineMs);
-  const [[large], [definition]] = await Promise.all([ask(query), ask(definitionQuery)]);
-  const row = large ?? definition;
+  const [[large], long] = await Promise.all([ask(query), ask(longStatementsQuery)]);
+  const row = large ?? long.find((one) => ddlVerbs.includes(firstWord(text(one, "info", ""))));
   if (row === undefined) return null;
   const who = `${text(row, "user", "")}@${text(row, "host", "")}`;
   const advice = `wait for it to finish, or run KILL ${integer(row, "id")}`;

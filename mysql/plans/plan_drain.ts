@@ -9,6 +9,7 @@ import { isReplicationAccount } from "../accounts/replication_account.ts";
 import { isSystem, type Session } from "./plan_fence.ts";
 import { isAgentAccount } from "../accounts/agent_account.ts";
 import { materialized } from "../sql/performance_schema.ts";
+import { firstWord, tokensOf } from "../sql/tokens.ts";
 
 /** The accounts whose sessions stay open on a demoted server. */
 export interface KeptAccounts {
@@ -95,13 +96,9 @@ export interface Statement {
   readonly program: string;
 }
 
-const leadingComments = /^(?:[\s(]|\/\*(?!!)[^]*?\*\/|(?:--\s|#)[^\n]*\n)*/;
-const readStatement = /^(?:SELECT|TABLE|SHOW|DO|EXPLAIN|CHECK|CHECKSUM|HANDLER)\b/i;
+const readVerbs = ["SELECT", "TABLE", "SHOW", "DO", "EXPLAIN", "CHECK", "CHECKSUM", "HANDLER"];
 /** The process list puts this before the statements of X Protocol sessions. */
 const pluginPrefix = /^PLUGIN: /;
-/** Quoted text, comments, words and parentheses. Truncated text may end inside a quote or comment. */
-const tokens =
-  /(['"])(?:\\[^]|(?!\1)[^\\])*\1?|`[^`]*`?|\/\*(?!!)[^]*?(?:\*\/|$)|(?:--\s|#).*|[\w$\x80-\uffff]+|[()]/g;
 
 /**
  * Whether a session that is still busy on the read-only server may owe its client the reply to a
@@ -119,22 +116,26 @@ export function mayOweReply(session: RunningSession, statements: readonly Statem
 
 /** Whether the 100 characters of SHOW PROCESSLIST may be too few for `mayOweReply`. */
 export function needsFullText({ info }: RunningSession): boolean {
-  const statement = info.replace(pluginPrefix, "").replace(leadingComments, "");
-  return info !== "" && !/^(?:(?!WITH\b)\w+\W|COMMIT$|BEGIN$)/i.test(statement);
+  const statement = info.replace(pluginPrefix, "");
+  const verb = firstWord(statement);
+  const mayBeCut = statement.toUpperCase().endsWith(verb) && !["COMMIT", "BEGIN"].includes(verb);
+  return info !== "" && (mayBeCut || verb === "WITH");
 }
 
 function isRead(sql: string): boolean {
-  const statement = sql.replace(leadingComments, "");
-  return readStatement.test(/^WITH\b/i.test(statement) ? verbAfterWith(statement) : statement);
+  const verb = firstWord(sql);
+  return readVerbs.includes(verb === "WITH" ? verbAfterWith(sql) : verb);
 }
 
 /** The keyword that follows the common table expressions; empty if there is none. */
 function verbAfterWith(sql: string): string {
-  let depth = 0;
-  for (const [token] of sql.matchAll(tokens)) {
-    if (token === "(") depth++;
-    else if (token === ")") depth--;
-    else if (depth === 0 && /^(?:SELECT|TABLE|UPDATE|DELETE)$/i.test(token)) return token;
+  let depth: number | null = null;
+  for (const { text } of tokensOf(sql)) {
+    const word = text.toUpperCase();
+    if (depth === null) depth = word === "WITH" ? 0 : null;
+    else if (word === "(") depth++;
+    else if (word === ")") depth--;
+    else if (depth === 0 && ["SELECT", "TABLE", "UPDATE", "DELETE"].includes(word)) return word;
   }
   return "";
 }

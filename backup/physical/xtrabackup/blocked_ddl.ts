@@ -1,5 +1,6 @@
 /** Finds DDL that conflicts with the backup lock, which XtraBackup 8 may hold during the whole copy. */
 import { integer, type Query, type Row, text } from "../../../mysql/sql/rows.ts";
+import { withoutComments } from "../../../mysql/sql/tokens.ts";
 
 /** A condition on the process list. The request for the lock has the same state. */
 const waitsForBackupLock = "STATE = 'Waiting for backup lock' AND " +
@@ -10,7 +11,7 @@ const waitsForBackupLock = "STATE = 'Waiting for backup lock' AND " +
  * from that lock, after which only the applier repeats it.
  */
 export const preventsGlobalLock = `${waitsForBackupLock} AND (USER <> 'system user' OR ` +
-  "INFO REGEXP '(^|[*]/)[[:space:]]*ALTER')";
+  "INFO REGEXP '(^|[*]/|\n)[[:space:]]*ALTER')";
 
 const backupLocks = "performance_schema.metadata_locks JOIN performance_schema.threads " +
   "ON THREAD_ID = OWNER_THREAD_ID WHERE OBJECT_TYPE = 'BACKUP LOCK' AND LOCK_STATUS = 'GRANTED'";
@@ -40,7 +41,7 @@ export async function readDdl(
       `FROM information_schema.PROCESSLIST WHERE ${condition} ORDER BY TIME DESC, ID LIMIT 1`,
   );
   if (row === undefined) return null;
-  const words = text(row, "statement", "").replace(/(\/\*.*?\*\/|[\s\p{Cc}])+/gsu, " ").trim();
+  const words = withoutComments(text(row, "statement", "")).replace(/\p{Cc}/gu, " ");
   const head = statementHead.exec(words)?.[0] ?? "a statement";
   return `${head} in ${describeSession(row)}`;
 }

@@ -63,6 +63,13 @@ const refusals: Readonly<Record<string, Refused>> = {
     tables: ["time_zone"],
   },
   "reordered columns": { reason: "ddl", later: "/* tool */ ALTER TABLE t MODIFY a INT FIRST" },
+  "a new ENUM member behind empty comments": {
+    reason: "ddl",
+    setup: "ALTER TABLE t ADD state ENUM('paid', 'sent') NOT NULL",
+    mistake: "DELETE FROM t",
+    later: "--\n-- note\n--\nALTER TABLE t MODIFY state ENUM('new', 'paid', 'sent') NOT NULL",
+  },
+  "DDL of an unknown kind": { reason: "ddl", later: "REPAIR TABLE t" },
   "a later TRUNCATE": { reason: "ddl", later: "FLUSH BINARY LOGS; TRUNCATE t" },
   "a replaced table": {
     reason: "ddl",
