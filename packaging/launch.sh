@@ -46,6 +46,8 @@ is_private "$cache" || {
 export XENON_SELF="$self" DENO_DIR="$cache/code-$user"
 export DENO_NO_UPDATE_CHECK=1 DENO_NO_PROMPT=1
 unset RUST_BACKTRACE
+# The signal would end the runtime before the program can ignore it.
+trap '' USR1
 [ ! -e "$DENO_DIR" ] || [ -O "$DENO_DIR" ] || rm -rf -- "$DENO_DIR"
 
 @FIND@

@@ -52,6 +52,8 @@ fi
 DENO_DIR=$cache/code-$(id -u)
 export XENON_SELF="$self" DENO_DIR DENO_NO_UPDATE_CHECK=1 DENO_NO_PROMPT=1
 unset RUST_BACKTRACE
+# The signal would end the runtime before the program can ignore it.
+trap '' USR1
 exec "$runtime" run --quiet --config "$place/deno.json" --node-modules-dir=manual --no-lock --cached-only \
   --v8-flags=--max-old-space-size=96,--min-semi-space-size=4,--max-semi-space-size=4,--single-threaded-gc \
   -A "$place/main.ts" "$@"
