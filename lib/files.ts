@@ -1,5 +1,6 @@
 /** File system helpers, and the atomic file writer. */
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
+import { constants } from "node:os";
 import { dirname, resolve } from "node:path";
 
 /**
@@ -32,13 +33,48 @@ export function unlessMissingSync<T>(work: () => T): T | null {
   }
 }
 
-/** Null after any error, such as for a file in /proc of a process that has exited. */
-export function readIfPossible(path: string): string | null {
+function hasErrno(error: unknown, names: readonly (keyof typeof constants.errno)[]): boolean {
+  const { code, message = "" } = error as { readonly code?: string; readonly message?: string };
+  // Some calls of the runtime report only the number.
+  const errno = Number(/\(os error (\d+)\)/.exec(message)?.[1]);
+  return names.some((name) => name === code || constants.errno[name] === errno);
+}
+
+/** Whether this process or host lacks file descriptors or memory. That shows nothing about anything else. */
+export function isExhaustion(error: unknown): boolean {
+  return hasErrno(error, ["EMFILE", "ENFILE", "ENOMEM", "ENOBUFS"]);
+}
+
+/** These errors are about the path. Others, such as EMFILE or EIO, show nothing about it. */
+const pathErrors = [
+  "ENOENT",
+  "ESRCH",
+  "ENOTDIR",
+  "EISDIR",
+  "ELOOP",
+  "EACCES",
+  "EPERM",
+  "EINVAL",
+] as const;
+
+/** Null if the path is missing or closed to this user, as in /proc for a process that has exited. */
+export function unlessInaccessible<T>(read: () => T): T | null {
   try {
-    return Deno.readTextFileSync(path);
-  } catch {
-    return null;
+    return read();
+  } catch (error) {
+    if (hasErrno(error, pathErrors)) return null;
+    throw error;
   }
+}
+
+export function readIfPossible(path: string): string | null {
+  return unlessInaccessible(() => Deno.readTextFileSync(path));
+}
+
+/** Empty for a directory that is missing or closed to this user. */
+export function namesIn(directory: string): readonly string[] {
+  return unlessInaccessible(() => Array.from(Deno.readDirSync(directory), ({ name }) => name)) ??
+    [];
 }
 
 /** A path that cannot be inspected may exist. */

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
-import { makeOpenDirectory, replaceInPlace, writeAtomically } from "./files.ts";
+import {
+  isExhaustion,
+  makeOpenDirectory,
+  replaceInPlace,
+  unlessInaccessible,
+  writeAtomically,
+} from "./files.ts";
 
 Deno.test("new directories can be entered by others despite a strict umask", () => {
   const root = Deno.makeTempDirSync();
@@ -32,4 +38,14 @@ Deno.test("a write sets or keeps the mode, and leaves no temporary file", async 
   } finally {
     Deno.removeSync(directory, { recursive: true });
   }
+});
+
+Deno.test("only an error about the path counts as an inaccessible path", () => {
+  const failing = (message: string) => () => assert.fail(new Error(message));
+  assert.equal(unlessInaccessible(failing("No such process (os error 3): readfile")), null);
+  assert.equal(unlessInaccessible(() => Deno.readTextFileSync("/nonexistent/file")), null);
+  assert.throws(
+    () => unlessInaccessible(failing("Too many open files (os error 24)")),
+    isExhaustion,
+  );
 });

@@ -5,6 +5,7 @@
  * and, after a grace period, SIGKILL. Only a bounded tail of its output is kept, so that it cannot
  * exhaust the agent's memory.
  */
+import { isExhaustion } from "./files.ts";
 import { Buffer } from "node:buffer";
 import { spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
@@ -26,7 +27,7 @@ export type ProcessEnd =
   | { readonly how: "signal"; readonly signal: Deno.Signal }
   | { readonly how: "timeout"; readonly afterMs: number; readonly forced: boolean }
   | { readonly how: "aborted"; readonly forced: boolean }
-  | { readonly how: "notStarted"; readonly reason: string };
+  | { readonly how: "notStarted"; readonly reason: string; readonly exhausted?: true };
 
 /** Completes a message that begins with the program's name. */
 export function describeEnd(result: ProcessResult, { timed = true } = {}): string {
@@ -105,7 +106,11 @@ export async function run(
   try {
     child = startChild(command, options);
   } catch (error) {
-    return finish({ how: "notStarted", reason: notStartedReason(error) });
+    const cause = {
+      reason: notStartedReason(error),
+      ...isExhaustion(error) && { exhausted: true as const },
+    };
+    return finish({ how: "notStarted", ...cause });
   }
   if (options.ownSession === true) resetPriority(child.pid);
   options.onStart?.(child.pid);
@@ -340,4 +345,9 @@ class Tail {
     if (this.#size > this.#bytesMax) this.cut = true;
     return new TextDecoder().decode(joined.subarray(Math.max(0, this.#size - this.#bytesMax)));
   }
+}
+
+/** The program did not start because this process lacks resources, which shows nothing about it. */
+export function wasExhausted({ ended }: ProcessResult): boolean {
+  return ended.how === "notStarted" && ended.exhausted === true;
 }

@@ -47,6 +47,7 @@ const spans = {
     from: "8.0.33",
     source: "innodb_buffer_pool_size_validate in ha_innodb.cc; the oldest release that was run",
   },
+  "DISABLE ON REPLICA": { from: "8.2.0", source: notes("8.2.0") },
   "account attributes": { from: "8.0.21", source: notes("8.0.21") },
   "host names of 255 bytes": { from: "8.0.17", source: `${notes("8.0.17")}, HOSTNAME_LENGTH` },
   "FOR SHARE NOWAIT": { from: "8.0.1", source: "manual, Locking Reads" },
@@ -149,6 +150,7 @@ const spans = {
 
   // Privileges.
   "dynamic privileges": { from: "8.0.11", source: "manual, Static Versus Dynamic Privileges" },
+  "partial revokes": { from: "8.0.16", source: notes("8.0.16") },
   "the privilege SYSTEM_USER": { from: "8.0.16", source: notes("8.0.16") },
 } as const satisfies Readonly<Record<string, Span>>;
 

@@ -36,6 +36,7 @@ import { closeRejectedWriters, type DrainParts } from "./operations/drain.ts";
 import type { Session } from "./plans/plan_fence.ts";
 import { FenceRun } from "./operations/fence.ts";
 import { ReplicaReconciler, runPreparation, stopAndReadPosition } from "./operations/replica.ts";
+import { ReplicaEvents } from "./operations/replica_events.ts";
 import { ReplicaMaintenance } from "./operations/replica_maintenance.ts";
 import { semiSync } from "./plans/primary_settings.ts";
 import { Logins } from "./client/login_probe.ts";
@@ -87,6 +88,7 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly #replica: ReplicaReconciler;
   readonly #maintenance: ReplicaMaintenance;
   readonly #events: EventScheduler;
+  readonly #replicaEvents: ReplicaEvents;
   readonly #executor: Executor;
   readonly #pendingLogins = new PendingLoginCheck(
     (sql) => this.#sessions.diagnose(sql, "logins"),
@@ -114,7 +116,8 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#accounts = new ReplicaAccounts(own);
     this.#replica = new ReplicaReconciler(this.#executor, this.#accounts);
     this.#maintenance = new ReplicaMaintenance(settings, this.#sessions);
-    this.#events = new EventScheduler({ ...own, leaderSysvars: () => settings.leaderSysvars });
+    this.#events = new EventScheduler(settings, this.#executor.schedulerPause);
+    this.#replicaEvents = new ReplicaEvents(this.#executor);
     this.logins = new Logins(own);
     const parts: CloneDonorParts = {
       ...own,
@@ -170,6 +173,7 @@ export class MysqlDatabase implements AsyncDisposable {
       this.#lastPoll = facts;
       this.#sessions.warm();
       this.#executor.guard.update(facts, poll.begunAt);
+      this.#replicaEvents.resumeScheduler(facts);
       const stalled = this.#sessions.stalls.since(poll.begunAt);
       return { kind: "seen", facts, stalled, ...this.#pendingLogins.next(facts) };
     } catch (error) {
@@ -223,6 +227,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const commitTimeout: CommitTimeout = { kind: "unbounded", progress: request.progress };
     this.#replica.invalidateSysvars();
     this.#accounts.forget();
+    this.#replicaEvents.forget();
     this.#hasOldChannel = true;
     const { patience } = request;
     const statementMs = Math.max(this.#settings.statementMs, patience?.ms ?? 0);
@@ -338,7 +343,10 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#isPrimary = false;
     const round = await this.#replica.follow(request, facts);
     const idle = round.settled && this.#executor.queue.busyWith === null;
-    if (idle && request.source !== null) this.#maintenance.rotate(facts);
+    if (idle && request.source !== null) {
+      this.#maintenance.rotate(facts);
+      this.#replicaEvents.check(facts);
+    }
     if (idle) await this.temporaryAccounts.repeatSweep();
     return round;
   }
@@ -461,6 +469,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const unthrottle = async () =>
       await this.throttleCommits(0, await this.#executor.readFacts("diagnostics"));
     if (this.#throttled) await endOf(unthrottle(), finishMs);
+    await endOf(this.#replicaEvents.finish(), finishMs);
     await Promise.all([this.finish(), this.#maintenance.finish(), this.#executor.guard.close()]);
     this.#executor.queue.pause(new Error("Canceled because the agent is shutting down"));
     this.#sessions.abandonWork();

@@ -36,6 +36,8 @@ export interface DatabaseSettings extends SessionSettings {
   readonly now: () => number;
   /** Whether this node leads a read-only cluster, whose primary keeps super_read_only on. */
   readonly leadsReadOnly?: () => boolean;
+  /** The value of an option in the option files as they are now; undefined if they lack it. */
+  readonly writtenOption?: (name: string) => string | null | undefined;
   /** Called with the duration of each statement. */
   readonly timing?: (what: string, ms: number) => void;
 }

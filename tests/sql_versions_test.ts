@@ -22,7 +22,8 @@ const sources = sourceTexts(root);
 const said = await Promise.all(releases.map(async (of) => ({ of, texts: await saidTo(of) })));
 
 /** Human-readable messages that mention statements. */
-const advice = /^cmd\/|client\/login\.ts$|_troubles\.ts$|eligibility\.ts$|privileges\.ts$|^lab\//;
+const advice =
+  /^(cmd|lab)\/|(client\/login|_troubles|eligibility|privileges|checks\/replication)\.ts$/;
 const verb =
   /^\(?(SELECT|SHOW|SET|START|STOP|RESET|CHANGE|ALTER|CREATE|DROP|GRANT|KILL|INSTALL|CLONE|PURGE|DELETE|BEGIN|COMMIT) |^@@/;
 /** A name that is only known at run time. */

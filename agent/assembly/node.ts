@@ -35,6 +35,7 @@ export class Node implements RunningNode {
   readonly #repeats = new RepeatFilter();
   readonly #lag = new ReplicaLag();
   readonly #startedAt: number;
+  #leaderKnownAt: number | null = null;
   #roleSince: number;
   #lastMessage = "";
   #leaderEnd: LeaderEnd | null = null;
@@ -97,6 +98,10 @@ export class Node implements RunningNode {
     this.#parts.health.found(source, findings);
   }
 
+  writtenOption(name: string): string | null | undefined {
+    return this.#services.restart.pending.writtenOption(name);
+  }
+
   markSuspect(serverUuid: string, donor: string): Promise<void> {
     return this.#parts.suspicion.inherit(serverUuid, donor);
   }
@@ -157,6 +162,7 @@ export class Node implements RunningNode {
       factsAgeMs: Math.round(now - watch.factsAt),
       lagSeconds: this.#lag.seconds(watch.facts?.replication?.lagSeconds ?? null),
       now,
+      leaderlessMs: Math.round(now - (this.#leaderKnownAt ?? this.#startedAt)),
       mysqlEndpoint: formatEndpoint(config.mysql.advertised),
       serverRuns: watch.identity !== null,
       serverIsRestarting: this.#serverIsRestarting(),
@@ -293,6 +299,7 @@ export class Node implements RunningNode {
     health.found("exits", [...exits, ...this.#parts.watch.starter.findings()]);
     health.evaluate(facts);
     this.#parts.suspicion.observe(facts);
+    this.#parts.skips.observe(facts);
     this.#parts.unlogged.observe(facts);
     this.#services.objects.observe();
     const at = clock.now();
@@ -321,6 +328,7 @@ export class Node implements RunningNode {
     const { clock, protocol, log, vip, history } = this.#services;
     const { counters, leaderProbe, rewind } = this.#parts;
     if (state.role === "leader") vip.renew();
+    if (leaderOf(protocol, state) !== "") this.#leaderKnownAt = clock.now();
     this.#parts.publisher.update();
     this.traffic.notify();
     history.historyRecorder.changed(state, clock.now());

@@ -29,6 +29,7 @@ import { Rewind } from "../features/rewind/rewind.ts";
 import { Exchanges } from "../features/failover/exchanges.ts";
 import { Counters } from "../features/status/counters.ts";
 import { leaderOf } from "../features/status/snapshot.ts";
+import { SkippedTransactions } from "../features/verify/skipped_transactions.ts";
 import { SuspicionTracker } from "../features/verify/suspicion.ts";
 import { UnloggedWrites } from "../features/verify/unlogged_writes.ts";
 import { StateDirectoryCheck } from "../features/checks/state_directory.ts";
@@ -77,6 +78,7 @@ export class NodeParts {
   readonly health: Health;
   readonly stateDirectory: StateDirectoryCheck;
   readonly suspicion: SuspicionTracker;
+  readonly skips: SkippedTransactions;
   readonly unlogged: UnloggedWrites;
   readonly healthChecks: HealthProbes;
   readonly exchanges: Exchanges;
@@ -112,7 +114,12 @@ export class NodeParts {
     }
     const openBinlog = offlineBinlog(context);
     this.rewind = new Rewind({ ...context, open: () => openBinlog(this.watch.killed) });
-    this.errants = new ErrantReconciler(context);
+    this.skips = new SkippedTransactions({
+      ...context,
+      onSkip: (serverUuid, gtids) => this.suspicion.recordSkip(serverUuid, gtids),
+    });
+    const beforeSkip = (gtids: string) => this.skips.expect(gtids);
+    this.errants = new ErrantReconciler({ ...context, beforeSkip });
     this.watch = this.#createWatch(node);
     this.health = new Health(context);
     this.suspicion = new SuspicionTracker(context);

@@ -90,6 +90,7 @@ export interface Server {
   newestBinlog(base: string): Promise<string>;
   /** Whether the disks of the data and the binary log have free space and complete writes. */
   disksWork(binlogBase: string): Promise<boolean>;
+  holdsNoData(directory: string): Promise<boolean>;
   /** The data directory if it is known to be empty, otherwise null. */
   emptyDataDirectory(): Promise<string | null>;
   /** The data directory if its disk is too full to start a server, otherwise null. */

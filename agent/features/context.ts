@@ -105,6 +105,8 @@ export interface RunningNode {
   isPrimary(): boolean;
   /** The running mysqld, or null. */
   readonly serverProcess: ServerProcess | null;
+  /** The value of an option that the next start of mysqld would read; undefined if there is none. */
+  writtenOption?(name: string): string | null | undefined;
   /** Runs `steps`, and refuses "mysql start" and "mysql stop" meanwhile. */
   restartServer(options: StopOptions, steps: RestartSteps): Promise<void>;
   /** Polls MySQL without waiting for the next interval. */

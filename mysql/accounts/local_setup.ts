@@ -1,5 +1,6 @@
 /** Gives a server that no agent manages yet the account of the cluster that it joins. */
 import { DatabaseError, secretReason } from "../client/client_error.ts";
+import { SchedulerPause } from "../operations/scheduler_pause.ts";
 import { disableBinaryLog, superReadOnlyOff, superReadOnlyOn } from "../plans/statements.ts";
 import { readReplicationState } from "../replication/state.ts";
 import type { Query } from "../sql/rows.ts";
@@ -23,7 +24,11 @@ export async function setUpAdministrator(
     throw new Error(`the applier of this read-only replica is running: run "${stops.join("; ")}"`);
   }
   await query(disableBinaryLog.sql);
-  if (superReadOnly) await query(superReadOnlyOff.sql);
+  const pause = new SchedulerPause();
+  if (superReadOnly) {
+    await pause.begin(query);
+    await query(superReadOnlyOff.sql);
+  }
   try {
     for (const { sql, secret } of createAdministrator(user, password)) {
       await query(sql).catch((error) => {
@@ -32,5 +37,6 @@ export async function setUpAdministrator(
     }
   } finally {
     if (superReadOnly) await query(superReadOnlyOn.sql);
+    await pause.end(query);
   }
 }

@@ -167,17 +167,23 @@ function harmlessPauseMs(count: number): number {
 const full = "raise max_connections, or disconnect idle clients";
 
 const wrongPassword = 1045;
+const checkSettings = "check mysql.admin and mysql.passwd";
+const seeLog = "see the error log of MySQL";
 
 /** Remedies for the agent's failed MySQL logins, by error number. */
 const remedies: ReadonlyMap<number, string> = new Map([
   [1040, full],
   [1129, "run TRUNCATE TABLE performance_schema.host_cache to unblock this host"],
+  [wrongPassword, checkSettings],
   [1130, "create an account that may connect from this address, or set mysql.socket"],
+  [1184, "init_connect fails: correct it, or exempt the account with GRANT CONNECTION_ADMIN"],
   [1203, full],
+  [1524, "load the account's authentication plugin, or give the account another with ALTER USER"],
   [
     1698,
     "the account uses auth_socket: set mysql.socket, and run the agent as the matching OS user",
   ],
+  [3032, "offline_mode is ON: turn it off, or give the account CONNECTION_ADMIN"],
   [3159, "TLS failed or is disabled: check mysql.ssl-mode, or set mysql.socket"],
 ]);
 
@@ -253,7 +259,7 @@ export function loginAdvice(
     return "check that MySQL's certificate has not expired, and mysql.ssl-mode and mysql.ssl-ca";
   }
   const { change, first = "", ifMarked } = accountChanges.get(errno) ?? {};
-  if (change === undefined) return remedies.get(errno) ?? "check mysql.admin and mysql.passwd";
+  if (change === undefined) return remedies.get(errno) ?? (errno === 0 ? checkSettings : seeLog);
   // A refused login shows neither the host of the account nor why its password has expired.
   const alter = (clause: string) => alterAccount(quoteAccount(user, "localhost"), clause);
   const advice = accountChangeAdvice(alter(change));

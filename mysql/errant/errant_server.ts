@@ -8,6 +8,7 @@ import { emptyTransaction } from "../sql/empty_transaction.ts";
 import type { GtidSet } from "../gtid.ts";
 import { rowsOf, text } from "../sql/rows.ts";
 import { StatementRunner } from "../operations/statement_runner.ts";
+import { findLocalCommits, type LocalCommits } from "./local_commits.ts";
 import { type FoundTransaction, type LogSearch, searchLog } from "./log_search.ts";
 import type { LogPosition } from "../facts/facts.ts";
 import { TableChecksums } from "./table_checksums.ts";
@@ -55,6 +56,25 @@ export class ErrantServer {
         throw error;
       }
     });
+  }
+
+  /** See `findLocalCommits`. */
+  localCommits(request: Parameters<typeof findLocalCommits>[1]): Promise<LocalCommits> {
+    return this.#parts.sessions.withFresh((connection) =>
+      findLocalCommits(
+        (sql, limits) => connection.query(sql, { deadlineMs: readMs, ...limits }),
+        request,
+      )
+    );
+  }
+
+  /** A value that changes with each start of the applier; empty while it is stopped. */
+  async applierThreads(): Promise<string> {
+    const [row = {}] = await this.#parts.sessions.diagnose(
+      "SELECT MAX(THREAD_ID) AS id FROM performance_schema.replication_applier_status_by_worker " +
+        "WHERE CHANNEL_NAME = ''",
+    );
+    return text(row, "id", "");
   }
 
   /**

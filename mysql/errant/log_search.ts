@@ -118,7 +118,7 @@ class Scan {
 }
 
 /** End_log_pos has 32 bits, but one transaction can make a file larger than 4 GB. */
-function endOf(row: Row): number {
+export function endOf(row: Row): number {
   const start = integer(row, "Pos");
   return start + ((integer(row, "End_log_pos") - start) >>> 0);
 }

@@ -3,6 +3,7 @@
  * CHECKSUM TABLE is only for clusters with an agent or command of 0.3.0, whose results it must match.
  */
 import type { Connection } from "../client/client.ts";
+import { keepOutOfDigests } from "../client/session_settings.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { rowsOf, text } from "../sql/rows.ts";
@@ -79,7 +80,10 @@ export class TableChecksums {
     const quoted = quoteTable(table);
     try {
       if (after !== "") await applied(connection, after);
-      if (!lock) return await readChecksum(connection, quoted);
+      if (!lock) {
+        await keepOutOfDigests((sql) => ask(connection, sql));
+        return await readChecksum(connection, quoted);
+      }
       this.unlock();
       const cancel = afterDelay(lockMs, release);
       this.#unlock = () => {

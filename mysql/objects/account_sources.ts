@@ -19,7 +19,6 @@ export const accounts: readonly Source[] = [{
     ...[
       ...names("Password_reuse_history Password_reuse_time Password_require_current"),
       "JSON_EXTRACT(User_attributes, '$.Password_locking')",
-      "JSON_LENGTH(User_attributes, '$.Restrictions')",
       "JSON_LENGTH(User_attributes, '$.additional_password')",
       "JSON_EXTRACT(User_attributes, '$.multi_factor_authentication[*].plugin')",
     ].map((sql) => ({ sql, needs: "account attributes" } as const)),
@@ -124,12 +123,29 @@ export const privileges: readonly Source[] = [
       "(SELECT CRC32(r.DEFINER) + CRC32(r.ROUTINE_SCHEMA) + CRC32(LOWER(r.ROUTINE_NAME)) " +
       "FROM information_schema.ROUTINES AS r)",
   }),
+  grants("user", "User Host 'revoke' revoked.privilege revoked.db", {
+    join: "JOIN JSON_TABLE(User_attributes, '$.Restrictions[*]' COLUMNS (" +
+      "db VARCHAR(64) CHARACTER SET utf8mb4 PATH '$.Database', NESTED PATH '$.Privileges[*]' " +
+      "COLUMNS (privilege VARCHAR(64) CHARACTER SET utf8mb4 PATH '$'))) AS revoked",
+    needs: "partial revokes",
+  }),
   grants("proxies_priv", "User Host 'proxy' Proxied_user Proxied_host With_grant", {}),
   grants("role_edges", "TO_USER TO_HOST 'role' FROM_USER FROM_HOST WITH_ADMIN_OPTION", { needs }),
 ];
 
-/** What follows GRANT in the statement for a key of `privileges`. */
-export function describeGrant([user = "", host = "", level, ...rest]: readonly string[]): string {
+/** The statement for a key of `privileges`. */
+export function grantStatement(key: readonly string[]): string {
+  const [user = "", host = "", level, name = "", schema = ""] = key;
+  if (level !== "revoke") return `GRANT ${describeGrant(key)}`;
+  const privilege = name === "GRANT" ? "GRANT OPTION" : quotePrivilege(name);
+  return `REVOKE ${privilege} ON ${quoteIdentifier(schema)}.* FROM ${quoteAccount(user, host)}`;
+}
+
+function quotePrivilege(name: string): string {
+  return /^[\w ]+$/.test(name) ? name : quoteIdentifier(name);
+}
+
+function describeGrant([user = "", host = "", level, ...rest]: readonly string[]): string {
   const to = `TO ${quoteAccount(user, host)}`;
   if (level === "role" || level === "proxy") {
     const [otherUser = "", otherHost = "", option] = rest;
@@ -138,7 +154,7 @@ export function describeGrant([user = "", host = "", level, ...rest]: readonly s
     return `PROXY ON ${grant}${option === "1" ? " WITH GRANT OPTION" : ""}`;
   }
   const [name = "", ...path] = rest;
-  const privilege = /^[\w ]+$/.test(name) ? name : quoteIdentifier(name);
+  const privilege = quotePrivilege(name);
   if (level === "global") {
     return `${privilege} ON *.* ${to}${path[0] === "Y" ? " WITH GRANT OPTION" : ""}`;
   }

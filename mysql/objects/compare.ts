@@ -47,10 +47,24 @@ export async function compareKind(
     if (isReplicated(kind) && buckets !== null) after = executed;
     return new Map(entries.map((entry) => [entry.id, entry]));
   };
-  const unequalBuckets = unequal(await read("primary", null), await read("replica", null));
-  if (unequalBuckets.length === 0) return { differences: [], partial: false };
+  let left = unequal(await read("primary", null), await read("replica", null))
+    .toSorted((one, other) => one.bucket - other.bucket);
+  // Buckets also differ if their objects are equal apart from comments.
+  while (left.length > 0) {
+    const listed = firstToList(left);
+    left = left.slice(listed.length);
+    const differences = await confirm(read, bucketsOf(listed), { kind, known });
+    if (differences.length > 0) return { differences, partial: left.length > 0 };
+  }
+  return { differences: [], partial: false };
+}
 
-  const buckets = bucketsOf(firstToList(unequalBuckets));
+/** The differences in these buckets that last. */
+async function confirm(
+  read: (side: Side, buckets: readonly number[]) => Promise<Entries>,
+  buckets: readonly number[],
+  { kind, known }: { readonly kind: Kind; readonly known: readonly Difference[] },
+): Promise<readonly Difference[]> {
   const first = {
     primary: await read("primary", buckets),
     replica: await read("replica", buckets),
@@ -69,11 +83,8 @@ export async function compareKind(
     candidates = candidates.filter(({ id }) => isEqual(id, again, first[side]));
     if (candidates.every(({ id }) => knownStates.get(id) === stateOf(id))) break;
   }
-  return {
-    differences: candidates.map(({ id }) => id).sort()
-      .map((id) => ({ key: id.split(keySeparator), state: stateOf(id) })),
-    partial: buckets.length < unequalBuckets.length,
-  };
+  return candidates.map(({ id }) => id).sort()
+    .map((id) => ({ key: id.split(keySeparator), state: stateOf(id) }));
 }
 
 function isEqual(id: string, one: Entries, other: Entries): boolean {
@@ -89,8 +100,7 @@ function unequal(one: Entries, other: Entries): readonly Entry[] {
 
 function firstToList(buckets: readonly Entry[]): readonly Entry[] {
   let objects = 0;
-  return buckets.toSorted((one, other) => one.bucket - other.bucket)
-    .filter(({ count }, index) => (objects += count) <= listedMax || index === 0);
+  return buckets.filter(({ count }, index) => (objects += count) <= listedMax || index === 0);
 }
 
 function bucketsOf(entries: readonly Entry[]): readonly number[] {

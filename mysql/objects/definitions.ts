@@ -3,7 +3,8 @@ import { has } from "../capabilities.ts";
 import { quoteAccount, quoteIdentifier, quoteString } from "../sql/quote.ts";
 import { flag, integer, type Query, type Row, text } from "../sql/rows.ts";
 import { readVersion } from "../version.ts";
-import { describeGrant } from "./account_sources.ts";
+import { grantStatement } from "./account_sources.ts";
+import { readShown, type StoredType } from "./bodies.ts";
 import type { Difference } from "./compare.ts";
 import type { Kind } from "./kinds.ts";
 
@@ -13,6 +14,15 @@ type Define = (query: Query, key: Key) => Promise<readonly string[]>;
 /** By the value of mysql.func.ret. */
 const returnTypes = ["STRING", "REAL", "INTEGER", "ROW", "DECIMAL"];
 const keyringAdvice = "A keyring plugin needs early-plugin-load in my.cnf, and a restart";
+/** Triggers that agree in these columns fire in the order of their creation. */
+const triggerPlace = [
+  "TRIGGER_SCHEMA",
+  "EVENT_OBJECT_TABLE",
+  "EVENT_MANIPULATION",
+  "ACTION_TIMING",
+];
+const triggerOrder =
+  "Its table has several triggers for one event, whose order a copy could change";
 const zoneTables = ["time_zone", "time_zone_transition_type", "time_zone_transition"];
 
 const definitions: Partial<Record<Kind, Define>> = {
@@ -54,17 +64,30 @@ const definitions: Partial<Record<Kind, Define>> = {
     const [row = {}] = await query(`SHOW CREATE DATABASE ${quoteIdentifier(name)}`);
     return [text(row, "Create Database")];
   },
-  function: storedObject("FUNCTION", "Create Function"),
-  procedure: storedObject("PROCEDURE", "Create Procedure"),
-  view: storedObject("VIEW", "Create View"),
-  trigger: storedObject("TRIGGER", "SQL Original Statement"),
+  function: storedObject("FUNCTION"),
+  procedure: storedObject("PROCEDURE"),
+  view: storedObject("VIEW"),
+  async trigger(query, key) {
+    const [schema = "", name = ""] = key;
+    const table = "information_schema.TRIGGERS";
+    const row = await find(query, table, { TRIGGER_SCHEMA: schema, TRIGGER_NAME: name });
+    const alike = await query(
+      select(table, Object.fromEntries(triggerPlace.map((column) => [column, text(row, column)]))),
+    );
+    if (alike.length > 1) throw new Error(triggerOrder);
+    return await storedObject("TRIGGER")(query, key);
+  },
   async privilege(query, key) {
     const [user = "", host = "", level] = key;
     const account = quoteAccount(user, host);
     const grants = level === "global" ? await query(`SHOW GRANTS FOR ${account}`) : [];
     // A global privilege must not arrive without its partial revokes.
-    const isRestricted = grants.some((row) => String(Object.values(row)[0]).startsWith("REVOKE "));
-    return isRestricted ? [] : [`GRANT ${describeGrant(key)}`];
+    const revokes = grants.map((row) => String(Object.values(row)[0])).flatMap((line) => {
+      const [, names = "", rest = ""] = /^REVOKE ([A-Z ,]+?) (ON `.*)$/s.exec(line) ?? [];
+      const isRevoked = names.split(", ").some((one) => [key[3], "ALL PRIVILEGES"].includes(one));
+      return isRevoked ? `REVOKE ${key[3]} ${rest}` : [];
+    });
+    return [grantStatement(key), ...revokes];
   },
   async default_role(query, [user = "", host = ""]) {
     const rows = await query(select("mysql.default_roles", { USER: user, HOST: host }));
@@ -101,7 +124,12 @@ export async function defineObjects(query: Query, kind: Kind, keys: readonly Key
  * Statements for the server that has the account. They change nothing there, and its replicas create
  * the account from the binary log, so no agent sends a password hash.
  */
-export async function defineAccount(query: Query, [user = "", host = ""]: Key) {
+export async function defineAccount(
+  query: Query,
+  [user = "", host = ""]: Key,
+  /** Rejects unless every replica has loaded this plugin. Otherwise its applier would stop. */
+  checkPlugin: (plugin: string) => Promise<void>,
+) {
   const account = quoteAccount(user, host);
   if (!has(await readVersion(query), "the data dictionary")) {
     throw new Error(
@@ -119,6 +147,7 @@ export async function defineAccount(query: Query, [user = "", host = ""]: Key) {
   if (text(row, "User_attributes", "").includes('"multi_factor_authentication"')) {
     throw new Error(`${account} has several authentication factors`);
   }
+  await checkPlugin(text(row, "plugin"));
   const [shown = {}] = await query(`SHOW CREATE USER ${account}`);
   // The default roles, which precede REQUIRE, may be missing too, and that would stop the applier.
   const options = /^(?:'(?:[^'\\]|\\.)*'|`[^`]*`|[^'`])*? (REQUIRE .*)$/s
@@ -134,15 +163,24 @@ export async function defineAccount(query: Query, [user = "", host = ""]: Key) {
   ];
 }
 
-function storedObject(type: string, column: string): Define {
-  return async (query, [schema = "", name = ""]) => {
-    const database = quoteIdentifier(schema);
-    const [row = {}] = await query(`SHOW CREATE ${type} ${database}.${quoteIdentifier(name)}`);
+/** @throws {Error} if this server could run only a part of these statements. */
+export async function checkStatements(query: Query, statements: readonly string[]): Promise<void> {
+  if (!statements.some((sql) => sql.startsWith("REVOKE "))) return;
+  const [row = {}] = await query("SELECT @@GLOBAL.partial_revokes AS allowed");
+  if (flag(row, "allowed")) return;
+  throw new Error(
+    'An account has a partial revoke, which needs "xenon cluster set partial_revokes=ON"',
+  );
+}
+
+function storedObject(type: StoredType): Define {
+  return async (query, key) => {
+    const { row, definition } = await readShown(query, type, key);
     return [
-      `USE ${database}`,
+      `USE ${quoteIdentifier(key[0] ?? "")}`,
       `SET SESSION sql_mode = ${quoteString(text(row, "sql_mode", ""))}, ` +
       `collation_connection = ${quoted(row, "collation_connection")}`,
-      text(row, column),
+      definition,
     ];
   };
 }

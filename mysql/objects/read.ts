@@ -5,9 +5,11 @@ import { ownedOf } from "../facts/poll.ts";
 import { formatLine, intersect, parse } from "../gtid.ts";
 import { quoteString } from "../sql/quote.ts";
 import { flag, integer, type Query, text } from "../sql/rows.ts";
+import { withoutComments } from "../sql/tokens.ts";
 import { readVersion } from "../version.ts";
+import { bodyChecksum } from "./bodies.ts";
 import { type Kind, sourcesOf } from "./kinds.ts";
-import { checksumQuery, isComparable, type Scope } from "./source.ts";
+import { checksumQuery, isComparable, isSameRelease, keySeparator, type Scope } from "./source.ts";
 
 /** A bucket with its number of objects, or one object. */
 export interface Entry {
@@ -41,7 +43,7 @@ export class BehindError extends Error {
   }
 }
 
-const dropsTables = /^\s*(\/\*.*\*\/\s*)?DROP\s+(DATABASE|SCHEMA|TABLE)/is;
+const dropsTables = /^DROP (DATABASE|SCHEMA|TABLE)/i;
 const waitSeconds = 10;
 /** Without these, information_schema omits objects silently. */
 const neededPrivileges = ["SELECT", "SHOW VIEW", "TRIGGER", "EVENT"];
@@ -55,7 +57,12 @@ export async function readIdentity(query: Query) {
     throw new Error(`the agent's account ${account} lacks ${missing.join(", ")} on *.*`);
   }
   const [row = {}] = await query("SELECT @@version AS version, CURRENT_USER() AS account");
-  return { version: text(row, "version"), account: text(row, "account") };
+  const plugins = await query(
+    "SELECT PLUGIN_NAME AS name FROM information_schema.PLUGINS " +
+      "WHERE PLUGIN_TYPE = 'AUTHENTICATION' AND PLUGIN_STATUS = 'ACTIVE'",
+  );
+  const names = plugins.map((plugin) => text(plugin, "name"));
+  return { version: text(row, "version"), account: text(row, "account"), plugins: names };
 }
 
 /** Reads a replica for one comparison. It waits only while the replica may catch up. */
@@ -99,11 +106,14 @@ async function read(query: Query, scope: Scope, { kind, buckets }: ReadRequest):
       const before = entries.get(id);
       // information_schema.COLUMNS also has the columns of views.
       if (source.isPart && before === undefined) continue;
+      const body = source.body && buckets !== null && isSameRelease(scope)
+        ? await bodyChecksum(query, source.body.type, id.split(keySeparator))
+        : 0;
       entries.set(id, {
         id,
         bucket: integer(row, "bucket"),
         count: (before?.count ?? 0) + (source.isPart ? 0 : integer(row, "count")),
-        checksum: (before?.checksum ?? 0) + integer(row, "checksum"),
+        checksum: (before?.checksum ?? 0) + integer(row, "checksum") + body,
       });
     }
   }
@@ -122,7 +132,7 @@ async function refuseDuringDrop(query: Query): Promise<void> {
   const running = await query(
     "SELECT LEFT(INFO, 1000) AS info FROM information_schema.PROCESSLIST WHERE INFO LIKE '%DROP%'",
   );
-  if (running.some((row) => dropsTables.test(text(row, "info")))) {
+  if (running.some((row) => dropsTables.test(withoutComments(text(row, "info"))))) {
     throw new Error("a DROP statement is running");
   }
 }

@@ -3,6 +3,7 @@
  * each table.
  */
 import { systemSchemasSql } from "../facts/tables.ts";
+import { introducers } from "./bodies.ts";
 import { names, type Source } from "./source.ts";
 
 const needs = "the data dictionary";
@@ -17,10 +18,8 @@ function inSchemas(view: string, keyNames: string, rest: Partial<Source>): Sourc
   return { table: `information_schema.${view}`, key, ...rest, where };
 }
 
-/** A dump, an upgrade or a table rebuild changes the character set introducers of literals. */
 function expression(column: string): string {
-  return ["_utf8mb4", "_utf8mb3", "_utf8", "_latin1", "_ascii"]
-    .reduce((sql, introducer) => `REPLACE(${sql}, '${introducer}', '')`, column);
+  return introducers.reduce((sql, introducer) => `REPLACE(${sql}, '${introducer}', '')`, column);
 }
 
 /** Without the display width, which depends on the release that created the object. */
@@ -32,6 +31,7 @@ function dataType(column: string): string {
 
 /** A replica keeps its own NO_DIR_IN_CREATE. */
 const sqlMode = "REPLACE(REPLACE(SQL_MODE, 'NO_DIR_IN_CREATE', ''), ',', '')";
+const defaultValue = expression("COLUMN_DEFAULT");
 const byTable = "TABLE_SCHEMA TABLE_NAME";
 
 export const schemas = [
@@ -55,7 +55,8 @@ export const tables = [
     details: [
       "COLLATION_NAME",
       "TRIM(REPLACE(EXTRA, 'DEFAULT_GENERATED', ''))",
-      expression("COLUMN_DEFAULT"),
+      // The text of a TIMESTAMP is in the time zone of the session that created the table.
+      `IF(DATA_TYPE = 'timestamp' AND COLUMN_DEFAULT RLIKE '^[12]', '', ${defaultValue})`,
       expression("GENERATION_EXPRESSION"),
       { sql: "SRS_ID", needs },
     ],
@@ -100,7 +101,7 @@ export const checkConstraints = [
 
 export const views = [inSchemas("VIEWS", byTable, {
   values: names("DEFINER SECURITY_TYPE CHECK_OPTION"),
-  details: [expression("VIEW_DEFINITION")],
+  body: { column: "VIEW_DEFINITION", type: "VIEW" },
 })];
 
 /** Operators also keep routines in the schema mysql, which has none of its own. */
@@ -110,7 +111,8 @@ export function routines(type: "PROCEDURE" | "FUNCTION"): readonly Source[] {
     key: ["ROUTINE_SCHEMA", "ROUTINE_NAME"],
     where: `ROUTINE_SCHEMA <> 'sys' AND ROUTINE_TYPE = '${type}'`,
     values: names("DEFINER SECURITY_TYPE IS_DETERMINISTIC"),
-    details: ["ROUTINE_DEFINITION", sqlMode],
+    details: [sqlMode],
+    body: { column: "ROUTINE_DEFINITION", type },
   }, {
     ...dictionaryPart,
     table: "information_schema.PARAMETERS",
@@ -130,12 +132,14 @@ export const libraries = [inSchemas("LIBRARIES", "LIBRARY_SCHEMA LIBRARY_NAME", 
 
 export const triggers = [inSchemas("TRIGGERS", "TRIGGER_SCHEMA TRIGGER_NAME", {
   values: names("DEFINER EVENT_OBJECT_TABLE EVENT_MANIPULATION ACTION_TIMING"),
+  details: ["ACTION_ORDER", sqlMode],
   // A dump leaves a space at the end of the body.
-  details: ["TRIM(ACTION_STATEMENT)", "ACTION_ORDER", sqlMode],
+  body: { column: "TRIM(ACTION_STATEMENT)", type: "TRIGGER" },
 })];
 
 /** The status and the originator depend on the server's role. */
 export const events = [inSchemas("EVENTS", "EVENT_SCHEMA EVENT_NAME", {
   values: names("DEFINER EVENT_TYPE INTERVAL_FIELD ON_COMPLETION"),
-  details: ["TRIM(EVENT_DEFINITION)", "INTERVAL_VALUE", sqlMode],
+  details: ["INTERVAL_VALUE", sqlMode],
+  body: { column: "TRIM(EVENT_DEFINITION)", type: "EVENT" },
 })];

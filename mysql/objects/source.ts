@@ -3,6 +3,7 @@ import { isMemberAccountSql } from "../accounts/replication_account.ts";
 import { type Capability, has } from "../capabilities.ts";
 import { quoteString } from "../sql/quote.ts";
 import type { Version } from "../version.ts";
+import type { StoredType } from "./bodies.ts";
 
 /** The fields of a source are SQL. */
 export interface Source {
@@ -15,6 +16,11 @@ export interface Source {
   readonly values?: readonly string[];
   /** What is compared only between servers of the same release. */
   readonly details?: readonly (string | { readonly sql: string; readonly needs: Capability })[];
+  /**
+   * The text of a stored object, which is a detail too. A dump changes its comments and spelling, so a
+   * list of objects has the checksum of its tokens instead; see `bodies.ts`.
+   */
+  readonly body?: { readonly column: string; readonly type: StoredType };
   /** Both servers must have it. */
   readonly needs?: Capability;
   /** Exactly one of the servers must have it. */
@@ -61,7 +67,8 @@ export function checksumQuery(source: Source, scope: Scope, buckets: readonly nu
     if (typeof detail === "string") return detail;
     return bothHave(scope, detail.needs) ? detail.sql : [];
   });
-  const fields = [key, ...values, ...isSameRelease(scope) ? available : []]
+  const body = buckets === null && source.body ? [source.body.column] : [];
+  const fields = [key, ...values, ...isSameRelease(scope) ? [...available, ...body] : []]
     .map((field) => `IFNULL(CRC32(${field}), -1)`);
   const conditions = [
     where,
@@ -92,7 +99,7 @@ export function isSameSeries({ versions: [one, other] }: Scope): boolean {
   return one.major === other.major && one.minor === other.minor;
 }
 
-function isSameRelease(scope: Scope): boolean {
+export function isSameRelease(scope: Scope): boolean {
   return isSameSeries(scope) && scope.versions[0].patch === scope.versions[1].patch;
 }
 

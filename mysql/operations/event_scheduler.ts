@@ -3,7 +3,12 @@
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 import { plural } from "../../lib/text.ts";
 import {
+  type EventNote,
+  type EventRow,
   eventsQuery,
+  inheritedScheduler,
+  isSwitch,
+  markAsReplicated,
   newestNote,
   nextNote,
   notesQuery,
@@ -11,23 +16,19 @@ import {
   restoreEvents,
   type SchedulerNote,
   schedulerQuery,
+  schedulerSourceQuery,
   setScheduler,
   writeNote,
 } from "../plans/events.ts";
+import type { Statement } from "../plans/plan.ts";
+import { disableBinaryLog } from "../plans/statements.ts";
 import { text } from "../sql/rows.ts";
-import type { Sysvars } from "../sql/sysvars.ts";
-import type { Round } from "../database_types.ts";
+import type { DatabaseSettings, Round } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
-import type { Sessions } from "../client/sessions.ts";
+import type { SchedulerPause } from "./scheduler_pause.ts";
 import type { StatementRunner } from "./statement_runner.ts";
 
-export interface EventSchedulerParts {
-  readonly sessions: Pick<Sessions, "get">;
-  readonly statementMs: () => number;
-  /** Monotonic milliseconds. */
-  readonly now: () => number;
-  readonly leaderSysvars: () => Sysvars;
-}
+type Settings = Pick<DatabaseSettings, "now" | "leaderSysvars" | "writtenOption">;
 
 /** The maximum age of the event record. Events changed after it are left to their owner. */
 const checkEveryMs = 5_000;
@@ -39,22 +40,28 @@ const namesMax = 5;
 
 /** One for each server. */
 export class EventScheduler {
-  readonly #parts: EventSchedulerParts;
+  readonly #settings: Settings;
+  readonly #pause: SchedulerPause;
   #term = -1;
   #checkAt = -Infinity;
   #failures = 0;
   #warning: string | null = null;
+  /** event_scheduler in the option files, at the last check. */
+  #written: string | null | undefined;
   /** The last term in which event_scheduler was taken over, and the last in which it was ON. */
   #takenOverIn = -1;
   #ranIn = -1;
 
-  constructor(parts: EventSchedulerParts) {
-    this.#parts = parts;
+  constructor(settings: Settings, pause: SchedulerPause) {
+    this.#settings = settings;
+    this.#pause = pause;
   }
 
-  /** Due immediately in a new term, then periodically. */
+  /** Due immediately in a new term or after a change of the option files, then periodically. */
   isDue(term: number): boolean {
-    return term !== this.#term || this.#parts.now() >= this.#checkAt;
+    const { now, writtenOption } = this.#settings;
+    const hasChanged = this.#pause.isActive || this.#written !== writtenOption?.("event-scheduler");
+    return term !== this.#term || now() >= this.#checkAt || hasChanged && this.#failures === 0;
   }
 
   /** The reconciliation result, with a warning about events that do not run. */
@@ -79,29 +86,25 @@ export class EventScheduler {
     if (!this.isDue(term)) return null;
     if (term !== this.#term) this.#failures = 0;
     this.#term = term;
-    const { now, sessions, statementMs } = this.#parts;
+    const { now, writtenOption } = this.#settings;
     if (missingAcknowledgers(facts.semiSyncSource) !== null) {
       this.#checkAt = now() + waitMs;
       return null;
     }
+    this.#written = writtenOption?.("event-scheduler");
     this.#checkAt = now() + Math.min(checkEveryMs * 2 ** this.#failures, retryMsMax);
     this.#failures++;
-    const work = await sessions.get("work");
-    const query = async (sql: string) => {
-      const run = () => work.query(sql, { deadlineMs: statementMs() });
-      return await runner.guarded(work, { what: "read the scheduled events", run });
-    };
+    const { query } = runner;
     const notes = notesQuery(facts.version);
-    let events = readEvents(await query(eventsQuery));
     const note = notes === null ? null : newestNote(await query(notes));
-    const { statements, unknown } = restoreEvents(events, note);
-    const run = `${facts.serverUuid} ${facts.startedAt}`;
+    if (this.#pause.isActive) await this.#resume(runner, facts, note);
+    let events = readEvents(await query(eventsQuery));
+    const { statements, unknown, over } = restoreEvents(events, note);
     const needsScheduler = events.some(({ state }) => state !== "off");
     const value = needsScheduler ? text((await query(schedulerQuery))[0] ?? {}, "scheduler") : null;
-    const previous = note?.scheduler?.run === run ? undefined : note?.scheduler?.value;
     const change = this.#takenOverIn === term
       ? null
-      : await this.#takeOver(runner, value, previous);
+      : await this.#takeOver(runner, value, { facts, note });
     this.#takenOverIn = term;
     if (change !== null) {
       this.#checkAt = now();
@@ -109,40 +112,83 @@ export class EventScheduler {
       return change;
     }
     if (value === "ON") this.#ranIn = term;
-    await runner.run(statements);
-    if (statements.length > 0) events = readEvents(await query(eventsQuery));
-    // A server that cannot run events passes on the value of its predecessor.
-    const inherited = needsScheduler ? note?.scheduler : undefined;
-    const scheduler = isSwitch(value) ? { value, run } : inherited;
-    const next = notes === null ? null : nextNote(events, note, term, scheduler);
-    if (next !== null && account !== null) await runner.run([writeNote(account, next)]);
+    if (statements.length > 0) {
+      if (value === "ON") await this.#pause.stop(query);
+      await this.#alter(runner, statements);
+      events = readEvents(await query(eventsQuery));
+    }
+    if (notes !== null && account !== null) {
+      // A server that cannot run events passes on the value of its predecessor.
+      const inherited = needsScheduler ? note?.scheduler : undefined;
+      const scheduler = isSwitch(value)
+        ? await this.#describe(runner, value, { facts, note })
+        : inherited;
+      const next = nextNote(events, note, term, scheduler);
+      if (next !== null) await runner.run([writeNote(account, next)]);
+    }
     // An operator who stops the scheduler of a running primary needs no warning.
     const isStopped = this.#ranIn !== term && events.some(({ state }) => state !== "off");
     this.#warning = [
       ...unknown.length > 0 ? [unknownEventsMessage(unknown)] : [],
+      ...over.length > 0 ? [overdueEventsMessage(over)] : [],
       ...isStopped && value !== null ? [stoppedSchedulerMessage(value)] : [],
     ].join("; ") || null;
     this.#failures = 0;
     return null;
   }
 
+  /** Runs the statements during a pause of the scheduler, and ends that. */
+  async #alter(runner: StatementRunner, statements: readonly Statement[]): Promise<void> {
+    try {
+      if (statements.length > 0) await runner.run([disableBinaryLog, ...statements]);
+    } finally {
+      await this.#pause.end(runner.query);
+    }
+  }
+
+  /** If another server has been the primary meanwhile, it may have run the overdue events. */
+  async #resume(runner: StatementRunner, facts: ServerFacts, note: EventNote | null) {
+    const isOwn = note === null || note.scheduler?.run.startsWith(facts.serverUuid);
+    const events: readonly EventRow[] = isOwn ? [] : readEvents(await runner.query(eventsQuery));
+    const over = events.filter((event) => event.over);
+    await this.#alter(runner, markAsReplicated(over, note, facts.version).flat());
+  }
+
   /** Sets event_scheduler, unless mysql.master-sysvars does. Returns a message if it changed. */
-  async #takeOver(runner: StatementRunner, own: string | null, previous: Switch | undefined) {
+  async #takeOver(runner: StatementRunner, own: string | null, { facts, note }: Seen) {
     if (!isSwitch(own)) return null;
-    const isConfigured = this.#parts.leaderSysvars().settings
+    const isConfigured = this.#settings.leaderSysvars.settings
       .some(({ name }) => name === "event_scheduler");
-    const value = isConfigured ? own : previous ?? own;
+    const server = { value: own, run: runOf(facts), startedAt: facts.startedAt ?? 0 };
+    const value = isConfigured ? own : inheritedScheduler(note?.scheduler, server) ?? own;
     // Before 8.0.26, a scheduler that super_read_only has stopped does not restart by itself.
     if (value !== own || value === "ON") await runner.run([setScheduler(value)]);
     return value === own ? null : `Set event_scheduler to ${value}, as on the previous primary`;
   }
+
+  async #describe(runner: StatementRunner, value: SchedulerNote["value"], { facts, note }: Seen) {
+    const [row = {}] = await runner.query(schedulerSourceQuery);
+    const configured = text(row, "persisted", "") || this.#written;
+    const next = /^(OFF|0|FALSE|DISABLED)$/i.test(configured ?? "") ? "OFF" : "ON";
+    // Events that an operator has stopped do not run again because some server has restarted.
+    const wasTurnedOff = value === "OFF" && row.source === "DYNAMIC";
+    const since = note?.scheduler?.value === value ? note.scheduler.since : undefined;
+    return {
+      value,
+      run: runOf(facts),
+      since: since ?? Number(row.now),
+      ...next !== value && !wasTurnedOff && { next },
+    } satisfies SchedulerNote;
+  }
 }
 
-type Switch = SchedulerNote["value"];
+interface Seen {
+  readonly facts: ServerFacts;
+  readonly note: EventNote | null;
+}
 
-/** The third value, DISABLED, changes only with a restart. */
-function isSwitch(value: string | null): value is Switch {
-  return value === "ON" || value === "OFF";
+function runOf({ serverUuid, startedAt }: ServerFacts): string {
+  return `${serverUuid} ${startedAt}`;
 }
 
 function stoppedSchedulerMessage(value: string): string {
@@ -155,8 +201,24 @@ function stoppedSchedulerMessage(value: string): string {
 
 function unknownEventsMessage(names: readonly string[]): string {
   const off = plural(names.length, "scheduled event is", "scheduled events are");
-  const [first, ...others] = names.slice(0, namesMax).map((name) => name.replace(/\p{Cc}/gu, "?"));
-  const rest = others.length > 0 ? `, and likewise for ${others.join(", ")}` : "";
   return `${off} disabled on the new primary because the previous state was not recorded: run ` +
-    `ALTER EVENT ${first} ENABLE or DISABLE${rest}${names.length > namesMax ? " and others" : ""}`;
+    forEach(names, (name) => `ALTER EVENT ${name} ENABLE or DISABLE`);
+}
+
+/** ALTER EVENT would stop the applier of a former primary that has dropped the event at its start. */
+function overdueEventsMessage(names: readonly string[]): string {
+  const off = plural(names.length, "one-time event is", "one-time events are");
+  return `${off} overdue and not run, because the previous primary may have begun the work: ` +
+    `check it and finish it by hand, then run ${forEach(names, dropEvent)}`;
+}
+
+function dropEvent(name: string): string {
+  return `DROP EVENT IF EXISTS ${name}`;
+}
+
+function forEach(names: readonly string[], sql: (name: string) => string): string {
+  const [first = "", ...others] = names.slice(0, namesMax)
+    .map((name) => name.replace(/\p{Cc}/gu, "?"));
+  const rest = others.length > 0 ? `, and likewise for ${others.join(", ")}` : "";
+  return `${sql(first)}${rest}${names.length > namesMax ? " and others" : ""}`;
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { EventScheduler } from "./event_scheduler.ts";
+import { SchedulerPause } from "./scheduler_pause.ts";
 import type { Statement } from "../plans/plan.ts";
 import { eventsQuery, schedulerQuery } from "../plans/events.ts";
 import { parseSysvars } from "../sql/sysvars.ts";
@@ -8,16 +9,12 @@ import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 Deno.test("failed checks back off, and a new term resets the backoff", async () => {
   let now = 0;
   let asked = 0;
-  const sessions = { get: () => Promise.reject(new Error("it is locked")) };
-  const keeper = new EventScheduler({
-    sessions,
-    statementMs: () => 1,
-    now: () => now,
-    leaderSysvars: () => parseSysvars(""),
-  });
+  const runner = { query: () => Promise.reject(new Error("it is locked")) };
+  const settings = { now: () => now, leaderSysvars: parseSysvars("") };
+  const keeper = new EventScheduler(settings, new SchedulerPause());
   const keep = async (term: number) => {
     await assert.rejects(
-      keeper.keep(null as never, { facts: followerFacts, term, account: null }),
+      keeper.keep(runner as never, { facts: followerFacts, term, account: null }),
       /it is locked/,
     );
     asked++;
@@ -29,6 +26,8 @@ Deno.test("failed checks back off, and a new term resets the backoff", async () 
   now += 5_000;
   assert.ok(keeper.isDue(2));
 });
+
+const startedAt = 1_000;
 
 /** A primary with one enabled event, after its first checks. `recorded` is the note's scheduler. */
 async function afterPromotion(own: string, recorded: object | null, sysvars = "") {
@@ -52,28 +51,25 @@ async function afterPromotion(own: string, recorded: object | null, sysvars = ""
     ];
   };
   const runner = {
-    guarded: (_: unknown, { run }: { run: () => unknown }) => run(),
+    query,
     run(statements: readonly Statement[]) {
       for (const { sql } of statements) {
         scheduler = /event_scheduler = (\w+)/.exec(sql)?.[1] ?? scheduler;
       }
     },
   };
-  const keeper = new EventScheduler({
-    sessions: { get: () => Promise.resolve({ query } as never) },
-    statementMs: () => 1,
-    now: () => 0,
-    leaderSysvars: () => parseSysvars(sysvars),
-  });
+  const settings = { now: () => 0, leaderSysvars: parseSysvars(sysvars) };
+  const keeper = new EventScheduler(settings, new SchedulerPause());
+  const facts = { ...followerFacts, startedAt };
   while (keeper.isDue(2)) {
-    await keeper.keep(runner as never, { facts: followerFacts, term: 2, account: null });
+    await keeper.keep(runner as never, { facts, term: 2, account: null });
   }
   return `${scheduler}${keeper.round.reason === null ? "" : " with a warning"}`;
 }
 
 Deno.test("event_scheduler is taken over only from another process, and never stays off silently", async () => {
   const on = { value: "ON", run: "another" };
-  const ownRun = `${followerFacts.serverUuid} ${followerFacts.startedAt}`;
+  const ownRun = `${followerFacts.serverUuid} ${startedAt}`;
   assert.equal(await afterPromotion("OFF", on), "ON");
   assert.equal(await afterPromotion("ON", null), "ON");
   assert.equal(await afterPromotion("OFF", null), "OFF with a warning");
@@ -81,4 +77,14 @@ Deno.test("event_scheduler is taken over only from another process, and never st
   assert.equal(await afterPromotion("OFF", { ...on, run: ownRun }), "OFF with a warning");
   assert.equal(await afterPromotion("ON", { ...on, value: "OFF" }), "OFF with a warning");
   assert.equal(await afterPromotion("ON", { ...on, value: "OFF" }, "event_scheduler=on"), "ON");
+});
+
+Deno.test("a restart applies the value that the option files of both servers have", async () => {
+  const edited = { value: "ON", run: "another", next: "OFF" };
+  assert.equal(
+    await afterPromotion("OFF", { ...edited, since: startedAt - 1 }),
+    "OFF with a warning",
+  );
+  assert.equal(await afterPromotion("OFF", { ...edited, since: startedAt + 1 }), "ON");
+  assert.equal(await afterPromotion("ON", { ...edited, value: "OFF", next: "ON", since: 0 }), "ON");
 });

@@ -11,6 +11,7 @@ import type { DatabaseSettings, LeaderScope } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { isReadOnlyForClients, pollServer } from "../facts/read_facts.ts";
 import { ReplicaReadOnly } from "./replica_read_only.ts";
+import { SchedulerPause } from "./scheduler_pause.ts";
 import { ShutdownGuard } from "./shutdown_guard.ts";
 import { type RunnerOptions, StatementRunner } from "./statement_runner.ts";
 import { WorkQueue } from "./work_queue.ts";
@@ -22,6 +23,7 @@ const reconcileCommitMs = 1_000;
 export class Executor {
   readonly queue = new WorkQueue();
   readonly request = new DemoteRequest();
+  readonly schedulerPause = new SchedulerPause();
   readonly replicaReadOnly: ReplicaReadOnly;
   readonly log: BinaryLogEnd;
   readonly guard: ShutdownGuard;
@@ -75,6 +77,7 @@ export class Executor {
     return new StatementRunner({
       sessions: this.sessions,
       replicaReadOnly: this.replicaReadOnly,
+      schedulerPause: this.schedulerPause,
       statementMs,
       commitTimeout: { kind: "bounded", deadlineMs: reconcileCommitMs },
       warn,

@@ -154,6 +154,8 @@ export async function startWrites(
   const facts = await executor.readFacts("work");
   const plan = reconcilePrimary(facts, k, true);
   const settings = plan.kind === "run" ? plan.statements : [];
+  // Another site may have run a one-time event meanwhile. `EventScheduler` ends the pause.
+  await executor.schedulerPause.begin(runner.query, "over");
   await runner.run([...settings, ...admitLogins(facts), readOnlyOff]);
 }
 

@@ -9,6 +9,7 @@ import { type Deadline, deadlinesMs, type Statement, waitSliceSeconds } from "..
 import { ApplierBusy, findLongTransactions } from "../replication/busy_applier.ts";
 import type { Query } from "../sql/rows.ts";
 import type { ReplicaReadOnly } from "./replica_read_only.ts";
+import type { SchedulerPause } from "./scheduler_pause.ts";
 import { superReadOnlyOn } from "../plans/statements.ts";
 import { killOrphanedSessions } from "../client/orphaned_sessions.ts";
 import type { Sessions } from "../client/sessions.ts";
@@ -40,6 +41,8 @@ export interface RunnerOptions {
   readonly readOnlyRequest?: DemoteRequest;
   /** Runs `superReadOnlyOn` after super_read_only was turned off on a replica. */
   readonly replicaReadOnly?: ReplicaReadOnly;
+  /** Begins before super_read_only is turned off for a moment. */
+  readonly schedulerPause?: SchedulerPause;
   /** Reports the failure of a statement marked `mayFail`. */
   readonly warn: (message: string) => void;
   /** Called with the duration of each statement. */
@@ -84,7 +87,10 @@ export class StatementRunner implements AsyncDisposable {
   async run(statements: readonly Statement[]): Promise<void> {
     const toggles = statements.includes(superReadOnlyOn) &&
       statements.some(({ kind }) => kind === "superReadOnlyOff");
-    if (toggles) await this.#checkApplier(statements);
+    if (toggles) {
+      await this.#checkApplier(statements);
+      await this.#options.schedulerPause?.begin(this.query);
+    }
     for (const [index, next] of statements.entries()) {
       try {
         await (toggles && next === superReadOnlyOn ? this.#restoreReadOnly() : this.#runOne(next));
@@ -99,6 +105,13 @@ export class StatementRunner implements AsyncDisposable {
       if (next.connection === "marker" && lastOfMarker) await this.#releaseMarker();
     }
   }
+
+  /** Runs a quick statement on the "work" connection, and returns its rows. */
+  readonly query: Query = async (sql) => {
+    const work = await this.#options.sessions.get("work");
+    const run = () => work.query(sql, this.#limits("quick"));
+    return await this.guarded(work, { what: "read the server's state", run });
+  };
 
   /** Runs a call on a connection; an abort or a missed deadline abandons that connection. */
   async guarded<T>(connection: Connection, call: GuardedCall<T>): Promise<T> {
@@ -124,7 +137,7 @@ export class StatementRunner implements AsyncDisposable {
   async #checkApplier(statements: readonly Statement[]): Promise<void> {
     this.#options.replicaReadOnly?.requireNoRequest();
     if (statements.some(({ ignoresBusyApplier }) => ignoresBusyApplier)) return;
-    const gtids = await findLongTransactions(this.#readApplier);
+    const gtids = await findLongTransactions(this.query);
     if (gtids !== null) throw new ApplierBusy(gtids);
   }
 
@@ -133,14 +146,8 @@ export class StatementRunner implements AsyncDisposable {
     if (replicaReadOnly === undefined) return await this.#runOne(superReadOnlyOn);
     // A write that has timed out would block the request.
     await killOrphanedSessions(sessions, statementMs);
-    await replicaReadOnly.turnOn(this.#readApplier, statementMs);
+    await replicaReadOnly.turnOn(this.query, statementMs);
   }
-
-  readonly #readApplier: Query = async (sql) => {
-    const work = await this.#options.sessions.get("work");
-    const run = () => work.query(sql, this.#limits("quick"));
-    return await this.guarded(work, { what: "read the applier's state", run });
-  };
 
   async #runOne(next: Statement): Promise<void> {
     const { sessions, signal } = this.#options;
@@ -161,7 +168,12 @@ export class StatementRunner implements AsyncDisposable {
       const run = () => next.stalls ? sessions.stalls.during(send) : send();
       await this.#despiteReadOnly(connection, { what: next.what, waits, run });
     } catch (error) {
-      if (next.connection === "marker") await this.#dropMarker(next.deadline === "acknowledged");
+      // The statements that follow a tolerated error depend on their session, as on its sql_log_bin.
+      const isTolerated = error instanceof DatabaseError && error.kind === "sql" &&
+        (next.mayFail || next.allowedErrors.includes(error.errno));
+      if (next.connection === "marker" && !isTolerated) {
+        await this.#dropMarker(next.deadline === "acknowledged");
+      }
       this.#handleError(next, error);
     }
     this.#options.timing?.(next.what, elapsedMs());
@@ -180,6 +192,7 @@ export class StatementRunner implements AsyncDisposable {
         const run = () => on.query(sql, { ...limits, deadlineMs: limits.deadlineMs + extraMs });
         return this.guarded(on, { what: call.what, run });
       };
+      await this.#options.schedulerPause?.begin(this.query);
       await exclusiveWrite({ sessions, request, connection, query }, write);
     }
   }

@@ -6,6 +6,9 @@
  * each one's last change. The note is an attribute of a replication account, so it is replicated
  * like the events. The next primary restores the state of every event that has not changed since,
  * and takes over the value of event_scheduler.
+ *
+ * Each member changes its own events, without the binary log: a logged ALTER EVENT would stop the
+ * applier of a replica that lacks the event.
  */
 
 import { isRecord } from "../../lib/json.ts";
@@ -28,7 +31,7 @@ export interface EventRow {
   readonly collation: string;
   /** In seconds; the same on all servers. */
   readonly alteredAt: number;
-  /** A preserved one-time event whose time has passed. It is unknown whether it ran. */
+  /** A one-time event whose time has passed. Only the server that began to run it knows that. */
   readonly over: boolean;
 }
 
@@ -47,9 +50,42 @@ export interface SchedulerNote {
   readonly value: "ON" | "OFF";
   /** The mysqld process that had this value. Any other value there is an operator's change. */
   readonly run: string;
+  /** When this value was first recorded, in Unix seconds. Absent in the notes of older agents. */
+  readonly since?: number;
+  /** The other value, if that server would get it at its next start. */
+  readonly next?: "ON" | "OFF";
+}
+
+/**
+ * The value that a new primary takes over; null if it keeps `own`. A server that has been restarted
+ * with the value that its predecessor's option files have too is following the operator's change.
+ */
+export function inheritedScheduler(
+  note: SchedulerNote | undefined,
+  own: { readonly value: string; readonly run: string; readonly startedAt: number },
+): SchedulerNote["value"] | null {
+  if (note === undefined || note.run === own.run) return null;
+  const isConfigured = note.next === own.value && own.startedAt >= (note.since ?? Infinity);
+  return isConfigured ? null : note.value;
 }
 
 export const schedulerQuery = "SELECT @@GLOBAL.event_scheduler AS scheduler";
+
+const ofScheduler = "WHERE VARIABLE_NAME = 'event_scheduler'";
+/** For a server that has `notesQuery`. */
+export const schedulerSourceQuery = "SELECT UNIX_TIMESTAMP() AS now, " +
+  `(SELECT VARIABLE_VALUE FROM performance_schema.persisted_variables ${ofScheduler}) AS persisted, ` +
+  `(SELECT VARIABLE_SOURCE FROM performance_schema.variables_info ${ofScheduler}) AS source`;
+
+/** Has a row if the scheduler would run an event as soon as super_read_only is off. */
+export function enabledEventsQuery(which: "all" | "over"): string {
+  return "SELECT 1 FROM information_schema.EVENTS WHERE @@GLOBAL.event_scheduler = 'ON' AND " +
+    `STATUS = 'ENABLED'${which === "over" ? ` AND ${isOver}` : ""} LIMIT 1`;
+}
+
+/** The server's time zone tables may be empty. */
+const isOver = "COALESCE(CONVERT_TZ(EXECUTE_AT, TIME_ZONE, '+00:00') <= UTC_TIMESTAMP(), " +
+  "EXECUTE_AT IS NOT NULL)";
 
 export function setScheduler(value: SchedulerNote["value"]): Statement {
   return statement(`SET GLOBAL event_scheduler = ${value}`, `set event_scheduler to ${value}`);
@@ -61,10 +97,7 @@ type EventKey = readonly [schema: string, name: string, alteredAt: number];
 export const eventsQuery = "SELECT EVENT_SCHEMA AS event_schema, EVENT_NAME AS name, " +
   "DEFINER AS definer, STATUS AS status, SQL_MODE AS sql_mode, " +
   "CHARACTER_SET_CLIENT AS character_set, COLLATION_CONNECTION AS collation, " +
-  "UNIX_TIMESTAMP(LAST_ALTERED) AS altered_at, ON_COMPLETION = 'PRESERVE' AND " +
-  // The server's time zone tables may be empty.
-  "COALESCE(CONVERT_TZ(EXECUTE_AT, TIME_ZONE, '+00:00') <= UTC_TIMESTAMP(), " +
-  "EXECUTE_AT IS NOT NULL) AS is_over " +
+  `UNIX_TIMESTAMP(LAST_ALTERED) AS altered_at, ${isOver} AS is_over ` +
   "FROM information_schema.EVENTS ORDER BY EVENT_SCHEMA, EVENT_NAME";
 
 /** Reads the rows of `eventsQuery`. */
@@ -112,9 +145,15 @@ function readNote(row: Row): EventNote | null {
   const { term, number, on, off, scheduler } = found as Readonly<Record<string, unknown>>;
   if (typeof term !== "number" || typeof number !== "number") return null;
   const note = { term, number, on: keysOf(on), off: keysOf(off) };
-  const { value: state, run } = isRecord(scheduler) ? scheduler : {};
-  const isValid = (state === "ON" || state === "OFF") && typeof run === "string";
-  return isValid ? { ...note, scheduler: { value: state, run } } : note;
+  const { value: state, run, since, next } = isRecord(scheduler) ? scheduler : {};
+  if (!isSwitch(state) || typeof run !== "string") return note;
+  const start = { ...typeof since === "number" && { since }, ...isSwitch(next) && { next } };
+  return { ...note, scheduler: { value: state, run, ...start } };
+}
+
+/** The third value of event_scheduler, DISABLED, changes only with a restart. */
+export function isSwitch(value: unknown): value is SchedulerNote["value"] {
+  return value === "ON" || value === "OFF";
 }
 
 function keysOf(list: unknown): readonly EventKey[] {
@@ -125,21 +164,53 @@ function keysOf(list: unknown): readonly EventKey[] {
   );
 }
 
-/** The statements that restore replicated events, and the names of those whose state is unknown. */
-export function restoreEvents(
-  events: readonly EventRow[],
-  note: EventNote | null,
-): { readonly statements: readonly Statement[]; readonly unknown: readonly string[] } {
+export interface Restoration {
+  readonly statements: readonly Statement[];
+  /** The names of the events that stay disabled, because their state is not recorded. */
+  readonly unknown: readonly string[];
+  /** The same for one-time events that the previous primary may have begun to run. */
+  readonly over: readonly string[];
+}
+
+/** Gives replicated events the state that they had on the previous primary. */
+export function restoreEvents(events: readonly EventRow[], note: EventNote | null): Restoration {
   const statements: Statement[] = [];
   const unknown: string[] = [];
+  const over: string[] = [];
+  const on = new Set(note?.on.map(String));
+  const off = new Set(note?.off.map(String));
   for (const event of events.filter(({ state }) => state === "replica")) {
-    const has = (keys: readonly EventKey[] = []) => keys.some((key) => isSame(key, keyOf(event)));
-    if (has(note?.off)) statements.push(...alter(event, "DISABLE"));
-    else if (has(note?.on) && !event.over && isPlain(event)) {
-      statements.push(...alter(event, "ENABLE"));
-    } else unknown.push(quoteTable(event));
+    const key = String(keyOf(event));
+    if (off.has(key)) statements.push(...disableEvent(event));
+    else if (event.over) over.push(quoteTable(event));
+    else if (on.has(key) && isPlain(event)) statements.push(...alter(event, "ENABLE"));
+    else unknown.push(quoteTable(event));
   }
-  return { statements, unknown };
+  return { statements, unknown, over };
+}
+
+/**
+ * For each event that a replica has from a copy, a dump or its time as the primary, the statements
+ * that make it look replicated. An event that a promotion could not enable again is left as it is.
+ */
+export function markAsReplicated(
+  events: readonly EventRow[],
+  note: EventNote | null,
+  version: Version,
+): readonly (readonly Statement[])[] {
+  const times = (keys: readonly EventKey[] = []) =>
+    new Map(keys.map(([schema, name, at]) => [quoteTable({ schema, name }), at]));
+  const on = times(note?.on);
+  const off = times(note?.off);
+  const change = `DISABLE ON ${has(version, "DISABLE ON REPLICA") ? "REPLICA" : "SLAVE"}`;
+  return events.filter(isPlain).flatMap((event) => {
+    const name = quoteTable(event);
+    const alteredAt = on.get(name) ?? off.get(name) ?? event.alteredAt;
+    const isDue = event.state === "on"
+      ? on.has(name) || off.has(name) || event.over
+      : event.state === "off" && off.has(name) && alteredAt !== event.alteredAt;
+    return isDue ? [alter({ ...event, alteredAt }, change)] : [];
+  });
 }
 
 /** Keeps the event's character set, unless the server would then misread its name. */
@@ -168,9 +239,8 @@ export function nextNote(
 /** Stores the note on one of the cluster's replication accounts. */
 export function writeNote(user: string, note: EventNote): Statement {
   // MySQL merges the attribute with the previous one, and only null removes a key.
-  const value = quoteString(
-    JSON.stringify({ [attribute]: { ...note, scheduler: note.scheduler ?? null } }),
-  );
+  const scheduler = note.scheduler ? { next: null, ...note.scheduler } : null;
+  const value = quoteString(JSON.stringify({ [attribute]: { ...note, scheduler } }));
   const sql = `ALTER USER IF EXISTS ${quoteAccount(user, "%")} ATTRIBUTE ${value}`;
   return statement(sql, "record which scheduled events are enabled", {
     deadline: "acknowledged",
@@ -182,10 +252,11 @@ export function writeNote(user: string, note: EventNote): Statement {
 const noSuchEvent = 1539;
 
 /**
- * ALTER EVENT takes the definer, sql_mode and character set from the session, so all three are set
- * to the event's own. A definer that no longer exists only causes a note.
+ * ALTER EVENT takes the definer, sql_mode, character set and time from the session, so all four are
+ * set to the event's own. A definer that no longer exists only causes a note. The scheduler must be
+ * stopped meanwhile, because it would count an event's next run from that time.
  */
-function alter(event: EventRow, change: "ENABLE" | "DISABLE"): readonly Statement[] {
+function alter(event: EventRow, change: string): readonly Statement[] {
   const name = quoteTable(event);
   const at = event.definer.lastIndexOf("@");
   const user = event.definer.slice(0, at);
@@ -193,15 +264,16 @@ function alter(event: EventRow, change: "ENABLE" | "DISABLE"): readonly Statemen
   const definer = `${user === "" ? "``" : quoteIdentifier(user)}@${quoteIdentifier(host)}`;
   const session = `SET SESSION sql_mode = ${quoteString(event.sqlMode)}, ` +
     `character_set_client = ${quoteString(event.characterSet)}, ` +
-    `collation_connection = ${quoteString(event.collation)}`;
+    `collation_connection = ${quoteString(event.collation)}, ` +
+    `timestamp = ${event.alteredAt}, lock_wait_timeout = 1`;
   const sql = `ALTER DEFINER = ${definer} EVENT ${name} ${change}`;
-  const what = `${change.toLowerCase()} the event ${name}`;
+  const what = `${change === "ENABLE" ? "enable" : "disable"} the event ${name}`;
   const on = { connection: "marker" } as const;
   return [
     statement(session, `use the session settings of the event ${name}`, on),
     statement(sql, what, {
       ...on,
-      deadline: "acknowledged",
+      deadline: "thread",
       allowedErrors: [noSuchEvent],
       mayFail: true,
     }),
@@ -217,8 +289,4 @@ function isPlain(event: EventRow): boolean {
 
 function keyOf({ schema, name, alteredAt }: EventRow): EventKey {
   return [schema, name, alteredAt];
-}
-
-function isSame(one: EventKey, other: EventKey): boolean {
-  return one.every((part, index) => part === other[index]);
 }

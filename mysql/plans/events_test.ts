@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import {
   type EventNote,
   type EventRow,
+  markAsReplicated,
   newestNote,
   nextNote,
   notesQuery,
@@ -29,27 +30,43 @@ Deno.test("events get back the state that they had on the old primary", () => {
   const { statements, unknown } = restoreEvents([event, weird], told);
   assert.deepEqual(statements.map(({ sql }) => sql), [
     "SET SESSION sql_mode = 'ANSI', character_set_client = 'utf8mb4', " +
-    "collation_connection = 'utf8mb4_general_ci'",
+    "collation_connection = 'utf8mb4_general_ci', timestamp = 100, lock_wait_timeout = 1",
     "ALTER DEFINER = `app`@`localhost` EVENT `shop`.`nightly` ENABLE",
     "SET SESSION sql_mode = 'ANSI', character_set_client = 'utf8mb4', " +
-    "collation_connection = 'utf8mb4_general_ci'",
+    "collation_connection = 'utf8mb4_general_ci', timestamp = 100, lock_wait_timeout = 1",
     "ALTER DEFINER = `o``x@y`@`%` EVENT `shop`.`it``s 'off'` DISABLE",
   ]);
   assert.deepEqual(unknown, []);
 });
 
 Deno.test("events that changed after the note, expired or were never recorded are left alone", () => {
-  const over = { ...event, over: true };
+  const over = { statements: [], unknown: [], over: ["`shop`.`nightly`"] };
+  assert.deepEqual(restoreEvents([{ ...event, over: true }], note), over);
   const later = { ...event, alteredAt: 101 };
   const foreign = { ...event, characterSet: "latin1", name: "nächtlich" };
   const told = { ...note, on: [...note.on, ["shop", "nächtlich", 100] as const] };
-  for (const one of [over, later, foreign]) {
+  for (const one of [later, foreign]) {
     const { statements, unknown } = restoreEvents([one], told);
     assert.deepEqual([statements.length, unknown], [0, [`\`shop\`.\`${one.name}\``]]);
   }
   assert.equal(restoreEvents([event], null).unknown.length, 1);
   const own = [{ ...event, state: "on" as const }, { ...event, state: "off" as const }];
-  assert.deepEqual(restoreEvents(own, null), { statements: [], unknown: [] });
+  assert.deepEqual(restoreEvents(own, null), { statements: [], unknown: [], over: [] });
+});
+
+Deno.test("a replica disables the events that a promotion can enable again, and overdue ones", () => {
+  const version = { major: 8, minor: 4, patch: 0, text: "8.4.0" };
+  const marked = (change: Partial<EventRow>, told: EventNote | null = note) =>
+    markAsReplicated([{ ...event, ...change }], told, version).flat().map(({ sql }) => sql).join();
+  assert.match(marked({ state: "on", alteredAt: 500 }), /timestamp = 100.* DISABLE ON REPLICA$/);
+  assert.match(marked({ state: "on", over: true }, null), /DISABLE ON REPLICA$/);
+  const allOff = { ...note, on: [], off: note.on };
+  assert.match(marked({ state: "off", alteredAt: 500 }, allOff), /timestamp = 100/);
+  assert.equal(marked({ state: "off" }, allOff), "");
+  assert.equal(marked({ state: "off", alteredAt: 500 }), "");
+  assert.equal(marked({ state: "on", name: "local" }), "");
+  assert.equal(marked({ state: "on" }, null), "");
+  assert.equal(marked({ alteredAt: 500 }), "");
 });
 
 Deno.test("a note is written when the events changed, and the newest one counts", () => {

@@ -1,5 +1,6 @@
 /** Distinguishes a slow disk from one that is full, frozen or failed. It creates no file. */
-import { run, succeeded } from "../../lib/process.ts";
+import { isExhaustion } from "../../lib/files.ts";
+import { run, succeeded, wasExhausted } from "../../lib/process.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { isFull } from "./server_directories.ts";
 
@@ -11,7 +12,7 @@ export class DiskProbe {
 
   /** Whether the disk has free space and completes writes. Never rejects. */
   async works(directory: string): Promise<boolean> {
-    if (await isFull(directory).catch(() => true)) return false;
+    if (await isFull(directory).catch((error) => !isExhaustion(error))) return false;
     const write = this.#writes.get(directory) ??
       syncAccessTime(directory).finally(() => this.#writes.delete(directory));
     this.#writes.set(directory, write);
@@ -23,8 +24,12 @@ export class DiskProbe {
 /** In child processes, so that a blocked call cannot keep the agent from exiting. */
 async function syncAccessTime(directory: string): Promise<boolean> {
   const limits = { deadlineMs: 3_600_000 };
-  return succeeded(await run(["touch", "-c", "-a", "--", directory], limits)) &&
-    succeeded(await run(["sync", "--", directory], limits));
+  for (const command of [["touch", "-c", "-a"], ["sync"]]) {
+    const result = await run([...command, "--", directory], limits);
+    // A program that could not start has not tested the disk.
+    if (!succeeded(result)) return wasExhausted(result);
+  }
+  return true;
 }
 
 /** Whether the directory's block device completes any write. See the kernel's block/stat.rst. */

@@ -1,8 +1,9 @@
 /** Checks whether a server accepts connections, without logging in. */
+import { isExhaustion } from "../../lib/files.ts";
 
 /**
- * Connects and disconnects. False if refused, unreachable or timed out. The server counts this
- * toward max_connect_errors, so it must not be called often.
+ * Connects and disconnects. False if refused, unreachable or timed out, but not if this process could
+ * not try. The server counts this toward max_connect_errors, so it must not be called often.
  */
 export async function takesConnections(
   server: { readonly host: string; readonly port: number } | { readonly path: string },
@@ -15,9 +16,8 @@ export async function takesConnections(
       : await connectTcp({ hostname: server.host, port: server.port }, signal);
     void connection;
     return true;
-  } catch {
-    // The cause makes no difference here.
-    return false;
+  } catch (error) {
+    return isExhaustion(error);
   }
 }
 

@@ -5,7 +5,7 @@ import { findStart, type ServerStart } from "./server_location.ts";
 import { argumentsOf, homeOf, isBelow, processIds, readStat } from "./server_process.ts";
 import { readUnit, type UnitState } from "./server_service.ts";
 import { serverArguments } from "./choose_process.ts";
-import { readIfPossible } from "../../lib/files.ts";
+import { namesIn, readIfPossible, unlessInaccessible } from "../../lib/files.ts";
 import { findSupervisors, isWrapper, type Supervisor } from "./supervisor.ts";
 
 export interface RunningServer extends ServerStart {
@@ -86,20 +86,7 @@ export async function readSupervisors(
 
 /** A shell may read its script from a pipe or a terminal, where a read would block. */
 function readRegularFile(path: string): string | null {
-  try {
-    return Deno.statSync(path).isFile ? Deno.readTextFileSync(path) : null;
-  } catch {
-    return null;
-  }
-}
-
-function namesIn(directory: string): readonly string[] {
-  try {
-    return Array.from(Deno.readDirSync(directory), ({ name }) => name);
-  } catch {
-    // It is missing, or belongs to another user.
-    return [];
-  }
+  return unlessInaccessible(() => Deno.statSync(path).isFile ? Deno.readTextFileSync(path) : null);
 }
 
 function startsIn({ enabled, command }: UnitState, dataDirectory: string): boolean {

@@ -7,7 +7,7 @@
  * a service, systemctl starts and stops it.
  */
 
-import { isEnding, isReleased, type Liveness, livenessOf } from "./process_stat.ts";
+import { isEnding, isReleased, type Liveness } from "./process_stat.ts";
 import { describeResult, run, startDetached, succeeded } from "../../lib/process.ts";
 import { realIndex } from "../binary_log/files.ts";
 import { serverArguments } from "./choose_process.ts";
@@ -32,6 +32,7 @@ import {
   argumentsOf,
   isBelow,
   livingProcess,
+  readLiveness,
   readPidFile,
   readStat,
   type ServerProcess,
@@ -61,7 +62,7 @@ const zombieMs = 2_000;
 
 /** Checks whether this process is still alive; takes about 20 µs. */
 export function checkProcess(process: ServerProcess): Liveness {
-  return livenessOf(readStat(process.pid), process.startTime);
+  return readLiveness(process);
 }
 
 /** Finds, starts and stops the one server that `settings` describe. */

@@ -12,6 +12,7 @@ import {
   readServerOptions,
   type ServerOptions,
 } from "./option_files.ts";
+import { namesIn, unlessInaccessible } from "../../lib/files.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { pathsOf, type ServerHost, type ServerPaths } from "./server_paths.ts";
 import { readHelpVariables, type ServerVariables } from "./server_variables.ts";
@@ -149,22 +150,12 @@ async function readBuiltIn(mysqld: string): Promise<BuiltIn> {
   return { dataDirectory, basedir: values.get("basedir") ?? packaged.basedir, series, socket };
 }
 
-/** mysqld ignores world-writable option files. */
+/** mysqld ignores world-writable option files, and reports unreadable ones itself when it starts. */
 const files: OptionFiles = {
-  text(path) {
-    try {
+  text: (path) =>
+    unlessInaccessible(() => {
       const { mode } = Deno.statSync(path);
       return mode !== null && (mode & publicWrite) !== 0 ? null : Deno.readTextFileSync(path);
-    } catch {
-      // Missing or unreadable. mysqld reports that itself when it starts.
-      return null;
-    }
-  },
-  names(directory) {
-    try {
-      return Array.from(Deno.readDirSync(directory), ({ name }) => name);
-    } catch {
-      return [];
-    }
-  },
+    }),
+  names: namesIn,
 };

@@ -4,12 +4,19 @@
  */
 
 import { cacheLast } from "../../lib/cache_last.ts";
-import { isEnding, mayBecomeServer, parseProcessStat, type ProcessStat } from "./process_stat.ts";
+import {
+  isEnding,
+  type Liveness,
+  livenessOf,
+  mayBecomeServer,
+  parseProcessStat,
+  type ProcessStat,
+} from "./process_stat.ts";
 import type { ProcessUse } from "./process_use.ts";
 import { findStart } from "./server_location.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { type Candidate, chooseServer, serverArguments } from "./choose_process.ts";
-import { readIfPossible, unlessMissingSync } from "../../lib/files.ts";
+import { readIfPossible, unlessInaccessible, unlessMissingSync } from "../../lib/files.ts";
 
 /** One mysqld process. Every start is a new incarnation, even if the pid is reused. */
 export interface ServerProcess {
@@ -64,13 +71,18 @@ export async function findServer(files: ServerFiles): Promise<Holder> {
 /** The main thread's file. For /proc/PID/stat the kernel adds up the times of all threads. */
 const statPath = (pid: number) => `/proc/${pid}/task/${pid}/stat`;
 
-/** Undefined if no process has this pid. */
+/** Undefined if no process has this pid. @throws {Error} if that is unknown. */
 export function readStat(pid: number): ProcessStat | undefined {
+  return parseProcessStat(readIfPossible(statPath(pid)) ?? "");
+}
+
+/** A process whose state cannot be read counts as running for as long as its pid exists. */
+export function readLiveness(process: ServerProcess, read = readStat): Liveness {
   try {
-    return parseProcessStat(Deno.readTextFileSync(statPath(pid)));
+    return livenessOf(read(process.pid), process.startTime);
   } catch {
-    // The file is unreadable only if the process does not exist.
-    return undefined;
+    // This needs no file descriptor.
+    return statOrNull(`/proc/${process.pid}`) === null ? "dead" : "running";
   }
 }
 
@@ -92,20 +104,19 @@ export class ProcessCheck {
   readonly #text = new Uint8Array(4_096);
   readonly #parse = cacheLast(parseProcessStat);
 
-  /** Undefined if the process no longer exists. */
-  read(pid: number): ProcessStat | undefined {
+  /** Like `readStat`. */
+  readonly read = (pid: number): ProcessStat | undefined => {
     if (this.#file?.pid !== pid) this.#close();
-    try {
+    const length = unlessInaccessible(() => {
       this.#file ??= { pid, stat: Deno.openSync(statPath(pid)) };
       this.#file.stat.seekSync(0, Deno.SeekMode.Start);
-      const length = this.#file.stat.readSync(this.#text) ?? 0;
-      return this.#parse(decoder.decode(this.#text.subarray(0, length)));
-    } catch {
-      // The process is gone. The open file never refers to a later process with the same pid.
-      this.#close();
-      return undefined;
-    }
-  }
+      return this.#file.stat.readSync(this.#text) ?? 0;
+    });
+    if (length !== null) return this.#parse(decoder.decode(this.#text.subarray(0, length)));
+    // The process is gone. The open file never refers to a later process with the same pid.
+    this.#close();
+    return undefined;
+  };
 
   #close(): void {
     this.#file?.stat.close();
@@ -138,14 +149,11 @@ const argumentBytes = new Uint8Array(128 * 1_024);
  * because an exec between two reads would mix two lists.
  */
 export function argumentsOf(pid: number): readonly string[] {
-  try {
+  return unlessInaccessible(() => {
     using file = Deno.openSync(`/proc/${pid}/cmdline`);
     const length = file.readSync(argumentBytes) ?? 0;
     return decoder.decode(argumentBytes.subarray(0, length)).split("\0");
-  } catch {
-    // The process has exited.
-    return [];
-  }
+  }) ?? [];
 }
 
 /** All mysqld processes. `undecided` if some process has no arguments yet. */
@@ -229,12 +237,9 @@ export function isBelow(pid: number, ancestor: number): boolean {
 
 /** The nesting depth of a process's PID namespace. */
 function depthOf(pid: string): number {
-  try {
-    const ids = /^NSpid:(.*)$/m.exec(Deno.readTextFileSync(`/proc/${pid}/status`))?.[1] ?? "";
-    return ids.trim().split(/\s+/).length;
-  } catch {
-    return 0; // The process has exited.
-  }
+  const status = readIfPossible(`/proc/${pid}/status`);
+  if (status === null) return 0;
+  return (/^NSpid:(.*)$/m.exec(status)?.[1] ?? "").trim().split(/\s+/).length;
 }
 
 function isSame(one: string, other: string): boolean {

@@ -103,7 +103,7 @@ async function* compareVersion(
     schema,
     name,
   });
-  if (expected === null || !storesRows(expected) || replicas.length === 0) {
+  if (expected === null || !storesRows(expected) || expected.perServer || replicas.length === 0) {
     return yield { first: true, key: [], rows: 0, differences, cursor: null };
   }
   const { key, engine, definition: { layout } } = expected;

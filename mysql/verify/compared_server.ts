@@ -20,7 +20,10 @@ export interface GtidPosition {
   readonly owned: string;
 }
 
-export type TableSummary = Pick<Table, "engine" | "key" | "definition">;
+export interface TableSummary extends Pick<Table, "engine" | "key" | "definition"> {
+  /** See `isPerServer`. */
+  readonly perServer?: boolean;
+}
 
 export type TableDigest = Checksum & Pick<Table, "definition">;
 

@@ -3,6 +3,7 @@ import { after as afterDelay } from "../../lib/real_clock.ts";
 import type { Connection } from "../client/client.ts";
 import { killAndVerify } from "../client/kill.ts";
 import { DatabaseError } from "../client/client_error.ts";
+import { keepOutOfDigests } from "../client/session_settings.ts";
 import { checksumQuery, type KeyRange, sharedLockClause } from "./checksum_sql.ts";
 import {
   type Checksum,
@@ -12,7 +13,7 @@ import {
   tablesPerPage,
   type TableVersion,
 } from "./compared_server.ts";
-import { type Table } from "./table.ts";
+import { isPerServer, type Table } from "./table.ts";
 import { isTableChanged, TableReader } from "./table_reader.ts";
 import { quoteTable } from "../facts/engines.ts";
 
@@ -43,7 +44,9 @@ export class ComparisonSession implements ComparedServer, AsyncDisposable {
     connect: () => Promise<Connection>,
     { locksTables = true } = {},
   ): Promise<ComparisonSession> {
-    const session = new ComparisonSession(connect, await TableReader.open(await connect()));
+    const reader = await TableReader.open(await connect());
+    await keepOutOfDigests((sql) => reader.query(sql));
+    const session = new ComparisonSession(connect, reader);
     session.#locksTables = locksTables;
     return session;
   }
@@ -55,7 +58,9 @@ export class ComparisonSession implements ComparedServer, AsyncDisposable {
   async describe({ table }: RequestOf<"describe">) {
     await this.#endSnapshot();
     const found = await this.#reader.describe(table);
-    return found && { engine: found.engine, key: found.key, definition: found.definition };
+    if (found === null) return null;
+    const { engine, key, definition } = found;
+    return { engine, key, definition, ...isPerServer(found) && { perServer: true } };
   }
 
   async digests({ tables }: RequestOf<"digests">) {

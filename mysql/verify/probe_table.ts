@@ -52,6 +52,7 @@ export async function probeTable(
   const found = await probe.own.describe({ table: name });
   // A restart empties a MEMORY table.
   if (found === null || !storesRows(found) || found.engine === "MEMORY") return "done";
+  if (found.perServer) return "done";
   const { layout } = found.definition;
   const layouts = await readLayouts(probe, name);
   const others = probe.others.filter((_, at) => layouts[at + 1] === layout);

@@ -4,6 +4,7 @@
  */
 import { pause, stopwatch } from "../../lib/real_clock.ts";
 import type { Connection } from "../client/client.ts";
+import { keepOutOfDigests } from "../client/session_settings.ts";
 import { sendKill } from "../client/kill.ts";
 import { type KeyRange, nextRowCount, wholeTable } from "./checksum_sql.ts";
 import { type Checksum, tablesPerPage } from "./compared_server.ts";
@@ -56,6 +57,7 @@ export async function recordChecksums(
 ): Promise<ServerChecksums | null> {
   await using connection = await connect();
   const reader = await TableReader.open(connection);
+  await keepOutOfDigests((sql) => reader.query(sql));
   const kill = async () => {
     await using other = await connect();
     await sendKill(other, { id: connection.id, what: "connection", deadlineMs: killMs });

@@ -92,6 +92,16 @@ export function storesRows({ engine }: Pick<Table, "engine">): boolean {
   return !/^(FEDERATED|MRG_MyISAM|BLACKHOLE)$/i.test(engine);
 }
 
+/**
+ * Whether this is pt-table-checksum's table, under any name. Each replica computes its own this_crc
+ * and this_cnt, also for MySQL's system tables, so its rows differ between servers with equal data.
+ */
+export function isPerServer({ columns }: Pick<Table, "columns">): boolean {
+  const has = (wanted: string) => columns.some(({ name }) => name === wanted);
+  return ["db", "tbl", "chunk", "this_crc", "this_cnt"].every(has) &&
+    ["master_crc", "source_crc"].some(has);
+}
+
 /** The name for messages. */
 export function tableLabel({ schema, name }: TableName): string {
   return `${schema}.${name}`.replace(/\p{Cc}/gu, "?");

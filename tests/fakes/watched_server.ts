@@ -73,6 +73,7 @@ export class Stage {
       startProgress: () => ({ ms: this.clock.now(), phase: this.startPhase }),
       terminate: () => Promise.resolve(),
       whyItDied: () => "its log says:\nno memory",
+      holdsNoData: (directory) => Promise.resolve(directory === this.emptyDirectory),
       emptyDataDirectory: () => Promise.resolve(this.emptyDirectory),
       fullDataDirectory: () => Promise.resolve(this.fullDirectory),
       scarceDataDirectory: () => Promise.resolve(null),

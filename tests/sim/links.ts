@@ -1,4 +1,5 @@
 /** Clients lose their way to the virtual IP on some hosts, while the members still reach each other. */
+import { LinkLosses } from "../../agent/features/vip/link_losses.ts";
 import { SwitchoverRule } from "../../agent/features/vip/switchover_rule.ts";
 import { isLeading } from "../../raft/state.ts";
 import type { SimAgent } from "./agent.ts";
@@ -7,6 +8,8 @@ import { stableRun } from "./disturbances.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { nameOf } from "./view.ts";
 import type { ExtendedRun, RunOptions } from "./world.ts";
+
+type Range = readonly [minMs: number, maxMs: number];
 
 const pollMs = 100;
 /** The standard timing tolerates a disturbance of this length. */
@@ -59,6 +62,23 @@ class Links {
 
   cut(server: FakeServer): void {
     cut(this.run, server);
+  }
+
+  /** The primary's link fails `count` times. The ranges are the times for which it is down and up. */
+  flap(count: number, down: Range, up: Range): void {
+    const { primary, run: { random, cluster: { agents } } } = this;
+    const agent = agents[primary.index]!;
+    const losses = new LinkLosses(agent.config.electionMs);
+    for (let phase = 0; phase < 2 * count; phase++) {
+      const isUp = phase % 2 === 1;
+      for (let leftMs = random.between(...isUp ? up : down); leftMs > 0; leftMs -= pollMs) {
+        const isUnstable = losses.observe(isUp, agent.localNow());
+        if (isUp && !isUnstable) restore(primary);
+        else if (primary.reach.reachable) this.cut(primary);
+        this.wait(Math.min(leftMs, pollMs));
+      }
+    }
+    restore(primary);
   }
 
   /** Leaves one replica or more with a link. */
@@ -148,13 +168,14 @@ export const linkProfiles = {
     links.demandWrites(observedMs);
   }),
   linkFlaps: scripted((links) => {
-    for (let count = 0; count < 5; count++) {
-      links.cut(links.primary);
-      links.wait(links.run.random.between(50, shortMs));
-      restore(links.primary);
-      links.wait(links.run.random.between(500, shortMs));
-    }
+    links.flap(5, [50, shortMs], [500, shortMs]);
     links.demandElectionsMax(0);
+  }),
+  linkKeepsFlapping: scripted((links) => {
+    links.flap(15, [1_500, 2_500], [200, 1_000]);
+    if (links.primary.writable) throw new Violation("clientsReach", "the primary has not moved");
+    links.demandWrites(movedMs);
+    links.demandElectionsMax(1);
   }),
   linkLostInPause: scripted((links) => {
     const { operators } = links.run.cluster.hosts;

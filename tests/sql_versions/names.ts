@@ -19,7 +19,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     transaction union unlock user using utf8mb4 values variables view with where x509`),
   ...list(`
     coalesce concat concat_ws convert_tz count current_user group_concat json_contains_path json_extract
-    interval second max min now sha2 substring_index sum timestamp unix_timestamp utc_timestamp version wait_for_executed_gtid_set`),
+    interval second max min now quote sha2 substring_index sum timestamp unix_timestamp utc_timestamp version wait_for_executed_gtid_set`),
   ...list(`
     events_statements_current session_status global_variables information_schema innodb_trx metadata_locks
     performance_schema replication_applier_status_by_coordinator replication_applier_status_by_worker
@@ -80,7 +80,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     slave_exec_mode slave_skip_errors slave_type_conversions`),
   ...list(`
     action_order action_statement json action_timing each event_manipulation event_object_schema event_object_table
-    explicit_defaults_for_timestamp get_lock is_used_lock length row trigger trigger_name triggers`),
+    explicit_defaults_for_timestamp get_lock is_used_lock length row trigger trigger_name trigger_schema triggers`),
   ...list(`
     algorithm collate collation collation_name column column_default column_name column_type default
     default_collation_name extra false generation_expression index_name inplace ordinal_position

@@ -27,7 +27,7 @@ export async function objectStatements(version: Version): Promise<readonly strin
     statements.push(...await defineObjects(answering({}), kind, [key]));
   }
   for (const account of has(version, "the data dictionary") ? [{}, role] : []) {
-    statements.push(...await defineAccount(answering(account), key));
+    statements.push(...await defineAccount(answering(account), key, () => Promise.resolve()));
   }
   return statements;
 }

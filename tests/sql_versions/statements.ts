@@ -14,7 +14,7 @@ import {
 } from "../../mysql/client/session_settings.ts";
 import { waitLonger } from "../../mysql/client/slow_logins.ts";
 import { changeSource, type Dialect, dialectOf } from "../../mysql/sql/dialect.ts";
-import { notesQuery } from "../../mysql/plans/events.ts";
+import { notesQuery, schedulerSourceQuery } from "../../mysql/plans/events.ts";
 import { factQueries, namedSemiSyncQuery, shortPoll } from "../../mysql/facts/poll.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { followerWith, statementsOf } from "../fakes/mysql_server.ts";
@@ -67,7 +67,8 @@ export async function saidTo(
       .map(({ sql }) => sql),
     "mysql/objects/definitions.ts": await objectStatements(version),
     "mysql/sql/dialect.ts": ownWords(dialect),
-    "mysql/plans/events.ts": [notesQuery(version)].filter((sql) => sql !== null),
+    "mysql/plans/events.ts": [notesQuery(version)]
+      .flatMap((sql) => sql === null ? [] : [sql, schedulerSourceQuery]),
     "mysql/facts/poll.ts": [
       ...Object.values(factQueries(dialect)),
       namedSemiSyncQuery(whole(facts)) ?? "",

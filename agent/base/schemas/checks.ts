@@ -74,6 +74,10 @@ export const checks = {
   table_locked: ["warning", "LOCK TABLES on the primary prevents a switchover"],
   ddl_blocked: ["warning", "DDL on the primary waits for a backup lock"],
   applier_blocked: ["warning", "The applier waits for a client's lock"],
+  replication_stop_blocked: [
+    "error",
+    "A stop of replication waits for the applier",
+  ],
   read_only_pending: ["warning", "Turning super_read_only on waits for the applier"],
   binlog_missing: ["error", "The current binary log or its index was deleted or overwritten"],
   binlog_index_stale: ["warning", "Older binary logs were deleted without PURGE BINARY LOGS"],

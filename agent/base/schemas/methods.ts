@@ -169,6 +169,7 @@ export const methods = {
   "mysql.prestop": admin(mysql.prestopParams, report),
   "mysql.setGlobal": admin(mysql.setGlobalParams, report),
   "restart.inspect": inspect(restart.inspectParams, restart.inspectionSchema),
+  "restart.removals": inspect(v.object({}), restart.removalsSchema),
   "user.list": read(none, mysql.accountsSchema),
   "user.change": { ...admin(mysql.accountChangeParams, report), confidential: true },
 

@@ -6,7 +6,7 @@ import { kinds } from "../../../mysql/objects/kinds.ts";
 import { bucketCount } from "../../../mysql/objects/source.ts";
 
 /** Raise it when the checksum of an object changes. Agents of different formats do not compare. */
-export const OBJECTS_FORMAT = 2;
+export const OBJECTS_FORMAT = 3;
 /** The most objects that one call copies. */
 export const copiedMax = 40;
 /** The time limit for reading one kind, during which other replicas may be reading too. */
@@ -22,6 +22,8 @@ export const identitySchema = v.object({
   version: v.string(),
   /** The accounts that the agent uses, as `user@host`. */
   accounts: v.array(v.string()),
+  /** The authentication plugins that are loaded. */
+  plugins: v.exactOptional(v.array(v.string())),
 });
 
 export type Identity = DeepReadonly<v.InferOutput<typeof identitySchema>>;

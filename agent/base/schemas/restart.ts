@@ -58,6 +58,9 @@ export type RestartProgress = DeepReadonly<v.InferOutput<typeof progressSchema>>
 
 export const inspectParams = v.object({ upgrade: flag });
 
+/** What the clients of this server use, and the next MySQL series has removed. */
+export const removalsSchema = v.array(v.object({ name: v.string(), message: v.string() }));
+
 export const inspectionSchema = v.object({
   /** Why the server must not be restarted, each with its fix. */
   problems: v.array(v.string()),

@@ -120,6 +120,8 @@ const electionSchema = v.object({
   votes: v.boolean(),
   /** It votes and campaigns only after it has fenced its server. */
   fencing: v.exactOptional(v.boolean()),
+  /** For how long it has known no leader; absent while it knows one. */
+  leaderlessMs: v.exactOptional(seconds),
   /** It campaigns by itself. With `readOnly`, it is only an interim leader. */
   stands: v.boolean(),
   readOnly: v.boolean(),

@@ -39,6 +39,7 @@ export const operations = {
       engine: text,
       key: list(v.object({ name: text, type: text, collation: text, nullable: v.boolean() })),
       definition,
+      perServer: v.exactOptional(v.boolean()),
     })),
   ),
   digests: operation(
@@ -162,6 +163,17 @@ export const suspicionSchema = v.object({
   damaged: v.exactOptional(text),
   /** With `differs`: it has rows that no other member has. */
   extraRows: v.exactOptional(v.boolean()),
+  /** The beginning of the GTID set that an operator skipped last. */
+  skipped: v.exactOptional(text),
+});
+
+/** How far a replica's binary log has been searched for skipped transactions. */
+export const skipSearchSchema = v.object({
+  serverUuid: text,
+  file: text,
+  position: count,
+  /** Identifies the start of the applier that was running then; empty if it was stopped. */
+  applier: text,
 });
 
 /** Changes that only one server has, and that are in no binary log. */
@@ -197,5 +209,6 @@ export type VerifyReport = v.InferOutput<typeof reportSchema>;
 export type Checkpoint = v.InferOutput<typeof checkpointSchema>;
 export type VerifySummary = v.InferOutput<typeof summarySchema>;
 export type Suspicion = v.InferOutput<typeof suspicionSchema>;
+export type SkipSearch = v.InferOutput<typeof skipSearchSchema>;
 export type UnloggedRecord = v.InferOutput<typeof unloggedSchema>;
 export type MemberResult = v.InferOutput<typeof recordParams>;

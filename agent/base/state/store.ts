@@ -13,7 +13,12 @@ import { healthRecordSchema } from "../schemas/health_events.ts";
 import { readerSchema } from "../schemas/readers.ts";
 import { durableSchema, encodeDurable } from "../schemas/raft.ts";
 import { recordSchema } from "../schemas/errant_record.ts";
-import { summarySchema, suspicionSchema, unloggedSchema } from "../schemas/verify.ts";
+import {
+  skipSearchSchema,
+  summarySchema,
+  suspicionSchema,
+  unloggedSchema,
+} from "../schemas/verify.ts";
 import { appliedSchema } from "../schemas/settings.ts";
 
 export interface Stored {
@@ -105,6 +110,9 @@ const memorySchema = v.object({
   lastSeen: v.exactOptional(v.record(v.string(), v.string())),
   healthEvents: v.exactOptional(healthRecordSchema),
   suspicion: v.exactOptional(v.nullable(suspicionSchema)),
+  skipSearch: v.exactOptional(v.nullable(skipSearchSchema)),
+  /** The errant transactions of other members that the agent has committed here as empty ones. */
+  ownSkips: v.exactOptional(v.string()),
   unlogged: v.exactOptional(v.nullable(unloggedSchema)),
   /** From when this primary or former primary must still look for unlogged writes, in seconds. */
   unloggedSince: v.exactOptional(v.nullable(v.number())),

@@ -11,6 +11,7 @@ import {
   type Lock,
   releaseLocks,
 } from "../../../mysql/facts/locks.ts";
+import { findBlockedStop } from "../../../mysql/replication/blocked_stop.ts";
 import { applyingMsOf } from "../../../raft/priority.ts";
 import { sameRun } from "../../../raft/uncertain.ts";
 import { BinaryLogCheck, type BinaryLogCheckOptions } from "./binary_logs.ts";
@@ -57,7 +58,11 @@ export class HealthProbes {
       const applies = of === "primary" || applyingMsOf(state().server, clock.now()) > 1_000;
       // A server that does not respond is reported elsewhere.
       const found = applies ? await administration.locks(of).catch(() => []) : [];
-      const findings = locks.next(of, found, options.jobs().backupState === "BACKUPING");
+      const stop = applies && of === "applier" ? await findBlockedStop(options.query) : null;
+      const findings = [
+        ...stop === null ? [] : [blockedStop(stop, found)],
+        ...locks.next(of, found, options.jobs().backupState === "BACKUPING"),
+      ];
       // The advice is to kill sessions, whose numbers another process gives to others.
       const isCurrent = ({ health, incarnation: now } = state().server) =>
         health !== "dead" && sameRun(incarnation, now);
@@ -115,6 +120,17 @@ export class LockCheck {
       ...report("ddl_blocked", "DDL", "backup"),
     ];
   }
+}
+
+/** A vote must stop the receiver, and that statement waits behind this one. */
+function blockedStop(session: number, locks: readonly Lock[]): Finding {
+  const message =
+    `session ${session} is stopping replication and waits for the applier, and this ` +
+    "node cannot vote until then";
+  const remedy = locks.length > 0 ? releaseLocks(locks) : {
+    fix: 'wait for the statement that the applier runs, or restart MySQL with "xenon mysql kill"',
+  };
+  return { name: "replication_stop_blocked", message, ...remedy };
 }
 
 /** Killing XtraBackup's session would fail the copy only at its end. */

@@ -1,7 +1,7 @@
 /** Collects the facts about this host for the checks in `agent/shared/checks/`. Changes nothing. */
 import { isServerBehindNat } from "../../base/host/own_route.ts";
 import { toolVersionIn } from "../../../backup/physical/xtrabackup/sending.ts";
-import { run, succeeded } from "../../../lib/process.ts";
+import { run, succeeded, wasExhausted } from "../../../lib/process.ts";
 import { readOnlyPolicy } from "../../../raft/priority.ts";
 import { firstNearlyFull } from "../../../mysql/server/server_directories.ts";
 import { takesConnections } from "../../../mysql/server/reach.ts";
@@ -133,7 +133,7 @@ async function checkPromotion(config: Config): Promise<readonly Finding[]> {
   if (vip === null) return commands;
   // A program that was only slow is not missing.
   const addressPrograms = (await missingHelpers(vip, run))
-    .filter(({ ended }) => ended.how !== "timeout").map(whyFailed);
+    .filter((result) => result.ended.how !== "timeout" && !wasExhausted(result)).map(whyFailed);
   const addresses = await hostAddresses().catch((error) => {
     if (addressPrograms.length === 0) throw error;
     return [];

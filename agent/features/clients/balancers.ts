@@ -63,19 +63,19 @@ export class Balancers {
     this.#checkers.set(address, { at, intervalMs, local, count: (last?.count ?? 0) + 1 });
   }
 
-  /** Called every few seconds with the `active` lists of the other members that responded. */
-  compare(others: readonly Balancer[]): void {
+  /** Called every few seconds with the `active` list of each other member that responded. */
+  compare(others: readonly (readonly Balancer[])[]): void {
     const { clock, isLocal } = this.#options;
     const now = clock.now();
     for (const [address, { at }] of this.#checkers) {
       if (now - at > intervalMsMax) this.#checkers.delete(address);
     }
-    const byAddress = Map.groupBy(others, ({ address }) => address);
-    // Behind NAT, or with one load balancer for each zone, every member sees other addresses.
-    const comparable = this.#checkers.size < balancersMax &&
-      this.active.every(({ address }) => byAddress.has(address));
-    const absent = [...byAddress.keys()]
-      .filter((address) => comparable && !this.#checks(address) && !isLocal(address));
+    const byAddress = Map.groupBy(others.flat(), ({ address }) => address);
+    const lists = others.filter((list) => list.length > 0)
+      .map((list) => list.map(({ address }) => address));
+    const absent = [...byAddress.keys()].filter((address) =>
+      !this.#checks(address) && !isLocal(address) && this.#isAnother(address, lists)
+    );
     const since = this.#absent.update(absent, now);
     const isConfirmed = (address: string) => {
       const silentMs = now - Math.max(since(address), this.#checkers.get(address)?.at ?? -Infinity);
@@ -83,6 +83,20 @@ export class Balancers {
         byAddress.get(address)?.every((one) => silentMs >= confirmMs + checksMin * one.intervalMs);
     };
     this.#missing = new Set(absent.filter(isConfirmed).sort());
+  }
+
+  /**
+   * Whether this is none of the load balancers that check this agent. NAT, a second interface or a
+   * zone gives one of them different addresses, so a list that merely differs shows nothing.
+   */
+  #isAnother(address: string, lists: readonly (readonly string[])[]): boolean {
+    const own = [...this.#checkers].filter(([one]) => this.#checks(one));
+    const seenBy = (list: readonly string[]) =>
+      own.every(([one, { local }]) =>
+        local ? list.some(this.#options.isLocal) : list.includes(one)
+      );
+    return own.length === 0 || own.length < balancersMax && lists.length > 1 &&
+        lists.every((list) => list.includes(address) && seenBy(list));
   }
 
   #checks(address: string): boolean {

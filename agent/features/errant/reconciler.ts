@@ -22,6 +22,7 @@ import { callOrThrow } from "../peer_calls.ts";
 export interface ErrantReconcilerOptions
   extends TrackerOptions, Pick<Context, "config" | "clock" | "peers"> {
   readonly administration: { readonly errant: ErrantServer };
+  readonly beforeSkip?: (gtids: string) => Promise<void>;
 }
 
 /** The minimum time between two rounds. */
@@ -88,6 +89,7 @@ export class ErrantReconciler {
     const { administration, log, pollNow } = this.#options;
     const batch = batchOf(missing);
     await this.tracker.change((known) => record.skipping(known, record.minus(batch, received)));
+    await this.#options.beforeSkip?.(batch);
     await administration.errant.commitEmpty(parse(batch));
     log.write("info", `Skipped the leader's errant transactions ${batch} with empty ones`, {});
     pollNow();

@@ -1,6 +1,10 @@
 /** The comparison and copying of objects in one agent: its schedule and its RPC methods. */
 import { Periodic } from "../../../lib/periodic.ts";
-import { defineAccount, defineObjects } from "../../../mysql/objects/definitions.ts";
+import {
+  checkStatements,
+  defineAccount,
+  defineObjects,
+} from "../../../mysql/objects/definitions.ts";
 import {
   readExecuted,
   readIdentity,
@@ -16,8 +20,9 @@ import { callEach, callPeer, isError } from "../../base/schemas/calls.ts";
 import type { Params } from "../../base/schemas/methods.ts";
 import { type Identity, OBJECTS_FORMAT, readMs } from "../../base/schemas/objects.ts";
 import { findExtraObjects } from "../../shared/cluster/objects.ts";
+import { listed } from "../../shared/cluster/text.ts";
 import { refusing, serve } from "../../transport/rpc/serve.ts";
-import type { AgentContext } from "../context.ts";
+import { type AgentContext, nodeOf } from "../context.ts";
 import { callOrThrow } from "../peer_calls.ts";
 import { type ComparisonOptions, ObjectComparison, type Replica } from "./comparison.ts";
 import { ObjectSession } from "./session.ts";
@@ -84,9 +89,9 @@ function replicaOf({ self, node }: AgentContext): Replica | null {
 }
 
 async function identify({ config, query }: AgentContext): Promise<Identity> {
-  const { version, account } = await readIdentity(query);
+  const { version, account, plugins } = await readIdentity(query);
   const accounts = [account, `${config.mysql.admin}@localhost`, `${config.replication.user}@%`];
-  return { format: OBJECTS_FORMAT, version, accounts };
+  return { format: OBJECTS_FORMAT, version, accounts, plugins };
 }
 
 function scopeOf(primary: Identity, replica: Identity): Scope {
@@ -132,13 +137,43 @@ async function copy(
 ): Promise<void> {
   if (from !== context.node()?.leader()?.leader) throw new Error(`${from} is not the primary`);
   if (kind === "account") {
-    for (const key of keys) await writer.writeLogged(await defineAccount(context.query, key));
+    const check = (plugin: string) => requirePlugin(context, plugin);
+    for (const key of keys) {
+      await writer.writeLogged(await defineAccount(context.query, key, check));
+    }
     return;
   }
   const call = { method: "objects.define", params: { kind, keys }, deadlineMs: callMs } as const;
   const { statements, executed } = await callOrThrow(context.peers, from, call);
   // The objects may depend on transactions that are not applied yet, such as a copied account.
   if (isReplicated(kind)) await waitFor(context.query, executed);
+  await checkStatements(context.query, statements);
   // A privilege on a missing table must not prevent the other ones.
   await writer.writeUnlogged(statements, { mayFail: kind === "privilege" });
+}
+
+/** From MySQL 8.0, every server has this one. */
+const builtInPlugin = "caching_sha2_password";
+
+/** Rejects unless all servers that apply the primary's binary log are known to have the plugin. */
+async function requirePlugin(context: AgentContext, plugin: string): Promise<void> {
+  if (plugin === builtInPlugin) return;
+  const { witness, readers = [], standbys = [] } = nodeOf(context).status();
+  const ids = membersOf(context).filter((id) => id !== witness);
+  const call = { method: "objects.identify", params: {}, deadlineMs: callMs } as const;
+  const lacking = (await callEach(context.peers, ids, call))
+    .filter((answer) => !("ok" in answer && answer.ok.plugins?.includes(plugin)))
+    .map(({ id }) => id);
+  if (lacking.length > 0) {
+    throw new Error(
+      `Its plugin ${plugin} is not known to be loaded on ${listed(lacking, "and")}, where the ` +
+        "applier would stop: load it there, or give the account another one on the primary, " +
+        'with ALTER USER after "SET sql_log_bin = 0"',
+    );
+  }
+  if (readers.length + standbys.length === 0) return;
+  throw new Error(
+    `Its plugin ${plugin} cannot be checked on the replicas outside the cluster, whose appliers ` +
+      "would stop without it",
+  );
 }

@@ -1,6 +1,7 @@
 /** The connection on which objects are read. It is open only during a comparison. */
 import { serialQueue } from "../../../lib/serial_queue.ts";
 import { Connection } from "../../../mysql/client/client.ts";
+import { keepOutOfDigests } from "../../../mysql/client/session_settings.ts";
 import type { Query } from "../../../mysql/sql/rows.ts";
 import { readMs } from "../../base/schemas/objects.ts";
 import type { AgentContext } from "../context.ts";
@@ -45,7 +46,9 @@ export class ObjectSession implements Disposable {
     if (this.#connection?.usable) return this.#connection;
     const login = { ...this.#context.endpoint, connectMs, programName: "xenon-compare" };
     const connection = this.#connection = await Connection.connect(login);
-    await connection.query(limits, { deadlineMs: connectMs });
+    const query = (sql: string) => connection.query(sql, { deadlineMs: connectMs });
+    await query(limits);
+    await keepOutOfDigests(query);
     return connection;
   }
 

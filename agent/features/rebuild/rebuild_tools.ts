@@ -10,6 +10,7 @@ import { checkProcess, type MysqlServer } from "../../../mysql/server/server.ts"
 import { readStartVariables } from "../../../mysql/server/server_location.ts";
 import type { ServerProcess } from "../../../mysql/server/server_process.ts";
 import type { ServerVariables } from "../../../mysql/server/server_variables.ts";
+import { SchedulerPause } from "../../../mysql/operations/scheduler_pause.ts";
 import { quoteString } from "../../../mysql/sql/quote.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import type { RebuildTools } from "./rebuild_host.ts";
@@ -165,7 +166,11 @@ async function setPurged(endpoint: Endpoint, gtids: string): Promise<void> {
     `SET GLOBAL gtid_purged = ${quoteString(gtids)}`,
     "SET GLOBAL super_read_only = ON",
   ];
-  for (const sql of statements) await connection.query(sql, { deadlineMs: statementMs });
+  const query = (sql: string) => connection.query(sql, { deadlineMs: statementMs });
+  const pause = new SchedulerPause();
+  await pause.begin(query);
+  for (const sql of statements) await query(sql);
+  await pause.end(query);
 }
 
 async function dialectHere(connection: Connection) {

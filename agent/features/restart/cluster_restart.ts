@@ -37,6 +37,7 @@ import {
 import { BlockingJobs } from "../../shared/cluster/routine_jobs.ts";
 import { planSwitchover, runSwitchover } from "../../shared/cluster/switchover.ts";
 import { oneLine } from "../../shared/cluster/text.ts";
+import { clientObstacles } from "../../shared/cluster/upgrade_checks.ts";
 import { assessCluster } from "../../shared/cluster/verdict.ts";
 import { warmTarget } from "../../shared/cluster/warm.ts";
 import type { Context } from "../context.ts";
@@ -141,6 +142,7 @@ class ClusterRestart {
         this.#nextMember(gathered, inSync)
       );
       if (next === undefined) return await this.#save({ finished: true });
+      await this.#checkClients(gathered, next);
       if (next.role === "LEADER" && hasSuccessor(gathered)) await this.#switchOver(next.id);
       else await this.#restart(next);
     }
@@ -176,6 +178,19 @@ class ClusterRestart {
     );
     const behind = uncertain ? `${uncertain.id} is catching up` : inSync({ ...gathered, nodes });
     return behind === null ? { gathered, next } : work(behind);
+  }
+
+  /**
+   * Stops at the first restarted member on which applications would fail, while the others can still
+   * replace the primary. A member that is down is started first.
+   */
+  async #checkClients({ view: { leader: primary, voters } }: Gathered, next: NodeStatus) {
+    const { restarted, remaining } = this.#progress;
+    if (!remaining.includes(primary) || isServerDown(next)) return;
+    const replicas = restarted.filter((id) => voters.includes(id));
+    const details = await clientObstacles(this.#options.cluster, { primary, replicas });
+    if (details.length === 0) return;
+    throw new Error(`Stopped before the switchover. ${details.join("; ")}`);
   }
 
   async #switchOver(from: string): Promise<void> {

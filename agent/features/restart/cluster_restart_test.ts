@@ -31,6 +31,8 @@ class Agents {
   readonly lines: string[] = [];
   progress: RestartProgress | null = null;
   result: string | null = null;
+  /** The accounts whose plugin a restarted server lacks. */
+  unusable: string[][] = [];
   afterFirstRestart: () => unknown = () => {};
 
   call(id: string, { method }: { readonly method: string }): Promise<CallResult> {
@@ -60,6 +62,13 @@ class Agents {
         return encodeKeys({ ...statusOf(id === leader ? c : a), id, leader, ...change });
       case "restart.inspect":
         return { problems: [], pending: [], last: this.progress };
+      case "restart.removals":
+        return [];
+      case "objects.compare": {
+        const differences = this.unusable.map((key) => ({ key, state: "extra" }));
+        const results = [{ kind: "unusable_account", differences, partial: false, failure: null }];
+        return { primary: leader, running: false, sameSeries: false, results };
+      }
       case "jobs.list":
         return {
           jobs: busy && id === b
@@ -126,6 +135,13 @@ Deno.test("after a failover midway, the new primary is restarted last", async ()
   agents.afterFirstRestart = () => agents.leader = b;
   assert.match(await agents.run(), /^Restarted 3 servers/);
   assert.deepEqual(agents.events, [a, c, "switchover", b]);
+});
+
+Deno.test("the job stops at the first member on which an application cannot log in", async () => {
+  const agents = new Agents();
+  agents.unusable = [["app", "%", "mysql_native_password"]];
+  assert.match(await agents.run(), /^Stopped before the switchover.*app.*mysql_native_password/);
+  assert.deepEqual(agents.events, [a]);
 });
 
 Deno.test("lag, an uncertain voter and a backup delay the next member without a time limit", async () => {

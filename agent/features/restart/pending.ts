@@ -54,6 +54,11 @@ export class PendingRestart {
     return this.#context.node()?.serverProcess?.incarnation === incarnation ? causes : [];
   }
 
+  /** As of the last check. `name` has dashes. */
+  writtenOption(name: string): string | null | undefined {
+    return this.#written?.files.options.get(name);
+  }
+
   async refresh(): Promise<readonly Cause[]> {
     await this.#queued(() => this.#check());
     return this.causes;

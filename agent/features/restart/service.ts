@@ -3,6 +3,9 @@ import * as v from "valibot";
 import type { JobTask } from "../../../backup/job/ports.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { messageOf } from "../../../lib/text.ts";
+import { Connection } from "../../../mysql/client/client.ts";
+import { findRemovals } from "../../../mysql/facts/removals.ts";
+import { readVersion } from "../../../mysql/version.ts";
 import {
   clusterRequestSchema,
   phaseSchema,
@@ -25,6 +28,7 @@ import {
 } from "./server_restart.ts";
 
 const pendingEveryMs = 5_000;
+const removalsMs = 25_000;
 
 export function openRestart(
   context: AgentContext & Pick<ServerRestartOptions, "recordEvent" | "appliedVariables">,
@@ -42,6 +46,7 @@ export function openRestart(
     log.write("debug", `Cannot check for a pending restart: ${messageOf(error)}`, {});
   resources.use(new Periodic({ clock, run, onError, intervalMs: pendingEveryMs })).start();
   const methods = serve({
+    "restart.removals": () => refusing(() => readRemovals(context)),
     "restart.inspect": ({ upgrade }) =>
       refusing(async () => ({
         problems: config.raft.witness ? [] : await hostProblems(context, upgrade),
@@ -50,6 +55,14 @@ export function openRestart(
       })),
   });
   return { kinds: jobKinds(options), methods, pending };
+}
+
+/** The queries can take seconds, so they have a connection of their own. */
+async function readRemovals({ endpoint, config }: AgentContext) {
+  const login = { ...endpoint, connectMs: removalsMs, programName: "xenon-job" };
+  await using connection = await Connection.connect(login);
+  const query = (sql: string) => connection.query(sql, { deadlineMs: removalsMs });
+  return [...await findRemovals(query, await readVersion(query), config.replication.user)];
 }
 
 function jobKinds(options: ServerRestartOptions): Readonly<Record<string, JobKind>> {

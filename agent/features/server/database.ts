@@ -50,6 +50,7 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
       const state = node()?.state;
       return state?.role === "leader" && state.readOnly;
     },
+    writtenOption: (name) => node()?.writtenOption?.(name),
     threads: new ReplicationThreads(threadMemory(options)),
     replication: {
       user: replication.user,

@@ -13,12 +13,12 @@ import {
   runningServers,
 } from "../../../mysql/server/running_servers.ts";
 import { isPackageUpgrading } from "../../../mysql/server/package_upgrade.ts";
-import { livenessOf } from "../../../mysql/server/process_stat.ts";
 import { MysqlServer } from "../../../mysql/server/server.ts";
 import {
   isBelow,
   ProcessCheck,
   readBootId,
+  readLiveness,
   readUse,
 } from "../../../mysql/server/server_process.ts";
 import { askServer, type IdentityQueryParts } from "../../../mysql/server/server_finder.ts";
@@ -133,7 +133,7 @@ export function serverPort(server: MysqlServer): Server {
     foreignServer: () => server.foreignServer,
     stopStuckPackageServer: () => server.stopStuckPackageServer(),
     isPackageUpgrading,
-    checkProcess: ({ pid, startTime }) => livenessOf(checkProcess.read(pid), startTime),
+    checkProcess: (process) => readLiveness(process, checkProcess.read),
     belongsTo: ({ pid }, mainPid) => isBelow(pid, mainPid),
     readUse: ({ pid }) => readUse(pid),
     bootId: readBootId,
@@ -156,6 +156,7 @@ export function serverPort(server: MysqlServer): Server {
         Boolean,
       );
     },
+    holdsNoData,
     emptyDataDirectory: () => directoryIf(holdsNoData),
     fullDataDirectory: () => directoryIf(isFull),
     scarceDataDirectory: async () => {

@@ -101,7 +101,8 @@ export async function promoteSite(
 async function eventWarnings(query: Query): Promise<readonly string[]> {
   const notes = notesQuery(await readVersion(query));
   const note = notes === null ? null : newestNote(await query(notes));
-  return restoreEvents(readEvents(await query(eventsQuery)), note).unknown.map((name) =>
+  const { unknown, over } = restoreEvents(readEvents(await query(eventsQuery)), note);
+  return [...unknown, ...over].map((name) =>
     `warning: replication disabled the scheduled event ${name}: enable it with ALTER EVENT if it should run`
   );
 }

@@ -40,6 +40,8 @@ export interface SnapshotContext {
   readonly lagSeconds?: number | null;
   /** The monotonic time. */
   readonly now: number;
+  /** The time since it last knew a leader, or since the agent started. */
+  readonly leaderlessMs?: number;
   /** `host:port` of the server. */
   readonly mysqlEndpoint: string;
   readonly serverRuns: boolean;
@@ -210,7 +212,9 @@ function acknowledgementOf(
   return isHeld(server) ? "spare" : "restarting";
 }
 
-function electionField({ config, state }: SnapshotContext): Pick<NodeStatus, "election"> {
+function electionField(
+  { config, state, leaderlessMs }: SnapshotContext,
+): Pick<NodeStatus, "election"> {
   const { durable, server } = state;
   const { membership, uncertain, bound, lastLeader, checked } = durable;
   if (membership === null) return {};
@@ -219,6 +223,7 @@ function electionField({ config, state }: SnapshotContext): Pick<NodeStatus, "el
   const election = {
     votes: responds && voterRefusal(config, durable) === null,
     ...state.role === "fencing" && { fencing: true },
+    ...leaderlessMs !== undefined && leaderOf(config, state) === "" && { leaderlessMs },
     stands: (campaignRefusal(config, state) ?? pauseRefusal(config, state)) === null,
     readOnly: (divergedBy(config, server) ?? readOnlyPolicy(config)) !== null,
     needed: votesNeeded(membership),

@@ -1,9 +1,9 @@
 /**
- * Whether this server is suspect: it has replicated with a setting that skips changes, a
- * verification found a difference, or its donor was suspect. That lasts until it is verified or rebuilt.
+ * Whether this server is suspect: it has replicated with a setting that skips changes, an operator
+ * has skipped a transaction, a verification found a difference, or its donor was suspect. That lasts until it is verified or rebuilt.
  * A damaged page lasts until a rebuild or a sound copy, because a verification does not read every page.
  */
-import { messageOf } from "../../../lib/text.ts";
+import { messageOf, truncate } from "../../../lib/text.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import { serve } from "../../transport/rpc/serve.ts";
@@ -15,6 +15,9 @@ import { text } from "../../../mysql/sql/rows.ts";
 import { recordUnlogged, unloggedOf } from "./unlogged_record.ts";
 
 export type SuspicionOptions = Pick<Context, "reportFindings" | "date" | "log" | "store" | "query">;
+
+const skippedByHand = "a skipped transaction";
+const skippedLengthMax = 200;
 
 export class SuspicionTracker {
   readonly #options: SuspicionOptions;
@@ -100,6 +103,13 @@ export class SuspicionTracker {
     this.observe(null);
   }
 
+  /** The entry in `settings` also explains the suspicion to an older agent. */
+  async recordSkip(serverUuid: string, gtids: string): Promise<void> {
+    const settings = [...new Set([...this.current?.settings ?? [], skippedByHand])];
+    await this.#change(serverUuid, { settings, skipped: truncate(gtids, skippedLengthMax) });
+    this.observe(null);
+  }
+
   /** The server with this UUID has replaced the previous one, and is a copy of a suspect donor. */
   inherit(serverUuid: string, donor: string): Promise<void> {
     this.#serverUuid = serverUuid;
@@ -159,12 +169,17 @@ function findingOf(suspicion: Suspicion, hasOnlyCopy: boolean): Finding {
   return { name: "data_suspect", message, fix, command, countsAt: Infinity };
 }
 
-function causeOf({ differs, settings, donor }: Suspicion): string {
+function causeOf({ differs, settings, donor, skipped }: Suspicion): string {
   if (differs) return "a verification found differing data";
   if (settings.length === 0 && donor !== undefined) {
     return `it was rebuilt from ${donor}, which was suspect`;
   }
-  return `it has run with ${settings.join(", ")} and may lack changes`;
+  const others = settings.filter((one) => skipped === undefined || one !== skippedByHand);
+  const causes = [
+    ...skipped === undefined ? [] : [`skipped ${skipped}`],
+    ...others.length === 0 ? [] : [`run with ${others.join(", ")}`],
+  ];
+  return `it has ${causes.join(" and ")} and may lack changes`;
 }
 
 // Redo log blocks that were written with innodb_log_checksums = OFF outlast its correction. Crash

@@ -4,6 +4,7 @@ import type { ServerView } from "../../../raft/types.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { Context } from "../context.ts";
 import { type BindingProbes, VipBinding } from "./binding.ts";
+import { LinkLosses } from "./link_losses.ts";
 
 export type LinkState = "up" | "noCarrier" | "down" | "missing";
 
@@ -14,25 +15,31 @@ export interface VipProbes extends BindingProbes {
   readonly lease: { readonly renewalFailure: string | null; readonly renewalTimedOut: boolean };
 }
 
-type Options = Pick<Context, "clock" | "query" | "reportFindings">;
+type Options = Pick<Context, "clock" | "query" | "reportFindings"> & {
+  readonly protocol: Pick<Context["protocol"], "electionMs">;
+};
 
 export class VipReachability {
   readonly binding: VipBinding;
   readonly #options: Options;
   readonly #probes: VipProbes;
+  readonly #losses: LinkLosses;
   #downSince: number | null = null;
   #reported = "";
 
   constructor(options: Options, probes: VipProbes) {
     this.#options = options;
     this.#probes = probes;
+    this.#losses = new LinkLosses(options.protocol.electionMs);
     this.binding = new VipBinding(options, probes);
   }
 
   /** Called for every poll. */
   observe(view: ServerView): Pick<ServerView, "reachable" | "vipDownSince"> {
     const { renewalFailure, renewalTimedOut } = this.#probes.lease;
-    const link = this.#probes.link();
+    const state = this.#probes.link();
+    const isUnstable = this.#losses.observe(state === "up", this.#options.clock.now());
+    const link = isUnstable && state !== "missing" ? "unstable" : state;
     void this.binding.observe(view);
     this.#report([
       linkFinding(link, this.#probes) ?? renewalFinding(renewalFailure),
@@ -56,13 +63,17 @@ export class VipReachability {
 }
 
 /** The host checks report a missing interface, with the names of the existing ones. */
-function linkFinding(link: LinkState, vip: VipProbes): Finding | null {
+function linkFinding(link: LinkState | "unstable", vip: VipProbes): Finding | null {
   if (link === "up" || link === "missing") return null;
   const name = "virtual_address";
-  const state = link === "down" ? "is down" : "has no carrier";
-  const message = `the interface ${vip.interface} ${state}, ` +
+  const states = {
+    down: "is down",
+    noCarrier: "has no carrier",
+    unstable: "keeps losing its link",
+  };
+  const message = `the interface ${vip.interface} ${states[link]}, ` +
     `so clients of ${vip.address} cannot reach this host`;
-  if (link === "noCarrier") return { name, message, fix: "check its cable and switch port" };
+  if (link !== "down") return { name, message, fix: "check its cable and switch port" };
   const command = `ip link set dev ${quoteShell(vip.interface)} up`;
   return { name, message, fix: `run "${command}"`, command };
 }

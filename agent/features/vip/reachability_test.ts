@@ -4,6 +4,7 @@ import { FakeClock } from "../../../tests/fakes/clock.ts";
 import { type VipProbes, VipReachability } from "./reachability.ts";
 
 const vip = "10.0.0.100";
+const protocol = { electionMs: 3_000 };
 const view = { health: "alive", incarnation: { boot: "1", process: "1" } } as ServerView;
 
 /** `otherBound` is what the other member reports; null if it has not been asked yet. */
@@ -15,7 +16,7 @@ async function reachable(
   const clock = new FakeClock();
   const row = { port: 3306, bind_address: bindAddress, skip_networking: 0 };
   const query = (sql: string) => Promise.resolve(sql.includes("@@GLOBAL.port") ? [row] : []);
-  const host = new VipReachability({ clock, query, reportFindings: () => {} }, {
+  const host = new VipReachability({ clock, query, reportFindings: () => {}, protocol }, {
     address: vip,
     interface: "eth1",
     link: () => "up",

@@ -81,6 +81,8 @@ export class Watch {
   readonly #reach: SourceReach;
   #catchUp: CatchUpMemory = { runningSince: null, source: "" };
   #binlogBase: string | null = null;
+  /** As the server reported it. The option files may name another. */
+  #dataDirectory: string | null = null;
   /** The start of the silence for which the binary log is being read. */
   #readsBinlogFor: number | null = null;
   #stopped = false;
@@ -311,12 +313,12 @@ export class Watch {
   async #checkData(): Promise<void> {
     const { server, log, jobs, state } = this.#options;
     const identity = this.#identity;
+    const directory = this.#dataDirectory;
     if (identity === null || this.#detection.run === "new") return;
     if (jobs().controlReason !== null || !isManaged(state().durable)) return;
-    const why = killReason({
-      kind: "dataCheck",
-      emptyDirectory: await server.emptyDataDirectory(),
-    });
+    const isEmptied = directory !== null && await server.holdsNoData(directory) &&
+      await server.emptyDataDirectory() !== null;
+    const why = killReason({ kind: "dataCheck", emptyDirectory: isEmptied ? directory : null });
     if (why === null || identity !== this.#identity || jobs().controlReason !== null) return;
     log.write("error", `Killing the server because ${why}`, {});
     server.kill(identity);
@@ -409,6 +411,7 @@ export class Watch {
     }
     const before = this.#detection.stalls;
     this.#binlogBase = poll.facts.binlogBase;
+    this.#dataDirectory = poll.facts.dataDirectory;
     this.#see({ kind: "answered", poll, begun, generation, located: this.#identity !== null });
     const { disk, binlog } = this.#detection.stalls;
     if (disk.probing && !before.disk.probing) void this.#probeDisk(poll.facts.binlogBase);

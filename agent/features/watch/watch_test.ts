@@ -153,7 +153,9 @@ Deno.test("restarts of a crashing server back off, and the status shows it", asy
 
 Deno.test("a server whose data directory was emptied is killed, so that it stops acknowledging", async () => {
   const stage = new Stage();
-  stage.look = { kind: "seen", facts: followerFacts };
+  stage.look = { kind: "seen", facts: { ...followerFacts, dataDirectory: "/db/data" } };
+  // The option files name another directory than the server does.
+  stage.emptyDirectory = "/var/lib/mysql";
   stage.watch.start();
   await stage.clock.advance(3_000);
   assert.deepEqual(stage.done, []);

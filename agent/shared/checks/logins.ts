@@ -3,13 +3,22 @@
  * between all pairs of nodes for `cluster add` and doctor. Pure.
  */
 import type { ListenAddress } from "../../../mysql/client/listen_address.ts";
+import { receiverCause } from "../../../mysql/replication/receiver_causes.ts";
+import { tooManyConnections } from "../../../mysql/client/connection_limit.ts";
 import { loginAdvice } from "../../../mysql/client/login.ts";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
 import { formatEndpoint, isLoopback } from "../../base/config/endpoint.ts";
 import { rollingChangeMs } from "./members.ts";
 import { describe, type Finding } from "../../base/schemas/checks.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
-import { loopbackOnly, networkingOff, remedies, slowLogin, wrongPort } from "./remedies.ts";
+import {
+  loginRemedies,
+  loopbackOnly,
+  networkingOff,
+  remedies,
+  slowLogin,
+  wrongPort,
+} from "./remedies.ts";
 import { tlsFailed } from "../../../mysql/client/client_error.ts";
 
 type Failed = LoginProbeResult & { readonly kind: "failed" };
@@ -159,19 +168,15 @@ function fixOfError(node: string, login: Failed): string | undefined {
   const { reason, connected, errorNumber, code = "" } = login;
   if (wrongPassword.has(errorNumber)) return remedies.replicationPassword;
   if (reason === "timeout" && connected) return remedies.slowLogins(node);
-  if (code === tlsFailed) {
-    return `check the certificate of MySQL on ${node}, and replication.ssl-mode and replication.ssl-ca`;
-  }
+  if (code === tlsFailed) return remedies.replicationTls(node);
   if (["ENOTFOUND", "EAI_AGAIN"].includes(code)) {
     return `add the host name of ${node} to DNS, or to /etc/hosts on every node`;
   }
-  return {
-    1040: `raise max_connections on ${node}`,
-    1129: `unblock this host with TRUNCATE TABLE performance_schema.host_cache on ${node}`,
-    [initConnectFailed]: remedies.initConnect(node),
-    1862: `run xenon doctor on ${node}, which names the expired account and the fix`,
-    3159: `give MySQL on ${node} a TLS certificate, or set require_secure_transport = OFF there`,
-  }[errorNumber];
+  if (errorNumber === tooManyConnections) return `raise max_connections on ${node}`;
+  if (errorNumber === 0) return undefined;
+  const cause = receiverCause(errorNumber, "");
+  if (cause === "network") return undefined;
+  return (cause && loginRemedies(node)[cause]) ?? `see the error log of MySQL on ${node}`;
 }
 
 /** A node that the others probe. `host` and `port` are where replicas connect. */

@@ -3,7 +3,7 @@
  * only copy of something, so no advice is to rebuild.
  */
 import { truncate } from "../../../lib/text.ts";
-import { describeGrant } from "../../../mysql/objects/account_sources.ts";
+import { grantStatement } from "../../../mysql/objects/account_sources.ts";
 import type { Difference } from "../../../mysql/objects/compare.ts";
 import { canCopy } from "../../../mysql/objects/definitions.ts";
 import { classicHashing, isKind, isReplicated, type Kind } from "../../../mysql/objects/kinds.ts";
@@ -25,6 +25,7 @@ const name = "objects_differ";
 const namedMax = 5;
 /** A status has room for 64 warnings of all checks. */
 const warningsMax = 16;
+const triggerDump = "--no-data --no-create-info --add-drop-trigger --set-gtid-purged=OFF";
 
 export function differenceGroups(
   { results, sameSeries }: Pick<ObjectReport, "results" | "sameSeries">,
@@ -94,7 +95,7 @@ export function objectFindings(replica: string, report: ObjectReport): readonly 
 function whyIncomplete({ running, results }: ObjectReport): string | null {
   if (running) return "the comparison is still running, and xenon status will show its result";
   if (results.some(({ partial, differences }) => partial && differences.length === 0)) {
-    return "too many objects were changing";
+    return "too many objects differ";
   }
   return results.find(({ failure }) => failure !== null)?.failure ?? null;
 }
@@ -119,7 +120,7 @@ export function describeObjects(
 }
 
 function labelOf(kind: Kind, key: Difference["key"]): string {
-  if (kind === "privilege") return describeGrant(key);
+  if (kind === "privilege") return grantStatement(key).replace(/^GRANT /, "");
   if (key[0] === classicHashing) return `${classicHashing} (for MD5() and SHA1())`;
   const [user = "", host = "", plugin] = key;
   if (kind === "unusable_account") return `${quoteAccount(user, host)} (${plugin})`;
@@ -147,7 +148,7 @@ function describeDifference(group: DifferenceGroup): string {
   return messages[state];
 }
 
-function findingOf(replica: string, group: DifferenceGroup): Finding {
+export function findingOf(replica: string, group: DifferenceGroup): Finding {
   const severity = group.isNote ? "note" : "warning";
   const finding = {
     name,
@@ -200,8 +201,12 @@ export function manualRemedy(
         '"SET print_identified_with_as_hex = ON"), and run it on the primary as ' +
         (state === "changed" ? "ALTER USER" : "CREATE USER IF NOT EXISTS");
     case "privilege":
-      return "once all members have the accounts and objects, run GRANT for each on the primary, " +
-        "followed by REVOKE if it is not wanted";
+      return "once all members have the accounts and objects, save the account's SHOW GRANTS " +
+        "on the primary and run GRANT for each there, followed by REVOKE if it is not wanted; " +
+        "then repeat the saved REVOKE lines, because GRANT removes partial revokes";
+    case "trigger":
+      return "stop writes to each table, save all of its triggers in their order from " +
+        `${holder} with "mysqldump ${triggerDump} SCHEMA TABLE", and load that file on the primary`;
     case "default_role":
       return "once all members have the accounts and roles, run SET DEFAULT ROLE on the primary";
     case "schema":

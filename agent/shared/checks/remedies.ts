@@ -3,6 +3,7 @@
  * without it, the fix is for the local host.
  */
 import type { ListenAddress } from "../../../mysql/client/listen_address.ts";
+import type { ReceiverCause } from "../../../mysql/replication/receiver_causes.ts";
 import { isIpv6, isLoopback, unmapped } from "../../base/config/endpoint.ts";
 import { sameAddress } from "../../base/config/ip_address.ts";
 import type { Result } from "../../base/schemas/checks.ts";
@@ -16,6 +17,8 @@ export const remedies = {
     `check the load${on(node)}; if it is normal and skip_name_resolve is OFF, fix DNS, or ` +
     "set skip_name_resolve = ON in my.cnf and restart MySQL",
   replicationPassword: "set the same replication.passwd on every node and restart those agents",
+  replicationTls: (node: string) =>
+    `check the certificate of MySQL on ${node}, and replication.ssl-mode and replication.ssl-ca`,
   initConnect: (node: string) =>
     `on ${node}, run SET GLOBAL init_connect = '' and remove it from my.cnf, or exempt the ` +
     "replication accounts with GRANT CONNECTION_ADMIN (in 5.7: SUPER)",
@@ -24,6 +27,24 @@ export const remedies = {
     `stop MySQL${on(node)}, delete ${file} and start MySQL again`,
   timeSync: "enable NTP with timedatectl set-ntp true, or install chrony",
 } as const;
+
+/** The remedies for a replication login that `node` refuses. */
+export function loginRemedies(node: string): Partial<Record<ReceiverCause, string>> {
+  const account = `on ${node}, for that account,`;
+  return {
+    password: `${remedies.replicationPassword}, or fix the account`,
+    hostBlocked: `unblock this host with TRUNCATE TABLE performance_schema.host_cache on ${node}`,
+    account: `${account} check that it exists for the host % and has REPLICATION SLAVE`,
+    plugin: `${account} load its authentication plugin, or give it another with ALTER USER`,
+    expired: `run xenon doctor on ${node}, which names the expired account and the fix`,
+    locked: `${account} run ALTER USER with ACCOUNT UNLOCK`,
+    accountLimit: `${account} remove its resource limits or raise max_user_connections`,
+    needsTls: `give MySQL on ${node} a TLS certificate and check replication.ssl-mode, or set ` +
+      "require_secure_transport = OFF there",
+    offline: `run SET GLOBAL offline_mode = OFF on ${node}`,
+    initConnect: remedies.initConnect(node),
+  };
+}
 
 /** `condition` precedes the advice. */
 export function rebuildRemedy(condition = "", donor?: string): Pick<Result, "fix" | "command"> {

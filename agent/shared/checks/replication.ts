@@ -11,8 +11,9 @@ import { formatEndpoint } from "../../base/config/endpoint.ts";
 import { gtidPositions, position } from "../../base/schemas/positions.ts";
 import { Durations } from "./durations.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
-import { rebuildRemedy, remedies } from "./remedies.ts";
+import { loginRemedies, rebuildRemedy, remedies } from "./remedies.ts";
 import { tooManyConnections } from "../../../mysql/client/connection_limit.ts";
+import { receiverCause } from "../../../mysql/replication/receiver_causes.ts";
 import { quoteApplierError } from "../../../mysql/row_values.ts";
 import { truncate } from "../../../lib/text.ts";
 
@@ -95,10 +96,6 @@ export class ReplicationChecks {
   }
 }
 
-/** Server errors, and client library errors from 2000 on, that mean a rejected login. */
-const rejected = new Set([1045, 1129, 1130, 1251, 1698, 1820, 1862, 2059, 2061, 3118, 3159, 3955]);
-/** The source cannot send the binary log, for example because it was purged. */
-const sendingFailed = new Set([1236, 13114]);
 const unlessSource = "unless the primary reports deleted binary logs, ";
 
 function receiverError(replication: ReplicationFacts, primary: string): Finding | null {
@@ -124,25 +121,57 @@ function receiverError(replication: ReplicationFacts, primary: string): Finding 
       `raise max_connections on ${primary}`,
     );
   }
-  if (rejected.has(number)) {
-    const what = `${source} refuses the replica's login as ${user}`;
-    return found("receiver_refused", what, `${remedies.replicationPassword}, or fix the account`);
-  }
-  if (sendingFailed.has(number) && /purged/i.test(error)) {
-    const what = "the primary has purged binary logs that this server needs";
-    return { ...found("transactions_out_of_reach", what), ...rebuildRemedy(unlessSource, primary) };
-  }
   if (/certificate verify failed|certificate validation/i.test(error)) {
     const fix = "check its expiry and host name, and replication.ssl-ca here";
     return found("receiver_refused", `the receiver rejects the TLS certificate of ${source}`, fix);
   }
-  if (number >= 2000 && number < 3000) {
-    const noHandshake = /initial communication packet/.test(error);
-    const fix = noHandshake ? remedies.slowLogins(primary) : remedies.network(primary);
-    return found("receiver_unconnected", `the receiver cannot reach ${source}`, fix);
+  const cause = receiverCause(number, replication.receiverError);
+  const loginRemedy = cause && loginRemedies(primary)[cause];
+  if (loginRemedy) {
+    return found(
+      "receiver_refused",
+      `${source} refuses the replica's login as ${user}`,
+      loginRemedy,
+    );
   }
-  const fix = rebuildRemedy(sendingFailed.has(number) ? unlessSource : "fix that error, or ");
-  return { ...found("receiver_failed", "the receiver stopped with an error"), ...fix };
+  const failed = (fix: string) =>
+    found("receiver_failed", "the receiver stopped with an error", fix);
+  const command = "xenon cluster switchover";
+  const move = `check the disk of ${primary}, and run "${command}"; a rebuild would not help`;
+  switch (cause) {
+    case "purged": {
+      const what = "the primary has purged binary logs that this server needs";
+      return {
+        ...found("transactions_out_of_reach", what),
+        ...rebuildRemedy(unlessSource, primary),
+      };
+    }
+    case "network":
+    case "tls": {
+      const fix = cause === "tls" ? remedies.replicationTls(primary) : networkFix(error, primary);
+      return found("receiver_unconnected", `the receiver cannot reach ${source}`, fix);
+    }
+    case "packet": {
+      const sql = "SET GLOBAL replica_max_allowed_packet = 1073741824";
+      const fix =
+        `run ${sql} here (before MySQL 8.0.26: slave_max_allowed_packet), and set that in my.cnf`;
+      return { ...failed(fix), sql };
+    }
+    case "sourceLog":
+      return { ...failed(`the primary cannot read its own binary log: ${move}`), command };
+    case "relayLog":
+      return failed(
+        "check this server's disk and error log; if that reports a failed checksum verification, " +
+          `the primary's binary log or the network has damaged an event: ${move}`,
+      );
+    default:
+      return failed(`see the error logs of MySQL here and on ${primary}`);
+  }
+}
+
+function networkFix(error: string, primary: string): string {
+  const noHandshake = /initial communication packet/.test(error);
+  return noHandshake ? remedies.slowLogins(primary) : remedies.network(primary);
 }
 
 /** Errors for a row, table, schema, routine or account that does not exist. */

@@ -87,6 +87,26 @@ const messages: readonly (readonly [string, Partial<ServerFacts>, RegExp])[] = [
     /13114: .*xenon mysql rebuildme --from=b:1/,
   ],
   [
+    "receiver_failed",
+    { replication: { ...replication, ...failing(13114, "1236: 'bogus data in log event; the") } },
+    /cannot read its own binary log: .*"xenon cluster switchover"/,
+  ],
+  [
+    "receiver_failed",
+    { replication: { ...replication, ...failing(13114, "1236: 'something new'") } },
+    /something new'\): see the error logs of MySQL here and on b:1$/,
+  ],
+  [
+    "receiver_refused",
+    { replication: { ...replication, ...failing(1129, "Host 'a' is blocked") } },
+    /is blocked\): unblock this host with TRUNCATE/,
+  ],
+  [
+    "receiver_refused",
+    { replication: { ...replication, ...failing(3118, "Account is locked") } },
+    /locked\): on b:1, .* ACCOUNT UNLOCK$/,
+  ],
+  [
     "receiver_unconnected",
     { replication: { ...replication, ...failing(2013, unanswered) } },
     /\(2013: Lost connection.*check the load on b:1;.*set skip_name_resolve = ON in my\.cnf/,

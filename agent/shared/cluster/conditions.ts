@@ -309,6 +309,15 @@ export function votingPosition({ mysql, errant }: NodeStatus): Position {
   return gtidPositions.subtract(all, position(errant));
 }
 
+/** Several attempts fit into this time. */
+const electionMsMax = 20_000;
+
+/** For how long no reachable member has known a leader, if an election should have ended; else null. */
+export function overdueElectionMs({ nodes }: ClusterView): number | null {
+  const times = statusesOf(nodes).flatMap(({ election }) => election?.leaderlessMs ?? []);
+  return times.length > 0 && Math.min(...times) > electionMsMax ? Math.min(...times) : null;
+}
+
 /** The node in an election. Some of that is derived, or unknown, for an agent up to 0.5.0. */
 export function electionOf(
   status: NodeStatus,
@@ -325,7 +334,8 @@ export function electionOf(
     promised: votingPosition(status),
     lastLeader: null,
   };
-  const votes = election.votes && name !== "disabled" && !cannotWriteState(status);
+  const votes = election.votes && name !== "disabled" && !cannotWriteState(status) &&
+    !hasWarning(status, "replication_stop_blocked");
   // The brands of ids and positions exist only in the types.
   return {
     ...election,

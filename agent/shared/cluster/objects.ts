@@ -34,9 +34,10 @@ export function compareObjects(
   peers: Peers,
   ids: readonly string[],
   limitMs: number,
+  start: Start = "all",
 ): Promise<MemberReports> {
   return Promise.all(ids.map(async (id) => {
-    let answer = await ask(peers, id, "all");
+    let answer = await ask(peers, id, start);
     for (let ms = waitMs; ms < limitMs && "ok" in answer && answer.ok.running; ms += waitMs) {
       answer = await ask(peers, id, "none");
     }
@@ -128,13 +129,18 @@ export async function runCopies(
   return failures;
 }
 
-/** CREATE USER stops the applier of a replica that lacks the account's authentication plugin. */
+/**
+ * CREATE USER must not stop an applier. The primary checks the account's plugin on each member, unless
+ * its agent is older than 0.8.0. Then the members of this version cannot compare their objects with it.
+ */
 async function accountObstacle(peers: Peers, members: readonly string[]): Promise<string | null> {
   const unlike = (await compareObjects(peers, members, copyMs)).find((report) =>
     "failed" in report || !report.ok.sameSeries ||
-    differenceGroups(report.ok).some(({ kind, state }) => kind === "plugin" && state === "missing")
+    report.ok.results.some(({ kind, failure }) => kind === "plugin" && failure !== null)
   );
-  return unlike ? `${unlike.id} may lack an authentication plugin of the primary` : null;
+  return unlike
+    ? `${unlike.id} does not respond, or runs another MySQL series or version of xenon`
+    : null;
 }
 
 /** A call is kept short, because a failover would wait for it. */

@@ -16,6 +16,7 @@ import {
   lacksServers,
   leaderReaches,
   mayAcceptWrites,
+  overdueElectionMs,
   votingPosition,
 } from "./conditions.ts";
 import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
@@ -38,7 +39,14 @@ export function outageAdvice(
   const statuses = statusesOf(nodes);
   const target = bestTarget(statuses);
   const { winner, votes, needed } = nextLeader(cluster);
-  if (target === undefined || winner !== null && !statuses.some(isCrashing)) return [];
+  if (target === undefined) return [];
+  if (winner !== null && !statuses.some(isCrashing)) {
+    if (overdueElectionMs(cluster) === null) return [];
+    const what = "the election does not end: correct what the members' status messages and logs " +
+      "report, or request an election, which names what prevents it";
+    const fix = `xenon cluster failover --to ${winner}`;
+    return [{ node: winner, name: "election_blocked", ...remedy(what, fix) }];
+  }
   const forced = mayAcceptWrites(cluster) ? [] : lastResorts(cluster, target, "forced_failover");
   const noQuorum = name === "majority_silent";
   // Without force, the command can add votes only by starting servers.

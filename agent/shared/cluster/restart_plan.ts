@@ -15,6 +15,7 @@ import {
 import { gatherCluster, type Gathered, statusesOf } from "./gather.ts";
 import { type MemberJob, routineKinds } from "./routine_jobs.ts";
 import { listed, oneLine } from "./text.ts";
+import { readRemovals } from "./upgrade_checks.ts";
 import { assessCluster } from "./verdict.ts";
 
 /** The keys appear in JSON output. */
@@ -81,7 +82,11 @@ export async function planRestart(
     `The restart will wait for job ${number} (${kind}) on ${node}`
   );
   const restart = ordered.map(({ id }) => id);
-  return { primary, restart, alreadyRestarted, warnings: [...warnings, ...waits] };
+  const removals = request.upgrade && restart.length > 0
+    ? await readRemovals(cluster, primary)
+    : [];
+  const notes = [...removals.map(({ message }) => message), ...waits];
+  return { primary, restart, alreadyRestarted, warnings: [...warnings, ...notes] };
 }
 
 function refuseIf(details: readonly string[]): void {

@@ -1,4 +1,5 @@
 /** The first line of `cluster status` and `why`: whether the cluster accepts writes and, if not, what to do. */
+import { formatDuration } from "../../../raft/reason_messages.ts";
 import type { NodeStatus } from "../../base/schemas/status.ts";
 import {
   commitsWait,
@@ -6,6 +7,7 @@ import {
   hasLostQuorum,
   hasWarning,
   lacksServers,
+  overdueElectionMs,
   primaryServesClients,
   readLockOf,
 } from "./conditions.ts";
@@ -242,6 +244,14 @@ function expectedElection(gathered: Gathered): string {
       const servers = listed(fencing, "and");
       return `${winner} can be promoted once MySQL on ${servers} has been made read-only`;
     }
+    const overdueMs = overdueElectionMs(gathered);
+    if (overdueMs !== null) {
+      const reasons = statusesOf(gathered.nodes).filter(({ id }) =>
+        gathered.view.voters.includes(id)
+      )
+        .map(({ id, message }) => `${id}: ${oneLine(message)}`);
+      return `none has been elected for ${formatDuration(overdueMs)}. ${reasons.join(". ")}`;
+    }
     const once = interim ? `, once it has received the transactions that only ${interim} has` : "";
     return `${winner} should be promoted within seconds${once}`;
   }
@@ -258,7 +268,11 @@ function expectedElection(gathered: Gathered): string {
   }
   if (votes < needed) {
     const howMany = votes === 0 ? "none" : `only ${votes}`;
-    return `${howMany} of them can vote, because voting needs a running MySQL`;
+    const [blocked] = statusesOf(gathered.nodes).flatMap(({ id, warnings }) =>
+      warnings.filter(({ name }) => name === "replication_stop_blocked")
+        .map(({ message }) => `on ${id}, ${oneLine(message)}`)
+    );
+    return `${howMany} of them can vote, because ${blocked ?? "voting needs a running MySQL"}`;
   }
   const blocked = chances.find(({ blocker }) => blocker !== null);
   return `none of them can be promoted: ${blocked?.id}: ${blocked?.blocker?.message}`;

@@ -4,12 +4,13 @@
  */
 import { once } from "node:events";
 import * as http from "node:http";
-import * as net from "node:net";
+import type * as net from "node:net";
 import { type Endpoint, formatEndpoint, unmapped } from "../../base/config/endpoint.ts";
 import { headerReader } from "./body.ts";
 import { AcceptedConnection } from "./connection.ts";
 import { AnonymousConnections } from "./eviction.ts";
 import { CLIENT_CONNECTIONS_MAX, HEADER_BYTES_MAX, type OnLimit } from "./limits.ts";
+import { TcpListener } from "./listener.ts";
 import { BODY_BYTES_MAX, type Handler, type HttpReply } from "./route.ts";
 import { TurnScheduler } from "./scheduler.ts";
 import { createRequest } from "./request.ts";
@@ -35,18 +36,18 @@ export interface HttpOptions extends Endpoint {
 
 /** Rejects with a message that names the fix if the address cannot be used. */
 export async function serveHttp(options: HttpOptions): Promise<Listener> {
-  const { host, port } = options;
-  const listener = net.createServer({ noDelay: true, allowHalfOpen: true, highWaterMark: 1 });
-  await once(listener.listen({ host, port }), "listening").catch((error) => {
-    throw listenError(options, error);
-  });
-  return new HttpServer(listener, options);
+  let accept = (socket: net.Socket): void => void socket.destroy();
+  const listener = await TcpListener.open({ ...options, onConnection: (socket) => accept(socket) })
+    .catch((error) => Promise.reject(listenError(options, error)));
+  const server = new HttpServer(listener, options);
+  accept = (socket) => server.accept(socket);
+  return server;
 }
 
 class HttpServer implements Listener {
   readonly endpoint: Endpoint;
   readonly #options: HttpOptions;
-  readonly #listener: net.Server;
+  readonly #listener: TcpListener;
   readonly #http: http.Server;
   readonly #scheduler = new TurnScheduler();
   readonly #startTls: ReturnType<typeof tlsAcceptor>;
@@ -56,11 +57,11 @@ class HttpServer implements Listener {
   readonly #expiry: ReturnType<typeof setInterval>;
   #closing = false;
 
-  constructor(listener: net.Server, options: HttpOptions) {
+  constructor(listener: TcpListener, options: HttpOptions) {
     this.#options = options;
     this.#listener = listener;
     this.#startTls = tlsAcceptor(options.tls ?? (() => null));
-    this.endpoint = { host: options.host, port: (listener.address() as net.AddressInfo).port };
+    this.endpoint = { host: options.host, port: listener.port };
     // Connection has the timeouts. Some load balancers send no Host header.
     const settings = { maxHeaderSize: HEADER_BYTES_MAX, requireHostHeader: false };
     this.#http = http.createServer({ ...settings, keepAliveTimeout: 0 }, (request, response) => {
@@ -75,16 +76,16 @@ class HttpServer implements Listener {
       "clientError",
       (error, stream) => this.#refuse(stream as AcceptedConnection, error),
     );
-    listener.on("connection", (socket) => this.#accept(socket)).on("error", options.onFault);
     this.#expiry = setInterval(() => {
       const now = performance.now();
       for (const connection of this.#connections) connection.expire(now);
+      if (!this.#closing) listener.check();
     }, expiryCheckMs);
   }
 
   async close(deadlineMs: number): Promise<void> {
     this.#closing = true;
-    const closed = new Promise((resolve) => this.#listener.close(resolve));
+    const closed = this.#listener.close();
     for (const connection of this.#connections) if (!connection.busy) connection.destroy();
     const timer = setTimeout(
       () => this.#connections.forEach((connection) => connection.destroy()),
@@ -96,7 +97,7 @@ class HttpServer implements Listener {
     this.#scheduler.close();
   }
 
-  #accept(socket: net.Socket): void {
+  accept(socket: net.Socket): void {
     // A socket that was reset before it was accepted has no address.
     if (socket.remoteAddress === undefined) return void socket.destroy();
     const remote = unmapped(socket.remoteAddress);

@@ -28,6 +28,7 @@ await testWithHosts("the primary is a member that clients can reach", async (tes
   const steps = {
     "short losses of the carrier move nothing": flaps,
     "a primary without a carrier switches over": losesCarrier,
+    "so does one that keeps losing it briefly": keepsFlapping,
     "it stays during a pause, and while no member has a link": stays,
     "the lock of a disconnected client does not keep it": locked,
     "a successor without a carrier passes the role on": successorWithoutCarrier,
@@ -55,6 +56,19 @@ async function flaps({ cluster }: Stage): Promise<void> {
   }
   await says(primary, ["history", "disturbances"], /could not reach the virtual IP/);
   assert.equal((await changesOn(primary)).length, 1);
+}
+
+async function keepsFlapping({ cluster }: Stage): Promise<void> {
+  const primary = await cluster.waitHealthy();
+  for (let count = 0; await primary.isWritable(); count++) {
+    assert.ok(count < 12, "the primary has not moved");
+    await primary.host.setClientCarrier(false);
+    await delay(2_500);
+    await primary.host.setClientCarrier(true);
+    await delay(300);
+  }
+  assert.notEqual(await cluster.waitHealthy(), primary);
+  assert.equal(cluster.serverKills(), 0);
 }
 
 async function losesCarrier({ cluster, workload }: Stage): Promise<void> {

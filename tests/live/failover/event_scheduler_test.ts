@@ -1,8 +1,9 @@
-/** event_scheduler follows the primary. */
+/** Scheduled events and event_scheduler follow the primary. */
 import assert from "node:assert/strict";
 import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { advised, writeOnReplica } from "../remedies/steps.ts";
 import { switchOverTo } from "../support/switchover.ts";
 
 Deno.test("events run on each primary if only the first had a scheduler", async (test) => {
@@ -42,7 +43,71 @@ Deno.test("events run on each primary if only the first had a scheduler", async 
     await awaitRun(cluster, replica);
     await replica.waitForStatus(({ troubles }) => troubles.length === 0);
   });
+
+  await test.step("a one-time event that a crash interrupts is not repeated", () =>
+    interruptOneTimeEvent(cluster));
+
+  await test.step("a replica runs no enabled event while super_read_only is off", async () => {
+    const { primary, replica } = await cluster.roles();
+    const local =
+      "CREATE EVENT shop.local ON SCHEDULE EVERY 1 SECOND DO INSERT shop.paid VALUES ()";
+    const unlogged = ["SET sql_log_bin = 0", "SET GLOBAL event_scheduler = OFF"];
+    await writeOnReplica(replica, ...unlogged, local);
+    await replica.sql("SET GLOBAL event_scheduler = ON");
+    const views = Array.from({ length: 60 }, (_, at) => `CREATE VIEW shop.v${at} AS SELECT 1`);
+    await primary.sql("SET sql_log_bin = 0", ...views);
+    await primary.xenon(["doctor", "--fix", "--yes"]);
+    assert.equal((await replica.sql("TABLE shop.v59", "TABLE shop.paid")).length, 1);
+    await cluster.waitFor(async () => await schedulerOf(replica) === "ON");
+    await primary.sql("DROP EVENT IF EXISTS shop.local");
+  });
+
+  await test.step("a replica that lacks an event keeps replicating", async () => {
+    const { replica, other } = await cluster.roles();
+    await writeOnReplica(other, "SET sql_log_bin = 0", "DROP EVENT shop.e");
+    await switchOverTo(cluster, replica);
+    await awaitRun(cluster, replica);
+    assert.ok(await other.catchUp(await replica.executed()));
+    await replica.sql(
+      "DROP EVENT IF EXISTS shop.e",
+      "CREATE EVENT shop.e ON SCHEDULE EVERY 1 SECOND DO INSERT shop.ran SET server = @@server_id",
+    );
+  });
+
+  await test.step("a restart applies the OFF of all option files", async () => {
+    const primary = await cluster.waitHealthy();
+    await primary.xenonOk("cluster", "set", "event_scheduler=DEFAULT");
+    await primary.sql("SET GLOBAL event_scheduler = ON");
+    await awaitRecord(cluster, primary, "ON");
+    await primary.xenonOk("cluster", "restart", "--yes");
+    const next = await cluster.waitHealthy();
+    await next.waitForStatus(({ troubles }) => troubles[0]?.name === "events_disabled");
+    for (const node of cluster.nodes) assert.equal(await schedulerOf(node), "OFF");
+  });
 });
+
+async function interruptOneTimeEvent(cluster: Cluster): Promise<void> {
+  const { primary } = await cluster.roles();
+  await primary.sql(
+    "CREATE TABLE shop.paid (id SERIAL)",
+    "CREATE EVENT shop.once ON SCHEDULE AT NOW() + INTERVAL 8 SECOND " +
+      "DO BEGIN INSERT shop.paid VALUES (); DO SLEEP(600); END",
+  );
+  const payments = async (node: ClusterNode) => (await node.sql("TABLE shop.paid")).length;
+  await cluster.waitFor(async () => await payments(primary) > 0);
+  await primary.signalServer("SIGKILL");
+  const next = await cluster.waitForPrimary({ except: primary });
+  const { message } = await advised(cluster, next, "events_disabled");
+  await awaitRun(cluster, next);
+  await next.sql(/DROP EVENT .*`/.exec(message)?.[0] ?? assert.fail(message));
+  await cluster.waitHealthy();
+  await next.waitForStatus(({ troubles }) => troubles.length === 0);
+  assert.equal(await payments(next), 1);
+}
+
+async function schedulerOf(node: ClusterNode): Promise<unknown> {
+  return (await node.sql("SELECT @@event_scheduler AS value"))[0]?.value;
+}
 
 async function awaitRecord(cluster: Cluster, node: ClusterNode, value: string): Promise<void> {
   const sql = "SELECT 1 FROM information_schema.USER_ATTRIBUTES " +

@@ -57,6 +57,17 @@ async function run(test: Deno.TestContext, mysqlds: readonly string[]): Promise<
   await test.step("a probe without locks tells writes from differences", () => probes(pair));
   await test.step("a lagging replica is waited for", () => lag(pair));
   await test.step("a lock ends by itself", () => lockExpires(pair));
+  await test.step("a comparison leaves no statement digests", () => noDigests(pair));
+}
+
+async function noDigests({ source }: Pair): Promise<void> {
+  await source.sql("CREATE TABLE shop.unrecorded (id SERIAL)");
+  await source.session.digests({ tables: [{ schema: "shop", name: "unrecorded" }] });
+  const digests = await source.reader.query(
+    "SELECT DIGEST_TEXT FROM performance_schema.events_statements_summary_by_digest " +
+      "WHERE DIGEST_TEXT LIKE '%unrecorded%'",
+  );
+  assert.equal(digests.length, 1, JSON.stringify(digests));
 }
 
 async function start(resources: AsyncDisposableStack, id: number, mysqld?: string) {

@@ -16,6 +16,7 @@ import { samplesFor } from "./samples.ts";
 
 const limit = { deadlineMs: 60_000 };
 const hashesSql = "SELECT authentication_string FROM mysql.user ORDER BY User";
+const anyPlugin = () => Promise.resolve();
 const buckets = Array.from({ length: bucketCount }, (_, bucket) => bucket);
 
 interface Server {
@@ -93,12 +94,12 @@ async function checkKinds(test: Deno.TestContext, mysqld: string): Promise<void>
         const created = await list(kind);
         assert.equal(created.size, before.size + 1);
         if (kind === "account" && version.major === 5) {
-          await assert.rejects(defineAccount(query, ["a", "%"]), /DROP USER IF EXISTS/);
+          await assert.rejects(defineAccount(query, ["a", "%"], anyPlugin), /DROP USER IF EXISTS/);
         } else if (drop !== undefined) {
           const key = [...created.keys()].find((id) => !before.has(id))!.split(keySeparator);
           const hashes = await query(hashesSql);
           const copy = kind === "account"
-            ? [await loggedForm(query, await defineAccount(query, key))]
+            ? [await loggedForm(query, await defineAccount(query, key, anyPlugin))]
             : await defineObjects(query, kind, [key]);
           await run(drop.split("; "));
           assert.deepEqual(await list(kind), before);

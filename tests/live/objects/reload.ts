@@ -8,7 +8,7 @@ export async function reload(mysqld: string, from: Sandbox, to: Sandbox, dumpOpt
   const client = (name: string, { socket }: Sandbox) =>
     `${dirname(mysqld)}/${name} --no-defaults -uroot -S ${socket}`;
   const script = `dump=$(${client("mysqldump", from)} ${dumpOptions}) && ` +
-    `printf '%s' "$dump" | ${client("mysql", to)} app`;
+    `printf '%s' "$dump" | ${client("mysql", to)} --skip-comments app`;
   const env = { MYSQL_PWD: from.rootPassword };
   const result = await run(["sh", "-c", script], { deadlineMs: 60_000, env });
   assert.ok(succeeded(result), describeResult(result));

@@ -118,6 +118,29 @@ const samples: readonly Sample[] = [
     create: "CREATE EVENT app.e ON SCHEDULE EVERY 1 DAY DO DO 1",
     changes: ["ALTER EVENT app.e DO DO 2"],
   },
+  // A dump changes the text of these.
+  {
+    kind: "procedure",
+    create:
+      "CREATE PROCEDURE app.noted(/* key */ a INT) -- why\n SELECT a /* what */ + 1 # it's\n, '#'",
+    drop: "DROP PROCEDURE app.noted",
+  },
+  {
+    kind: "trigger",
+    create: "CREATE TRIGGER app.h AFTER DELETE ON app.t FOR EACH ROW SET /* old */ @n = OLD.n",
+    drop: "DROP TRIGGER app.h",
+  },
+  { kind: "event", create: "CREATE EVENT app.noted ON SCHEDULE EVERY 1 DAY DO DO -- idle\n 1" },
+  {
+    kind: "view",
+    create: "CREATE VIEW app.pairs AS SELECT a.id FROM app.t a, app.t b, app.t c WHERE a.id = c.n",
+    drop: "DROP VIEW app.pairs",
+  },
+  {
+    kind: "table",
+    create: "SET time_zone = '+05:30'; " +
+      "CREATE TABLE app.since (id INT KEY, t TIMESTAMP NOT NULL DEFAULT '2001-02-03 04:05:06')",
+  },
   privilege("REPLICATION CLIENT ON *.*"),
   privilege("BACKUP_ADMIN ON *.*", { needs }),
   privilege("CREATE TEMPORARY TABLES ON `é\\_%`.*"),

@@ -1,0 +1,40 @@
+/**
+ * Stops the event scheduler while super_read_only is off on a server that is not a writable primary.
+ * MySQL would otherwise run its enabled events, which a copy of the primary has, as errant transactions.
+ */
+import { enabledEventsQuery, setScheduler } from "../plans/events.ts";
+import { type Query, text } from "../sql/rows.ts";
+
+/** The start time of the server, by which a restart is noticed. */
+const startQuery = "SELECT UNIX_TIMESTAMP() - VARIABLE_VALUE AS started " +
+  "FROM performance_schema.session_status WHERE VARIABLE_NAME = 'Uptime'";
+
+export class SchedulerPause {
+  /** The start time of the server whose scheduler is stopped; null if none is. */
+  #started: string | null = null;
+
+  get isActive(): boolean {
+    return this.#started !== null;
+  }
+
+  /** Changes nothing unless the scheduler is on, and `which` events are enabled. */
+  async begin(query: Query, which: "all" | "over" = "all"): Promise<void> {
+    if ((await query(enabledEventsQuery(which))).length > 0) await this.stop(query);
+  }
+
+  /** For a scheduler that is on. */
+  async stop(query: Query): Promise<void> {
+    this.#started = await startOf(query);
+    await query(setScheduler("OFF").sql);
+  }
+
+  async end(query: Query): Promise<void> {
+    if (this.#started === null) return;
+    if (this.#started === await startOf(query)) await query(setScheduler("ON").sql);
+    this.#started = null;
+  }
+}
+
+async function startOf(query: Query): Promise<string> {
+  return text((await query(startQuery))[0] ?? {}, "started", "");
+}
