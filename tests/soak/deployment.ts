@@ -1,13 +1,15 @@
 /**
  * The system under the soak test: three Debian hosts that are set up as in the manual, with TLS, a
  * virtual IP and an encrypted S3 repository, HAProxy on a client host, and one spare host. The
- * cluster has a gigabyte of data and 1,000 idle connections.
+ * cluster has a gigabyte of data, the objects of an aged one, and 1,000 idle connections.
  */
 import assert from "node:assert/strict";
 import type { Target } from "../../bench/clients/loads.ts";
 import { AgentClient } from "../../lab/agent_client.ts";
 import { newSecret } from "../../lab/cluster.ts";
 import { openIdleConnections } from "../lab/profile/idle_connections.ts";
+import { pastStatements, pendingEvent, toolkitJobs } from "../lab/profile/past.ts";
+import { readVersion } from "../../mysql/version.ts";
 import { findS3Server, S3Server } from "../lab/s3_server.ts";
 import { waitFor } from "../../lab/wait.ts";
 import { workloadSchema } from "../../lab/workload.ts";
@@ -16,6 +18,7 @@ import { type DebianHost, DebianHosts } from "../live/install/debian_hosts.ts";
 import { loadData } from "./heavy_load.ts";
 
 const idleConnections = 1_000;
+const pendingSeconds = 60;
 /** The data, its binary logs, and the copies that an ALTER, a backup and a restore make. */
 const diskMegabytes = 10_240;
 
@@ -116,7 +119,13 @@ export class Deployment {
     const { host } = await this.primary();
     writePrivate(host, "/root/schema.sql", workloadSchema(this.target).join(";\n"));
     await host.must("mysql <schema.sql");
-    await this.xenon("cluster set max_connections=2500 innodb_redo_log_capacity=256M");
+    await this.xenon(
+      "cluster set max_connections=2500 innodb_redo_log_capacity=256M partial_revokes=ON",
+    );
+    const version = await readVersion((sql) => host.sql(sql));
+    const past = [...pastStatements(version), pendingEvent(pendingSeconds), ...toolkitJobs];
+    writePrivate(host, "/root/past.sql", `DELIMITER //\n${past.join("//\n")}//`);
+    await host.must("mysql --comments <past.sql");
   }
 
   async #addRepository(): Promise<void> {

@@ -280,6 +280,10 @@ async function checkWrites({ target }: Deployment, results: Results): Promise<vo
 async function checkRestore(deployment: Deployment): Promise<void> {
   await waitUntilArchived(deployment, recoveryMs);
   const { host: primary } = await deployment.primary();
+  const repeated = await primary.must(
+    "mysql -Ne 'SELECT name FROM past.runs GROUP BY name HAVING COUNT(*) > 1'",
+  );
+  assertSafe(repeated === "", `these events have run twice: ${repeated}`);
   const executed = await primary.must("mysql --raw -Ne 'SELECT @@gtid_executed'");
   const login = clientFileIn(await deployment.xenon("restore --latest"));
   const checksum = `CHECKSUM TABLE ${tableName}, ${largeTable}`;

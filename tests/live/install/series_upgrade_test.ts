@@ -6,6 +6,7 @@ import type { Cluster } from "../../../lab/cluster.ts";
 import type { ClusterNode } from "../../../lab/cluster_node.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
+import { install, ownProgram } from "../support/own_program.ts";
 import { testWithSeries } from "../support/series.ts";
 import { whyNotNow } from "../support/thorough.ts";
 
@@ -32,21 +33,6 @@ await testWithSeries(
     await assertRecovered(cluster);
   },
 );
-
-/** Each host has its own /usr/sbin/mysqld, which a package replaces. */
-function ownProgram(config: string, program: string): string {
-  const [, directory = ""] = /^defaults-file = "(.*)\/my\.cnf"$/m.exec(config) ?? [];
-  install(`${directory}/mysqld`, program);
-  const command =
-    `upgrade-command = "cp --remove-destination ${directory}/next ${directory}/mysqld"`;
-  return config.replace(/^mysqld = .*$/m, `mysqld = "${directory}/mysqld"\n${command}`);
-}
-
-/** A script, because a server finds its plugins relative to its executable. */
-function install(path: string, program: string): void {
-  Deno.writeTextFileSync(`${path}.new`, `#!/bin/sh\nexec "${program}" "$@"\n`, { mode: 0o755 });
-  Deno.renameSync(`${path}.new`, path);
-}
 
 /** The accounts that 8.0 creates with default_authentication_plugin=mysql_native_password. */
 async function useNativePasswords(cluster: Cluster): Promise<void> {

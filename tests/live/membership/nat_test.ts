@@ -3,44 +3,17 @@ import assert from "node:assert/strict";
 import { assertSameData } from "../../../lab/safety.ts";
 import { must } from "../../lab/hosts/cleanup.ts";
 import { agentPort, mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
-import { type Host, hostInterface } from "../../lab/hosts/network.ts";
+import { inside, putBehind } from "../../lab/hosts/nat.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { gtidsOf } from "../recovery/undo_steps.ts";
 import { testWithHosts } from "../support/hosts.ts";
 
-const inside = "192.168.77.2";
-const gateway = "192.168.77.1";
 /** One way to configure NAT for each member. */
 const listeners = [
   { lines: 'bind = "0.0.0.0"', port: agentPort },
   { lines: `bind = "${inside}"`, port: agentPort },
   { lines: 'bind = "0.0.0.0"\nbind-port = 9901', port: 9901 },
 ] as const;
-
-/** Moves the host's address to the router, which counts and drops what is sent to it from the inside. */
-async function putBehind(router: Host, host: Host, port: number): Promise<void> {
-  const sh = (on: Host, script: string) => must(on.command(["sh", "-ec", script]));
-  await sh(
-    host,
-    `ip addr flush dev ${hostInterface}; ip link set ${hostInterface} down
-    ip link add lan type veth peer name lan netns ${router.namespace}
-    ip addr add ${inside}/24 dev lan; ip link set lan up; ip route add default via ${gateway}`,
-  );
-  await sh(
-    router,
-    `ip addr flush dev ${hostInterface}; ip addr add ${host.address}/24 dev ${hostInterface}
-    ip addr add ${gateway}/24 dev lan; ip link set lan up; sysctl -qw net.ipv4.ip_forward=1
-    nft 'table ip nat {
-      chain in { type nat hook prerouting priority -100
-        iifname ${hostInterface} tcp dport ${agentPort} dnat to ${inside}:${port}
-        iifname ${hostInterface} tcp dport ${mysqlPort} dnat to ${inside}; }
-      chain out { type nat hook postrouting priority 100; oifname ${hostInterface} masquerade; }
-      chain own { type filter hook input priority 0
-        iifname lan tcp dport ${agentPort} counter drop
-        iifname lan tcp dport ${mysqlPort} counter drop; }
-    }'`,
-  );
-}
 
 async function doctor(node: NamespaceNode): Promise<void> {
   const { stdoutTail } = await node.xenon(["doctor", "-o", "json"]);
