@@ -92,7 +92,7 @@ const steps: Steps = {
     await primary.kill();
     await other.waitForStatus(({ leader }) => leader === "");
     const { verdict } = JSON.parse((await other.xenon(["why", "-o", "json"])).stdoutTail);
-    assert.match(verdict.sentence, /STOP REPLICA in session \d+ .* KILL \d+/);
+    assert.match(verdict.sentence, /session \d+ is stopping replication .* KILL \d+/);
     await follow(replica, "replication_stop_blocked");
     await stopped;
     await cluster.waitForPrimary();
