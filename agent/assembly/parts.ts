@@ -116,7 +116,11 @@ export class NodeParts {
     this.rewind = new Rewind({ ...context, open: () => openBinlog(this.watch.killed) });
     this.skips = new SkippedTransactions({
       ...context,
-      onSkip: (serverUuid, gtids) => this.suspicion.recordSkip(serverUuid, gtids),
+      onSkip: async (serverUuid, gtids) => {
+        await this.suspicion.recordSkip(serverUuid, gtids);
+        // Elections learn of it with a poll.
+        this.watch.pollNow();
+      },
     });
     const beforeSkip = (gtids: string) => this.skips.expect(gtids);
     this.errants = new ErrantReconciler({ ...context, beforeSkip });

@@ -1,4 +1,5 @@
 /** Reports a state directory that cannot be written, before an election needs it. */
+import { isExhaustion } from "../../../lib/files.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { messageOf } from "../../../lib/text.ts";
 import type { Context } from "../context.ts";
@@ -12,6 +13,8 @@ export class StateDirectoryCheck {
   readonly #options: Options;
   #suspension: string | null = null;
   #testFailure: string | null = null;
+  /** The last failure says nothing about the disk. */
+  #isExhausted = false;
 
   constructor(options: Options) {
     this.#options = options;
@@ -43,6 +46,7 @@ export class StateDirectoryCheck {
 
   #describe(error: unknown): string {
     if (error instanceof Error && error.cause !== undefined) return this.#describe(error.cause);
+    this.#isExhausted = isExhaustion(error);
     const directory = JSON.stringify(this.#options.config.raft.stateDirectory);
     const reason = messageOf(error).replace(/ \(os error.*/s, "");
     return `this node cannot vote, because its agent cannot write to ${directory}: ${reason}`;
@@ -50,7 +54,10 @@ export class StateDirectoryCheck {
 
   #report(): void {
     const message = this.#suspension ?? this.#testFailure;
-    const fix = "free space on that disk or repair it; the agent then continues by itself";
+    const action = this.#isExhausted
+      ? "raise the agent's limit of open files, or free memory or files on the host"
+      : "free space on that disk or repair it";
+    const fix = `${action}; the agent then continues by itself`;
     this.#options.reportFindings(
       "state",
       message === null ? [] : [{ name: "state_unwritable", message, fix }],

@@ -55,11 +55,13 @@ await testWithHosts("a fault of an agent does not touch its server", async (test
     await cluster.waitHealthy();
     const processes = () => Promise.all(cluster.nodes.map((node) => node.serverProcess()));
     const before = await processes();
+    const earlier = replica.log().length;
     await takeFileDescriptors([primary, replica]);
     for (const node of [primary, replica]) await node.xenonOk("cluster", "status", "--wait");
     assert.equal(await cluster.waitHealthy(), primary);
     assert.deepEqual(await processes(), before);
-    assert.doesNotMatch(primary.log() + replica.log(), /Killing the server|has exited|emptied/);
+    const logs = primary.log() + replica.log().slice(earlier);
+    assert.doesNotMatch(logs, /Killing the server|has exited|emptied|free space/);
     assert.deepEqual(workload.errors, []);
   });
   await cluster.assertNothingLost();

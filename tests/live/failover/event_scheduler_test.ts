@@ -76,7 +76,7 @@ Deno.test("events run on each primary if only the first had a scheduler", async 
 
   await test.step("a restart applies the OFF of all option files", async () => {
     const primary = await cluster.waitHealthy();
-    await primary.xenonOk("cluster", "set", "event_scheduler=DEFAULT");
+    await primary.xenonOk("cluster", "set", "--reset", "event_scheduler");
     await primary.sql("SET GLOBAL event_scheduler = ON");
     await awaitRecord(cluster, primary, "ON");
     await primary.xenonOk("cluster", "restart", "--yes");
