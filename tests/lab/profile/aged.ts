@@ -10,7 +10,8 @@ import { waitFor } from "../../../lab/wait.ts";
 import { workloadSchema } from "../../../lab/workload.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { changeSource, dialectOf } from "../../../mysql/sql/dialect.ts";
-import { type NamespaceCluster } from "../hosts/namespace_cluster.ts";
+import { findMysqld } from "../checkout.ts";
+import type { NamespaceCluster } from "../hosts/namespace_cluster.ts";
 import { agentPort, mysqlPort, type NamespaceNode } from "../hosts/namespace_node.ts";
 import { putBehind } from "../hosts/nat.ts";
 import { startCluster, type StartOptions } from "../start_cluster.ts";
@@ -50,7 +51,7 @@ export async function startAgedCluster(options: StartOptions = {}): Promise<Aged
     ...workloadSchema(cluster.account),
     ...pastStatements(primary.sandbox.version),
   );
-  await seedByDump(primary, dumped);
+  await seedByDump(primary, dumped, options.mysqld ?? await findMysqld());
   await seedByClone(primary, cloned);
   const replicas = [dumped, cloned, external];
   for (const replica of replicas) await replicate(replica, primary);
@@ -63,9 +64,9 @@ export async function startAgedCluster(options: StartOptions = {}): Promise<Aged
 }
 
 /** Up to MySQL 8.0, the client removes comments by default. */
-async function seedByDump(from: NamespaceNode, to: NamespaceNode): Promise<void> {
-  const client = (name: string, { socket, sandbox }: NamespaceNode) =>
-    `${dirname(sandbox.mysqld)}/${name} --no-defaults -uroot -S ${socket}`;
+async function seedByDump(from: NamespaceNode, to: NamespaceNode, mysqld: string): Promise<void> {
+  const client = (name: string, { socket }: NamespaceNode) =>
+    `${dirname(mysqld)}/${name} --no-defaults -uroot -S ${socket}`;
   const dump = "--all-databases --routines --events --single-transaction --flush-privileges";
   const load = `${client("mysqldump", from)} ${dump} | ${client("mysql", to)} --skip-comments`;
   await to.sql("SET GLOBAL event_scheduler = OFF, read_only = OFF");

@@ -40,7 +40,7 @@ export function pastStatements(version: Version): readonly string[] {
   const plugin = isOld ? "mysql_native_password" : "caching_sha2_password";
   const trigger = (name: string, total: string) =>
     `CREATE TRIGGER past.${name} BEFORE INSERT ON past.orders FOR EACH ROW ` +
-    `BEGIN /* The order matters. */ SET NEW.total = ${total}; END`;
+    `BEGIN -- The order matters.\nSET NEW.total = ${total}; END`;
   return [
     "SET time_zone = '+05:30'",
     "CREATE DATABASE past",

@@ -127,7 +127,7 @@ const samples: readonly Sample[] = [
   },
   {
     kind: "trigger",
-    create: "CREATE TRIGGER app.h AFTER DELETE ON app.t FOR EACH ROW SET /* old */ @n = OLD.n",
+    create: "CREATE TRIGGER app.h AFTER DELETE ON app.t FOR EACH ROW SET -- old\n @n = OLD.n",
     drop: "DROP TRIGGER app.h",
   },
   { kind: "event", create: "CREATE EVENT app.noted ON SCHEDULE EVERY 1 DAY DO DO -- idle\n 1" },
