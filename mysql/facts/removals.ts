@@ -6,7 +6,7 @@ import { type Query, text } from "../sql/rows.ts";
 import { systemSchemasSql } from "./tables.ts";
 
 export interface Removal {
-  /** "hashing" is for MD5() and SHA1(). */
+  /** "hashing" and "hashing_in_tables" are for MD5() and SHA1(). */
   readonly name: string;
   readonly message: string;
 }
@@ -29,19 +29,29 @@ function statements(pattern: string): string {
     `WHERE UPPER(DIGEST_TEXT) REGEXP ${quoteString(pattern)}`;
 }
 
-/** Statements and stored objects that call one of these functions. */
-function calls(functions: string): readonly string[] {
-  const pattern = `(^|[^A-Z0-9_$.])(${functions})\`? *[(]`;
-  const stored = [
-    ["ROUTINES", "ROUTINE_SCHEMA", "ROUTINE_NAME", "ROUTINE_DEFINITION"],
-    ["TRIGGERS", "TRIGGER_SCHEMA", "TRIGGER_NAME", "ACTION_STATEMENT"],
-    ["EVENTS", "EVENT_SCHEMA", "EVENT_NAME", "EVENT_DEFINITION"],
-    ["VIEWS", "TABLE_SCHEMA", "TABLE_NAME", "VIEW_DEFINITION"],
-  ].map(([table, schema, name, body]) =>
-    `SELECT CONCAT(${schema}, '.', ${name}) AS name FROM information_schema.${table} ` +
+const hashingCall = "(^|[^A-Z0-9_$.])(MD5|SHA1?)`? *[(]";
+type Definitions =
+  readonly (readonly [table: string, schema: string, name: string, body: string])[];
+
+const storedObjects: Definitions = [
+  ["ROUTINES", "ROUTINE_SCHEMA", "ROUTINE_NAME", "ROUTINE_DEFINITION"],
+  ["TRIGGERS", "TRIGGER_SCHEMA", "TRIGGER_NAME", "ACTION_STATEMENT"],
+  ["EVENTS", "EVENT_SCHEMA", "EVENT_NAME", "EVENT_DEFINITION"],
+  ["VIEWS", "TABLE_SCHEMA", "TABLE_NAME", "VIEW_DEFINITION"],
+];
+const columnExpression =
+  "IF(EXTRA LIKE 'DEFAULT_GENERATED%', COLUMN_DEFAULT, GENERATION_EXPRESSION)";
+const tableExpressions: Definitions = [
+  ["COLUMNS", "TABLE_SCHEMA", "TABLE_NAME", columnExpression],
+  ["STATISTICS", "TABLE_SCHEMA", "TABLE_NAME", "EXPRESSION"],
+  ["CHECK_CONSTRAINTS", "CONSTRAINT_SCHEMA", "CONSTRAINT_NAME", "CHECK_CLAUSE"],
+];
+
+function matching(definitions: Definitions, pattern: string): readonly string[] {
+  return definitions.map(([table, schema, name, body]) =>
+    `SELECT DISTINCT CONCAT(${schema}, '.', ${name}) AS name FROM information_schema.${table} ` +
     `WHERE ${schema} NOT IN (${systemSchemasSql}) AND UPPER(${body}) REGEXP ${quoteString(pattern)}`
   );
-  return [statements(pattern), ...stored];
 }
 
 function plugins(from: Rule["from"], names: string): Rule {
@@ -92,28 +102,16 @@ function rules(replicationUser: string): readonly Rule[] {
       `the switchover: give each caching_sha2_password with ALTER USER${alternative}`,
   });
   return [
-    syntax([8, 0], "PASSWORD(), ENCODE(), ENCRYPT() and the DES functions", [
-      ...calls("PASSWORD|ENCODE|DECODE|ENCRYPT|DES_ENCRYPT|DES_DECRYPT"),
-    ]),
-    syntax([8, 0], "SQL_CACHE, tx_isolation and tx_read_only", [
-      statements(" SQL_CACHE |TX_ISOLATION|TX_READ_ONLY"),
-    ]),
-    reserved(
-      [8, 0],
-      "CUBE|CUME_DIST|DENSE_RANK|EMPTY|EXCEPT|FIRST_VALUE|FUNCTION|GROUPING|GROUPS|INTERSECT|" +
-        "JSON_TABLE|LAG|LAST_VALUE|LATERAL|LEAD|NTH_VALUE|NTILE|OF|OVER|PERCENT_RANK|RANK|" +
-        "RECURSIVE|ROW|ROWS|ROW_NUMBER|SYSTEM|WINDOW",
-    ),
     native(
       [8, 4],
       "disables",
       ", or add loose-mysql_native_password = ON to my.cnf on all members",
     ),
     plugins([8, 4], "keyring_(file|encrypted_file|oci)|authentication_fido|daemon_memcached"),
-    syntax([8, 4], "FLUSH HOSTS and LOCK TABLES with LOW_PRIORITY", [
-      statements("^FLUSH .*HOSTS|^LOCK TABLE.* LOW_PRIORITY WRITE"),
+    syntax([8, 4], "SHOW SLAVE STATUS, FLUSH HOSTS and LOCK TABLES with LOW_PRIORITY", [
+      statements("^SHOW SLAVE |^FLUSH .*HOSTS|^LOCK TABLE.* LOW_PRIORITY WRITE"),
     ]),
-    reserved([8, 4], "QUALIFY|TABLESAMPLE"),
+    reserved([8, 4], "MANUAL|PARALLEL|QUALIFY|TABLESAMPLE"),
     native([9, 0], "has removed", ""),
     reserved([9, 2], "LIBRARY"),
     plugins([9, 3], "version_tokens"),
@@ -121,15 +119,23 @@ function rules(replicationUser: string): readonly Rule[] {
     {
       name: "hashing",
       from: [9, 6],
-      queries: calls("MD5|SHA1?"),
+      queries: [statements(hashingCall), ...matching(storedObjects, hashingCall)],
       describe: (found) =>
         `needs the component classic_hashing for MD5() and SHA1(), as used by ${found}, and the ` +
         'upgrade stops until each upgraded member has it: "xenon doctor --fix" installs it',
     },
+    {
+      name: "hashing_in_tables",
+      from: [9, 6],
+      queries: matching(tableExpressions, hashingCall),
+      describe: (found) =>
+        `cannot open a table whose definition calls MD5() or SHA1(), as in ${found}, and its ` +
+        "upgrade can crash: remove these expressions first",
+    },
   ];
 }
 
-/** MySQL upgrades only to the next long-term series: 8.0, 8.4 and then 9.7. */
+/** MySQL upgrades only to the next long-term series. No rule applies to 5.7, which cannot share a cluster with 8.0. */
 function nextSeries(version: Version): Version {
   const [major = 9, minor = 7] = [[8, 0], [8, 4]]
     .find(([major = 0, minor = 0]) => !atLeast(version, major, minor, 0)) ?? [];

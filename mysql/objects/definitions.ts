@@ -11,6 +11,11 @@ import type { Kind } from "./kinds.ts";
 type Key = Difference["key"];
 type Define = (query: Query, key: Key) => Promise<readonly string[]>;
 
+/** mysql.user.User_attributes. */
+interface Attributes {
+  readonly Restrictions?: readonly { readonly Database: string; readonly Privileges: string[] }[];
+}
+
 /** By the value of mysql.func.ret. */
 const returnTypes = ["STRING", "REAL", "INTEGER", "ROW", "DECIMAL"];
 const keyringAdvice = "A keyring plugin needs early-plugin-load in my.cnf, and a restart";
@@ -78,15 +83,14 @@ const definitions: Partial<Record<Kind, Define>> = {
     return await storedObject("TRIGGER")(query, key);
   },
   async privilege(query, key) {
-    const [user = "", host = "", level] = key;
-    const account = quoteAccount(user, host);
-    const grants = level === "global" ? await query(`SHOW GRANTS FOR ${account}`) : [];
-    // A global privilege must not arrive without its partial revokes.
-    const revokes = grants.map((row) => String(Object.values(row)[0])).flatMap((line) => {
-      const [, names = "", rest = ""] = /^REVOKE ([A-Z ,]+?) (ON `.*)$/s.exec(line) ?? [];
-      const isRevoked = names.split(", ").some((one) => [key[3], "ALL PRIVILEGES"].includes(one));
-      return isRevoked ? `REVOKE ${key[3]} ${rest}` : [];
-    });
+    const [user = "", host = "", level, name = ""] = key;
+    if (level !== "global") return [grantStatement(key)];
+    // A global privilege must not arrive without its partial revokes. SHOW GRANTS omits some.
+    const row = await find(query, "mysql.user", { User: user, Host: host });
+    const { Restrictions = [] }: Attributes = JSON.parse(text(row, "User_attributes", "") || "{}");
+    const revoked = name === "GRANT OPTION" ? "GRANT" : name;
+    const revokes = Restrictions.filter(({ Privileges }) => Privileges.includes(revoked))
+      .map(({ Database }) => grantStatement([user, host, "revoke", revoked, Database]));
     return [grantStatement(key), ...revokes];
   },
   async default_role(query, [user = "", host = ""]) {

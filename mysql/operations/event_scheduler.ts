@@ -1,10 +1,9 @@
 /** Keeps scheduled events running on the current primary; see `mysql/plans/events.ts`. */
 
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
-import { plural } from "../../lib/text.ts";
+import { messageOf, plural } from "../../lib/text.ts";
 import {
   type EventNote,
-  type EventRow,
   eventsQuery,
   inheritedScheduler,
   isSwitch,
@@ -13,6 +12,7 @@ import {
   nextNote,
   notesQuery,
   readEvents,
+  requeueOverdue,
   restoreEvents,
   type SchedulerNote,
   schedulerQuery,
@@ -99,7 +99,7 @@ export class EventScheduler {
     const note = notes === null ? null : newestNote(await query(notes));
     if (this.#pause.isActive) await this.#resume(runner, facts, note);
     let events = readEvents(await query(eventsQuery));
-    const { statements, unknown, over } = restoreEvents(events, note);
+    const { statements, afterwards, unknown, over } = restoreEvents(events, note);
     const needsScheduler = events.some(({ state }) => state !== "off");
     const value = needsScheduler ? text((await query(schedulerQuery))[0] ?? {}, "scheduler") : null;
     const change = this.#takenOverIn === term
@@ -112,11 +112,9 @@ export class EventScheduler {
       return change;
     }
     if (value === "ON") this.#ranIn = term;
-    if (statements.length > 0) {
-      if (value === "ON") await this.#pause.stop(query);
-      await this.#alter(runner, statements);
-      events = readEvents(await query(eventsQuery));
-    }
+    if (statements.length > 0 && value === "ON") await this.#pause.stop(query);
+    for (const batch of [statements, afterwards]) await this.#alter(runner, batch);
+    if (statements.length + afterwards.length > 0) events = readEvents(await query(eventsQuery));
     if (notes !== null && account !== null) {
       // A server that cannot run events passes on the value of its predecessor.
       const inherited = needsScheduler ? note?.scheduler : undefined;
@@ -146,12 +144,19 @@ export class EventScheduler {
     }
   }
 
-  /** If another server has been the primary meanwhile, it may have run the overdue events. */
+  /** Unless the note is this server's own, another one may have run the overdue events. */
   async #resume(runner: StatementRunner, facts: ServerFacts, note: EventNote | null) {
-    const isOwn = note === null || note.scheduler?.run.startsWith(facts.serverUuid);
-    const events: readonly EventRow[] = isOwn ? [] : readEvents(await runner.query(eventsQuery));
-    const over = events.filter((event) => event.over);
-    await this.#alter(runner, markAsReplicated(over, note, facts.version).flat());
+    const over = readEvents(await runner.query(eventsQuery)).filter((event) => event.over);
+    const statements = note?.scheduler?.run.startsWith(facts.serverUuid)
+      ? requeueOverdue(over)
+      : markAsReplicated(over, note, facts.version).flat();
+    try {
+      if (statements.length > 0) await runner.run([disableBinaryLog, ...statements]);
+    } catch (error) {
+      // The scheduler stays stopped, because it would run them.
+      throw new Error(`Scheduled events wait: ${messageOf(error)}`, { cause: error });
+    }
+    await this.#pause.end(runner.query);
   }
 
   /** Sets event_scheduler, unless mysql.master-sysvars does. Returns a message if it changed. */

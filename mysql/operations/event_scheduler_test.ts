@@ -41,6 +41,7 @@ async function afterPromotion(own: string, recorded: object | null, sysvars = ""
     collation: "utf8_bin",
     altered_at: "1",
     is_over: "0",
+    is_once: "0",
   };
   const query = (sql: string) => {
     if (sql === eventsQuery) return [event];

@@ -2,12 +2,16 @@
  * Stops the event scheduler while super_read_only is off on a server that is not a writable primary.
  * MySQL would otherwise run its enabled events, which a copy of the primary has, as errant transactions.
  */
+import { databaseCauseOf } from "../client/client_error.ts";
 import { enabledEventsQuery, setScheduler } from "../plans/events.ts";
 import { type Query, text } from "../sql/rows.ts";
 
 /** The start time of the server, by which a restart is noticed. */
 const startQuery = "SELECT UNIX_TIMESTAMP() - VARIABLE_VALUE AS started " +
   "FROM performance_schema.session_status WHERE VARIABLE_NAME = 'Uptime'";
+
+/** ER_EVENTS_DB_ERROR: MySQL 5.7 found mysql.event damaged, and runs no events. */
+const eventsUnavailable = 1577;
 
 export class SchedulerPause {
   /** The start time of the server whose scheduler is stopped; null if none is. */
@@ -19,7 +23,11 @@ export class SchedulerPause {
 
   /** Changes nothing unless the scheduler is on, and `which` events are enabled. */
   async begin(query: Query, which: "all" | "over" = "all"): Promise<void> {
-    if ((await query(enabledEventsQuery(which))).length > 0) await this.stop(query);
+    const rows = await query(enabledEventsQuery(which)).catch((error) => {
+      if (databaseCauseOf(error)?.errno !== eventsUnavailable) throw error;
+      return [];
+    });
+    if (rows.length > 0) await this.stop(query);
   }
 
   /** For a scheduler that is on. */

@@ -41,7 +41,7 @@ export interface RunnerOptions {
   readonly readOnlyRequest?: DemoteRequest;
   /** Runs `superReadOnlyOn` after super_read_only was turned off on a replica. */
   readonly replicaReadOnly?: ReplicaReadOnly;
-  /** Begins before super_read_only is turned off for a moment. */
+  /** Begins before super_read_only is turned off. */
   readonly schedulerPause?: SchedulerPause;
   /** Reports the failure of a statement marked `mayFail`. */
   readonly warn: (message: string) => void;
@@ -85,12 +85,11 @@ export class StatementRunner implements AsyncDisposable {
    * @throws {ApplierBusy} before any statement is sent; see `superReadOnlyOff`.
    */
   async run(statements: readonly Statement[]): Promise<void> {
-    const toggles = statements.includes(superReadOnlyOn) &&
-      statements.some(({ kind }) => kind === "superReadOnlyOff");
-    if (toggles) {
-      await this.#checkApplier(statements);
-      await this.#options.schedulerPause?.begin(this.query);
-    }
+    const turnsOff = statements.some(({ kind }) => kind === "superReadOnlyOff");
+    const toggles = turnsOff && statements.includes(superReadOnlyOn);
+    if (toggles) await this.#checkApplier(statements);
+    // After a promotion, `EventScheduler` ends the pause.
+    if (turnsOff) await this.#options.schedulerPause?.begin(this.query, toggles ? "all" : "over");
     for (const [index, next] of statements.entries()) {
       try {
         await (toggles && next === superReadOnlyOn ? this.#restoreReadOnly() : this.#runOne(next));
@@ -169,8 +168,8 @@ export class StatementRunner implements AsyncDisposable {
       await this.#despiteReadOnly(connection, { what: next.what, waits, run });
     } catch (error) {
       // The statements that follow a tolerated error depend on their session, as on its sql_log_bin.
-      const isTolerated = error instanceof DatabaseError && error.kind === "sql" &&
-        (next.mayFail || next.allowedErrors.includes(error.errno));
+      const isTolerated = error instanceof DatabaseError &&
+        (isOnlyWarning(next, error) || next.allowedErrors.includes(error.errno));
       if (next.connection === "marker" && !isTolerated) {
         await this.#dropMarker(next.deadline === "acknowledged");
       }
@@ -229,7 +228,7 @@ export class StatementRunner implements AsyncDisposable {
     if (next.allowedErrors.includes(error.errno)) return;
     const why = next.secret ? secretReason(error) : error.message;
     const message = `Cannot ${next.what}: ${why}`;
-    if (!next.mayFail || error.kind !== "sql") {
+    if (!isOnlyWarning(next, error)) {
       const cause = next.secret ? new DatabaseError(why, { ...error, detail: why }) : error;
       throw new Error(message, { cause });
     }
@@ -258,4 +257,8 @@ export class StatementRunner implements AsyncDisposable {
 
 function canceledError(what: string, signal: AbortSignal): Error {
   return new Error(`Cannot ${what}: the operation was canceled`, { cause: signal.reason });
+}
+
+function isOnlyWarning({ mayFail, fatalErrors }: Statement, error: DatabaseError): boolean {
+  return mayFail && error.kind === "sql" && !fatalErrors?.includes(error.errno);
 }

@@ -31,6 +31,8 @@ export interface EventRow {
   readonly collation: string;
   /** In seconds; the same on all servers. */
   readonly alteredAt: number;
+  /** A one-time event. */
+  readonly once: boolean;
   /** A one-time event whose time has passed. Only the server that began to run it knows that. */
   readonly over: boolean;
 }
@@ -97,8 +99,8 @@ type EventKey = readonly [schema: string, name: string, alteredAt: number];
 export const eventsQuery = "SELECT EVENT_SCHEMA AS event_schema, EVENT_NAME AS name, " +
   "DEFINER AS definer, STATUS AS status, SQL_MODE AS sql_mode, " +
   "CHARACTER_SET_CLIENT AS character_set, COLLATION_CONNECTION AS collation, " +
-  `UNIX_TIMESTAMP(LAST_ALTERED) AS altered_at, ${isOver} AS is_over ` +
-  "FROM information_schema.EVENTS ORDER BY EVENT_SCHEMA, EVENT_NAME";
+  `UNIX_TIMESTAMP(LAST_ALTERED) AS altered_at, ${isOver} AS is_over, ` +
+  "EXECUTE_AT IS NOT NULL AS is_once FROM information_schema.EVENTS ORDER BY EVENT_SCHEMA, EVENT_NAME";
 
 /** Reads the rows of `eventsQuery`. */
 export function readEvents(rows: unknown): readonly EventRow[] {
@@ -111,6 +113,7 @@ export function readEvents(rows: unknown): readonly EventRow[] {
     characterSet: text(row, "character_set"),
     collation: text(row, "collation"),
     alteredAt: integer(row, "altered_at"),
+    once: flag(row, "is_once"),
     over: flag(row, "is_over"),
   }));
 }
@@ -165,7 +168,13 @@ function keysOf(list: unknown): readonly EventKey[] {
 }
 
 export interface Restoration {
+  /** To be run while the scheduler is stopped. */
   readonly statements: readonly Statement[];
+  /**
+   * To be run afterwards. A starting scheduler takes a one-time event for finished if it has ever run on
+   * this server, although it may have got a new time since.
+   */
+  readonly afterwards: readonly Statement[];
   /** The names of the events that stay disabled, because their state is not recorded. */
   readonly unknown: readonly string[];
   /** The same for one-time events that the previous primary may have begun to run. */
@@ -175,6 +184,7 @@ export interface Restoration {
 /** Gives replicated events the state that they had on the previous primary. */
 export function restoreEvents(events: readonly EventRow[], note: EventNote | null): Restoration {
   const statements: Statement[] = [];
+  const afterwards: Statement[] = [];
   const unknown: string[] = [];
   const over: string[] = [];
   const on = new Set(note?.on.map(String));
@@ -183,10 +193,16 @@ export function restoreEvents(events: readonly EventRow[], note: EventNote | nul
     const key = String(keyOf(event));
     if (off.has(key)) statements.push(...disableEvent(event));
     else if (event.over) over.push(quoteTable(event));
-    else if (on.has(key) && isPlain(event)) statements.push(...alter(event, "ENABLE"));
-    else unknown.push(quoteTable(event));
+    else if (!on.has(key) || !isPlain(event)) unknown.push(quoteTable(event));
+    else (event.once ? afterwards : statements).push(...alter(event, "ENABLE"));
   }
-  return { statements, unknown, over };
+  return { statements, afterwards, unknown, over };
+}
+
+/** For the primary's own events. A scheduler that meets super_read_only forgets the one that is due. */
+export function requeueOverdue(events: readonly EventRow[]): readonly Statement[] {
+  return events.filter((event) => event.over && event.state === "on" && isPlain(event))
+    .flatMap((event) => alter(event, "ENABLE"));
 }
 
 /**
@@ -205,6 +221,8 @@ export function markAsReplicated(
   const change = `DISABLE ON ${has(version, "DISABLE ON REPLICA") ? "REPLICA" : "SLAVE"}`;
   return events.filter(isPlain).flatMap((event) => {
     const name = quoteTable(event);
+    // It was disabled only here. Its time stays, so that a promotion reports it.
+    if (event.state === "off" && on.has(name)) return event.over ? [] : [alter(event, change)];
     const alteredAt = on.get(name) ?? off.get(name) ?? event.alteredAt;
     const isDue = event.state === "on"
       ? on.has(name) || off.has(name) || event.over
@@ -250,6 +268,8 @@ export function writeNote(user: string, note: EventNote): Statement {
 
 /** ER_EVENT_DOES_NOT_EXIST: the event was dropped meanwhile. */
 const noSuchEvent = 1539;
+/** ER_LOCK_WAIT_TIMEOUT, as under a backup lock. All events are then tried again later. */
+const lockWaitTimeout = 1205;
 
 /**
  * ALTER EVENT takes the definer, sql_mode, character set and time from the session, so all four are
@@ -276,6 +296,7 @@ function alter(event: EventRow, change: string): readonly Statement[] {
       deadline: "thread",
       allowedErrors: [noSuchEvent],
       mayFail: true,
+      fatalErrors: [lockWaitTimeout],
     }),
   ];
 }

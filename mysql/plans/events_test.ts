@@ -20,6 +20,7 @@ const event: EventRow = {
   characterSet: "utf8mb4",
   collation: "utf8mb4_general_ci",
   alteredAt: 100,
+  once: false,
   over: false,
 };
 const note: EventNote = { term: 3, number: 7, on: [["shop", "nightly", 100]], off: [] };
@@ -40,7 +41,7 @@ Deno.test("events get back the state that they had on the old primary", () => {
 });
 
 Deno.test("events that changed after the note, expired or were never recorded are left alone", () => {
-  const over = { statements: [], unknown: [], over: ["`shop`.`nightly`"] };
+  const over = { statements: [], afterwards: [], unknown: [], over: ["`shop`.`nightly`"] };
   assert.deepEqual(restoreEvents([{ ...event, over: true }], note), over);
   const later = { ...event, alteredAt: 101 };
   const foreign = { ...event, characterSet: "latin1", name: "nächtlich" };
@@ -51,7 +52,12 @@ Deno.test("events that changed after the note, expired or were never recorded ar
   }
   assert.equal(restoreEvents([event], null).unknown.length, 1);
   const own = [{ ...event, state: "on" as const }, { ...event, state: "off" as const }];
-  assert.deepEqual(restoreEvents(own, null), { statements: [], unknown: [], over: [] });
+  assert.deepEqual(restoreEvents(own, null), {
+    statements: [],
+    afterwards: [],
+    unknown: [],
+    over: [],
+  });
 });
 
 Deno.test("a replica disables the events that a promotion can enable again, and overdue ones", () => {
@@ -63,7 +69,7 @@ Deno.test("a replica disables the events that a promotion can enable again, and 
   const allOff = { ...note, on: [], off: note.on };
   assert.match(marked({ state: "off", alteredAt: 500 }, allOff), /timestamp = 100/);
   assert.equal(marked({ state: "off" }, allOff), "");
-  assert.equal(marked({ state: "off", alteredAt: 500 }), "");
+  assert.match(marked({ state: "off", alteredAt: 500 }), /timestamp = 500.* DISABLE ON REPLICA$/);
   assert.equal(marked({ state: "on", name: "local" }), "");
   assert.equal(marked({ state: "on" }, null), "");
   assert.equal(marked({ alteredAt: 500 }), "");

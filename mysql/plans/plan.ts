@@ -72,6 +72,8 @@ export interface Statement {
   readonly stalls: boolean;
   /** A failure is only a warning, and the next statement runs. Used for operator settings. */
   readonly mayFail: boolean;
+  /** The errors for which `mayFail` does not apply. */
+  readonly fatalErrors?: readonly number[];
   /** It turns super_read_only off even while the applier is in a long transaction. */
   readonly ignoresBusyApplier?: boolean;
   /** Logged when it runs, for a statement that operators must know about. */

@@ -27,16 +27,20 @@ const dumpCauses = {
   purged: /purged/i,
   /** The source reports a damaged length like a large event. */
   sourceLog: new RegExp(
-    "bogus data|truncated in the middle|crc check failed|event corruption|invalid event|" +
+    "bogus data|truncated in the middle|crc check|event corruption|invalid event|" +
       "exceeded max_allowed_packet|error reading|could not open log|could not find (first|next) log|" +
       "bad magic number|corrupted data",
     "i",
   ),
 } as const;
 
+/** The replica's registration, which needs REPLICATION SLAVE, quotes the source's error. */
+const registrationErrors = [1597, 13120];
+
 export type ReceiverCause = keyof typeof causes | keyof typeof dumpCauses;
 
 export function receiverCause(errorNumber: number, message: string): ReceiverCause | null {
+  if (registrationErrors.includes(errorNumber) && /access denied/i.test(message)) return "account";
   const found = dumpErrors.includes(errorNumber)
     ? Object.entries(dumpCauses).find(([, pattern]) => pattern.test(message))
     : Object.entries<readonly number[]>(causes).find(([, list]) => list.includes(errorNumber));

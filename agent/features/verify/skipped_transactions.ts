@@ -66,18 +66,21 @@ export class SkippedTransactions {
     if (binlogEnd === null) return;
     const known = this.#search?.serverUuid === serverUuid ? this.#search : null;
     const wasStopped = last?.serverUuid === serverUuid && last.replication?.applier === "stopped";
-    if (wasStopped && facts.purged !== last.purged) {
-      await this.#report(facts, minus(facts.purged, last.executed));
-    }
-    if (known?.file === binlogEnd.file && known.position === binlogEnd.position) return;
+    const isSameRun = last?.serverUuid === serverUuid && last.startedAt === facts.startedAt;
+    const added = isSameRun && facts.purged !== last.purged
+      ? minus(facts.purged, last.executed)
+      : "";
     const keepsRunning = !wasStopped && replication?.applier === "running";
-    if (keepsRunning && clock.now() - this.#checkedAt < checkEveryMs) return;
+    const isUnchanged = known?.file === binlogEnd.file && known.position === binlogEnd.position;
+    const isEarly = keepsRunning && clock.now() - this.#checkedAt < checkEveryMs;
+    if (added === "" && (isUnchanged || isEarly)) return;
     this.#checkedAt = clock.now();
     const threads = await server.applierThreads();
     const applier = threads === "" ? "" : `${facts.startedAt} ${threads}`;
     if (known === null || keepsRunning && applier === known.applier) {
       return await this.#advance({ serverUuid, ...binlogEnd, applier }, known === null);
     }
+    await this.#report(facts, added);
     const { gtids, end } = await server.localCommits({ from: known, serverId });
     await this.#report(facts, formatLine(gtids));
     await this.#advance({ serverUuid, ...end, applier }, true);

@@ -27,15 +27,20 @@ export async function clientObstacles(
   peers: Peers,
   { primary, replicas }: { readonly primary: string; readonly replicas: readonly string[] },
 ): Promise<readonly string[]> {
-  const obstacles: string[] = [];
-  for (const report of await compareObjects(peers, replicas, compareMs, "quick")) {
-    if ("failed" in report) continue;
-    for (const group of differenceGroups(report.ok)) {
+  const reports = (await compareObjects(peers, replicas, compareMs, "quick"))
+    .flatMap((report) => "ok" in report ? [{ id: report.id, ...report.ok }] : []);
+  const removals = reports.every(({ sameSeries }) => sameSeries)
+    ? []
+    : await readRemovals(peers, primary);
+  const obstacles = removals.filter(({ name }) => name === "hashing_in_tables")
+    .map(({ message }) => message);
+  for (const report of reports) {
+    for (const group of differenceGroups(report)) {
       const { kind, state, keys } = group;
       const lacksHashing = kind === "component" && state === "missing" &&
         keys.some(([urn]) => urn === classicHashing);
       const isObstacle = kind === "unusable_account" && state === "extra" ||
-        lacksHashing && (await readRemovals(peers, primary)).some(({ name }) => name === "hashing");
+        lacksHashing && removals.some(({ name }) => name === "hashing");
       if (isObstacle) obstacles.push(`${report.id}: ${describe(findingOf(report.id, group))}`);
     }
   }

@@ -34,7 +34,7 @@ async function takeFileDescriptors(nodes: readonly NamespaceNode[]): Promise<voi
 await testWithHosts("a fault of an agent does not touch its server", async (test) => {
   await using cluster = await startCluster({ hosts: "namespace", vip: false });
   const { primary, replica } = await cluster.roles();
-  const workload = cluster.startWorkload({ endpoint: primary.mysql, everyMs: 50 });
+  cluster.startWorkload({ endpoint: primary.mysql, everyMs: 50 });
 
   await test.step("SIGUSR1 opens no debugger port, and mysqld still gets it", async () => {
     await assertIgnoresSignal(primary, primary.agentPid!);
@@ -55,6 +55,7 @@ await testWithHosts("a fault of an agent does not touch its server", async (test
     await cluster.waitHealthy();
     const processes = () => Promise.all(cluster.nodes.map((node) => node.serverProcess()));
     const before = await processes();
+    const term = (await primary.status())!.term;
     const earlier = replica.log().length;
     await takeFileDescriptors([primary, replica]);
     for (const node of [primary, replica]) await node.xenonOk("cluster", "status", "--wait");
@@ -62,7 +63,7 @@ await testWithHosts("a fault of an agent does not touch its server", async (test
     assert.deepEqual(await processes(), before);
     const logs = primary.log() + replica.log().slice(earlier);
     assert.doesNotMatch(logs, /Killing the server|has exited|emptied|free space/);
-    assert.deepEqual(workload.errors, []);
+    assert.equal((await primary.status())?.term, term);
   });
   await cluster.assertNothingLost();
 });

@@ -62,6 +62,19 @@ Deno.test("events run on each primary if only the first had a scheduler", async 
     await primary.sql("DROP EVENT IF EXISTS shop.local");
   });
 
+  await test.step("a one-time event runs when the cluster is writable again", async () => {
+    const primary = await cluster.waitHealthy();
+    await primary.sql(
+      "CREATE EVENT shop.due ON SCHEDULE AT NOW() + INTERVAL 4 SECOND DO INSERT shop.paid VALUES ()",
+      "ALTER EVENT shop.e DISABLE",
+    );
+    await primary.xenonOk("cluster", "read-only");
+    await primary.sql("DO SLEEP(5)");
+    await primary.xenonOk("cluster", "read-write");
+    await cluster.waitFor(async () => (await primary.sql("TABLE shop.paid")).length === 2);
+    await primary.sql("ALTER EVENT shop.e ENABLE", "DO SLEEP(6)");
+  });
+
   await test.step("a replica that lacks an event keeps replicating", async () => {
     const { replica, other } = await cluster.roles();
     await writeOnReplica(other, "SET sql_log_bin = 0", "DROP EVENT shop.e");

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { waitFor } from "../../../lab/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
+import { contains, parse } from "../../../mysql/gtid.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 
@@ -73,6 +74,28 @@ Deno.test("events move with the primary, and disabled events stay disabled", asy
     await a.followUntilSettled(b);
     const off = async () => (await states(a)).every((state) => state !== "ENABLED") || null;
     await waitFor(off);
+  });
+
+  await test.step("a backup lock only delays them, also one that has run here before", async () => {
+    await using root = await b.client();
+    await root.query(
+      "ALTER EVENT shop.once ON SCHEDULE AT NOW() + INTERVAL 20 SECOND ENABLE",
+      quick,
+    );
+    await keep(b, 3);
+    const { executed } = await b.facts();
+    await a.until("it has the note", (seen) => contains(parse(seen.executed), parse(executed)));
+    await b.database.fence(quick.deadlineMs);
+    await lead(a, 4);
+    // This round removes the old channel, which the lock would prevent too.
+    await a.database.reconcilePrimary({ clusterUuid, term: 4, k: 0, replicas }, await a.facts());
+    await using backup = await a.client();
+    await backup.query("LOCK INSTANCE FOR BACKUP", quick);
+    await assert.rejects(keep(a, 4), /Lock wait timeout/);
+    await backup.query("UNLOCK INSTANCE", quick);
+    assert.equal(await keep(a, 5), null);
+    const sql = "SELECT 1 FROM shop.ran WHERE name = 'once'";
+    await waitFor(async () => (await backup.query(sql, quick)).length === 2, "it does not run");
   });
 });
 

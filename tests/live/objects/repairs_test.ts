@@ -58,14 +58,15 @@ await testWithSeries("repairs of objects", { series: ["8.4"] }, async (test, [my
     await primary.sql(
       "SET GLOBAL partial_revokes = ON",
       unlogged,
-      "GRANT SELECT, UPDATE ON *.* TO known",
-      "REVOKE SELECT, UPDATE ON mysql.* FROM known",
+      "GRANT SELECT, UPDATE ON *.* TO known WITH GRANT OPTION",
+      "REVOKE SELECT, UPDATE, GRANT OPTION ON mysql.* FROM known",
     );
     assert.match(await fix(primary), /"xenon cluster set partial_revokes=ON"/);
     assert.match(JSON.stringify(await replica.sql("SHOW GRANTS FOR known")), /USAGE ON \*/);
     await primary.xenonOk("cluster", "set", "partial_revokes=ON");
     await fix(primary);
     await assertEqual(cluster, "SHOW GRANTS FOR known");
+    await assertEqual(cluster, "SELECT User_attributes FROM mysql.user WHERE User = 'known'");
     await primary.sql(unlogged, "REVOKE SELECT ON sys.* FROM known");
     await fix(primary);
     await assertEqual(cluster, "SHOW GRANTS FOR known");

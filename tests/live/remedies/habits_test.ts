@@ -90,7 +90,7 @@ const steps: Steps = {
     const stopped = replica.sql("STOP REPLICA", "START REPLICA").catch(() => {});
     await advised(replica, "replication_stop_blocked");
     await primary.kill();
-    await other.waitForStatus(({ leader }) => leader === "");
+    for (const node of [other, replica]) await node.waitForStatus(({ leader }) => leader === "");
     const { verdict } = JSON.parse((await other.xenon(["why", "-o", "json"])).stdoutTail);
     assert.match(verdict.sentence, /session \d+ is stopping replication .* KILL \d+/);
     await follow(replica, "replication_stop_blocked");

@@ -1,0 +1,43 @@
+/** The checks before an upgrade, against the servers that they are for. */
+import assert from "node:assert/strict";
+import { findRemovals } from "../../../mysql/facts/removals.ts";
+import { connectAsXenon, LabServer } from "../support/lab.ts";
+import { testWithSeries } from "../support/series.ts";
+
+const hashed = [
+  "CREATE TABLE app.stored (a TEXT, h CHAR(32) AS (MD5(a)) STORED)",
+  "CREATE TABLE app.defaults (a TEXT, h CHAR(40) DEFAULT (SHA1(a)))",
+  "CREATE TABLE app.indexed (a CHAR(9), INDEX ((MD5(a))))",
+  "CREATE TABLE app.checked (a TEXT, CONSTRAINT signed CHECK (MD5(a) <> ''))",
+];
+/** Statements, and what is reported after them. */
+const cases = {
+  "8.0": [
+    ["CREATE USER old IDENTIFIED WITH mysql_native_password BY 'Secret-1'", /'old'@'%' could not/],
+    ["CREATE TABLE app.t (manual INT)", /reserves the name of app\.t\.manual/],
+    ["SHOW SLAVE STATUS", /has removed SHOW SLAVE STATUS/],
+  ],
+  "8.4": [
+    ["CREATE VIEW app.v AS SELECT MD5('a') AS h", /classic_hashing .* app\.v/],
+    [hashed.join("; "), /cannot open .* app\.defaults, app\.stored, app\.indexed, app\.signed/],
+  ],
+} as const;
+
+for (const series of ["8.0", "8.4"] as const) {
+  const name = `what the series after ${series} has removed is found`;
+  await testWithSeries(name, { series: [series] }, async (_test, [mysqld]) => {
+    await using server = await LabServer.start(1, [], mysqld);
+    await using connection = await connectAsXenon(server.sandbox);
+    const query = (sql: string) => connection.query(sql, { deadlineMs: 30_000 });
+    const found = async () =>
+      (await findRemovals(query, server.sandbox.version, "repl")).map(({ message }) => message);
+    await query("SET GLOBAL read_only = OFF");
+    await query("CREATE DATABASE app");
+    await query("CREATE TABLE app.plain (md5 CHAR(40) DEFAULT 'md5(a)', h TEXT AS (SHA2(md5, 0)))");
+    assert.deepEqual(await found(), []);
+    for (const [statements, expected] of cases[series]) {
+      for (const sql of statements.split("; ")) await query(sql);
+      assert.match((await found()).join("\n"), expected);
+    }
+  });
+}
