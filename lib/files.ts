@@ -1,7 +1,7 @@
 /** File system helpers, and the atomic file writer. */
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
-import { constants } from "node:os";
 import { dirname, resolve } from "node:path";
+import { isInaccessible } from "./errno.ts";
 
 /**
  * Creates directories that mysqld, which runs as another user, must be able to enter. New ones get
@@ -33,36 +33,12 @@ export function unlessMissingSync<T>(work: () => T): T | null {
   }
 }
 
-function hasErrno(error: unknown, names: readonly (keyof typeof constants.errno)[]): boolean {
-  const { code, message = "" } = error as { readonly code?: string; readonly message?: string };
-  // Some calls of the runtime report only the number.
-  const errno = Number(/\(os error (\d+)\)/.exec(message)?.[1]);
-  return names.some((name) => name === code || constants.errno[name] === errno);
-}
-
-/** Whether this process or host lacks file descriptors or memory. That shows nothing about anything else. */
-export function isExhaustion(error: unknown): boolean {
-  return hasErrno(error, ["EMFILE", "ENFILE", "ENOMEM", "ENOBUFS"]);
-}
-
-/** These errors are about the path. Others, such as EMFILE or EIO, show nothing about it. */
-const pathErrors = [
-  "ENOENT",
-  "ESRCH",
-  "ENOTDIR",
-  "EISDIR",
-  "ELOOP",
-  "EACCES",
-  "EPERM",
-  "EINVAL",
-] as const;
-
 /** Null if the path is missing or closed to this user, as in /proc for a process that has exited. */
 export function unlessInaccessible<T>(read: () => T): T | null {
   try {
     return read();
   } catch (error) {
-    if (hasErrno(error, pathErrors)) return null;
+    if (isInaccessible(error)) return null;
     throw error;
   }
 }

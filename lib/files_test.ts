@@ -1,12 +1,7 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
-import {
-  isExhaustion,
-  makeOpenDirectory,
-  replaceInPlace,
-  unlessInaccessible,
-  writeAtomically,
-} from "./files.ts";
+import { isExhaustion } from "./errno.ts";
+import { makeOpenDirectory, replaceInPlace, unlessInaccessible, writeAtomically } from "./files.ts";
 
 Deno.test("new directories can be entered by others despite a strict umask", () => {
   const root = Deno.makeTempDirSync();

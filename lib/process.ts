@@ -5,7 +5,7 @@
  * and, after a grace period, SIGKILL. Only a bounded tail of its output is kept, so that it cannot
  * exhaust the agent's memory.
  */
-import { isExhaustion } from "./files.ts";
+import { isExhaustion } from "./errno.ts";
 import { Buffer } from "node:buffer";
 import { spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";

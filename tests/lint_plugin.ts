@@ -40,7 +40,7 @@ const messageReaders = [
   "agent/transport/rpc/peers.ts",
   "cmd/exit.ts",
   "lab/timeline.ts",
-  "lib/files.ts",
+  "lib/errno.ts",
   "mysql/client/login.ts",
   "mysql/operations/drain.ts",
   "mysql/replication/receiver_causes.ts",

@@ -1,5 +1,6 @@
 /** What a server's clients use and a later MySQL release has removed. It only reads. */
-import { atLeast, type Version } from "../version.ts";
+import { has } from "../capabilities.ts";
+import type { Version } from "../version.ts";
 import { isMemberAccountSql } from "../accounts/replication_account.ts";
 import { quoteString } from "../sql/quote.ts";
 import { type Query, text } from "../sql/rows.ts";
@@ -13,8 +14,6 @@ export interface Removal {
 
 interface Rule {
   readonly name: string;
-  /** The first series without it. */
-  readonly from: readonly [major: number, minor: number];
   /** Each selects examples as `name`. */
   readonly queries: readonly string[];
   readonly describe: (examples: string) => string;
@@ -54,10 +53,9 @@ function matching(definitions: Definitions, pattern: string): readonly string[] 
   );
 }
 
-function plugins(from: Rule["from"], names: string): Rule {
+function plugins(names: string): Rule {
   return {
     name: "plugin",
-    from,
     queries: [
       "SELECT PLUGIN_NAME AS name FROM information_schema.PLUGINS " +
       `WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_NAME REGEXP '^(${names})$'`,
@@ -66,16 +64,15 @@ function plugins(from: Rule["from"], names: string): Rule {
   };
 }
 
-function syntax(from: Rule["from"], what: string, queries: readonly string[]): Rule {
+function syntax(what: string, queries: readonly string[]): Rule {
   const describe = (found: string) => `has removed ${what}, as used by ${found}: change that first`;
-  return { name: "syntax", from, queries, describe };
+  return { name: "syntax", queries, describe };
 }
 
-function reserved(from: Rule["from"], words: string): Rule {
+function reserved(words: string): Rule {
   const pattern = `'^(${words})$'`;
   return {
     name: "reserved_word",
-    from,
     queries: [
       "SELECT DISTINCT CONCAT_WS('.', TABLE_SCHEMA, TABLE_NAME, " +
       `IF(UPPER(COLUMN_NAME) REGEXP ${pattern}, COLUMN_NAME, NULL)) AS name ` +
@@ -86,39 +83,41 @@ function reserved(from: Rule["from"], words: string): Rule {
   };
 }
 
-function rules(replicationUser: string): readonly Rule[] {
-  const nativeAccounts = [
-    "SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS name FROM mysql.user " +
-    "WHERE plugin = 'mysql_native_password' AND account_locked = 'N' " +
-    `AND User <> ${quoteString(replicationUser)} ` +
-    `AND NOT (${isMemberAccountSql("User", replicationUser)})`,
-  ];
-  const native = (from: Rule["from"], what: string, alternative: string): Rule => ({
+function nativePassword(replicationUser: string, what: string, alternative = ""): Rule {
+  return {
     name: "authentication",
-    from,
-    queries: nativeAccounts,
+    queries: [
+      "SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS name FROM mysql.user " +
+      "WHERE plugin = 'mysql_native_password' AND account_locked = 'N' " +
+      `AND User <> ${quoteString(replicationUser)} ` +
+      `AND NOT (${isMemberAccountSql("User", replicationUser)})`,
+    ],
     describe: (found) =>
       `${what} mysql_native_password, so ${found} could not log in, and the upgrade stops before ` +
       `the switchover: give each caching_sha2_password with ALTER USER${alternative}`,
-  });
-  return [
-    native(
-      [8, 4],
+  };
+}
+
+/** By the long-term series that has removed them. MySQL cannot skip one in an upgrade. */
+const rules = {
+  "8.4": (replicationUser: string): readonly Rule[] => [
+    nativePassword(
+      replicationUser,
       "disables",
       ", or add loose-mysql_native_password = ON to my.cnf on all members",
     ),
-    plugins([8, 4], "keyring_(file|encrypted_file|oci)|authentication_fido|daemon_memcached"),
-    syntax([8, 4], "SHOW SLAVE STATUS, FLUSH HOSTS and LOCK TABLES with LOW_PRIORITY", [
+    plugins("keyring_(file|encrypted_file|oci)|authentication_fido|daemon_memcached"),
+    syntax("the statements SHOW SLAVE STATUS, FLUSH HOSTS and LOCK TABLES with LOW_PRIORITY", [
       statements("^SHOW SLAVE |^FLUSH .*HOSTS|^LOCK TABLE.* LOW_PRIORITY WRITE"),
     ]),
-    reserved([8, 4], "MANUAL|PARALLEL|QUALIFY|TABLESAMPLE"),
-    native([9, 0], "has removed", ""),
-    reserved([9, 2], "LIBRARY"),
-    plugins([9, 3], "version_tokens"),
-    reserved([9, 4], "EXTERNAL"),
+    reserved("MANUAL|PARALLEL|QUALIFY|TABLESAMPLE"),
+  ],
+  "9.7": (replicationUser: string): readonly Rule[] => [
+    nativePassword(replicationUser, "has removed"),
+    plugins("version_tokens"),
+    reserved("EXTERNAL|LIBRARY"),
     {
       name: "hashing",
-      from: [9, 6],
       queries: [statements(hashingCall), ...matching(storedObjects, hashingCall)],
       describe: (found) =>
         `needs the component classic_hashing for MD5() and SHA1(), as used by ${found}, and the ` +
@@ -126,20 +125,19 @@ function rules(replicationUser: string): readonly Rule[] {
     },
     {
       name: "hashing_in_tables",
-      from: [9, 6],
       queries: matching(tableExpressions, hashingCall),
       describe: (found) =>
         `cannot open a table whose definition calls MD5() or SHA1(), as in ${found}, and its ` +
         "upgrade can crash: remove these expressions first",
     },
-  ];
-}
+  ],
+};
 
-/** MySQL upgrades only to the next long-term series. No rule applies to 5.7, which cannot share a cluster with 8.0. */
-function nextSeries(version: Version): Version {
-  const [major = 9, minor = 7] = [[8, 0], [8, 4]]
-    .find(([major = 0, minor = 0]) => !atLeast(version, major, minor, 0)) ?? [];
-  return { ...version, major, minor, patch: 0 };
+/** Null for the newest series, and for 5.7, which cannot share a cluster with 8.0. */
+function nextSeries(version: Version): keyof typeof rules | null {
+  if (!has(version, "the data dictionary")) return null;
+  if (has(version, "SHOW SLAVE STATUS")) return "8.4";
+  return has(version, "the component classic_hashing") ? null : "9.7";
 }
 
 /** For an upgrade to the next series. */
@@ -150,8 +148,7 @@ export async function findRemovals(
 ): Promise<readonly Removal[]> {
   const next = nextSeries(version);
   const removals: Removal[] = [];
-  for (const { name, from, queries, describe } of rules(replicationUser)) {
-    if (atLeast(version, ...from, 0) || !atLeast(next, ...from, 0)) continue;
+  for (const { name, queries, describe } of next === null ? [] : rules[next](replicationUser)) {
     const names: string[] = [];
     for (const sql of queries) {
       const rows = await query(`${sql} LIMIT ${examplesMax + 1}`);
@@ -160,7 +157,7 @@ export async function findRemovals(
     if (names.length === 0) continue;
     const found = names.slice(0, examplesMax).join(", ") +
       (names.length > examplesMax ? " and others" : "");
-    removals.push({ name, message: `MySQL ${from.join(".")} ${describe(found)}` });
+    removals.push({ name, message: `MySQL ${next} ${describe(found)}` });
   }
   return removals;
 }

@@ -1,5 +1,5 @@
 /** Distinguishes a slow disk from one that is full, frozen or failed. It creates no file. */
-import { isExhaustion } from "../../lib/files.ts";
+import { isExhaustion } from "../../lib/errno.ts";
 import { run, succeeded, wasExhausted } from "../../lib/process.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { isFull } from "./server_directories.ts";

@@ -1,5 +1,5 @@
 /** Checks whether a server accepts connections, without logging in. */
-import { isExhaustion } from "../../lib/files.ts";
+import { isExhaustion } from "../../lib/errno.ts";
 
 /**
  * Connects and disconnects. False if refused, unreachable or timed out, but not if this process could

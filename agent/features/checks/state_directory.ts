@@ -1,5 +1,5 @@
 /** Reports a state directory that cannot be written, before an election needs it. */
-import { isExhaustion } from "../../../lib/files.ts";
+import { isExhaustion } from "../../../lib/errno.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { messageOf } from "../../../lib/text.ts";
 import type { Context } from "../context.ts";

@@ -62,18 +62,8 @@ Deno.test("events run on each primary if only the first had a scheduler", async 
     await primary.sql("DROP EVENT IF EXISTS shop.local");
   });
 
-  await test.step("a one-time event runs when the cluster is writable again", async () => {
-    const primary = await cluster.waitHealthy();
-    await primary.sql(
-      "CREATE EVENT shop.due ON SCHEDULE AT NOW() + INTERVAL 4 SECOND DO INSERT shop.paid VALUES ()",
-      "ALTER EVENT shop.e DISABLE",
-    );
-    await primary.xenonOk("cluster", "read-only");
-    await primary.sql("DO SLEEP(5)");
-    await primary.xenonOk("cluster", "read-write");
-    await cluster.waitFor(async () => (await primary.sql("TABLE shop.paid")).length === 2);
-    await primary.sql("ALTER EVENT shop.e ENABLE", "DO SLEEP(6)");
-  });
+  await test.step("a one-time event waits while the cluster is read-only", () =>
+    delayEvent(cluster));
 
   await test.step("a replica that lacks an event keeps replicating", async () => {
     const { replica, other } = await cluster.roles();
@@ -116,6 +106,19 @@ async function interruptOneTimeEvent(cluster: Cluster): Promise<void> {
   await cluster.waitHealthy();
   await next.waitForStatus(({ troubles }) => troubles.length === 0);
   assert.equal(await payments(next), 1);
+}
+
+async function delayEvent(cluster: Cluster): Promise<void> {
+  const primary = await cluster.waitHealthy();
+  await primary.sql(
+    "CREATE EVENT shop.due ON SCHEDULE AT NOW() + INTERVAL 4 SECOND DO INSERT shop.paid VALUES ()",
+    "ALTER EVENT shop.e DISABLE",
+  );
+  await primary.xenonOk("cluster", "read-only");
+  await primary.sql("DO SLEEP(5)");
+  await primary.xenonOk("cluster", "read-write");
+  await cluster.waitFor(async () => (await primary.sql("TABLE shop.paid")).length === 2);
+  await primary.sql("ALTER EVENT shop.e ENABLE", "DO SLEEP(6)");
 }
 
 async function schedulerOf(node: ClusterNode): Promise<unknown> {

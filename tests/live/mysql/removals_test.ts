@@ -15,11 +15,11 @@ const cases = {
   "8.0": [
     ["CREATE USER old IDENTIFIED WITH mysql_native_password BY 'Secret-1'", /'old'@'%' could not/],
     ["CREATE TABLE app.t (manual INT)", /reserves the name of app\.t\.manual/],
-    ["SHOW SLAVE STATUS", /has removed SHOW SLAVE STATUS/],
+    ["SHOW SLAVE STATUS", /statements SHOW SLAVE STATUS/],
   ],
   "8.4": [
     ["CREATE VIEW app.v AS SELECT MD5('a') AS h", /classic_hashing .* app\.v/],
-    [hashed.join("; "), /cannot open .* app\.defaults, app\.stored, app\.indexed, app\.signed/],
+    [hashed.join("; "), /cannot open .* as in (app\.(defaults|stored|indexed|signed), ){4}and its/],
   ],
 } as const;
 
