@@ -107,7 +107,7 @@ const rules = {
       ", or add loose-mysql_native_password = ON to my.cnf on all members",
     ),
     plugins("keyring_(file|encrypted_file|oci)|authentication_fido|daemon_memcached"),
-    syntax("the statements SHOW SLAVE STATUS, FLUSH HOSTS and LOCK TABLES with LOW_PRIORITY", [
+    syntax("the SHOW SLAVE statements, FLUSH HOSTS and LOCK TABLES with LOW_PRIORITY", [
       statements("^SHOW SLAVE |^FLUSH .*HOSTS|^LOCK TABLE.* LOW_PRIORITY WRITE"),
     ]),
     reserved("MANUAL|PARALLEL|QUALIFY|TABLESAMPLE"),

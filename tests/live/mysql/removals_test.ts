@@ -15,7 +15,7 @@ const cases = {
   "8.0": [
     ["CREATE USER old IDENTIFIED WITH mysql_native_password BY 'Secret-1'", /'old'@'%' could not/],
     ["CREATE TABLE app.t (manual INT)", /reserves the name of app\.t\.manual/],
-    ["SHOW SLAVE STATUS", /statements SHOW SLAVE STATUS/],
+    ["SHOW SLAVE STATUS", /SHOW SLAVE statements STATUS/],
   ],
   "8.4": [
     ["CREATE VIEW app.v AS SELECT MD5('a') AS h", /classic_hashing .* app\.v/],
