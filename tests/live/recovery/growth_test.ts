@@ -73,7 +73,7 @@ Deno.test({
       (await archiveNext(scene)).logError,
       /more than 12000 .* lower repository.keep-days/,
     );
-    await work(scene, "maintain", { policy: { keepCount: 40, keepDays: 0 } });
+    await work(scene, "maintain", { policy: { keepCount: 40, keepDays: 0 }, now: Date.now() });
     await archive(scene);
   },
 });
@@ -106,7 +106,7 @@ async function work({ generated }: Scene, task: string, given: object) {
 async function maintain(scene: Scene): Promise<void> {
   const { records: { shape, needlessRecords }, removed } = scene.generated;
   const policy = { keepCount: Math.ceil(shape.days / 7), keepDays: 0, keepMonths: 13 };
-  const { error, expired, damage } = await work(scene, "maintain", { policy });
+  const { error, expired, damage } = await work(scene, "maintain", { policy, now: Date.now() });
   assert.deepEqual([error, expired, damage.names, damage.objects], [null, [], [], []]);
   const deleted = [...removed].filter((key) => /^(catalog\/)?(binlog|backups)\//.test(key));
   assert.equal(deleted.length, needlessRecords * (1 + shape.piecesPerRecord));
