@@ -36,7 +36,7 @@ import { closeRejectedWriters, type DrainParts } from "./operations/drain.ts";
 import type { Session } from "./plans/plan_fence.ts";
 import { FenceRun } from "./operations/fence.ts";
 import { ReplicaReconciler, runPreparation, stopAndReadPosition } from "./operations/replica.ts";
-import { ReplicaEvents } from "./operations/replica_events.ts";
+import { SchedulerResume } from "./operations/scheduler_resume.ts";
 import { ReplicaMaintenance } from "./operations/replica_maintenance.ts";
 import { semiSync } from "./plans/primary_settings.ts";
 import { Logins } from "./client/login_probe.ts";
@@ -88,7 +88,7 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly #replica: ReplicaReconciler;
   readonly #maintenance: ReplicaMaintenance;
   readonly #events: EventScheduler;
-  readonly #replicaEvents: ReplicaEvents;
+  readonly #schedulerResume: SchedulerResume;
   readonly #executor: Executor;
   readonly #pendingLogins = new PendingLoginCheck(
     (sql) => this.#sessions.diagnose(sql, "logins"),
@@ -117,7 +117,7 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#replica = new ReplicaReconciler(this.#executor, this.#accounts);
     this.#maintenance = new ReplicaMaintenance(settings, this.#sessions);
     this.#events = new EventScheduler(settings, this.#executor.schedulerPause);
-    this.#replicaEvents = new ReplicaEvents(this.#executor);
+    this.#schedulerResume = new SchedulerResume(this.#executor);
     this.logins = new Logins(own);
     const parts: CloneDonorParts = {
       ...own,
@@ -173,7 +173,7 @@ export class MysqlDatabase implements AsyncDisposable {
       this.#lastPoll = facts;
       this.#sessions.warm();
       this.#executor.guard.update(facts, poll.begunAt);
-      this.#replicaEvents.resumeScheduler(facts);
+      this.#schedulerResume.observe(facts);
       const stalled = this.#sessions.stalls.since(poll.begunAt);
       return { kind: "seen", facts, stalled, ...this.#pendingLogins.next(facts) };
     } catch (error) {
@@ -227,7 +227,6 @@ export class MysqlDatabase implements AsyncDisposable {
     const commitTimeout: CommitTimeout = { kind: "unbounded", progress: request.progress };
     this.#replica.invalidateSysvars();
     this.#accounts.forget();
-    this.#replicaEvents.forget();
     this.#hasOldChannel = true;
     const { patience } = request;
     const statementMs = Math.max(this.#settings.statementMs, patience?.ms ?? 0);
@@ -343,10 +342,7 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#isPrimary = false;
     const round = await this.#replica.follow(request, facts);
     const idle = round.settled && this.#executor.queue.busyWith === null;
-    if (idle && request.source !== null) {
-      this.#maintenance.rotate(facts);
-      this.#replicaEvents.check(facts);
-    }
+    if (idle && request.source !== null) this.#maintenance.rotate(facts);
     if (idle) await this.temporaryAccounts.repeatSweep();
     return round;
   }
@@ -469,7 +465,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const unthrottle = async () =>
       await this.throttleCommits(0, await this.#executor.readFacts("diagnostics"));
     if (this.#throttled) await endOf(unthrottle(), finishMs);
-    await endOf(this.#replicaEvents.finish(), finishMs);
+    await endOf(this.#schedulerResume.finish(), finishMs);
     await Promise.all([this.finish(), this.#maintenance.finish(), this.#executor.guard.close()]);
     this.#executor.queue.pause(new Error("Canceled because the agent is shutting down"));
     this.#sessions.abandonWork();

@@ -201,7 +201,8 @@ export async function applyFixes(
   if (paths.length > 0) env.report("Files to install, followed by systemctl daemon-reload:");
   for (const path of paths) env.report(`  ${path}`);
   if (!yes) {
-    const next = "pass --yes to confirm, or list the findings with xenon doctor";
+    const next = "pass --yes to confirm, which also creates the objects that members lack, or " +
+      "list the findings with xenon doctor";
     await requireConfirmation(context, {
       question: "Apply these changes?",
       withoutTerminal: "refuse",

@@ -16,7 +16,7 @@ export interface OwnAccounts {
   readonly host: string;
   /** `stored` is an SQL literal with the authentication string of that plugin. */
   readonly credentials:
-    | { readonly password: string }
+    | { readonly password: string; readonly plugin?: string }
     | { readonly plugin: string; readonly stored: string };
   readonly grants: readonly Grant[];
   /** By default an existing account keeps its requirement. */
@@ -39,8 +39,9 @@ export function createOwnAccounts(
   const names = users.map((user) => quoteAccount(user, host));
   const method = "password" in credentials
     ? `BY ${quoteString(credentials.password)}`
-    : `WITH ${quoteString(credentials.plugin)} AS ${credentials.stored}`;
-  const identified = names.map((name) => `${name} IDENTIFIED ${method}`).join(", ");
+    : `AS ${credentials.stored}`;
+  const plugin = credentials.plugin === undefined ? "" : `WITH ${quoteString(credentials.plugin)} `;
+  const identified = names.map((name) => `${name} IDENTIFIED ${plugin}${method}`).join(", ");
   const requirement = tls === undefined ? "" : ` REQUIRE ${tls}`;
   const definition = `${identified}${requirement} ${exemptFromPolicy}`;
   const hidden = { ...options, secret: true };

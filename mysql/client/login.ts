@@ -178,7 +178,11 @@ const remedies: ReadonlyMap<number, string> = new Map([
   [1130, "create an account that may connect from this address, or set mysql.socket"],
   [1184, "init_connect fails: correct it, or exempt the account with GRANT CONNECTION_ADMIN"],
   [1203, full],
-  [1524, "load the account's authentication plugin, or give the account another with ALTER USER"],
+  [
+    1524,
+    "load the account's authentication plugin; on MySQL 8.4, add " +
+    'loose-mysql_native_password = ON to my.cnf, and run "xenon mysql stop" and "xenon mysql start"',
+  ],
   [
     1698,
     "the account uses auth_socket: set mysql.socket, and run the agent as the matching OS user",

@@ -25,10 +25,13 @@ export function describeLocks(locks: readonly Lock[]): string {
 }
 
 /** The remedy, and its statements. */
-export function releaseLocks(locks: readonly Lock[]): { fix: string; sql: string } {
+export function releaseLocks(
+  locks: readonly Lock[],
+  holder = "that session",
+): { fix: string; sql: string } {
   const ids = [...new Set(locks.map(({ id }) => id))].slice(0, namedMax).filter((id) => id > 0);
   const sql = ids.map((id) => `KILL ${id}`).join("; ");
-  return { fix: `release the lock in that session, or ${sql || "kill it"}`, sql };
+  return { fix: `release the lock in ${holder}, or ${sql || "kill it"}`, sql };
 }
 
 /** The locks that an earlier reading has found too. */

@@ -4,12 +4,19 @@ import type { Version } from "../version.ts";
 import { isMemberAccountSql } from "../accounts/replication_account.ts";
 import { quoteString } from "../sql/quote.ts";
 import { type Query, text } from "../sql/rows.ts";
+import type { ReadFiles } from "../server/option_files.ts";
 import { systemSchemasSql } from "./tables.ts";
 
 export interface Removal {
   /** "hashing" and "hashing_in_tables" are for MD5() and SHA1(). */
   readonly name: string;
   readonly message: string;
+}
+
+interface Server {
+  readonly version: Version;
+  readonly replicationUser: string;
+  readonly optionFiles: Pick<ReadFiles, "options" | "required">;
 }
 
 interface Rule {
@@ -83,14 +90,16 @@ function reserved(words: string): Rule {
   };
 }
 
-function nativePassword(replicationUser: string, what: string, alternative = ""): Rule {
+/** xenon converts the accounts of replicas and of clones itself. */
+function nativePassword({ replicationUser }: Server, what: string, alternative = ""): Rule {
+  const isAgent = "CONCAT(User, '@', Host) = CURRENT_USER()";
   return {
     name: "authentication",
     queries: [
-      "SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS name FROM mysql.user " +
-      "WHERE plugin = 'mysql_native_password' AND account_locked = 'N' " +
-      `AND User <> ${quoteString(replicationUser)} ` +
-      `AND NOT (${isMemberAccountSql("User", replicationUser)})`,
+      `SELECT CONCAT(QUOTE(User), '@', QUOTE(Host), IF(${isAgent}, ' (the agent)', '')) AS name ` +
+      "FROM mysql.user WHERE plugin = 'mysql_native_password' AND account_locked = 'N' AND " +
+      `User <> 'xenon_clone' AND NOT (${isMemberAccountSql("User", replicationUser)}) ` +
+      `ORDER BY ${isAgent} DESC`,
     ],
     describe: (found) =>
       `${what} mysql_native_password, so ${found} could not log in, and the upgrade stops before ` +
@@ -98,22 +107,40 @@ function nativePassword(replicationUser: string, what: string, alternative = "")
   };
 }
 
+function keepsNativePassword({ optionFiles: { options } }: Server): boolean {
+  const value = options.get("mysql-native-password");
+  return value !== undefined && !/^(OFF|0|FALSE)$/i.test(value ?? "");
+}
+
+/** mysqld notices an unknown option only after it has upgraded the data directory. */
+export const removedOptions = {
+  "8.4": `admin-ssl avoid-temporal-upgrade binlog-transaction-dependency-tracking
+    default-authentication-plugin expire-logs-days log-bin-use-v1-row-events master-info-file
+    master-info-repository old-style-user-limits relay-log-info-file relay-log-info-repository
+    show-old-temporals skip-host-cache skip-ssl slave-rows-search-algorithms ssl
+    transaction-write-set-extraction`.split(/\s+/),
+  "9.7": `innodb-log-file-size innodb-log-files-in-group innodb-undo-tablespaces
+    mysql-native-password replica-parallel-type slave-parallel-type temptable-use-mmap`.split(
+    /\s+/,
+  ),
+};
+
 /** By the long-term series that has removed them. MySQL cannot skip one in an upgrade. */
 const rules = {
-  "8.4": (replicationUser: string): readonly Rule[] => [
-    nativePassword(
-      replicationUser,
+  "8.4": (server: Server): readonly Rule[] => [
+    ...keepsNativePassword(server) ? [] : [nativePassword(
+      server,
       "disables",
       ", or add loose-mysql_native_password = ON to my.cnf on all members",
-    ),
+    )],
     plugins("keyring_(file|encrypted_file|oci)|authentication_fido|daemon_memcached"),
     syntax("the SHOW SLAVE statements, FLUSH HOSTS and LOCK TABLES with LOW_PRIORITY", [
       statements("^SHOW SLAVE |^FLUSH .*HOSTS|^LOCK TABLE.* LOW_PRIORITY WRITE"),
     ]),
     reserved("MANUAL|PARALLEL|QUALIFY|TABLESAMPLE"),
   ],
-  "9.7": (replicationUser: string): readonly Rule[] => [
-    nativePassword(replicationUser, "has removed"),
+  "9.7": (server: Server): readonly Rule[] => [
+    nativePassword(server, "has removed"),
     plugins("version_tokens"),
     reserved("EXTERNAL|LIBRARY"),
     {
@@ -141,14 +168,17 @@ function nextSeries(version: Version): keyof typeof rules | null {
 }
 
 /** For an upgrade to the next series. */
-export async function findRemovals(
-  query: Query,
-  version: Version,
-  replicationUser: string,
-): Promise<readonly Removal[]> {
-  const next = nextSeries(version);
+export async function findRemovals(query: Query, server: Server): Promise<readonly Removal[]> {
+  const next = nextSeries(server.version);
+  if (next === null) return [];
   const removals: Removal[] = [];
-  for (const { name, queries, describe } of next === null ? [] : rules[next](replicationUser)) {
+  const options = removedOptions[next].filter((name) => server.optionFiles.required.has(name));
+  if (options.length > 0) {
+    const message = `MySQL ${next} does not start with ${options.join(", ")}: remove that from ` +
+      'my.cnf on all members, or add the prefix "loose-"';
+    removals.push({ name: "option", message });
+  }
+  for (const { name, queries, describe } of rules[next](server)) {
     const names: string[] = [];
     for (const sql of queries) {
       const rows = await query(`${sql} LIMIT ${examplesMax + 1}`);

@@ -204,7 +204,8 @@ function accountStatements(
   return createOwnAccounts({
     users: [user],
     host: "%",
-    credentials: { password },
+    // The server's default may be mysql_native_password, which an upgrade disables.
+    credentials: { password, plugin: "caching_sha2_password" },
     grants: [{ privileges: "BACKUP_ADMIN ON *.*" }],
     what: "the clone account",
   }, { deadline: "acknowledged", connection: "marker" });

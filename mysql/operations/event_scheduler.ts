@@ -1,13 +1,13 @@
 /** Keeps scheduled events running on the current primary; see `mysql/plans/events.ts`. */
 
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
-import { messageOf, plural } from "../../lib/text.ts";
+import { plural } from "../../lib/text.ts";
 import {
   type EventNote,
   eventsQuery,
   inheritedScheduler,
   isSwitch,
-  markAsReplicated,
+  markDoubtful,
   newestNote,
   nextNote,
   notesQuery,
@@ -97,7 +97,9 @@ export class EventScheduler {
     const { query } = runner;
     const notes = notesQuery(facts.version);
     const note = notes === null ? null : newestNote(await query(notes));
-    if (this.#pause.isActive) await this.#resume(runner, facts, note);
+    if (this.#pause.isActive || this.#takenOverIn !== term) {
+      await this.#resume(runner, { facts, note });
+    }
     let events = readEvents(await query(eventsQuery));
     const { statements, afterwards, unknown, over } = restoreEvents(events, note);
     const needsScheduler = events.some(({ state }) => state !== "off");
@@ -144,28 +146,35 @@ export class EventScheduler {
     }
   }
 
-  /** Unless the note is this server's own, another one may have run the overdue events. */
-  async #resume(runner: StatementRunner, facts: ServerFacts, note: EventNote | null) {
-    const over = readEvents(await runner.query(eventsQuery)).filter((event) => event.over);
-    const statements = note?.scheduler?.run.startsWith(facts.serverUuid)
-      ? requeueOverdue(over)
-      : markAsReplicated(over, note, facts.version).flat();
-    try {
-      if (statements.length > 0) await runner.run([disableBinaryLog, ...statements]);
-    } catch (error) {
-      // The scheduler stays stopped, because it would run them.
-      throw new Error(`Scheduled events wait: ${messageOf(error)}`, { cause: error });
-    }
+  /**
+   * Prepares the events that this server has had as its own, and ends the pause of its promotion. After
+   * a failure the scheduler stays stopped, because it would run them.
+   */
+  async #resume(runner: StatementRunner, seen: Seen): Promise<void> {
+    const { facts, note } = seen;
+    const isOwn = note?.scheduler?.run.startsWith(facts.serverUuid);
+    const isPaused = this.#pause.isActive;
+    // An adopted primary has no note, and its scheduler may be about to run an event.
+    if (!isPaused && (isOwn || note === null)) return;
+    const events = readEvents(await runner.query(eventsQuery));
+    const statements = isOwn ? requeueOverdue(events) : markDoubtful(events, note, facts.version);
+    if (statements.length > 0) await runner.run([disableBinaryLog, ...statements]);
+    if (isPaused && this.#valueFor("ON", seen) === "OFF") this.#pause.forget();
     await this.#pause.end(runner.query);
   }
 
-  /** Sets event_scheduler, unless mysql.master-sysvars does. Returns a message if it changed. */
-  async #takeOver(runner: StatementRunner, own: string | null, { facts, note }: Seen) {
-    if (!isSwitch(own)) return null;
+  /** The value of event_scheduler in a new term. That of mysql.master-sysvars stays. */
+  #valueFor(own: SchedulerNote["value"], { facts, note }: Seen): SchedulerNote["value"] {
     const isConfigured = this.#settings.leaderSysvars.settings
       .some(({ name }) => name === "event_scheduler");
     const server = { value: own, run: runOf(facts), startedAt: facts.startedAt ?? 0 };
-    const value = isConfigured ? own : inheritedScheduler(note?.scheduler, server) ?? own;
+    return isConfigured ? own : inheritedScheduler(note?.scheduler, server) ?? own;
+  }
+
+  /** Returns a message if event_scheduler changed. */
+  async #takeOver(runner: StatementRunner, own: string | null, seen: Seen) {
+    if (!isSwitch(own)) return null;
+    const value = this.#valueFor(own, seen);
     // Before 8.0.26, a scheduler that super_read_only has stopped does not restart by itself.
     if (value !== own || value === "ON") await runner.run([setScheduler(value)]);
     return value === own ? null : `Set event_scheduler to ${value}, as on the previous primary`;

@@ -155,7 +155,7 @@ export async function startWrites(
   const plan = reconcilePrimary(facts, k, true);
   const settings = plan.kind === "run" ? plan.statements : [];
   // Another site may have run a one-time event meanwhile. `EventScheduler` ends the pause.
-  await executor.schedulerPause.begin(runner.query, "over");
+  await executor.schedulerPause.begin(runner.query);
   await runner.run([...settings, ...admitLogins(facts), readOnlyOff]);
 }
 

@@ -1,6 +1,6 @@
 /**
  * Stops the event scheduler while super_read_only is off on a server that is not a writable primary.
- * MySQL would otherwise run its enabled events, which a copy of the primary has, as errant transactions.
+ * MySQL would otherwise run its enabled events, which a former primary or a copy has, as errant transactions.
  */
 import { databaseCauseOf } from "../client/client_error.ts";
 import { enabledEventsQuery, setScheduler } from "../plans/events.ts";
@@ -21,9 +21,9 @@ export class SchedulerPause {
     return this.#started !== null;
   }
 
-  /** Changes nothing unless the scheduler is on, and `which` events are enabled. */
-  async begin(query: Query, which: "all" | "over" = "all"): Promise<void> {
-    const rows = await query(enabledEventsQuery(which)).catch((error) => {
+  /** Changes nothing unless the scheduler is on, and an event is enabled. */
+  async begin(query: Query): Promise<void> {
+    const rows = await query(enabledEventsQuery).catch((error) => {
       if (databaseCauseOf(error)?.errno !== eventsUnavailable) throw error;
       return [];
     });
@@ -34,6 +34,11 @@ export class SchedulerPause {
   async stop(query: Query): Promise<void> {
     this.#started = await startOf(query);
     await query(setScheduler("OFF").sql);
+  }
+
+  /** Ends the pause, but leaves the scheduler off. */
+  forget(): void {
+    this.#started = null;
   }
 
   async end(query: Query): Promise<void> {

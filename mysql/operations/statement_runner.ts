@@ -89,7 +89,7 @@ export class StatementRunner implements AsyncDisposable {
     const toggles = turnsOff && statements.includes(superReadOnlyOn);
     if (toggles) await this.#checkApplier(statements);
     // After a promotion, `EventScheduler` ends the pause.
-    if (turnsOff) await this.#options.schedulerPause?.begin(this.query, toggles ? "all" : "over");
+    if (turnsOff) await this.#options.schedulerPause?.begin(this.query);
     for (const [index, next] of statements.entries()) {
       try {
         await (toggles && next === superReadOnlyOn ? this.#restoreReadOnly() : this.#runOne(next));

@@ -8,7 +8,9 @@
  * and takes over the value of event_scheduler.
  *
  * Each member changes its own events, without the binary log: a logged ALTER EVENT would stop the
- * applier of a replica that lacks the event.
+ * applier of a replica that lacks the event. It does so only as the primary, because turning
+ * super_read_only off on a replica would admit privileged clients. A former primary therefore keeps
+ * its enabled events; see `SchedulerPause`.
  */
 
 import { isRecord } from "../../lib/json.ts";
@@ -44,6 +46,8 @@ export interface EventNote {
   readonly number: number;
   readonly on: readonly EventKey[];
   readonly off: readonly EventKey[];
+  /** The one-time events that a primary may have left unfinished. Absent if there are none. */
+  readonly overdue?: readonly EventKey[];
   /** Absent while all events are disabled, and in the notes of older agents. */
   readonly scheduler?: SchedulerNote;
 }
@@ -80,10 +84,8 @@ export const schedulerSourceQuery = "SELECT UNIX_TIMESTAMP() AS now, " +
   `(SELECT VARIABLE_SOURCE FROM performance_schema.variables_info ${ofScheduler}) AS source`;
 
 /** Has a row if the scheduler would run an event as soon as super_read_only is off. */
-export function enabledEventsQuery(which: "all" | "over"): string {
-  return "SELECT 1 FROM information_schema.EVENTS WHERE @@GLOBAL.event_scheduler = 'ON' AND " +
-    `STATUS = 'ENABLED'${which === "over" ? ` AND ${isOver}` : ""} LIMIT 1`;
-}
+export const enabledEventsQuery = "SELECT 1 FROM information_schema.EVENTS " +
+  "WHERE @@GLOBAL.event_scheduler = 'ON' AND STATUS = 'ENABLED' LIMIT 1";
 
 /** The server's time zone tables may be empty. */
 const isOver = "COALESCE(CONVERT_TZ(EXECUTE_AT, TIME_ZONE, '+00:00') <= UTC_TIMESTAMP(), " +
@@ -145,9 +147,9 @@ function readNote(row: Row): EventNote | null {
   // The driver returns JSON as text or already parsed.
   const found: unknown = typeof value === "string" ? JSON.parse(value) : value;
   if (typeof found !== "object" || found === null) return null;
-  const { term, number, on, off, scheduler } = found as Readonly<Record<string, unknown>>;
+  const { term, number, on, off, overdue, scheduler } = found as Readonly<Record<string, unknown>>;
   if (typeof term !== "number" || typeof number !== "number") return null;
-  const note = { term, number, on: keysOf(on), off: keysOf(off) };
+  const note = { term, number, on: keysOf(on), off: keysOf(off), ...overdueField(keysOf(overdue)) };
   const { value: state, run, since, next } = isRecord(scheduler) ? scheduler : {};
   if (!isSwitch(state) || typeof run !== "string") return note;
   const start = { ...typeof since === "number" && { since }, ...isSwitch(next) && { next } };
@@ -157,6 +159,10 @@ function readNote(row: Row): EventNote | null {
 /** The third value of event_scheduler, DISABLED, changes only with a restart. */
 export function isSwitch(value: unknown): value is SchedulerNote["value"] {
   return value === "ON" || value === "OFF";
+}
+
+function overdueField(overdue: readonly EventKey[]): Pick<EventNote, "overdue"> {
+  return overdue.length > 0 ? { overdue } : {};
 }
 
 function keysOf(list: unknown): readonly EventKey[] {
@@ -206,29 +212,25 @@ export function requeueOverdue(events: readonly EventRow[]): readonly Statement[
 }
 
 /**
- * For each event that a replica has from a copy, a dump or its time as the primary, the statements
- * that make it look replicated. An event that a promotion could not enable again is left as it is.
+ * For a new primary's own events that need an operator's decision, the statements that make them look
+ * replicated, so that `restoreEvents` reports them. Another primary may have begun an overdue one. A
+ * disabled one ran on that primary, or was reported there.
  */
-export function markAsReplicated(
+export function markDoubtful(
   events: readonly EventRow[],
   note: EventNote | null,
   version: Version,
-): readonly (readonly Statement[])[] {
-  const times = (keys: readonly EventKey[] = []) =>
-    new Map(keys.map(([schema, name, at]) => [quoteTable({ schema, name }), at]));
-  const on = times(note?.on);
-  const off = times(note?.off);
+): readonly Statement[] {
+  const names = (keys: readonly EventKey[] = []) =>
+    new Set(keys.map(([schema, name]) => quoteTable({ schema, name })));
+  const on = names(note?.on);
+  const overdue = names(note?.overdue);
+  const isDoubtful = (event: EventRow) =>
+    event.state === "on"
+      ? event.over
+      : event.state === "off" && (event.over ? overdue : on).has(quoteTable(event));
   const change = `DISABLE ON ${has(version, "DISABLE ON REPLICA") ? "REPLICA" : "SLAVE"}`;
-  return events.filter(isPlain).flatMap((event) => {
-    const name = quoteTable(event);
-    // It was disabled only here. Its time stays, so that a promotion reports it.
-    if (event.state === "off" && on.has(name)) return event.over ? [] : [alter(event, change)];
-    const alteredAt = on.get(name) ?? off.get(name) ?? event.alteredAt;
-    const isDue = event.state === "on"
-      ? on.has(name) || off.has(name) || event.over
-      : event.state === "off" && off.has(name) && alteredAt !== event.alteredAt;
-    return isDue ? [alter({ ...event, alteredAt }, change)] : [];
-  });
+  return events.filter(isPlain).filter(isDoubtful).flatMap((event) => alter(event, change));
 }
 
 /** Keeps the event's character set, unless the server would then misread its name. */
@@ -245,9 +247,15 @@ export function nextNote(
 ): EventNote | null {
   const those = (state: EventRow["state"]) =>
     events.filter((event) => event.state === state).map(keyOf);
-  const now = { on: those("on"), off: those("off"), ...scheduler && { scheduler } };
-  const { on = [], off = [], number = 0 } = newest ?? {};
-  if (JSON.stringify({ on, off, scheduler: newest?.scheduler }) === JSON.stringify(now)) {
+  const unfinished = events.filter(({ state, over }) => state === "replica" && over).map(keyOf);
+  const now = {
+    on: those("on"),
+    off: those("off"),
+    ...overdueField(unfinished),
+    ...scheduler && { scheduler },
+  };
+  const { on = [], off = [], overdue, number = 0 } = newest ?? {};
+  if (JSON.stringify({ on, off, overdue, scheduler: newest?.scheduler }) === JSON.stringify(now)) {
     return null;
   }
   // A note from the upstream of a former standby may have a higher term.
@@ -258,7 +266,9 @@ export function nextNote(
 export function writeNote(user: string, note: EventNote): Statement {
   // MySQL merges the attribute with the previous one, and only null removes a key.
   const scheduler = note.scheduler ? { next: null, ...note.scheduler } : null;
-  const value = quoteString(JSON.stringify({ [attribute]: { ...note, scheduler } }));
+  const value = quoteString(
+    JSON.stringify({ [attribute]: { ...note, overdue: note.overdue ?? null, scheduler } }),
+  );
   const sql = `ALTER USER IF EXISTS ${quoteAccount(user, "%")} ATTRIBUTE ${value}`;
   return statement(sql, "record which scheduled events are enabled", {
     deadline: "acknowledged",

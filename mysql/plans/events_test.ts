@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import {
   type EventNote,
   type EventRow,
-  markAsReplicated,
+  markDoubtful,
   newestNote,
   nextNote,
   notesQuery,
@@ -60,19 +60,19 @@ Deno.test("events that changed after the note, expired or were never recorded ar
   });
 });
 
-Deno.test("a replica disables the events that a promotion can enable again, and overdue ones", () => {
+Deno.test("a new primary reports its own events if they are overdue, or disabled only there", () => {
   const version = { major: 8, minor: 4, patch: 0, text: "8.4.0" };
-  const marked = (change: Partial<EventRow>, told: EventNote | null = note) =>
-    markAsReplicated([{ ...event, ...change }], told, version).flat().map(({ sql }) => sql).join();
-  assert.match(marked({ state: "on", alteredAt: 500 }), /timestamp = 100.* DISABLE ON REPLICA$/);
-  assert.match(marked({ state: "on", over: true }, null), /DISABLE ON REPLICA$/);
-  const allOff = { ...note, on: [], off: note.on };
-  assert.match(marked({ state: "off", alteredAt: 500 }, allOff), /timestamp = 100/);
-  assert.equal(marked({ state: "off" }, allOff), "");
-  assert.match(marked({ state: "off", alteredAt: 500 }), /timestamp = 500.* DISABLE ON REPLICA$/);
-  assert.equal(marked({ state: "on", name: "local" }), "");
-  assert.equal(marked({ state: "on" }, null), "");
-  assert.equal(marked({ alteredAt: 500 }), "");
+  const isMarked = (change: Partial<EventRow>, told: EventNote | null = note) =>
+    markDoubtful([{ ...event, ...change }], told, version)
+      .some(({ sql }) => sql.endsWith("DISABLE ON REPLICA"));
+  assert.ok(isMarked({ state: "on", over: true }, null));
+  assert.ok(isMarked({ state: "off", alteredAt: 500 }));
+  const reported = nextNote([{ ...event, over: true }], note, 4);
+  assert.ok(isMarked({ state: "off", over: true }, newestNote([{ note: reported }])));
+  assert.ok(!isMarked({ state: "off", over: true }));
+  assert.ok(!isMarked({ state: "off" }, { ...note, on: [], off: note.on }));
+  assert.ok(!isMarked({ state: "on" }));
+  assert.ok(!isMarked({ alteredAt: 500 }));
 });
 
 Deno.test("a note is written when the events changed, and the newest one counts", () => {
@@ -93,7 +93,7 @@ Deno.test("a note is an account attribute, if the version supports those", () =>
   assert.equal(
     writeNote("repl_1", { term: 1, number: 1, on: [["a'b", "c", 5]], off: [] }).sql,
     `ALTER USER IF EXISTS 'repl_1'@'%' ATTRIBUTE '{"xenon_events":` +
-      `{"term":1,"number":1,"on":[["a''b","c",5]],"off":[],"scheduler":null}}'`,
+      `{"term":1,"number":1,"on":[["a''b","c",5]],"off":[],"overdue":null,"scheduler":null}}'`,
   );
 });
 
@@ -107,6 +107,7 @@ Deno.test("event states are read in every version's spelling", () => {
     collation: "utf8mb4_general_ci",
     altered_at: "100",
     is_over: 0,
+    is_once: 0,
   };
   const states = ["ENABLED", "DISABLED", "SLAVESIDE_DISABLED", "REPLICA_SIDE_DISABLED"];
   const read = readEvents(states.map((status) => ({ ...row, status })));

@@ -29,6 +29,8 @@ export const pauseParams = v.object({
 export const successorsSchema = v.object({
   /** What a client is doing on the primary that would delay a switchover; null if nothing. */
   busy: v.optional(v.nullable(v.string()), null),
+  /** The scheduled events that are running on the primary. */
+  events: v.exactOptional(v.array(v.string())),
   /** The best candidate first. */
   successors: v.pipe(
     v.array(v.object({

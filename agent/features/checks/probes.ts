@@ -127,7 +127,7 @@ function blockedStop(session: number, locks: readonly Lock[]): Finding {
   const message =
     `session ${session} is stopping replication and waits for the applier, and this ` +
     "node cannot vote until then";
-  const remedy = locks.length > 0 ? releaseLocks(locks) : {
+  const remedy = locks.length > 0 ? releaseLocks(locks, "the session that holds it") : {
     fix: 'wait for the statement that the applier runs, or restart MySQL with "xenon mysql kill"',
   };
   return { name: "replication_stop_blocked", message, ...remedy };

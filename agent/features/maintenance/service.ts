@@ -6,6 +6,7 @@ import { successorsOf, transferCandidate } from "../../../raft/transfer.ts";
 import { isManaged } from "../../../raft/state.ts";
 import { memberOf, voters } from "../../../raft/quorum.ts";
 import { chain } from "../../../raft/reason.ts";
+import { runningEvents } from "../../../mysql/facts/running_events.ts";
 import { notesOf } from "../status/notes.ts";
 import { holdMethods } from "./holds.ts";
 import { BinlogPurger, type PurgeOptions } from "../purge/purger.ts";
@@ -72,6 +73,7 @@ export class Operations {
           successors: this.#successors(),
           // The demotion checks this again, over a connection that is already open.
           busy: await this.#options.administration.largeTransaction().catch(() => null),
+          events: await runningEvents(this.#options.query).catch(() => []),
         }),
       }),
     };

@@ -35,7 +35,7 @@ import {
   runningJobs,
 } from "../../shared/cluster/restart_plan.ts";
 import { BlockingJobs } from "../../shared/cluster/routine_jobs.ts";
-import { planSwitchover, runSwitchover } from "../../shared/cluster/switchover.ts";
+import { eventWarnings, planSwitchover, runSwitchover } from "../../shared/cluster/switchover.ts";
 import { oneLine } from "../../shared/cluster/text.ts";
 import { clientObstacles } from "../../shared/cluster/upgrade_checks.ts";
 import { assessCluster } from "../../shared/cluster/verdict.ts";
@@ -213,6 +213,7 @@ class ClusterRestart {
       // The caller checks the cluster again.
       if (await warmTarget(cluster, plan.to, this.#task)) return;
     }
+    for (const { message } of eventWarnings(plan)) report(`Warning for ${plan.to}: ${message}`);
     report(`Switching over from ${from} to ${plan.to}`);
     const limits = { deadlineMs: switchoverMs, timing: clock };
     try {

@@ -59,6 +59,11 @@ export class PendingRestart {
     return this.#written?.files.options.get(name);
   }
 
+  /** As of the last check. */
+  get optionFiles(): Pick<ReadFiles, "options" | "required"> {
+    return this.#written?.files ?? { options: new Map(), required: new Map() };
+  }
+
   async refresh(): Promise<readonly Cause[]> {
     await this.#queued(() => this.#check());
     return this.causes;

@@ -46,7 +46,7 @@ export function openRestart(
     log.write("debug", `Cannot check for a pending restart: ${messageOf(error)}`, {});
   resources.use(new Periodic({ clock, run, onError, intervalMs: pendingEveryMs })).start();
   const methods = serve({
-    "restart.removals": () => refusing(() => readRemovals(context)),
+    "restart.removals": () => refusing(() => readRemovals(context, pending)),
     "restart.inspect": ({ upgrade }) =>
       refusing(async () => ({
         problems: config.raft.witness ? [] : await hostProblems(context, upgrade),
@@ -58,11 +58,17 @@ export function openRestart(
 }
 
 /** The queries can take seconds, so they have a connection of their own. */
-async function readRemovals({ endpoint, config }: AgentContext) {
+async function readRemovals({ endpoint, config }: AgentContext, pending: PendingRestart) {
+  await pending.refresh();
   const login = { ...endpoint, connectMs: removalsMs, programName: "xenon-job" };
   await using connection = await Connection.connect(login);
   const query = (sql: string) => connection.query(sql, { deadlineMs: removalsMs });
-  return [...await findRemovals(query, await readVersion(query), config.replication.user)];
+  const server = {
+    version: await readVersion(query),
+    replicationUser: config.replication.user,
+    optionFiles: pending.optionFiles,
+  };
+  return [...await findRemovals(query, server)];
 }
 
 function jobKinds(options: ServerRestartOptions): Readonly<Record<string, JobKind>> {

@@ -98,6 +98,11 @@ export class Starter {
     this.#restarts = noteAnswer(this.#restarts, this.#options.clock.now());
   }
 
+  /** The server runs, so an earlier failure no longer explains anything. */
+  refusedLogin(): void {
+    this.#aborted = null;
+  }
+
   postpone(): void {
     this.#restartAt = this.#options.clock.now() + restartAfterMs;
   }

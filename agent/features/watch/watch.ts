@@ -433,6 +433,7 @@ export class Watch {
     if (identity === null) return;
     // A killed process may close its sockets before the next process check.
     if (server.checkProcess(identity) === "dead") return this.#died();
+    if (poll.reason === "denied") this.starter.refusedLogin();
     const unknown = this.#view.health === "unknown" && !hasStarted(detection, this.#moment());
     if (unknown && poll.reason !== "denied" && server.startProgress(identity).phase !== null) {
       return this.#see({ kind: "down", reason: { name: "server_starting" } });

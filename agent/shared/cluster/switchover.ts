@@ -164,9 +164,17 @@ export async function planSwitchover(
       ...objects ?? [],
       ...limit === null ? [] : [{ name: "setting_differs", message: limit }],
       ...unloggedWarnings(gathered),
+      ...eventWarnings(answer),
     ],
     ...gathered.view?.readOnly && { readOnly: true },
   };
+}
+
+export function eventWarnings({ leader, events = [] }: Candidates): readonly SuccessorWarning[] {
+  return events.map((event) => ({
+    name: "event_running",
+    message: `it will not continue ${event}, which the switchover interrupts on ${leader}`,
+  }));
 }
 
 function unloggedWarnings({ view }: ClusterView): readonly SuccessorWarning[] {

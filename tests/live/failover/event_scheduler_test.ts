@@ -19,9 +19,13 @@ Deno.test("events run on each primary if only the first had a scheduler", async 
 
   await test.step("after a switchover", async () => {
     assert.doesNotMatch((await primary.xenon(["doctor"])).stdoutTail, /event_scheduler/);
+    await primary.sql("SET GLOBAL log_output = 'TABLE', general_log = ON");
     await switchOverTo(cluster, replica);
     await awaitRun(cluster, replica);
     await awaitRecord(cluster, replica, "ON");
+    // That would admit privileged clients, such as pt-heartbeat.
+    const opened = "SELECT 1 FROM mysql.general_log WHERE argument REGEXP 'read_only = (OFF|0)'";
+    assert.deepEqual(await primary.sql("SET GLOBAL general_log = OFF", opened), []);
   });
 
   await test.step("after a crash", async () => {
@@ -98,14 +102,19 @@ async function interruptOneTimeEvent(cluster: Cluster): Promise<void> {
   );
   const payments = async (node: ClusterNode) => (await node.sql("TABLE shop.paid")).length;
   await cluster.waitFor(async () => await payments(primary) > 0);
+  const plan = () => primary.xenonOk("cluster", "switchover", "--dry-run");
+  await cluster.waitFor(async () => /event\s+shop\.once/.test(await plan()), "no warning names it");
   await primary.signalServer("SIGKILL");
   const next = await cluster.waitForPrimary({ except: primary });
-  const { message } = await advised(cluster, next, "events_disabled");
+  await advised(cluster, next, "events_disabled");
   await awaitRun(cluster, next);
-  await next.sql(/DROP EVENT .*`/.exec(message)?.[0] ?? assert.fail(message));
+  await primary.waitForStatus(({ mysql, ineligible }) => mysql.applierRunning && !ineligible);
+  await switchOverTo(cluster, primary);
+  const { message } = await advised(cluster, primary, "events_disabled");
+  await primary.sql(/DROP EVENT .*`/.exec(message)?.[0] ?? assert.fail(message));
   await cluster.waitHealthy();
-  await next.waitForStatus(({ troubles }) => troubles.length === 0);
-  assert.equal(await payments(next), 1);
+  await primary.waitForStatus(({ troubles }) => troubles.length === 0);
+  assert.equal(await payments(primary), 1);
 }
 
 async function delayEvent(cluster: Cluster): Promise<void> {

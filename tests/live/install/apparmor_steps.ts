@@ -23,7 +23,7 @@ const healthy = "xenon status --wait --timeout 900";
 /** An emulated host can be silent for many seconds. */
 const slowTiming = String.raw`/^election-timeout/d
 /^\[raft\]/a election-timeout = "120s"\nheartbeat-timeout = "5s"\nfence-timeout = "30s"
-/^\[mysql\]/a ping-timeout = "30s"
+/^\[mysql\]/a ping-timeout = "30s"\nstatement-timeout = "30s"
 /^\[rpc\]/a request-timeout = "30s"`;
 
 export const steps: Readonly<Record<string, (members: Members) => Promise<void>>> = {
@@ -111,7 +111,13 @@ async function restore({ confined, other }: Members): Promise<void> {
 
 async function rewind(members: Members): Promise<void> {
   const { confined, other } = members;
-  await other.must(`xenon cluster switchover --to ${confined.address} --timeout 300; ${healthy}`);
+  const isPrimary = (host: Members["confined" | "other"]) => async () =>
+    await host.must(`mysql -Ne "SELECT @@read_only"`) === "0";
+  // An emulated promotion takes longer than the command waits.
+  await other.run(`xenon cluster switchover --to ${confined.address} --timeout 300`);
+  await waitFor(isPrimary(confined), "the confined member is promoted", waitMs);
+  const executed = await confined.must(`mysql --raw -Ne "SELECT @@gtid_executed"`);
+  await other.must(`mysql -e "DO WAIT_FOR_EXECUTED_GTID_SET('${executed}', 300)"`);
   // The replica cannot log in again, so the commit waits for an acknowledgement.
   await confined.must(
     `mysql -Ne "SELECT CONCAT('ALTER USER ', QUOTE(user), ' ACCOUNT LOCK; KILL ', id, ';')
@@ -121,8 +127,7 @@ async function rewind(members: Members): Promise<void> {
     until mysql -e 'SHOW PROCESSLIST' | grep -q 'semi-sync ACK.*INSERT'; do kill -0 $!; sleep 1; done
     systemctl kill --signal=KILL mysql`,
   );
-  const isPrimary = async () => await other.must(`mysql -Ne "SELECT @@read_only"`) === "0";
-  await waitFor(isPrimary, "the other member is promoted", waitMs);
+  await waitFor(isPrimary(other), "the other member is promoted", waitMs);
   await assertSameRows(members);
   assert.match(await confined.must("xenon mysql rewound --timeout 120 -o json"), /binlog\.\d+/);
 }

@@ -72,8 +72,11 @@ Deno.test("events move with the primary, and disabled events stay disabled", asy
 
   await test.step("the former primary runs none of them as a replica", async () => {
     await a.followUntilSettled(b);
-    const off = async () => (await states(a)).every((state) => state !== "ENABLED") || null;
-    await waitFor(off);
+    await using root = await a.client();
+    const runs = () => root.query("SELECT MAX(id) AS id FROM shop.ran WHERE server = 1", quick);
+    const before = await runs();
+    await root.query("DO SLEEP(2)", quick);
+    assert.deepEqual(await runs(), before);
   });
 
   await test.step("a backup lock only delays them, also one that has run here before", async () => {
