@@ -4647,7 +4647,10 @@ var successorsSchema = v24.object({
   /** What a client is doing on the primary that would delay a switchover; null if nothing. */
   busy: v24.optional(v24.nullable(v24.string()), null),
   /** The scheduled events that are running on the primary. */
-  events: v24.exactOptional(v24.array(v24.string())),
+  events: v24.exactOptional(v24.array(v24.object({
+    session: v24.number(),
+    name: v24.string()
+  }))),
   /** The best candidate first. */
   successors: v24.pipe(v24.array(v24.object({
     id: v24.string(),

@@ -4,6 +4,7 @@ import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 import { plural } from "../../lib/text.ts";
 import {
   type EventNote,
+  type EventRow,
   eventsQuery,
   inheritedScheduler,
   isSwitch,
@@ -22,7 +23,8 @@ import {
 } from "../plans/events.ts";
 import type { Statement } from "../plans/plan.ts";
 import { disableBinaryLog } from "../plans/statements.ts";
-import { text } from "../sql/rows.ts";
+import { runningEvents } from "../facts/running_events.ts";
+import { type Query, text } from "../sql/rows.ts";
 import type { DatabaseSettings, Round } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import type { SchedulerPause } from "./scheduler_pause.ts";
@@ -123,7 +125,7 @@ export class EventScheduler {
       const scheduler = isSwitch(value)
         ? await this.#describe(runner, value, { facts, note })
         : inherited;
-      const next = nextNote(events, note, term, scheduler);
+      const next = nextNote(await withUnfinished(query, events), note, term, scheduler);
       if (next !== null) await runner.run([writeNote(account, next)]);
     }
     // An operator who stops the scheduler of a running primary needs no warning.
@@ -199,6 +201,18 @@ export class EventScheduler {
 interface Seen {
   readonly facts: ServerFacts;
   readonly note: EventNote | null;
+}
+
+/** MySQL disables a one-time event when it begins. One that still runs is recorded as overdue. */
+async function withUnfinished(query: Query, events: readonly EventRow[]) {
+  const hasBegun = ({ state, over }: EventRow) => state === "off" && over;
+  if (!events.some(hasBegun)) return events;
+  const running = new Set((await runningEvents(query)).map(({ name }) => name));
+  return events.map((event): EventRow =>
+    hasBegun(event) && running.has(`${event.schema}.${event.name}`)
+      ? { ...event, state: "replica" }
+      : event
+  );
 }
 
 function runOf({ serverUuid, startedAt }: ServerFacts): string {

@@ -30,7 +30,7 @@ export const successorsSchema = v.object({
   /** What a client is doing on the primary that would delay a switchover; null if nothing. */
   busy: v.optional(v.nullable(v.string()), null),
   /** The scheduled events that are running on the primary. */
-  events: v.exactOptional(v.array(v.string())),
+  events: v.exactOptional(v.array(v.object({ session: v.number(), name: v.string() }))),
   /** The best candidate first. */
   successors: v.pipe(
     v.array(v.object({

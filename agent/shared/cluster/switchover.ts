@@ -11,7 +11,7 @@ import { checkConnectionLimit } from "./connection_limit.ts";
 import { type ClusterView, gatherCluster, roundDeadlineMs, statusesOf } from "./gather.ts";
 import { askHistory } from "./history.ts";
 import { currentObjectWarnings } from "./objects.ts";
-import { describePolicy, type Line, oneLine } from "./text.ts";
+import { describePolicy, type Line, oneLine, withoutControls } from "./text.ts";
 import { assessCluster } from "./verdict.ts";
 import { describe, switchoverBlocker } from "../../base/schemas/checks.ts";
 import { checkReachable } from "../checks/logins.ts";
@@ -171,9 +171,10 @@ export async function planSwitchover(
 }
 
 export function eventWarnings({ leader, events = [] }: Candidates): readonly SuccessorWarning[] {
-  return events.map((event) => ({
+  return events.map(({ name, session }) => ({
     name: "event_running",
-    message: `it will not continue ${event}, which the switchover interrupts on ${leader}`,
+    message: `it will not continue the event ${withoutControls(name)} that is running in session ` +
+      `${session} on ${leader}, and that the switchover interrupts`,
   }));
 }
 

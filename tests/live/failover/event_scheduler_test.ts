@@ -24,7 +24,7 @@ Deno.test("events run on each primary if only the first had a scheduler", async 
     await awaitRun(cluster, replica);
     await awaitRecord(cluster, replica, "ON");
     // That would admit privileged clients, such as pt-heartbeat.
-    const opened = "SELECT 1 FROM mysql.general_log WHERE argument REGEXP 'read_only = (OFF|0)'";
+    const opened = "SELECT 1 FROM mysql.general_log WHERE argument LIKE '%super_read_only = OFF%'";
     assert.deepEqual(await primary.sql("SET GLOBAL general_log = OFF", opened), []);
   });
 
@@ -104,6 +104,9 @@ async function interruptOneTimeEvent(cluster: Cluster): Promise<void> {
   await cluster.waitFor(async () => await payments(primary) > 0);
   const plan = () => primary.xenonOk("cluster", "switchover", "--dry-run");
   await cluster.waitFor(async () => /event\s+shop\.once/.test(await plan()), "no warning names it");
+  const recorded =
+    "SELECT 1 FROM information_schema.USER_ATTRIBUTES WHERE INSTR(ATTRIBUTE, 'overdue')";
+  await cluster.waitFor(async () => (await primary.sql(recorded)).length > 0);
   await primary.signalServer("SIGKILL");
   const next = await cluster.waitForPrimary({ except: primary });
   await advised(cluster, next, "events_disabled");
