@@ -12,8 +12,10 @@ const numbers = {
   EINVAL: 22,
   ENFILE: 23,
   EMFILE: 24,
+  ENOSPC: 28,
   ELOOP: 40,
   ENOBUFS: 105,
+  EDQUOT: 122,
 };
 
 function hasErrno(error: unknown, ...names: readonly (keyof typeof numbers)[]): boolean {
@@ -26,6 +28,10 @@ function hasErrno(error: unknown, ...names: readonly (keyof typeof numbers)[]): 
 /** Whether this process or host lacks file descriptors or memory. That shows nothing about anything else. */
 export function isExhaustion(error: unknown): boolean {
   return hasErrno(error, "EMFILE", "ENFILE", "ENOMEM", "ENOBUFS");
+}
+
+export function isOutOfSpace(error: unknown): boolean {
+  return hasErrno(error, "ENOSPC", "EDQUOT");
 }
 
 /** Whether a path is missing or closed to this user. Other errors, such as EIO, show nothing about it. */

@@ -112,7 +112,7 @@ Deno.test("without valid credentials, a failing command is retried like a 503", 
   assert.ok(await store.put("x", data));
   assert.equal(command.runs, 4);
   command.fail("exit 127");
-  await assert.rejects(storeOf(s3, command.options), /s3-credentials-command failed/);
+  await assert.rejects(storeOf(s3, command.options), /s3-credentials-command exited with code/);
   assert.equal(command.runs, 5, "A command that does not exist is not retried");
 });
 

@@ -1,4 +1,5 @@
 /** A repository in a directory, normally a network file system that every member mounts. */
+import { isOutOfSpace } from "../../lib/errno.ts";
 import { syncPath, unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { type Bytes, markerKey, type PutOptions, type Store, type StoredObject } from "./store.ts";
 import { directoryPart } from "../../lib/text.ts";
@@ -25,17 +26,19 @@ export class DirectoryStore implements Store {
       throw new Error(`${required} does not exist: create or mount the repository's directory`);
     }
     const path = `${this.#root}/${key}`;
-    await makeDirectory(directoryPart(path));
     // Root may write a lost marker again for agents that run as another user.
     const owner = key === markerKey && Deno.uid() === 0
       ? await unlessMissing(Deno.stat(`${this.#root}/catalog`))
       : null;
     try {
+      await makeDirectory(directoryPart(path));
       await writeAtomically(path, content, { replace: !ifAbsent, ...owner && { owner } });
       return true;
     } catch (error) {
       if (error instanceof Deno.errors.AlreadyExists) return false;
-      throw error;
+      if (!isOutOfSpace(error)) throw error;
+      const fix = "enlarge it, or lower repository.keep-count, keep-days and keep-months";
+      throw new Error(`No space is left in the repository ${this.#root}: ${fix}`, { cause: error });
     }
   }
 

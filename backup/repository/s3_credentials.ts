@@ -1,7 +1,7 @@
 /** S3 credentials come from the configured file or command only: no environment, no metadata service. */
 import { AwsClient } from "aws4fetch";
 import * as v from "valibot";
-import { run, succeeded } from "../../lib/process.ts";
+import { describeEnd, run, succeeded } from "../../lib/process.ts";
 import type { S3Location } from "./settings.ts";
 
 const commandMs = 30_000;
@@ -104,7 +104,8 @@ async function output(command: string): Promise<string> {
   const result = await run(["sh", "-s"], { stdin: command, deadlineMs: commandMs });
   if (succeeded(result)) return result.stdoutTail;
   const isMistake = result.ended.how === "exit" && mistakeCodes.includes(result.ended.code);
-  const message = "s3-credentials-command failed: run it by hand to see its error";
+  const message = `s3-credentials-command ${describeEnd(result, { timed: false })}: ` +
+    "run it by hand to see its error";
   throw isMistake ? new Error(message) : new CommandFailure(message);
 }
 

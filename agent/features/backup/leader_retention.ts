@@ -6,6 +6,7 @@ import type { RepositorySettings } from "../../../backup/repository/settings.ts"
 import { formatTime } from "../../../backup/restore/target.ts";
 import { messageOf } from "../../../lib/text.ts";
 import type { RepositoryStatus } from "../../base/schemas/backup.ts";
+import { Durations } from "../../shared/checks/durations.ts";
 import type { Finding } from "../../base/schemas/checks.ts";
 import type { Context } from "../context.ts";
 import {
@@ -33,6 +34,8 @@ interface Target {
 const everyMs = 1_800_000;
 const pauseFactor = 20;
 const everyMsMax = 6 * 3_600_000;
+/** A change with --cluster reaches the members one by one, and the leader learns of it later. */
+const settlesMs = 15_000;
 const soonMs = 60_000;
 const retryMs = 300_000;
 const silenceMs = 6 * 3_600_000;
@@ -44,6 +47,7 @@ export class LeaderRetention {
   #guard: RetentionGuard | null = null;
   #members: MemberPolicies | null = null;
   #policy: Policy | null = null;
+  readonly #differences = new Durations<string>();
   #dueAt = 0;
   #recorded = { at: -Infinity, settings: "" };
   #isClockSteady = true;
@@ -76,7 +80,11 @@ export class LeaderRetention {
   get findings(): readonly Finding[] {
     if (this.#policy === null || this.#members === null) return [];
     const { server, repository } = this.#options.config;
-    return retentionFindings(new Map([...this.#members, [server.id, repository]]), this.#policy);
+    const members = new Map([...this.#members, [server.id, repository]]);
+    const found = retentionFindings(members, this.#policy);
+    const now = performance.now();
+    const since = this.#differences.update(found.map(({ message }) => message), now);
+    return found.filter(({ message }) => now - since(message) >= settlesMs);
   }
 
   runSoon(delayMs = soonMs): void {

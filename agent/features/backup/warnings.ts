@@ -38,7 +38,9 @@ export function backupWarnings(
       "archive_lagging",
       (lagSeconds ?? 0) > limitSeconds &&
       `the binary log archive is more than ${limitSeconds} s behind: ` +
-        `check the connection to ${location} and repository.bandwidth-mb`,
+        (error === null
+          ? `check the connection to ${location} and repository.bandwidth-mb`
+          : "correct the error of the archiver"),
     ],
     ["backup_overdue", overdue(repository, now)],
     ["restore_drill_overdue", drillOverdue(repository, now)],

@@ -111,7 +111,7 @@ async function interruptOneTimeEvent(cluster: Cluster): Promise<void> {
   const next = await cluster.waitForPrimary({ except: primary });
   await advised(cluster, next, "events_disabled");
   await awaitRun(cluster, next);
-  await primary.waitForStatus(({ mysql, ineligible }) => mysql.applierRunning && !ineligible);
+  await primary.waitForStatus(({ mysql }) => mysql.applierRunning && mysql.receiverRunning);
   await switchOverTo(cluster, primary);
   const { message } = await advised(cluster, primary, "events_disabled");
   await primary.sql(/DROP EVENT .*`/.exec(message)?.[0] ?? assert.fail(message));

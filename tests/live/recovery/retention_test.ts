@@ -77,7 +77,7 @@ Deno.test(
       await assert.rejects(Deno.writeFile(`${path}/filler`, new Uint8Array(2 ** 25)), /No space/);
       await first.xenonOk("raft", "trytoleader");
       assert.equal(await cluster.waitForPrimary(), first);
-      await untilRepository(first, ({ error }) => /No space/.test(error ?? ""));
+      await untilRepository(first, ({ error }) => /No space .* keep-days/.test(error ?? ""));
       await first.xenonOk("config", "set", "repository.keep-days", "0", "--cluster", "--yes");
       await first.xenonOk("config", "set", "repository.keep-months", "0", "--cluster", "--yes");
       await waitFor(() => stored().length === 0);
