@@ -69,6 +69,8 @@ for (const [name, shape] of Object.entries(shapes).filter(([name]) => only.test(
       await page.getByRole("link", { name: "Backups", exact: true }).click();
       await page.getByRole("cell", { name: overview.backups.at(-1)!.name }).first().waitFor();
       assert.deepEqual(errors, []);
+      // A backup may have begun, and a killed agent would leave its temporary server running.
+      await primary.stopAgent("SIGTERM");
     },
   });
 }
