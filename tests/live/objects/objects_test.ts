@@ -87,7 +87,7 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     assert.equal((await advised(cluster, replica, "objects_differ")).fix, "xenon doctor --fix");
     const verified = await primary.xenon(["cluster", "verify"]);
     assert.ok(succeeded(verified));
-    assert.match(verified.stdoutTail, /lacks the view app\.v/);
+    assert.match(verified.stdoutTail, /lacks the views app\.pairs, app\.v/);
     await fix(replica);
     const definition = `SHOW CREATE USER ${account}`;
     assert.deepEqual(await replica.sql(definition), await primary.sql(definition));
