@@ -142,7 +142,7 @@ const wrongLines = [
   "raft trytoleader now",
   "perf quickstack xml",
   "completion tcsh",
-  "config convert",
+  "config convert one two",
   "init --port 0",
   "help nothing",
 ];
