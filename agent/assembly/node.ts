@@ -99,7 +99,7 @@ export class Node implements RunningNode {
   }
 
   writtenOption(name: string): string | null | undefined {
-    return this.#services.restart.pending.writtenOption(name);
+    return this.#services.restart.pending.optionFiles.options.get(name);
   }
 
   markSuspect(serverUuid: string, donor: string): Promise<void> {

@@ -54,11 +54,6 @@ export class PendingRestart {
     return this.#context.node()?.serverProcess?.incarnation === incarnation ? causes : [];
   }
 
-  /** As of the last check. `name` has dashes. */
-  writtenOption(name: string): string | null | undefined {
-    return this.#written?.files.options.get(name);
-  }
-
   /** As of the last check. */
   get optionFiles(): Pick<ReadFiles, "options" | "required"> {
     return this.#written?.files ?? { options: new Map(), required: new Map() };
