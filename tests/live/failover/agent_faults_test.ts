@@ -34,7 +34,7 @@ async function takeFileDescriptors(nodes: readonly NamespaceNode[]): Promise<voi
 await testWithHosts("a fault of an agent does not touch its server", async (test) => {
   await using cluster = await startCluster({ hosts: "namespace", vip: false });
   const { primary, replica } = await cluster.roles();
-  cluster.startWorkload({ endpoint: primary.mysql, everyMs: 50 });
+  const workload = cluster.startWorkload({ endpoint: primary.mysql, everyMs: 50 });
 
   await test.step("SIGUSR1 opens no debugger port, and mysqld still gets it", async () => {
     await assertIgnoresSignal(primary, primary.agentPid!);
@@ -57,6 +57,8 @@ await testWithHosts("a fault of an agent does not touch its server", async (test
     const before = await processes();
     const term = (await primary.status())!.term;
     const earlier = replica.log().length;
+    // The writers' first logins can exceed their 200 ms on a busy host.
+    const earlierErrors = workload.errors.length;
     await takeFileDescriptors([primary, replica]);
     for (const node of [primary, replica]) await node.xenonOk("cluster", "status", "--wait");
     assert.equal(await cluster.waitHealthy(), primary);
@@ -64,6 +66,7 @@ await testWithHosts("a fault of an agent does not touch its server", async (test
     const logs = primary.log() + replica.log().slice(earlier);
     assert.doesNotMatch(logs, /Killing the server|has exited|emptied|free space/);
     assert.equal((await primary.status())?.term, term);
+    assert.deepEqual(workload.errors.slice(earlierErrors), []);
   });
   await cluster.assertNothingLost();
 });
