@@ -21,7 +21,7 @@ RUN_TESTS = $(DENO) run -A tests/run.ts $(if $(RESUME),--resume) $(if $(LANES),-
 GIT_LOG := $(wildcard $(shell git rev-parse --git-path logs/HEAD 2>/dev/null))
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \
 	-o -name '*.ts' ! -name '*_test.ts' -print) deno.json deno.lock package-lock.json \
-	agent/features/dashboard/assets.json package.json config.example.toml $(GIT_LOG) \
+	agent/features/web/dashboard/assets.json package.json config.example.toml $(GIT_LOG) \
 	$(wildcard $(addprefix packaging/,*.* debian/* publish/* prometheus/* grafana/*))
 PACKAGED := $(SOURCES) $(wildcard packaging/redhat/* docs/*.md docs/*/* packaging/ansible/*/*/*) README.md CHANGELOG.md
 # CPU=amd64 or CPU=arm64 selects what build, deb and rpm build. The files for the other CPU have it in their name.
@@ -117,7 +117,7 @@ ok: $(DENO) ## Run the pre-commit checks: static checks, unit tests and simulati
 coverage: $(DENO) ## Measure what the unit tests cover; writes .cache/coverage/html.
 	@rm -rf .cache/coverage
 	$(RUN_TESTS) --coverage=.cache/coverage $(or $(PARTS),pure rest)
-	report=($(DENO) coverage --include='^file://$(CURDIR)/(agent|backup|cmd|lib|mysql|raft)/' .cache/coverage)
+	report=($(DENO) coverage --include='^file://$(CURDIR)/(agent|backup|cmd|lib|mysql|procedures|raft)/' .cache/coverage)
 	"$${report[@]}"
 	"$${report[@]}" --html
 

@@ -1,6 +1,6 @@
 /** Entry point: the only module that reads the command line and exits the process. */
-import { runCommandLine } from "./cmd/real/command_line.ts";
-import { ignoreDebuggerSignal } from "./cmd/real/debugger_signal.ts";
+import { runCommandLine } from "./cmd/host/command_line.ts";
+import { ignoreDebuggerSignal } from "./cmd/host/debugger_signal.ts";
 import manifest from "./package.json" with { type: "json" };
 
 /** The version with its commit. packaging/parts.sh defines it at the top of the bundle. */

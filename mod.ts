@@ -39,4 +39,4 @@ export {
   type ClientOptions,
   createClient,
 } from "./agent/transport/rpc/client.ts";
-export type { ReleasedStatus as NodeStatus, Role } from "./agent/base/schemas/status.ts";
+export type { ReleasedStatus as NodeStatus, Role } from "./agent/schemas/status.ts";

@@ -7,11 +7,11 @@
  *          [--timeline] [--mysqld-option replica_parallel_workers=64]...
  */
 import { parseArgs } from "node:util";
-import { type Cluster, loopbackCluster } from "../lab/cluster.ts";
-import { waitFor } from "../lab/wait.ts";
+import { type Cluster, loopbackCluster } from "../sandbox/cluster.ts";
+import { waitFor } from "../sandbox/wait.ts";
 import { cacheDirectory, findMysqld } from "../tests/lab/checkout.ts";
-import { failOver } from "../lab/failover.ts";
-import { median } from "../lab/ledger.ts";
+import { failOver } from "../sandbox/failover.ts";
+import { median } from "../sandbox/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
 import { conditions, medianAndMax, print, table } from "./measure.ts";
 

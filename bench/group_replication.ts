@@ -2,11 +2,11 @@
  * A local three-member Group Replication, the baseline for xenon's failover times. It is tuned for
  * speed: an unreachable member is expelled as soon as it is detected, after five seconds.
  */
-import { formatEndpoint, parseEndpoint } from "../agent/base/config/endpoint.ts";
-import { waitFor } from "../lab/wait.ts";
+import { formatEndpoint, parseEndpoint } from "../agent/config/endpoint.ts";
+import { waitFor } from "../sandbox/wait.ts";
 import type { Host } from "../tests/lab/hosts/network.ts";
-import { Locator, type Target } from "../lab/locator.ts";
-import { type Account, workloadSchema } from "../lab/workload.ts";
+import { Locator, type Target } from "../sandbox/locator.ts";
+import { type Account, workloadSchema } from "../sandbox/workload.ts";
 import type { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import {
@@ -17,7 +17,7 @@ import {
   removeSandbox,
   type Sandbox,
   startSandbox,
-} from "../lab/sandbox.ts";
+} from "../sandbox/sandbox.ts";
 import { pause } from "../lib/real_clock.ts";
 
 const memberCount = 3;

@@ -11,10 +11,10 @@
  */
 import { parseArgs } from "node:util";
 import * as v from "valibot";
-import { backupStatusSchema } from "../agent/base/schemas/backup.ts";
-import type { Cluster } from "../lab/cluster.ts";
-import type { ClusterNode } from "../lab/cluster_node.ts";
-import { median } from "../lab/ledger.ts";
+import { backupStatusSchema } from "../agent/schemas/backup.ts";
+import type { Cluster } from "../sandbox/cluster.ts";
+import type { ClusterNode } from "../sandbox/cluster_node.ts";
+import { median } from "../sandbox/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
 import { findMysqld, fromExecutable } from "../tests/lab/checkout.ts";
 import { programOfCommit } from "../tests/lab/commits.ts";

@@ -13,14 +13,14 @@
  */
 import { parseArgs } from "node:util";
 import * as v from "valibot";
-import { backupStatusSchema } from "../agent/base/schemas/backup.ts";
+import { backupStatusSchema } from "../agent/schemas/backup.ts";
 import { realDirectories } from "../backup/files/real_directories.ts";
 import { removeRestore } from "../backup/restore/restore_state.ts";
 import { Progress } from "../cmd/join/progress.ts";
 import { findMysqld } from "../tests/lab/checkout.ts";
-import { type ClusterNode, outputOf } from "../lab/cluster_node.ts";
+import { type ClusterNode, outputOf } from "../sandbox/cluster_node.ts";
 import { parseProfile } from "../tests/lab/profile/profile.ts";
-import { withNameResolution } from "../lab/sandbox_options.ts";
+import { withNameResolution } from "../sandbox/sandbox_options.ts";
 import { startCluster } from "../tests/lab/start_cluster.ts";
 import { pause, stopwatch } from "../lib/real_clock.ts";
 import { run } from "../lib/process.ts";

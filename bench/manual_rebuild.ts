@@ -6,7 +6,7 @@
  * CLONE discards the recipient's data immediately, so this does less than a rebuild.
  */
 import { cacheDirectory } from "../tests/lab/checkout.ts";
-import type { ClusterNode } from "../lab/cluster_node.ts";
+import type { ClusterNode } from "../sandbox/cluster_node.ts";
 import type { Connection } from "../mysql/client/client.ts";
 import { DatabaseError } from "../mysql/client/client_error.ts";
 import {
@@ -17,7 +17,7 @@ import {
   removeSandbox,
   type Sandbox,
   startSandbox,
-} from "../lab/sandbox.ts";
+} from "../sandbox/sandbox.ts";
 import { executedOver, replicateManually } from "./manual_replica.ts";
 
 const startMs = 600_000;

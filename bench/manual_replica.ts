@@ -1,6 +1,6 @@
 /** Makes a copied server a replica with the statements that an operator would type. */
 import type { Connection } from "../mysql/client/client.ts";
-import { connectAsRoot, openForWrites, type Sandbox } from "../lab/sandbox.ts";
+import { connectAsRoot, openForWrites, type Sandbox } from "../sandbox/sandbox.ts";
 
 const statementMs = 10_000;
 const catchUpSeconds = 300;

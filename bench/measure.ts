@@ -1,7 +1,7 @@
 /** What the benchmarks share for timing writes and printing results. */
 import { writeAllSync } from "../lib/files.ts";
 import { checkoutCommit } from "../tests/lab/checkout.ts";
-import { type Ledger, median } from "../lab/ledger.ts";
+import { type Ledger, median } from "../sandbox/ledger.ts";
 import { pause } from "../lib/real_clock.ts";
 import { versionOf } from "../mysql/server/server.ts";
 

@@ -6,7 +6,7 @@
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
-import { createSandbox, findFreePorts, removeSandbox, startSandbox } from "../lab/sandbox.ts";
+import { createSandbox, findFreePorts, removeSandbox, startSandbox } from "../sandbox/sandbox.ts";
 import { Connection } from "../mysql/client/client.ts";
 import { compareKind, type Pair } from "../mysql/objects/compare.ts";
 import { kinds } from "../mysql/objects/kinds.ts";

@@ -7,10 +7,10 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { findMysqld } from "../tests/lab/checkout.ts";
-import type { Cluster } from "../lab/cluster.ts";
-import type { ClusterNode } from "../lab/cluster_node.ts";
-import { longestGap, median } from "../lab/ledger.ts";
-import { assertSameData } from "../lab/safety.ts";
+import type { Cluster } from "../sandbox/cluster.ts";
+import type { ClusterNode } from "../sandbox/cluster_node.ts";
+import { longestGap, median } from "../sandbox/ledger.ts";
+import { assertSameData } from "../sandbox/safety.ts";
 import {
   assertSitesAgree,
   followArguments,
@@ -20,7 +20,7 @@ import {
   waitForLeader,
   writeEverywhere,
 } from "../tests/lab/sites.ts";
-import { probesName } from "../lab/workload.ts";
+import { probesName } from "../sandbox/workload.ts";
 import { conditions, medianAndMax, nextWrite, print, table } from "./measure.ts";
 
 const writers = 16;

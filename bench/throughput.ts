@@ -10,13 +10,13 @@
  * `--megabytes 0` measures only the throughput.
  */
 import { parseArgs } from "node:util";
-import { FixedLocator } from "../lab/locator.ts";
-import { loopbackCluster } from "../lab/cluster.ts";
+import { FixedLocator } from "../sandbox/locator.ts";
+import { loopbackCluster } from "../sandbox/cluster.ts";
 import { cacheDirectory, findMysqld } from "../tests/lab/checkout.ts";
-import { Ledger, longestGap, median } from "../lab/ledger.ts";
-import { connectAsRoot } from "../lab/sandbox.ts";
+import { Ledger, longestGap, median } from "../sandbox/ledger.ts";
+import { connectAsRoot } from "../sandbox/sandbox.ts";
 import { requireTls } from "../tests/lab/tls.ts";
-import { Workload } from "../lab/workload.ts";
+import { Workload } from "../sandbox/workload.ts";
 import { GroupLab } from "./group_replication.ts";
 import { conditions, medianAndMax, nextWrite, print, table } from "./measure.ts";
 import {

@@ -10,9 +10,9 @@
  * is no repository, which would start a backup, so the undo reads the primary's binary log.
  */
 import { parseArgs } from "node:util";
-import { type ClusterNode, outputOf } from "../lab/cluster_node.ts";
-import { median } from "../lab/ledger.ts";
-import { assertSafe, catchUp } from "../lab/safety.ts";
+import { type ClusterNode, outputOf } from "../sandbox/cluster_node.ts";
+import { median } from "../sandbox/ledger.ts";
+import { assertSafe, catchUp } from "../sandbox/safety.ts";
 import { stopwatch } from "../lib/real_clock.ts";
 import { count, formatLine, parse, subtract } from "../mysql/gtid.ts";
 import { findMysqld } from "../tests/lab/checkout.ts";

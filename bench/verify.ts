@@ -9,10 +9,10 @@
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
-import type { VerifyReport } from "../agent/base/schemas/verify.ts";
+import type { VerifyReport } from "../agent/schemas/verify.ts";
 import { findMysqld } from "../tests/lab/checkout.ts";
-import type { Cluster, Roles } from "../lab/cluster.ts";
-import { median } from "../lab/ledger.ts";
+import type { Cluster, Roles } from "../sandbox/cluster.ts";
+import { median } from "../sandbox/ledger.ts";
 import { changeStatements, createStatements, planted } from "../tests/lab/planted_differences.ts";
 import { startCluster } from "../tests/lab/start_cluster.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../lib/process.ts";

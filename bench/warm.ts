@@ -13,14 +13,14 @@
  */
 import { parseArgs } from "node:util";
 import { findMysqld } from "../tests/lab/checkout.ts";
-import type { Cluster } from "../lab/cluster.ts";
+import type { Cluster } from "../sandbox/cluster.ts";
 import { cacheRows } from "../tests/lab/profile/cached_rows.ts";
 import { largeTable } from "../tests/lab/profile/data_sets.ts";
 import { limitReads } from "../tests/lab/profile/slow_disk.ts";
-import { catchUp, isWritable } from "../lab/safety.ts";
-import { connectAsRoot, runStatements, type Sandbox } from "../lab/sandbox.ts";
-import { waitFor } from "../lab/wait.ts";
-import { probesName } from "../lab/workload.ts";
+import { catchUp, isWritable } from "../sandbox/safety.ts";
+import { connectAsRoot, runStatements, type Sandbox } from "../sandbox/sandbox.ts";
+import { waitFor } from "../sandbox/wait.ts";
+import { probesName } from "../sandbox/workload.ts";
 import { pause } from "../lib/real_clock.ts";
 import { conditions, positiveInteger, print, table } from "./measure.ts";
 import { deadlineMs, startGroup, startXenon, type System } from "./production/systems.ts";

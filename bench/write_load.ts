@@ -1,6 +1,6 @@
 /** Runs sysbench's oltp_write_only on the primary of a replicated system. */
-import type { Cluster } from "../lab/cluster.ts";
-import type { Account } from "../lab/workload.ts";
+import type { Cluster } from "../sandbox/cluster.ts";
+import type { Account } from "../sandbox/workload.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
 import type { Connection } from "../mysql/client/client.ts";
 

@@ -9,10 +9,10 @@
 import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { parseArgs } from "node:util";
-import { jobLineLengthMax, jobLinesMax, jobsKeptMax } from "../agent/base/schemas/jobs.ts";
-import { decodeState, encodeState } from "../agent/base/state/codec.ts";
-import type { ClusterNode } from "../lab/cluster_node.ts";
-import { killSandbox, startSandbox } from "../lab/sandbox.ts";
+import { jobLineLengthMax, jobLinesMax, jobsKeptMax } from "../agent/schemas/jobs.ts";
+import { decodeState, encodeState } from "../agent/state/codec.ts";
+import type { ClusterNode } from "../sandbox/cluster_node.ts";
+import { killSandbox, startSandbox } from "../sandbox/sandbox.ts";
 import { isRecord } from "../lib/json.ts";
 import { stopwatch } from "../lib/real_clock.ts";
 import { text } from "../mysql/sql/rows.ts";

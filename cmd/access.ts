@@ -10,12 +10,12 @@ import {
   tokenPattern,
   tokenPrefix,
   tokenRoles,
-} from "../agent/base/schemas/auth.ts";
-import { featureRefusal } from "../agent/base/schemas/features.ts";
-import { callOrThrow } from "../agent/procedures/calls.ts";
-import { gatherAnywhere } from "../agent/procedures/gather.ts";
-import { statusesOf } from "../agent/shared/cluster/gather.ts";
-import { listed, timeOf } from "../agent/shared/cluster/text.ts";
+} from "../agent/schemas/auth.ts";
+import { featureRefusal } from "../agent/schemas/features.ts";
+import { callOrThrow } from "../procedures/calls.ts";
+import { gatherAnywhere } from "../procedures/gather.ts";
+import { statusesOf } from "../agent/diagnosis/cluster/gather.ts";
+import { listed, timeOf } from "../agent/diagnosis/cluster/text.ts";
 import { outputOption, spanUpTo, withOutput } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { callLocal } from "./calls/request.ts";

@@ -1,7 +1,7 @@
 /** Commands that run agents or identify them: `agent`, `demo`, `version` and `ping`. */
 import { integerBetween, outputOption } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
-import { gather } from "../agent/procedures/gather.ts";
+import { gather } from "../procedures/gather.ts";
 import { callLocal } from "./calls/request.ts";
 import { tableOf, versionColumns } from "./cluster/node_tables.ts";
 import { command, type Declaration, group } from "./command.ts";

@@ -6,13 +6,13 @@ import {
   Option,
   type OptionValues,
 } from "@commander-js/extra-typings";
-import { withPort } from "../agent/base/config/endpoint.ts";
-import { membersMax } from "../agent/base/schemas/membership.ts";
+import { withPort } from "../agent/config/endpoint.ts";
+import { membersMax } from "../agent/schemas/membership.ts";
 import { outputFormats } from "./output/formats.ts";
 import { parseWhen, timeFormats, type When } from "./when.ts";
 import { splitList } from "../lib/text.ts";
 import { formatQuantity, parseQuantity, type Unit, units } from "../lib/units.ts";
-import { oneLine } from "../agent/shared/cluster/text.ts";
+import { oneLine } from "../agent/diagnosis/cluster/text.ts";
 
 /** A command that has no options or arguments yet. */
 export type CommandLine = Command;

@@ -1,9 +1,9 @@
 /** `xenon audit`: the merged audit logs of all members. */
 import { Option } from "@commander-js/extra-typings";
-import { auditEntriesMax, type AuditEntry } from "../agent/base/schemas/auth.ts";
-import { gatherAnywhere } from "../agent/procedures/gather.ts";
-import { askAudit } from "../agent/shared/cluster/history.ts";
-import { oneLine, timeOf } from "../agent/shared/cluster/text.ts";
+import { auditEntriesMax, type AuditEntry } from "../agent/schemas/auth.ts";
+import { gatherAnywhere } from "../procedures/gather.ts";
+import { askAudit } from "../agent/operations/history.ts";
+import { oneLine, timeOf } from "../agent/diagnosis/cluster/text.ts";
 import { integerBetween, outputOption, parseTime } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { command } from "./command.ts";

@@ -2,8 +2,8 @@
  * Exit codes and error output. A failed command prints one line on stderr with the problem and the
  * next step. Details, such as config errors, are printed above it, one per line.
  */
-import { Refusal } from "../agent/shared/cluster/agents.ts";
-import { joinLines, oneLine } from "../agent/shared/cluster/text.ts";
+import { Refusal } from "../agent/transport/rpc/agents.ts";
+import { joinLines, oneLine } from "../agent/diagnosis/cluster/text.ts";
 
 export const exitCodes = {
   ok: 0,

@@ -3,12 +3,12 @@ import {
   type Disturbance,
   type DisturbanceKind,
   disturbanceKinds,
-} from "../agent/base/schemas/history.ts";
-import { toReleased } from "../agent/base/schemas/released_keys.ts";
-import { gatherAnywhere } from "../agent/procedures/gather.ts";
-import type { Change } from "../agent/shared/cluster/changes.ts";
-import { askHistory, type ClusterHistory } from "../agent/shared/cluster/history.ts";
-import { memberNamesOf } from "../agent/shared/cluster/names.ts";
+} from "../agent/schemas/history.ts";
+import { toReleased } from "../agent/schemas/released_keys.ts";
+import { gatherAnywhere } from "../procedures/gather.ts";
+import type { Change } from "../agent/diagnosis/cluster/changes.ts";
+import { askHistory, type ClusterHistory } from "../agent/operations/history.ts";
+import { memberNamesOf } from "../agent/diagnosis/cluster/names.ts";
 import {
   describeChange,
   downtimeOf,
@@ -16,7 +16,7 @@ import {
   oneLine,
   type Section,
   timeOf,
-} from "../agent/shared/cluster/text.ts";
+} from "../agent/diagnosis/cluster/text.ts";
 import { MemberNames } from "../lib/member_names.ts";
 import { plural } from "../lib/text.ts";
 import { count, parse, subtract } from "../mysql/gtid.ts";

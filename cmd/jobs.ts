@@ -1,9 +1,9 @@
 /** Runs `xenon jobs`, and follows the jobs that other commands submit. */
-import { callPeer, isUnreachable } from "../agent/base/schemas/calls.ts";
-import { encodeSubmitParams, type JobPage, type JobSummary } from "../agent/base/schemas/jobs.ts";
-import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
-import { askJobs, callError, jobsAdvice } from "../agent/procedures/calls.ts";
-import { formatSeconds } from "../agent/shared/cluster/changes.ts";
+import { callPeer, isUnreachable } from "../agent/transport/rpc/calls.ts";
+import { encodeSubmitParams, type JobPage, type JobSummary } from "../agent/schemas/jobs.ts";
+import { encodeKeys } from "../agent/schemas/released_keys.ts";
+import { askJobs, callError, jobsAdvice } from "../procedures/calls.ts";
+import { formatSeconds } from "../agent/diagnosis/cluster/changes.ts";
 import type { MemberNames } from "../lib/member_names.ts";
 import { type CommandLine, integerBetween, withOutput } from "./arguments.ts";
 import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
@@ -14,7 +14,7 @@ import { command, group } from "./command.ts";
 import { exitCodes, failure, type Outcome, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
-import { routineKinds } from "../agent/shared/cluster/routine_jobs.ts";
+import { routineKinds } from "../agent/operations/routine_jobs.ts";
 
 /** The agent writes the job's journal before it responds. */
 const submitMs = 10_000;

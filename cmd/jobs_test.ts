@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { type CallResult, errorResult, type RpcRequest } from "../agent/base/schemas/calls.ts";
-import type { JobSummary } from "../agent/base/schemas/jobs.ts";
-import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
-import { askJobs } from "../agent/procedures/calls.ts";
-import { Refusal } from "../agent/shared/cluster/agents.ts";
+import { type CallResult, errorResult, type RpcRequest } from "../agent/transport/rpc/calls.ts";
+import type { JobSummary } from "../agent/schemas/jobs.ts";
+import { encodeKeys } from "../agent/schemas/released_keys.ts";
+import { askJobs } from "../procedures/calls.ts";
+import { Refusal } from "../agent/transport/rpc/agents.ts";
 import { createFakeEnvironment } from "../tests/fakes/environment.ts";
 import { createFakeScreen } from "../tests/fakes/screen.ts";
 import { followJob, progressLine, startJob, submitJob } from "./jobs.ts";

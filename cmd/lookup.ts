@@ -4,13 +4,13 @@
  */
 import { CommandError } from "./exit.ts";
 import type { CommandContext, Environment, FoundConfig, RunningAgent } from "./ports.ts";
-import type { Config } from "../agent/base/config/config_shape.ts";
+import type { Config } from "../agent/config/config_shape.ts";
 import {
   describeConfigMessage,
   type DetailedConfig,
   readFoundConfig,
-} from "../agent/base/config/config.ts";
-import { canManageVip, isJsonConfig } from "../agent/base/config/json_config.ts";
+} from "../agent/config/config.ts";
+import { canManageVip, isJsonConfig } from "../agent/config/json_config.ts";
 
 /** The default location. */
 export const packagedConfig = "/etc/xenon/xenon.toml";

@@ -1,8 +1,8 @@
 /** The commands call each member by one name, and keep addresses in commands and in JSON. */
 import assert from "node:assert/strict";
-import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
-import { gatherCluster } from "../agent/shared/cluster/gather.ts";
-import { memberNamesOf } from "../agent/shared/cluster/names.ts";
+import { encodeKeys } from "../agent/schemas/released_keys.ts";
+import { gatherCluster } from "../agent/diagnosis/cluster/gather.ts";
+import { memberNamesOf } from "../agent/diagnosis/cluster/names.ts";
 import { createFakeCluster, type FakeNode, guideNodes, statusOf } from "../tests/fakes/cluster.ts";
 import { contextOf, runLine } from "../tests/fakes/commands.ts";
 import { degradedClusters, hostNames } from "../tests/fakes/degraded.ts";

@@ -1,13 +1,13 @@
-/** The interfaces through which commands do I/O. cmd/real implements them; tests use fakes. */
+/** The interfaces through which commands do I/O. cmd/host implements them; tests use fakes. */
 
-import type { VipPrivileges } from "../agent/shared/checks/vip_privileges.ts";
+import type { VipPrivileges } from "../agent/diagnosis/checks/vip_privileges.ts";
 import type { StagingCopy } from "../mysql/operations/staging_copy.ts";
-import type { Config } from "../agent/base/config/config_shape.ts";
-import type { FileFindings, FoundConfig, HostPaths } from "../agent/base/config/config.ts";
-import type { NodeReplication } from "../agent/base/schemas/replication.ts";
-import type { HostFacts } from "../agent/shared/checks/host_facts.ts";
-import type { ListedAddress } from "../agent/base/config/ip_address.ts";
-import type { Cluster, KnownMembers } from "../agent/shared/cluster/agents.ts";
+import type { Config } from "../agent/config/config_shape.ts";
+import type { FileFindings, FoundConfig, HostPaths } from "../agent/config/config.ts";
+import type { NodeReplication } from "../agent/schemas/replication.ts";
+import type { HostFacts } from "../agent/diagnosis/checks/host_facts.ts";
+import type { ListedAddress } from "../agent/config/ip_address.ts";
+import type { Cluster, KnownMembers } from "../agent/transport/rpc/agents.ts";
 import type * as authority from "../agent/transport/tls/authority.ts";
 import type { FindOptions, RepositoryFlags, SetupOptions } from "./backup/repository_options.ts";
 import type { Outcome } from "./exit.ts";

@@ -44,7 +44,7 @@ import { tlsCommand } from "./tls/command.ts";
 import { topCommand } from "./top.ts";
 import { webhookCommand } from "./webhook.ts";
 import { whyCommand } from "./why.ts";
-import { oneLine } from "../agent/shared/cluster/text.ts";
+import { oneLine } from "../agent/diagnosis/cluster/text.ts";
 
 const helpWidth = 80;
 

@@ -1,6 +1,6 @@
 /** `xenon raft`: shows and changes the local agent's role. */
-import { encodeKeys } from "../agent/base/schemas/released_keys.ts";
-import { askLocal } from "../agent/procedures/gather.ts";
+import { encodeKeys } from "../agent/schemas/released_keys.ts";
+import { askLocal } from "../procedures/gather.ts";
 import { parseSpan, withOutput } from "./arguments.ts";
 import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
 import { requestChange, setSwitch } from "./calls/request.ts";

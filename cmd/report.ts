@@ -1,15 +1,15 @@
 /** `xenon report`: one archive about all reachable members, without secrets or row values. */
-import { callPeer } from "../agent/base/schemas/calls.ts";
-import { redactingCluster } from "../agent/shared/cluster/redaction.ts";
-import type { StatusResult } from "../agent/shared/cluster/gather.ts";
+import { callPeer } from "../agent/transport/rpc/calls.ts";
+import { redactingCluster } from "../agent/diagnosis/cluster/redaction.ts";
+import type { StatusResult } from "../agent/diagnosis/cluster/gather.ts";
 import { plural } from "../lib/text.ts";
 import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
-import { gatherAnywhere } from "../agent/procedures/gather.ts";
+import { gatherAnywhere } from "../procedures/gather.ts";
 import { command, type Declaration } from "./command.ts";
 import { exitCodes, type Outcome } from "./exit.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
-import { encodeLeadershipRecord } from "../agent/base/schemas/history.ts";
-import { encodeResult } from "../agent/base/schemas/methods.ts";
+import { encodeLeadershipRecord } from "../agent/schemas/history.ts";
+import { encodeResult } from "../agent/schemas/methods.ts";
 
 type RunCommand = (args: readonly string[], context: CommandContext) => Promise<Outcome>;
 

@@ -1,9 +1,9 @@
 /** Runs `xenon secret rotate`. */
 import * as v from "valibot";
-import { readFoundConfig } from "../agent/base/config/config.ts";
-import { secretStepParams } from "../agent/base/schemas/tls.ts";
-import { nodesOf } from "../agent/procedures/gather.ts";
-import { rotateSecret } from "../agent/procedures/secret_rotation.ts";
+import { readFoundConfig } from "../agent/config/config.ts";
+import { secretStepParams } from "../agent/schemas/tls.ts";
+import { nodesOf } from "../procedures/gather.ts";
+import { rotateSecret } from "../procedures/secret_rotation.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { command, group } from "./command.ts";
 import { CommandError, success } from "./exit.ts";

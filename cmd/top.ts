@@ -1,16 +1,21 @@
 /** `xenon top`: live status and events. Works on any member, even if the local agent is down. */
-import { askHistory } from "../agent/shared/cluster/history.ts";
-import { type Change, lastChange } from "../agent/shared/cluster/changes.ts";
-import { describeChange, joinLines, oneLine, statusMessage } from "../agent/shared/cluster/text.ts";
-import type { Gathered, Unanswered } from "../agent/shared/cluster/gather.ts";
+import { askHistory } from "../agent/operations/history.ts";
+import { type Change, lastChange } from "../agent/diagnosis/cluster/changes.ts";
+import {
+  describeChange,
+  joinLines,
+  oneLine,
+  statusMessage,
+} from "../agent/diagnosis/cluster/text.ts";
+import type { Gathered, Unanswered } from "../agent/diagnosis/cluster/gather.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
-import { gatherAnywhere } from "../agent/procedures/gather.ts";
+import { gatherAnywhere } from "../procedures/gather.ts";
 import { overviewLines } from "./cluster/brief.ts";
 import { command } from "./command.ts";
 import { success } from "./exit.ts";
 import { wrap } from "./output/blocks.ts";
 import { watch } from "./output/output.ts";
-import { memberNamesOf } from "../agent/shared/cluster/names.ts";
+import { memberNamesOf } from "../agent/diagnosis/cluster/names.ts";
 
 const refreshMs = 1_000;
 /** The history is larger than the status and rarely changes. */

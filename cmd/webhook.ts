@@ -1,10 +1,10 @@
 /** Runs `xenon webhook`. In a test, each agent posts an event and reports the result. */
-import { callEach, type NodeResult } from "../agent/base/schemas/calls.ts";
-import type { Result } from "../agent/base/schemas/methods.ts";
-import type { WebhookTestResults } from "../agent/base/schemas/node.ts";
-import { callError } from "../agent/procedures/calls.ts";
-import { nodesOf } from "../agent/procedures/gather.ts";
-import { Refusal } from "../agent/shared/cluster/agents.ts";
+import { callEach, type NodeResult } from "../agent/transport/rpc/calls.ts";
+import type { Result } from "../agent/schemas/methods.ts";
+import type { WebhookTestResults } from "../agent/schemas/node.ts";
+import { callError } from "../procedures/calls.ts";
+import { nodesOf } from "../procedures/gather.ts";
+import { Refusal } from "../agent/transport/rpc/agents.ts";
 import { plural } from "../lib/text.ts";
 import { outputOption, parseNodes } from "./arguments.ts";
 import {

@@ -1,18 +1,18 @@
 /** Runs `xenon why`. It also works if the local agent is down or the quorum is lost. */
-import type { NodeReplication } from "../agent/base/schemas/replication.ts";
-import { askHistory } from "../agent/shared/cluster/history.ts";
-import { explainCluster, type Explained, explainNode } from "../agent/shared/cluster/explain.ts";
-import { lastChange } from "../agent/shared/cluster/changes.ts";
-import { withLocalNode } from "../agent/shared/cluster/gather.ts";
+import type { NodeReplication } from "../agent/schemas/replication.ts";
+import { askHistory } from "../agent/operations/history.ts";
+import { explainCluster, type Explained, explainNode } from "../agent/diagnosis/cluster/explain.ts";
+import { lastChange } from "../agent/diagnosis/cluster/changes.ts";
+import { withLocalNode } from "../agent/diagnosis/cluster/gather.ts";
 import { outputOption, parseNode } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
-import { gatherAnywhere } from "../agent/procedures/gather.ts";
+import { gatherAnywhere } from "../procedures/gather.ts";
 import { adoptionHint, askObserved, observedLines, observedTitle } from "./cluster/observed.ts";
 import { command } from "./command.ts";
 import { CommandError, exitCodes } from "./exit.ts";
 import { renderSections, withNames } from "./output/blocks.ts";
-import { toReleased } from "../agent/base/schemas/released_keys.ts";
-import { memberNamesOf } from "../agent/shared/cluster/names.ts";
+import { toReleased } from "../agent/schemas/released_keys.ts";
+import { memberNamesOf } from "../agent/diagnosis/cluster/names.ts";
 
 export const whyCommand = command({
   name: "why",

@@ -5,7 +5,7 @@ export {
   ApiError,
   createApiClient,
   type RequestOptions,
-} from "../agent/shared/api/client.ts";
+} from "../agent/api/client.ts";
 export type {
   ActionResult,
   Backups,
@@ -16,5 +16,5 @@ export type {
   Warning,
   Whoami,
   Why,
-} from "../agent/shared/api/schemas.ts";
-export type { AuditEntry } from "../agent/base/schemas/auth.ts";
+} from "../agent/api/schemas.ts";
+export type { AuditEntry } from "../agent/schemas/auth.ts";

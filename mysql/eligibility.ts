@@ -12,7 +12,7 @@ import { polledValues, unsafeVariables } from "./variables/corrections.ts";
  */
 export type Purpose = "manage" | "stand" | "lead";
 
-/** An unmet requirement. It has the shape of a check result in agent/features/checks/. */
+/** An unmet requirement. It has the shape of a check result in agent/features/monitoring/checks/. */
 export interface SettingMismatch {
   readonly message: string;
   readonly fix: string;

@@ -55,7 +55,7 @@ trap '' USR1
 # shellcheck disable=SC2086,SC2154 # The options are meant to be split; the build inserts both paths above.
 case " $* " in
   *" agent "* | " -c"*)
-    # A leader must restart within seconds on a busy host too; see agent/base/host/priority.ts.
+    # A leader must restart within seconds on a busy host too; see agent/host/priority.ts.
     renice -10 -p $$ >/dev/null 2>&1 || :
     {
       read -r _ _ _ _ _ session _ </proc/$$/stat && [ "$session" = $$ ] && echo -10 >/proc/$$/autogroup

@@ -44,7 +44,8 @@ if [ ! -e "$place/main.ts" ] || [ ! -e "$place/packaging" ]; then
     die "Cannot create \"$place\": set XENON_HOME to a writable directory"
   ln -sfn "$libraries" "$place/node_modules"
   # main.ts comes last, because its presence marks the links as complete.
-  for one in agent backup cmd lab lib mysql packaging raft ui config.example.toml deno.json package.json main.ts; do
+  for one in agent backup cmd lib mysql packaging procedures raft sandbox ui \
+    config.example.toml deno.json package.json main.ts; do
     ln -sfn "$sources/$one" "$place/$one"
   done
 fi

@@ -1,16 +1,16 @@
 /** One-line descriptions of states, events and effects, used by logs, status and scenario tests. */
-import type { Effect } from "./effect.ts";
-import type { Event } from "./event.ts";
-import type { Message } from "./message.ts";
-import { gtidFault, isManaged, type Leader, type State, type Unfollowable } from "./state.ts";
-import type { Config, Millis, NodeId, Replica } from "./types.ts";
-import { replicates, unreplicableSet } from "./peer_status.ts";
-import { ineligibleReason } from "./eligibility.ts";
-import { readOnlyBy } from "./errant.ts";
-import type { Reason } from "./reason.ts";
-import { reasonMessage } from "./reason_messages.ts";
-import { leaseEnd } from "./timing.ts";
-import { counted, memberOf, otherVoters, quorum, voters } from "./quorum.ts";
+import type { Effect } from "./model/effect.ts";
+import type { Event } from "./model/event.ts";
+import type { Message } from "./model/message.ts";
+import { gtidFault, isManaged, type Leader, type State, type Unfollowable } from "./model/state.ts";
+import type { Config, Millis, NodeId, Replica } from "./model/types.ts";
+import { replicates, unreplicableSet } from "./roles/peer_status.ts";
+import { ineligibleReason } from "./election/eligibility.ts";
+import { readOnlyBy } from "./data/errant.ts";
+import type { Reason } from "./model/reason.ts";
+import { reasonMessage } from "./model/reason_messages.ts";
+import { leaseEnd } from "./model/timing.ts";
+import { counted, memberOf, otherVoters, quorum, voters } from "./model/quorum.ts";
 
 /** The node's status message: its role, its activity and anything that blocks it. */
 export function describe(config: Config, state: State): string {

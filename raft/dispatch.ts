@@ -1,6 +1,6 @@
 /** Checks that an incoming message belongs to this cluster and routes it to the current role. */
-import type { Effect } from "./effect.ts";
-import type { Event } from "./event.ts";
+import type { Effect } from "./model/effect.ts";
+import type { Event } from "./model/event.ts";
 import type {
   Envelope,
   Heartbeat,
@@ -9,35 +9,40 @@ import type {
   OverrideRequest,
   PreVote,
   Vote,
-} from "./message.ts";
-import type { Candidate, State } from "./state.ts";
-import type { Config } from "./types.ts";
+} from "./model/message.ts";
+import type { Candidate, State } from "./model/state.ts";
+import type { Config } from "./model/types.ts";
 import {
   hasPreVoteQuorum,
   onRivalRefused,
   preVoteAnswered,
   voteAnswered,
   yieldToRival,
-} from "./candidate.ts";
-import { committedField } from "./committed.ts";
-import { finishRequest, refuseVote, type Step, verdict } from "./common.ts";
-import { onLeaderResigned, onTransferGrant } from "./follower.ts";
-import { isBootstrapped, onBootstrapMessage } from "./bootstrap.ts";
-import { beginTransfer } from "./transfer.ts";
-import { followerHeartbeat, heartbeatReply } from "./heartbeat.ts";
-import { fenceServer, heartbeatAnswered } from "./leader.ts";
-import { onSuccessorReady } from "./operator.ts";
-import { inventory, onForcedQuorum } from "./forced_quorum.ts";
-import { onPauseNotice, pauseField } from "./pause.ts";
-import { comparePreference, policyField } from "./priority.ts";
-import { isNewer, memberOf } from "./quorum.ts";
-import type { Reason } from "./reason.ts";
-import { reportedRefusal } from "./reason_messages.ts";
-import { asVoter, isDiverged } from "./diverged.ts";
-import { resignAnswered } from "./succession.ts";
-import { leaseEnd } from "./timing.ts";
-import { dataRefusal } from "./vote.ts";
-import { answerPreVote, campaignSoonIfAhead, closeEarlierTerms, followerVote } from "./voting.ts";
+} from "./roles/candidate.ts";
+import { committedField } from "./data/committed.ts";
+import { finishRequest, refuseVote, type Step, verdict } from "./roles/common.ts";
+import { onLeaderResigned, onTransferGrant } from "./roles/follower.ts";
+import { isBootstrapped, onBootstrapMessage } from "./membership/bootstrap.ts";
+import { beginTransfer } from "./switchover/transfer.ts";
+import { followerHeartbeat, heartbeatReply } from "./roles/heartbeat.ts";
+import { fenceServer, heartbeatAnswered } from "./roles/leader.ts";
+import { onSuccessorReady } from "./maintenance/operator.ts";
+import { inventory, onForcedQuorum } from "./membership/forced_quorum.ts";
+import { onPauseNotice, pauseField } from "./maintenance/pause.ts";
+import { comparePreference, policyField } from "./election/priority.ts";
+import { isNewer, memberOf } from "./model/quorum.ts";
+import type { Reason } from "./model/reason.ts";
+import { reportedRefusal } from "./model/reason_messages.ts";
+import { asVoter, isDiverged } from "./data/diverged.ts";
+import { resignAnswered } from "./switchover/succession.ts";
+import { leaseEnd } from "./model/timing.ts";
+import { dataRefusal } from "./election/vote.ts";
+import {
+  answerPreVote,
+  campaignSoonIfAhead,
+  closeEarlierTerms,
+  followerVote,
+} from "./roles/voting.ts";
 
 type Received = Event & { readonly kind: "received" };
 type Answer = Exclude<Message, Heartbeat | PreVote | Vote | Inventory | OverrideRequest | Request>;

@@ -3,8 +3,8 @@
  * decides who leads, who gets a vote and when a server is fenced. MySQL, clocks, sockets and disks
  * are reached only through events and effects.
  */
-import type { Event, OperationDone } from "./event.ts";
-import { type Follower, isManaged, type State } from "./state.ts";
+import type { Event, OperationDone } from "./model/event.ts";
+import { type Follower, isManaged, type State } from "./model/state.ts";
 import {
   type Config,
   type Durable,
@@ -12,10 +12,10 @@ import {
   type Millis,
   type ServerView,
   UNSEEN_SERVER,
-} from "./types.ts";
-import { followerTick, onBallotReceiverStopped, onLeaderGone } from "./follower.ts";
-import { candidateTick, onCandidateReceiverStopped, yieldToRival } from "./candidate.ts";
-import { checkState, unreachable } from "./invariant.ts";
+} from "./model/types.ts";
+import { followerTick, onBallotReceiverStopped, onLeaderGone } from "./roles/follower.ts";
+import { candidateTick, onCandidateReceiverStopped, yieldToRival } from "./roles/candidate.ts";
+import { checkState, unreachable } from "./model/invariant.ts";
 import {
   failureOf,
   finishRequest,
@@ -23,16 +23,22 @@ import {
   persistingInBackground,
   type Step,
   toFollower,
-} from "./common.ts";
-import { withAsynchronous } from "./committed.ts";
-import { hasDeletedRelayLog, withoutStaleAcknowledged } from "./held.ts";
-import { onFetched } from "./fetch.ts";
-import { onBinlogClosed, onGtidReset } from "./gtid_reset.ts";
-import { leaveDemoted } from "./transfer.ts";
-import { fenceServer, leaderOperation, leaderServer, leaderTick, leaseLost } from "./leader.ts";
-import { caughtUpWithLeader, missingOf, noticeSkipped } from "./lost.ts";
-import { onOperatorRequest, onTransferFailed } from "./operator.ts";
-import { expirePause } from "./pause.ts";
+} from "./roles/common.ts";
+import { withAsynchronous } from "./data/committed.ts";
+import { hasDeletedRelayLog, withoutStaleAcknowledged } from "./data/held.ts";
+import { onFetched } from "./data/fetch.ts";
+import { onBinlogClosed, onGtidReset } from "./data/gtid_reset.ts";
+import { leaveDemoted } from "./switchover/transfer.ts";
+import {
+  fenceServer,
+  leaderOperation,
+  leaderServer,
+  leaderTick,
+  leaseLost,
+} from "./roles/leader.ts";
+import { caughtUpWithLeader, missingOf, noticeSkipped } from "./data/lost.ts";
+import { onOperatorRequest, onTransferFailed } from "./maintenance/operator.ts";
+import { expirePause } from "./maintenance/pause.ts";
 import {
   afterRewind,
   persistingPoll,
@@ -40,7 +46,7 @@ import {
   withoutBound,
   withProcess,
   withRelayLog,
-} from "./uncertain.ts";
+} from "./data/uncertain.ts";
 import { onMessage } from "./dispatch.ts";
 import {
   beginResume,
@@ -48,12 +54,12 @@ import {
   onResumed,
   onResumeFailed,
   withResumeSucceeded,
-} from "./resume.ts";
-import { successionReady, successionTick } from "./succession.ts";
-import { afterRebuild, onRebuilding } from "./rebuild.ts";
-import { afterSeed } from "./seed.ts";
+} from "./roles/resume.ts";
+import { successionReady, successionTick } from "./switchover/succession.ts";
+import { afterRebuild, onRebuilding } from "./data/rebuild.ts";
+import { afterSeed } from "./sites/seed.ts";
 
-export { nextDeadline } from "./timing.ts";
+export { nextDeadline } from "./model/timing.ts";
 
 /**
  * The initial state of an agent. A member's server may be writable, so it is fenced before anything

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { run, succeeded } from "../lib/process.ts";
 import { v8Flags } from "./lab/checkout.ts";
 
-const sources = new URL("../agent/features/auth/", import.meta.url).href;
+const sources = new URL("../agent/features/web/auth/", import.meta.url).href;
 const readers = `
   import { AuditLog } from "${sources}audit_log.ts";
   import { openAuditFile } from "${sources}audit_file.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { configOf } from "./node_config.ts";
 import { describe } from "../raft/describe.ts";
 import { start, step } from "../raft/step.ts";
-import { freshDurable, type NodeId } from "../raft/types.ts";
+import { freshDurable, type NodeId } from "../raft/model/types.ts";
 
 const id = "a" as NodeId;
 const config = configOf(id);

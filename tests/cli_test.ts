@@ -1,8 +1,8 @@
 /** Commands with their real files and sockets, in this process and with the time frozen. */
 import assert from "node:assert/strict";
 import type { Services } from "../cmd/ports.ts";
-import { openCluster } from "../cmd/real/cluster.ts";
-import { createEnvironment } from "../cmd/real/environment.ts";
+import { openCluster } from "../cmd/host/cluster.ts";
+import { createEnvironment } from "../cmd/host/environment.ts";
 import { run } from "../cmd/program.ts";
 import { secretText, withAgents, writeSecret } from "./fakes/agents.ts";
 import { FrozenTime, until } from "./fakes/frozen_time.ts";

@@ -3,11 +3,11 @@
  * and checks that the committed files are current. XENON_REWRITE_GOLDEN=1 rewrites them.
  */
 import assert from "node:assert/strict";
-import { parseConfig } from "../agent/base/config/config.ts";
-import { type Effect, formatValue, type Value, withUnit } from "../agent/base/config/config_key.ts";
-import { sectionNames, type Setting, settings } from "../agent/base/config/config_schema.ts";
-import { defaultTiming, standardTiming } from "../agent/base/config/timing.ts";
-import { renderSettings } from "../agent/base/config/toml_text.ts";
+import { parseConfig } from "../agent/config/config.ts";
+import { type Effect, formatValue, type Value, withUnit } from "../agent/config/config_key.ts";
+import { sectionNames, type Setting, settings } from "../agent/config/config_schema.ts";
+import { defaultTiming, standardTiming } from "../agent/config/timing.ts";
+import { renderSettings } from "../agent/config/toml_text.ts";
 import { fillIn } from "./fakes/example_config.ts";
 
 const effects: Readonly<Record<Effect, string>> = {

@@ -1,6 +1,6 @@
 /** Checks the manual: links, file names, the index, and coverage of public names. */
 import assert from "node:assert/strict";
-import { checks } from "../agent/base/schemas/checks.ts";
+import { checks } from "../agent/schemas/checks.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;

@@ -1,12 +1,12 @@
 /** A fetch between two agents, with log files but without servers. */
 import assert from "node:assert/strict";
-import { Secret } from "../agent/base/config/secret.ts";
-import { gtidPositions, position } from "../agent/base/schemas/positions.ts";
-import { Fetcher, type FetcherOptions } from "../agent/features/members/fetcher.ts";
-import { assess, inventory } from "../raft/forced_quorum.ts";
+import { Secret } from "../agent/config/secret.ts";
+import { gtidPositions, position } from "../agent/schemas/positions.ts";
+import { Fetcher, type FetcherOptions } from "../agent/features/cluster/members/fetcher.ts";
+import { assess, inventory } from "../raft/membership/forced_quorum.ts";
 import { start } from "../raft/step.ts";
-import type { State } from "../raft/state.ts";
-import { freshDurable, type Membership, type NodeId } from "../raft/types.ts";
+import type { State } from "../raft/model/state.ts";
+import { freshDurable, type Membership, type NodeId } from "../raft/model/types.ts";
 import { fakeBinaryLog } from "./fakes/binary_log.ts";
 import { FakeClock } from "./fakes/clock.ts";
 import { fakeStore, noJobs } from "./fakes/context.ts";

@@ -1,13 +1,13 @@
 /** What `xenon join` reports if this host's clock is wrong. */
 import assert from "node:assert/strict";
 import * as v from "valibot";
-import { sha256 } from "../agent/base/credentials/hashes.ts";
-import { newPrivateKey, requestSchema, sealGrant } from "../agent/shared/join/exchange.ts";
+import { sha256 } from "../agent/credentials/hashes.ts";
+import { newPrivateKey, requestSchema, sealGrant } from "../agent/operations/join/exchange.ts";
 import { jsonReply } from "../agent/transport/http/route.ts";
 import { serveHttp } from "../agent/transport/http/server.ts";
 import { createAuthority, issueCertificate } from "../agent/transport/tls/authority.ts";
 import { explain } from "../cmd/exit.ts";
-import { redeem } from "../agent/procedures/join/configure.ts";
+import { redeem } from "../procedures/join/configure.ts";
 
 async function errorOf(certificateDays: number, aheadHours: number): Promise<string> {
   const ca = await createAuthority(1);

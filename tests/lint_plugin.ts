@@ -35,11 +35,11 @@ const messageNames = new Set([
 const textQuestions = new Set(["startsWith", "endsWith", "includes", "indexOf", "match", "search"]);
 /** Exempt: they read logs or the errors of MySQL and the runtime, or only format a message. */
 const messageReaders = [
-  "agent/base/config/lenient_json.ts",
-  "agent/features/webhooks/post.ts",
+  "agent/config/lenient_json.ts",
+  "agent/features/monitoring/webhooks/post.ts",
   "agent/transport/rpc/peers.ts",
   "cmd/exit.ts",
-  "lab/timeline.ts",
+  "sandbox/timeline.ts",
   "lib/errno.ts",
   "mysql/client/login.ts",
   "mysql/operations/drain.ts",

@@ -7,7 +7,7 @@ import { listFiles } from "./tidy_lists.ts";
 const root = new URL("../", import.meta.url).pathname;
 const tree = buildTree();
 const checkedFiles =
-  /^(?:agent|backup|cmd|mysql|raft|ui|docs|packaging|README).*(?<!_test)\.(?:tsx?|md|yml)$/;
+  /^(?:agent|backup|cmd|mysql|procedures|raft|ui|docs|packaging|README).*(?<!_test)\.(?:tsx?|md|yml)$/;
 const mention = /(?<![\w/.-])(run |run "|`)?xenon ((?:[\w.:,/-]+ ?)+)/g;
 
 Deno.test("messages and the manual name only commands and options that exist", () => {

@@ -6,7 +6,7 @@ const patienceMs = 30_000;
 
 /** The program under test, as the only one that reads the terminal. */
 const reader = `
-import { readSecret } from "${root}cmd/real/secret_input.ts";
+import { readSecret } from "${root}cmd/host/secret_input.ts";
 const said = await readSecret({ kind: "prompt" }, "--password-file")
   .then((secret) => secret, (error) => error + "; next: " + error.next);
 await Deno.writeTextFile(Deno.args[0], JSON.stringify(said));

@@ -7,8 +7,8 @@ import type { DatabaseSettings, Drain } from "../mysql/database_types.ts";
 import { ReplicaMaintenance } from "../mysql/operations/replica_maintenance.ts";
 import { FrozenTime } from "./fakes/frozen_time.ts";
 import { VipTestHost } from "./fakes/vip_host.ts";
-import { drainAndDemote } from "../agent/features/clients/drain.ts";
-import { Traffic } from "../agent/features/clients/traffic.ts";
+import { drainAndDemote } from "../agent/features/routing/clients/drain.ts";
+import { Traffic } from "../agent/features/routing/clients/traffic.ts";
 
 const idle = { Id: 7, User: "app", Host: "192.0.2.77:50000", Command: "Sleep", Info: "" };
 const scope = { signal: new AbortController().signal, isElectedProcess: () => true };

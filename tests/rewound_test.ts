@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { configOf } from "./node_config.ts";
-import type { State } from "../raft/state.ts";
+import type { State } from "../raft/model/state.ts";
 import { start, step } from "../raft/step.ts";
-import { freshDurable, type Position, type ServerView, UNSEEN_SERVER } from "../raft/types.ts";
+import {
+  freshDurable,
+  type Position,
+  type ServerView,
+  UNSEEN_SERVER,
+} from "../raft/model/types.ts";
 
 const config = configOf("a");
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { type Listener, serveHttp } from "../agent/transport/http/server.ts";
 import { createPeers, type PeerConnections } from "../agent/transport/rpc/peers.ts";
-import { Secret } from "../agent/base/config/secret.ts";
+import { Secret } from "../agent/config/secret.ts";
 import { createHandler } from "../agent/transport/rpc/handler.ts";
-import { endpointsOf } from "../agent/features/status/endpoints.ts";
+import { endpointsOf } from "../agent/features/monitoring/status/endpoints.ts";
 import { stopwatch } from "../lib/real_clock.ts";
 import { statusOf } from "./fakes/cluster.ts";
 import { FrozenTime, until } from "./fakes/frozen_time.ts";

@@ -6,12 +6,12 @@ import {
   type PeersOptions,
 } from "../agent/transport/rpc/peers.ts";
 import type { Transport, TransportInit } from "../agent/transport/http/transport.ts";
-import { Secret } from "../agent/base/config/secret.ts";
+import { Secret } from "../agent/config/secret.ts";
 import { fakeRequest, responseOf } from "./fakes/http_request.ts";
 import { createHandler, type HandlerOptions } from "../agent/transport/rpc/handler.ts";
 import { HEADER_MAC } from "../agent/transport/rpc/signing.ts";
-import { RPC_CALL_BYTES_MAX, RpcError, type RpcMethods } from "../agent/base/schemas/rpc.ts";
-import { InvariantError } from "../raft/invariant.ts";
+import { RPC_CALL_BYTES_MAX, RpcError, type RpcMethods } from "../agent/schemas/rpc.ts";
+import { InvariantError } from "../raft/model/invariant.ts";
 import { FakeClock } from "./fakes/clock.ts";
 
 const endpoint = "10.0.0.2:8801";

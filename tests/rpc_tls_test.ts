@@ -1,6 +1,6 @@
 /** Mutual TLS between a client and the agent's port, over loopback sockets. */
 import assert from "node:assert/strict";
-import { Secret } from "../agent/base/config/secret.ts";
+import { Secret } from "../agent/config/secret.ts";
 import { serveHttp } from "../agent/transport/http/server.ts";
 import type { ServerCredentials } from "../agent/transport/http/handshake.ts";
 import { type ClientCredentials, createHttpTransport } from "../agent/transport/http/transport.ts";

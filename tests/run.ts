@@ -10,7 +10,7 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { writeAllSync } from "../lib/files.ts";
-import { allPorts, portsVariable } from "../lab/sandbox.ts";
+import { allPorts, portsVariable } from "../sandbox/sandbox.ts";
 import { messageOf } from "../lib/text.ts";
 import { thorough } from "./live/support/thorough.ts";
 import { recordCosts } from "./run/costs.ts";

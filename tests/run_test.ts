@@ -16,7 +16,7 @@ class Sample implements Disposable {
     Deno.mkdirSync(`${this.#directory}/tests/live`, { recursive: true });
     Deno.writeTextFileSync(
       this.#path,
-      `import { assertSafe } from "${root}lab/safety.ts";
+      `import { assertSafe } from "${root}sandbox/safety.ts";
       import { setupError } from "${root}tests/lab/setup_timeout.ts";
       import { whyOnlyInAll } from "${root}tests/live/support/thorough.ts";
       Deno.writeTextFileSync("${this.#counter}", "x", { append: true });

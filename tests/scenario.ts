@@ -14,10 +14,10 @@
  * and polled its server, and `leading` was elected with the vote of `by=b` and is writable.
  */
 import { describeEffect, describeState } from "../raft/describe.ts";
-import type { Effect } from "../raft/effect.ts";
-import type { State } from "../raft/state.ts";
+import type { Effect } from "../raft/model/effect.ts";
+import type { State } from "../raft/model/state.ts";
 import { start, step } from "../raft/step.ts";
-import { type Config, freshDurable, type NodeId } from "../raft/types.ts";
+import { type Config, freshDurable, type NodeId } from "../raft/model/types.ts";
 import { configOf } from "./node_config.ts";
 import {
   members,

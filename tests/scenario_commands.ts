@@ -1,8 +1,8 @@
 /** Parses scenario commands. Each one is an event for the node under test. */
-import type { Event, MemberChange } from "../raft/event.ts";
-import type { Message, PauseNotice } from "../raft/message.ts";
-import type { Policy } from "../raft/priority.ts";
-import type { State } from "../raft/state.ts";
+import type { Event, MemberChange } from "../raft/model/event.ts";
+import type { Message, PauseNotice } from "../raft/model/message.ts";
+import type { Policy } from "../raft/election/priority.ts";
+import type { State } from "../raft/model/state.ts";
 import type {
   Incarnation,
   MemberKind,
@@ -12,7 +12,7 @@ import type {
   Position,
   ServerView,
   Source,
-} from "../raft/types.ts";
+} from "../raft/model/types.ts";
 
 const standby = {
   readOnly: true,

@@ -23,7 +23,7 @@ const said = await Promise.all(releases.map(async (of) => ({ of, texts: await sa
 
 /** Human-readable messages that mention statements. */
 const advice =
-  /^(cmd|lab)\/|(client\/login|_troubles|eligibility|privileges|checks\/replication)\.ts$/;
+  /^(cmd|sandbox)\/|(client\/login|_troubles|eligibility|privileges|checks\/replication)\.ts$/;
 const verb =
   /^\(?(SELECT|SHOW|SET|START|STOP|RESET|CHANGE|ALTER|CREATE|DROP|GRANT|KILL|INSTALL|CLONE|PURGE|DELETE|BEGIN|COMMIT) |^@@/;
 /** A name that is only known at run time. */
@@ -32,7 +32,7 @@ const openName = new RegExp(
 );
 /** Files that are used only with servers that have the feature, as their own tests show. */
 const saidOnlyTo: Readonly<Record<string, Capability>> = {
-  "agent/features/settings/server_variables.ts": "SET PERSIST",
+  "agent/features/mysql/settings/server_variables.ts": "SET PERSIST",
   "backup/physical/clone/clone.ts": "the plugin clone",
   "backup/physical/clone/local_clone.ts": "the plugin clone",
   "backup/physical/clone/statement.ts": "the plugin clone",
@@ -54,7 +54,7 @@ const askedFor = new Set([
     "mysql/sql/sysvars.ts",
     "mysql/sql/set_global.ts",
     "mysql/buffer_pool/temporary_variables.ts",
-    "agent/features/settings/server_variables.ts",
+    "agent/features/mysql/settings/server_variables.ts",
   ],
   ...["mysql/operations/fence.ts", "mysql/plans/plan_fence.ts", "mysql/variables/corrections.ts"],
 ]);

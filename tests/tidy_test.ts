@@ -39,7 +39,7 @@ const switchedOff = /Deno\.test\.(only|ignore)|\b(only|ignore): true/;
 const files = listFiles(root);
 const sources = files.filter(isSource);
 const productSources = sources.filter((path) => !/^tests\/|_test\.ts$/.test(path));
-const commandSources = productSources.filter((path) => path.startsWith("cmd/"));
+const commandSources = productSources.filter((path) => /^(cmd|procedures)\//.test(path));
 const texts = new Map(files.filter(isText).map((path) => [path, read(path)]));
 
 Deno.test("every import points to a lower layer", () => {
@@ -77,7 +77,7 @@ Deno.test("the files outside raft/ form no import cycle, not even of types", () 
   for (const path of productSources) visit(path, []);
 });
 
-Deno.test("above the shared layer, cmd/ imports only the agent's entry points", () => {
+Deno.test("of the features, commands and procedures import only the agent's entry points", () => {
   const imported = commandSources.flatMap(agentImportsOf).filter((path) =>
     /^agent\/(features|assembly)\//.test(path)
   );
@@ -183,7 +183,7 @@ Deno.test("every connection of the product gets the session settings", () => {
   const bypass = /\basApplication\b|\bopenWire\b|["/](mysql2[\w/]*|client\/driver\.ts)"/;
   refuseAny(
     productSources.filter((path) =>
-      !/^(lab|bench)\/|^mysql\/client\/(client|client_wire|driver)\.ts$/.test(path) &&
+      !/^(sandbox|bench)\/|^mysql\/client\/(client|client_wire|driver)\.ts$/.test(path) &&
       bypass.test(texts.get(path) ?? "")
     ).map((path) => `${path} must connect with Connection.connect and its session settings`),
   );

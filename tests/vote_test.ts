@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { listPositions } from "./list_positions.ts";
 import { configOf } from "./node_config.ts";
-import type { Vote } from "../raft/message.ts";
+import type { Vote } from "../raft/model/message.ts";
 import {
   type Durable,
   freshDurable,
@@ -9,11 +9,11 @@ import {
   type Membership,
   type NodeId,
   type Position,
-} from "../raft/types.ts";
-import type { Reason, ReasonName } from "../raft/reason.ts";
-import { reasonMessage } from "../raft/reason_messages.ts";
-import { checkedBy, divergedRefusal } from "../raft/diverged.ts";
-import { candidateRefusal, dataRefusal, grantOf, voterRefusal } from "../raft/vote.ts";
+} from "../raft/model/types.ts";
+import type { Reason, ReasonName } from "../raft/model/reason.ts";
+import { reasonMessage } from "../raft/model/reason_messages.ts";
+import { checkedBy, divergedRefusal } from "../raft/data/diverged.ts";
+import { candidateRefusal, dataRefusal, grantOf, voterRefusal } from "../raft/election/vote.ts";
 
 const cluster = "cluster";
 

@@ -1,7 +1,7 @@
 /** Operator actions. Each shows its dry run, and can be confirmed only if the dry run passed. */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
-import type { ActionResult } from "../agent/shared/api/schemas.ts";
+import type { ActionResult } from "../agent/api/schemas.ts";
 import { errorText, LoginContext, request, ResponseError } from "./api.ts";
 import { Problem, State } from "./widgets.tsx";
 import { sentence } from "./names.ts";

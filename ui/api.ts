@@ -1,7 +1,7 @@
 /** Requests to the agent that served the page. */
 import { createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
-import type { Whoami } from "../agent/shared/api/schemas.ts";
+import type { Whoami } from "../agent/api/schemas.ts";
 
 export interface Login extends Pick<Whoami, "name" | "role"> {
   readonly session: string;

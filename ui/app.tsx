@@ -1,6 +1,6 @@
 /** The frame of every page: navigation, the cluster's state, and the page that the URL fragment selects. */
 import { useContext, useEffect, useState } from "preact/hooks";
-import type { ClusterDocument } from "../agent/shared/api/schemas.ts";
+import type { ClusterDocument } from "../agent/api/schemas.ts";
 import { ActionProvider } from "./actions.tsx";
 import { LoginContext } from "./api.ts";
 import { BackupsPage } from "./backups.tsx";

@@ -1,6 +1,6 @@
 /** The backup repository: what can be restored, the last restore drill, and the jobs of all members. */
-import type { ClusterDocument, Job } from "../agent/shared/api/schemas.ts";
-import type { Overview, RepositoryStatus } from "../agent/base/schemas/backup.ts";
+import type { ClusterDocument, Job } from "../agent/api/schemas.ts";
+import type { Overview, RepositoryStatus } from "../agent/schemas/backup.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
 import { bytes, capitalize, dateTime, duration } from "./format.ts";

@@ -1,11 +1,11 @@
 /**
- * Bundles the dashboard into agent/features/dashboard/assets.json. That file is committed, so that an agent that runs
+ * Bundles the dashboard into agent/features/web/dashboard/assets.json. That file is committed, so that an agent that runs
  * from the sources needs no build step.
  *
  *     make ui
  */
 const directory = import.meta.dirname;
-const target = new URL("../agent/features/dashboard/assets.json", import.meta.url);
+const target = new URL("../agent/features/web/dashboard/assets.json", import.meta.url);
 
 function bundle(entry: string): string {
   const { success, stdout } = new Deno.Command(Deno.execPath(), {
@@ -35,5 +35,5 @@ const text = `${JSON.stringify(assets, null, 2)}\n`;
 
 if (!Deno.args.includes("--check")) Deno.writeTextFileSync(target, text);
 else if (Deno.readTextFileSync(target) !== text) {
-  throw new Error("agent/features/dashboard/assets.json is out of date. Run make ui.");
+  throw new Error("agent/features/web/dashboard/assets.json is out of date. Run make ui.");
 }

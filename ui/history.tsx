@@ -1,5 +1,5 @@
 /** Recent lag and write rate, and every failover and switchover as a timeline. */
-import type { ClusterDocument, History, Samples } from "../agent/shared/api/schemas.ts";
+import type { ClusterDocument, History, Samples } from "../agent/api/schemas.ts";
 import { useResource } from "./api.ts";
 import { Chart } from "./chart.tsx";
 import { dateTime, duration } from "./format.ts";

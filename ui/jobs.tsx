@@ -1,5 +1,5 @@
 /** Rebuilds, backups and restores, with the progress of those that run. */
-import type { Job } from "../agent/shared/api/schemas.ts";
+import type { Job } from "../agent/api/schemas.ts";
 import { bytes, capitalize, dateTime, duration } from "./format.ts";
 import { Card, State } from "./widgets.tsx";
 import { memberName, withNames } from "./names.ts";

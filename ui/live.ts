@@ -1,6 +1,6 @@
 /** Follows the agent's event stream, and reports when the last cluster document is no longer current. */
 import { useEffect, useState } from "preact/hooks";
-import type { ClusterDocument } from "../agent/shared/api/schemas.ts";
+import type { ClusterDocument } from "../agent/api/schemas.ts";
 import { ResponseError, send } from "./api.ts";
 import { rememberHostNames } from "./names.ts";
 

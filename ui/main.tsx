@@ -1,7 +1,7 @@
 /** The entry point: logs in, then shows the dashboard. */
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { Whoami } from "../agent/shared/api/schemas.ts";
+import type { Whoami } from "../agent/api/schemas.ts";
 import { errorText, type Login, LoginContext, request, ResponseError } from "./api.ts";
 import { App } from "./app.tsx";
 import { initialSession, logIn, storeSession } from "./session.ts";

@@ -1,5 +1,5 @@
 /** The names by which people know the cluster and its members. */
-import type { ClusterDocument } from "../agent/shared/api/schemas.ts";
+import type { ClusterDocument } from "../agent/api/schemas.ts";
 import { type HostNames, hostNamesIn, MemberNames } from "../lib/member_names.ts";
 import { capitalize } from "./format.ts";
 

@@ -1,5 +1,5 @@
 /** One member: its state, GTID sets, errant transactions, differing settings and log. */
-import type { ClusterDocument, NodeDetails } from "../agent/shared/api/schemas.ts";
+import type { ClusterDocument, NodeDetails } from "../agent/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
 import { duration } from "./format.ts";

@@ -1,5 +1,5 @@
 /** The actions that the dashboard offers, as requests to the API. */
-import type { ClusterDocument } from "../agent/shared/api/schemas.ts";
+import type { ClusterDocument } from "../agent/api/schemas.ts";
 import type { Action } from "./actions.tsx";
 import { memberName } from "./names.ts";
 

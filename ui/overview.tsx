@@ -1,5 +1,5 @@
 /** The first page: key figures, the topology, and what needs attention, which can be a long list. */
-import type { ClusterDocument, Warning } from "../agent/shared/api/schemas.ts";
+import type { ClusterDocument, Warning } from "../agent/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
 import { dateTime, duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";

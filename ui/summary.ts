@@ -1,5 +1,5 @@
 /** The titles and labels for the agent's verdict on the cluster and its ratings of the members. */
-import type { ClusterDocument } from "../agent/shared/api/schemas.ts";
+import type { ClusterDocument } from "../agent/api/schemas.ts";
 import type { Tone } from "./widgets.tsx";
 import { memberName } from "./names.ts";
 

@@ -1,5 +1,5 @@
 /** The replication tree: the virtual IP, the primary, and everything that reads from it. */
-import type { ClusterDocument } from "../agent/shared/api/schemas.ts";
+import type { ClusterDocument } from "../agent/api/schemas.ts";
 import { describeLink, describeMember, type Link, type Member } from "./summary.ts";
 import { NodeName, State } from "./widgets.tsx";
 import { hostName, memberName, unnamedCluster } from "./names.ts";

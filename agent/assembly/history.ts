@@ -1,23 +1,23 @@
 /**
  * Builds the leadership history: its recorder, its exchange with other members, and its webhooks.
  */
-import { changesOf } from "../shared/cluster/changes.ts";
-import { DisturbanceRecorder } from "../features/history/disturbances.ts";
-import { Recorder } from "../features/history/recorder.ts";
-import { guardHistory } from "../features/history/guard.ts";
-import { History } from "../features/history/history.ts";
-import { HistorySync, writableLeader } from "../features/history/history_sync.ts";
-import { type LeadershipRecord, truncateMessage } from "../base/schemas/history.ts";
-import { DisturbanceLengths } from "../features/metrics/change_metrics.ts";
+import { changesOf } from "../diagnosis/cluster/changes.ts";
+import { DisturbanceRecorder } from "../features/monitoring/history/disturbances.ts";
+import { Recorder } from "../features/monitoring/history/recorder.ts";
+import { guardHistory } from "../features/monitoring/history/guard.ts";
+import { History } from "../features/monitoring/history/history.ts";
+import { HistorySync, writableLeader } from "../features/monitoring/history/history_sync.ts";
+import { type LeadershipRecord, truncateMessage } from "../schemas/history.ts";
+import { DisturbanceLengths } from "../features/monitoring/metrics/change_metrics.ts";
 import { serve } from "../transport/rpc/serve.ts";
-import { createWebhookPost } from "../features/webhooks/post.ts";
-import { Webhooks } from "../features/webhooks/webhooks.ts";
-import type { Outage } from "../features/webhooks/webhook_event.ts";
-import { createCluster } from "../shared/cluster/agents.ts";
-import { servesClients } from "../shared/cluster/conditions.ts";
+import { createWebhookPost } from "../features/monitoring/webhooks/post.ts";
+import { Webhooks } from "../features/monitoring/webhooks/webhooks.ts";
+import type { Outage } from "../features/monitoring/webhooks/webhook_event.ts";
+import { createCluster } from "../transport/rpc/agents.ts";
+import { servesClients } from "../diagnosis/cluster/conditions.ts";
 import { statusOrNull } from "../features/peer_calls.ts";
-import { gatherCluster, roundDeadlineMs, statusesOf } from "../shared/cluster/gather.ts";
-import { assessCluster } from "../shared/cluster/verdict.ts";
+import { gatherCluster, roundDeadlineMs, statusesOf } from "../diagnosis/cluster/gather.ts";
+import { assessCluster } from "../diagnosis/cluster/verdict.ts";
 import type { AgentContext } from "../features/context.ts";
 
 /** Reads the history file. Never rejects. */

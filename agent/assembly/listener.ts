@@ -1,19 +1,19 @@
 /** Serves RPC calls and HTTP endpoints on the agent's port. */
 import type { Node } from "./node.ts";
-import type { ShownNode } from "../features/status/endpoints.ts";
+import type { ShownNode } from "../features/monitoring/status/endpoints.ts";
 import { messageOf } from "../../lib/text.ts";
-import type { Logger } from "../features/log/logger.ts";
-import { flushMs } from "../features/log/open.ts";
+import type { Logger } from "../features/process/log/logger.ts";
+import { flushMs } from "../features/process/log/open.ts";
 import type { Security } from "../transport/tls/security.ts";
-import type { OpenApi } from "../features/api/service.ts";
-import { HealthChecks } from "../features/clients/health_checks.ts";
+import type { OpenApi } from "../features/web/api/service.ts";
+import { HealthChecks } from "../features/routing/clients/health_checks.ts";
 import { limitReporter } from "../transport/http/limits.ts";
 import { type Listener, serveHttp } from "../transport/http/server.ts";
 import { createHandler } from "../transport/rpc/handler.ts";
 import type { Endpoints } from "../transport/rpc/open_endpoints.ts";
-import { InvariantError } from "../../raft/invariant.ts";
+import { InvariantError } from "../../raft/model/invariant.ts";
 import type { Context } from "../features/context.ts";
-import type { JoinService } from "../features/join/service.ts";
+import type { JoinService } from "../features/cluster/join/service.ts";
 
 interface Listening extends Pick<Context, "config" | "clock" | "peers"> {
   readonly security: Security;

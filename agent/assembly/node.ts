@@ -2,31 +2,31 @@
  * One running node: starts and stops its parts, passes MySQL polls and Raft state changes between
  * them, and reports the node's status.  */
 import { messageOf } from "../../lib/text.ts";
-import type { Findings } from "../base/schemas/checks.ts";
+import type { Findings } from "../schemas/checks.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
-import { isLeading, isReadOnlyPrimary, type State } from "../../raft/state.ts";
-import { leaseEnd } from "../../raft/timing.ts";
-import type { Durable, NodeId, Position, ServerView } from "../../raft/types.ts";
-import type { Balancers } from "../features/clients/balancers.ts";
-import type { Traffic } from "../features/clients/traffic.ts";
-import { formatEndpoint } from "../base/config/endpoint.ts";
-import { RepeatFilter } from "../features/log/repeats.ts";
+import { isLeading, isReadOnlyPrimary, type State } from "../../raft/model/state.ts";
+import { leaseEnd } from "../../raft/model/timing.ts";
+import type { Durable, NodeId, Position, ServerView } from "../../raft/model/types.ts";
+import type { Balancers } from "../features/routing/clients/balancers.ts";
+import type { Traffic } from "../features/routing/clients/traffic.ts";
+import { formatEndpoint } from "../config/endpoint.ts";
+import { RepeatFilter } from "../features/process/log/repeats.ts";
 import { serve } from "../transport/rpc/serve.ts";
-import type { RpcMethods } from "../base/schemas/rpc.ts";
+import type { RpcMethods } from "../schemas/rpc.ts";
 import {
   leaderOf,
   ownStatusMessage,
   roleOf,
   snapshot,
   sourceOf,
-} from "../features/status/snapshot.ts";
-import { ReplicaLag } from "../features/status/lag.ts";
-import type { NodeStatus } from "../base/schemas/status.ts";
-import { completeView, type LeaderEnd } from "../features/watch/view.ts";
+} from "../features/monitoring/status/snapshot.ts";
+import { ReplicaLag } from "../features/monitoring/status/lag.ts";
+import type { NodeStatus } from "../schemas/status.ts";
+import { completeView, type LeaderEnd } from "../features/mysql/watch/view.ts";
 import { NodeParts } from "./parts.ts";
 import type { RestartSteps, RunningNode, StopOptions } from "../features/context.ts";
 import type { Services } from "./build.ts";
-import { shownSettings } from "../base/config/effective_settings.ts";
+import { shownSettings } from "../config/effective_settings.ts";
 import type { ServerProcess } from "../../mysql/server/server_process.ts";
 
 export class Node implements RunningNode {

@@ -4,47 +4,47 @@ import {
   type DetailedConfig,
   type FoundConfig,
   parseConfig,
-} from "../base/config/config.ts";
-import { decodeFileText } from "../base/config/file_text.ts";
-import { RunningConfig } from "../base/config/running_config.ts";
-import { discardGuess, recordStateDirectory } from "../base/state/config_paths.ts";
-import { checkFiles } from "../features/reload/check_files.ts";
-import type { Clock, Log } from "../base/ports.ts";
+} from "../config/config.ts";
+import { decodeFileText } from "../config/file_text.ts";
+import { RunningConfig } from "../config/running_config.ts";
+import { discardGuess, recordStateDirectory } from "../state/config_paths.ts";
+import { checkFiles } from "../features/process/reload/check_files.ts";
+import type { Clock, Log } from "../ports.ts";
 import { Node } from "./node.ts";
 import { createClock, within } from "../../lib/real_clock.ts";
-import { checkCommandSyntax } from "../features/hooks/syntax.ts";
-import { lockStateDirectory } from "../base/state/lock.ts";
-import { checkConfigMode, loadSecrets, secretWarnings } from "../base/credentials/secrets.ts";
-import { PasswordCache } from "../base/credentials/password_cache.ts";
-import { lockProgram, notLockedMessage } from "../base/host/memory_lock.ts";
-import { raisePriority } from "../base/host/priority.ts";
+import { checkCommandSyntax } from "../features/routing/hooks/syntax.ts";
+import { lockStateDirectory } from "../state/lock.ts";
+import { checkConfigMode, loadSecrets, secretWarnings } from "../credentials/secrets.ts";
+import { PasswordCache } from "../credentials/password_cache.ts";
+import { lockProgram, notLockedMessage } from "../host/memory_lock.ts";
+import { raisePriority } from "../host/priority.ts";
 import {
   findServiceManager,
   readStopPlan,
   type ServiceManager,
   type StopPlan,
-} from "../base/host/service_manager.ts";
-import { endpointsOf } from "../features/status/endpoints.ts";
+} from "../host/service_manager.ts";
+import { endpointsOf } from "../features/monitoring/status/endpoints.ts";
 import { Periodic } from "../../lib/periodic.ts";
 import { messageOf } from "../../lib/text.ts";
-import { readOnlyPolicy } from "../../raft/priority.ts";
-import { checkAutoStart } from "../features/server/server.ts";
-import { readFingerprint } from "../features/members/config_fingerprint.ts";
-import { startRejoin } from "../features/rebuild/service.ts";
-import { flushMs, openAgentLog, openRing } from "../features/log/open.ts";
-import { openMetrics } from "../features/metrics/service.ts";
-import { configEditor } from "../features/reload/write_setting.ts";
-import { Reload } from "../features/reload/reload.ts";
+import { readOnlyPolicy } from "../../raft/election/priority.ts";
+import { checkAutoStart } from "../features/mysql/server/server.ts";
+import { readFingerprint } from "../features/cluster/members/config_fingerprint.ts";
+import { startRejoin } from "../features/data/rebuild/service.ts";
+import { flushMs, openAgentLog, openRing } from "../features/process/log/open.ts";
+import { openMetrics } from "../features/monitoring/metrics/service.ts";
+import { configEditor } from "../features/process/reload/write_setting.ts";
+import { Reload } from "../features/process/reload/reload.ts";
 import { Security } from "../transport/tls/security.ts";
 import { openServices } from "./build.ts";
-import { openApi } from "../features/api/service.ts";
-import { logMethods } from "../features/log/log_ring.ts";
-import { JoinService } from "../features/join/service.ts";
-import { openSettings } from "../features/settings/service.ts";
-import type { VipAccess } from "../features/vip/privileges.ts";
+import { openApi } from "../features/web/api/service.ts";
+import { logMethods } from "../features/process/log/log_ring.ts";
+import { JoinService } from "../features/cluster/join/service.ts";
+import { openSettings } from "../features/mysql/settings/service.ts";
+import type { VipAccess } from "../features/routing/vip/privileges.ts";
 import { listen } from "./listener.ts";
-import { reportTo } from "../base/host/service_status.ts";
-import type { Logger } from "../features/log/logger.ts";
+import { reportTo } from "../host/service_status.ts";
+import type { Logger } from "../features/process/log/logger.ts";
 
 const closeMs = 200;
 const guessCheckMs = 200;

@@ -6,11 +6,16 @@ import type { Endpoint } from "../../mysql/client/client.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { MysqlServer } from "../../mysql/server/server.ts";
 import type { Row } from "../../mysql/sql/rows.ts";
-import type { Event } from "../../raft/event.ts";
-import type { State } from "../../raft/state.ts";
-import type { Config as ProtocolConfig, Durable, NodeId, Position } from "../../raft/types.ts";
-import type { Config } from "../base/config/config_shape.ts";
-import type { LoadedSecrets } from "../base/credentials/secrets.ts";
+import type { Event } from "../../raft/model/event.ts";
+import type { State } from "../../raft/model/state.ts";
+import type {
+  Config as ProtocolConfig,
+  Durable,
+  NodeId,
+  Position,
+} from "../../raft/model/types.ts";
+import type { Config } from "../config/config_shape.ts";
+import type { LoadedSecrets } from "../credentials/secrets.ts";
 import type {
   Administration,
   Clock,
@@ -23,11 +28,11 @@ import type {
   Server,
   ServerLocation,
   TakesConnections,
-} from "../base/ports.ts";
-import type { Peers } from "../base/schemas/calls.ts";
-import type { Findings } from "../base/schemas/checks.ts";
-import type { NodeStatus } from "../base/schemas/status.ts";
-import type { Store } from "../base/state/store.ts";
+} from "../ports.ts";
+import type { Peers } from "../transport/rpc/calls.ts";
+import type { Findings } from "../schemas/checks.ts";
+import type { NodeStatus } from "../schemas/status.ts";
+import type { Store } from "../state/store.ts";
 import type { ServerProcess } from "../../mysql/server/server_process.ts";
 
 /** The part of the context that exists before the node does. */
@@ -115,7 +120,7 @@ export interface RunningNode {
   reportFindings(source: string, findings: Findings): void;
   /** Records that the rebuilt server is a copy of a suspect donor. */
   markSuspect(serverUuid: string, donor: string): Promise<void>;
-  /** Records what a server that a rebuild has stopped can have acknowledged; see `raft/rebuild.ts`. */
+  /** Records what a server that a rebuild has stopped can have acknowledged; see `raft/data/rebuild.ts`. */
   recordBound(bound: Position): void;
   /** Records the file with a wrong page checksum, or that there is none. */
   recordPages(damaged: string | null): Promise<void>;

@@ -1,6 +1,6 @@
 /** Calls to another agent, for callers that do not need to know the kind of a failure. */
-import { type AgentCall, callPeer, type Peers } from "../base/schemas/calls.ts";
-import type { MethodName, Result } from "../base/schemas/methods.ts";
+import { type AgentCall, callPeer, type Peers } from "../transport/rpc/calls.ts";
+import type { MethodName, Result } from "../schemas/methods.ts";
 
 /** Null after any failure. */
 export async function callOrNull<M extends MethodName>(

@@ -4,10 +4,10 @@
  */
 import { connect, type Socket } from "node:net";
 import { createPool, type Pool } from "mysql2/promise";
-import type { ClusterNode } from "../../lab/cluster_node.ts";
-import { assertSafe } from "../../lab/safety.ts";
+import type { ClusterNode } from "../../sandbox/cluster_node.ts";
+import { assertSafe } from "../../sandbox/safety.ts";
 import { Connection } from "../../mysql/client/client.ts";
-import { type Account, tableName } from "../../lab/workload.ts";
+import { type Account, tableName } from "../../sandbox/workload.ts";
 import { within } from "../../lib/real_clock.ts";
 import { messageOf } from "../../lib/text.ts";
 

@@ -3,9 +3,14 @@
  * `mysqlrouter --bootstrap` writes, except that it listens on free loopback ports and has no REST API.
  */
 import { join } from "node:path";
-import { connectAsRoot, findFreePorts, runStatements, type Sandbox } from "../../lab/sandbox.ts";
-import { defaultDeadlineMs, waitFor } from "../../lab/wait.ts";
-import type { Account } from "../../lab/workload.ts";
+import {
+  connectAsRoot,
+  findFreePorts,
+  runStatements,
+  type Sandbox,
+} from "../../sandbox/sandbox.ts";
+import { defaultDeadlineMs, waitFor } from "../../sandbox/wait.ts";
+import type { Account } from "../../sandbox/workload.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { findRouter } from "../../tests/lab/checkout.ts";

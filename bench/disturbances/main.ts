@@ -14,7 +14,7 @@ import { cacheDirectory, findMysqld } from "../../tests/lab/checkout.ts";
 import type { NamespaceCluster } from "../../tests/lab/hosts/namespace_cluster.ts";
 import { mysqlPort } from "../../tests/lab/hosts/namespace_node.ts";
 import { HostNetwork } from "../../tests/lab/hosts/network.ts";
-import { assertSameData } from "../../lab/safety.ts";
+import { assertSameData } from "../../sandbox/safety.ts";
 import { startCluster } from "../../tests/lab/start_cluster.ts";
 import { requireTls } from "../../tests/lab/tls.ts";
 import { ambiguousCommits, connectingLoad, sysbenchLoad, type Target } from "../clients/loads.ts";

@@ -1,7 +1,7 @@
 /** Measures what a disturbance, or the loss of the primary, does to a cluster and its clients. */
 import type { NamespaceCluster } from "../../tests/lab/hosts/namespace_cluster.ts";
 import type { HostNetwork } from "../../tests/lab/hosts/network.ts";
-import { waitFor } from "../../lab/wait.ts";
+import { waitFor } from "../../sandbox/wait.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import type { Load, Target } from "../clients/loads.ts";

@@ -14,13 +14,13 @@
  * The situation that loses the primary's host during an UPDATE of 1,000,000 rows takes 45 minutes.
  */
 import { parseArgs } from "node:util";
-import { downtimeOf } from "../../agent/shared/cluster/text.ts";
+import { downtimeOf } from "../../agent/diagnosis/cluster/text.ts";
 import { findMysqld } from "../../tests/lab/checkout.ts";
-import { Ledger, longestGap } from "../../lab/ledger.ts";
+import { Ledger, longestGap } from "../../sandbox/ledger.ts";
 import { parseProfile } from "../../tests/lab/profile/profile.ts";
-import { assertSameData, SafetyError } from "../../lab/safety.ts";
-import { writtenIntegers } from "../../lab/verdict.ts";
-import { Workload } from "../../lab/workload.ts";
+import { assertSameData, SafetyError } from "../../sandbox/safety.ts";
+import { writtenIntegers } from "../../sandbox/verdict.ts";
+import { Workload } from "../../sandbox/workload.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { messageOf } from "../../lib/text.ts";
 import { conditions, positiveInteger, print, table } from "../measure.ts";

@@ -1,12 +1,12 @@
 /** A xenon cluster and a replication group behind one interface, each on three hosts. */
-import { changesOf } from "../../agent/shared/cluster/changes.ts";
-import { disturbancesSchema, mergeRecords, readRecords } from "../../agent/base/schemas/history.ts";
+import { changesOf } from "../../agent/diagnosis/cluster/changes.ts";
+import { disturbancesSchema, mergeRecords, readRecords } from "../../agent/schemas/history.ts";
 import * as v from "valibot";
 import { cacheDirectory, findMysqld } from "../../tests/lab/checkout.ts";
 import type { NamespaceCluster } from "../../tests/lab/hosts/namespace_cluster.ts";
 import { mysqlPort } from "../../tests/lab/hosts/namespace_node.ts";
 import { HostNetwork } from "../../tests/lab/hosts/network.ts";
-import { FixedLocator, type Locator } from "../../lab/locator.ts";
+import { FixedLocator, type Locator } from "../../sandbox/locator.ts";
 import { dataTemplate } from "../../tests/lab/profile/data_sets.ts";
 import {
   applyProfile,

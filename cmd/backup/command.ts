@@ -1,10 +1,10 @@
 /** `xenon backup`. */
 import { Argument } from "@commander-js/extra-typings";
-import { jobNames, type StartParams } from "../../agent/base/schemas/backup.ts";
-import { createCluster } from "../../agent/shared/cluster/agents.ts";
+import { jobNames, type StartParams } from "../../agent/schemas/backup.ts";
+import { createCluster } from "../../agent/transport/rpc/agents.ts";
 import { withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../../agent/procedures/gather.ts";
+import { gather } from "../../procedures/gather.ts";
 import { readMemberNames } from "../calls/host_names.ts";
 import { startWhenFree } from "../calls/start_job.ts";
 import { command, group } from "../command.ts";

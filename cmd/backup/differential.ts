@@ -1,6 +1,6 @@
 /** Runs `xenon backup differential`, which changes the format of the cluster's repository. */
-import { gather } from "../../agent/procedures/gather.ts";
-import { callEach } from "../../agent/base/schemas/calls.ts";
+import { gather } from "../../procedures/gather.ts";
+import { callEach } from "../../agent/transport/rpc/calls.ts";
 import { formats } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import { openCluster, queryDeadlineMs } from "../calls/connect.ts";

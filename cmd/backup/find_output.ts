@@ -1,5 +1,5 @@
 /** The output of `xenon backup find`. */
-import { joinLines } from "../../agent/shared/cluster/text.ts";
+import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 import type { Found, Match } from "../../backup/archive/find.ts";
 import { type Catalog, gapsOf, lineageOf } from "../../backup/repository/catalog.ts";
 import { isFuture } from "../../backup/repository/clock_jumps.ts";
@@ -8,7 +8,7 @@ import { formatTime } from "../../backup/restore/target.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { formatLine } from "../../mysql/gtid.ts";
 import { parseVersion } from "../../mysql/version.ts";
-import { formatDuration } from "../../raft/reason_messages.ts";
+import { formatDuration } from "../../raft/model/reason_messages.ts";
 import type { Output } from "../output/formats.ts";
 
 const changes = ["inserted", "updated", "deleted"] as const;

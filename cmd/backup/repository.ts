@@ -1,7 +1,7 @@
 /** The `xenon backup` commands that open the repository themselves, so they work when the cluster is gone. */
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import type { RepositoryStatus } from "../../agent/base/schemas/backup.ts";
-import { contentsOf } from "../../agent/shared/backup/overview.ts";
+import { callPeer } from "../../agent/transport/rpc/calls.ts";
+import type { RepositoryStatus } from "../../agent/schemas/backup.ts";
+import { contentsOf } from "../../agent/operations/backup/overview.ts";
 import { describeReason } from "../../backup/archive/choose_history.ts";
 import { findTransactions } from "../../backup/archive/find.ts";
 import { formatTime } from "../../backup/restore/target.ts";
@@ -38,7 +38,7 @@ import { findOutput } from "./find_output.ts";
 import { type FindOptions, type RepositoryFlags, settingsFor } from "./repository_options.ts";
 import { optionalConfig } from "../lookup.ts";
 import { applierErrorsOf } from "../../backup/restore/ranges.ts";
-import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
+import { joinLines, withoutControls } from "../../agent/diagnosis/cluster/text.ts";
 
 export { differential } from "./differential.ts";
 export { setup } from "./setup.ts";

@@ -5,7 +5,7 @@ import {
   Option,
   type OptionValues,
 } from "@commander-js/extra-typings";
-import { type Config, repositorySettings } from "../../agent/base/config/config_shape.ts";
+import { type Config, repositorySettings } from "../../agent/config/config_shape.ts";
 import { parseZonedTime } from "../../backup/restore/target.ts";
 import {
   optionsProblem,

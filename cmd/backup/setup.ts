@@ -1,10 +1,10 @@
 /** Runs `xenon backup setup`. A new key is stored on this host before anything uses it, so it can be repeated. */
 import { Buffer } from "node:buffer";
 import { dirname } from "node:path";
-import { callEach, callPeer } from "../../agent/base/schemas/calls.ts";
-import type { Input } from "../../agent/base/schemas/methods.ts";
-import { createCluster } from "../../agent/shared/cluster/agents.ts";
-import { inheritedFiles } from "../../agent/shared/join/grant.ts";
+import { callEach, callPeer } from "../../agent/transport/rpc/calls.ts";
+import type { Input } from "../../agent/schemas/methods.ts";
+import { createCluster } from "../../agent/transport/rpc/agents.ts";
+import { inheritedFiles } from "../../agent/operations/join/grant.ts";
 import { markerKey } from "../../backup/repository/store.ts";
 import { throughPrograms } from "../../backup/repository/streams.ts";
 import { pollUntil } from "../../lib/clock.ts";
@@ -12,7 +12,7 @@ import { writeAtomically } from "../../lib/files.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
 import { changeDeadlineMs, openLocalCluster, queryDeadlineMs, waitMs } from "../calls/connect.ts";
 import { readMemberNames } from "../calls/host_names.ts";
-import { gather } from "../../agent/procedures/gather.ts";
+import { gather } from "../../procedures/gather.ts";
 import { checkConfiguration, requireAll } from "../config/configure.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { followJob } from "../jobs.ts";

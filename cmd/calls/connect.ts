@@ -1,6 +1,6 @@
 /** Connects a command to the agents, with this host's config or a token, and sets its timeouts. */
-import { busyHostMs } from "../../agent/procedures/gather.ts";
-import { roundDeadlineMs } from "../../agent/shared/cluster/gather.ts";
+import { busyHostMs } from "../../procedures/gather.ts";
+import { roundDeadlineMs } from "../../agent/diagnosis/cluster/gather.ts";
 import { splitList } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";
 import { findConfig } from "../lookup.ts";

@@ -1,8 +1,8 @@
 /** Lets commands accept and print the host names that the status shows. */
-import { isIpv4, isIpv6, parseEndpoint } from "../../agent/base/config/endpoint.ts";
-import { memberNamed } from "../../agent/procedures/members.ts";
-import { askStatus, gatherCluster, withLocalNode } from "../../agent/shared/cluster/gather.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import { isIpv4, isIpv6, parseEndpoint } from "../../agent/config/endpoint.ts";
+import { memberNamed } from "../../procedures/members.ts";
+import { askStatus, gatherCluster, withLocalNode } from "../../agent/diagnosis/cluster/gather.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import { hostNamesIn, MemberNames } from "../../lib/member_names.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { openCluster, readDeadlineMs, roundDeadlineMs } from "./connect.ts";

@@ -1,5 +1,5 @@
 /** Calls the local agent for a command, and formats the reports of agents. */
-import type { CallDeadline } from "../../agent/base/schemas/calls.ts";
+import type { CallDeadline } from "../../agent/transport/rpc/calls.ts";
 import type {
   Input,
   MethodCall,
@@ -7,10 +7,10 @@ import type {
   Report,
   ReportingMethod,
   Result,
-} from "../../agent/base/schemas/methods.ts";
-import type { ChangeReport } from "../../agent/base/schemas/release.ts";
-import { callOrThrow, type ErrorWording } from "../../agent/procedures/calls.ts";
-import { oneLine, withoutControls } from "../../agent/shared/cluster/text.ts";
+} from "../../agent/schemas/methods.ts";
+import type { ChangeReport } from "../../agent/schemas/release.ts";
+import { callOrThrow, type ErrorWording } from "../../procedures/calls.ts";
+import { oneLine, withoutControls } from "../../agent/diagnosis/cluster/text.ts";
 import { type Outcome, printLines } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";
 import { changeDeadlineMs, openCluster } from "./connect.ts";

@@ -1,15 +1,11 @@
 /** Starts a job, after any routine job that prevents it has ended. */
-import { type AgentCall, callPeer, isError } from "../../agent/base/schemas/calls.ts";
-import type { Result } from "../../agent/base/schemas/methods.ts";
-import {
-  BlockingJobs,
-  type MemberJob,
-  newestJobs,
-} from "../../agent/shared/cluster/routine_jobs.ts";
+import { type AgentCall, callPeer, isError } from "../../agent/transport/rpc/calls.ts";
+import type { Result } from "../../agent/schemas/methods.ts";
+import { BlockingJobs, type MemberJob, newestJobs } from "../../agent/operations/routine_jobs.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { readMemberNames } from "./host_names.ts";
-import { callError } from "../../agent/procedures/calls.ts";
+import { callError } from "../../procedures/calls.ts";
 
 const pollMs = 1_000;
 /** Allows for a slow call, and for a difference between the clocks of two hosts. */

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
-import { waitUntil } from "../../agent/procedures/gather.ts";
-import { clusterIsHealthy, primaryServesClients } from "../../agent/shared/cluster/conditions.ts";
+import { waitUntil } from "../../procedures/gather.ts";
+import {
+  clusterIsHealthy,
+  primaryServesClients,
+} from "../../agent/diagnosis/cluster/conditions.ts";
 import {
   createFakeCluster,
   type FakeNode,

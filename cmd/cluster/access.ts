@@ -1,13 +1,13 @@
-/** `xenon cluster read-only` and `read-write`. The procedure is in agent/shared/cluster/access.ts. */
-import { type AccessResult, setAccess } from "../../agent/shared/cluster/access.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+/** `xenon cluster read-only` and `read-write`. The procedure is in procedures/access.ts. */
+import { type AccessResult, setAccess } from "../../procedures/access.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import { outputOption, parseReason } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
-import { gatherForChange } from "../../agent/procedures/gather.ts";
+import { gatherForChange } from "../../procedures/gather.ts";
 import { command } from "../command.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";
-import { joinLines } from "../../agent/shared/cluster/text.ts";
+import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 
 export const readOnlyCommand = command({
   name: "read-only",

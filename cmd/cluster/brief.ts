@@ -1,33 +1,33 @@
 /** `xenon status`, and `cluster status` on a narrow terminal. */
-import { assessMember } from "../../agent/shared/cluster/assessment.ts";
-import { hasWarning } from "../../agent/shared/cluster/conditions.ts";
+import { assessMember } from "../../agent/diagnosis/cluster/assessment.ts";
+import { hasWarning } from "../../agent/diagnosis/cluster/conditions.ts";
 import {
   type ClusterView,
   type Gathered,
   statusesOf,
   type StatusResult,
   withLocalNode,
-} from "../../agent/shared/cluster/gather.ts";
+} from "../../agent/diagnosis/cluster/gather.ts";
 import {
   joinLines,
   listed,
   repositoryLines,
   standbyLines,
-} from "../../agent/shared/cluster/text.ts";
-import { coldLines } from "../../agent/shared/cluster/warm.ts";
-import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
+} from "../../agent/diagnosis/cluster/text.ts";
+import { coldLines } from "../../agent/operations/warm.ts";
+import { pendingRestartLines } from "../../agent/operations/restart_plan.ts";
 import {
   assessWrites,
   describePause,
   describeSchedule,
-} from "../../agent/shared/cluster/verdict.ts";
-import { verificationLines } from "../../agent/shared/verify/report.ts";
-import { zoneLines } from "../../agent/shared/cluster/explain.ts";
-import { unprotected } from "../../agent/shared/cluster/prediction.ts";
+} from "../../agent/diagnosis/cluster/verdict.ts";
+import { verificationLines } from "../../agent/operations/verify/report.ts";
+import { zoneLines } from "../../agent/diagnosis/cluster/explain.ts";
+import { unprotected } from "../../agent/diagnosis/cluster/prediction.ts";
 import { readerLines, secondsBehind } from "./node_tables.ts";
 import { problemLines } from "./problem_list.ts";
 import { wrap } from "../output/blocks.ts";
-import { lastSeenNotes, memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import { lastSeenNotes, memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
 
 /** Older data is shown with its age, because the server or its agent may be hung. */

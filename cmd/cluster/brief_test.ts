@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import type { StatusResult } from "../../agent/shared/cluster/gather.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
+import type { StatusResult } from "../../agent/diagnosis/cluster/gather.ts";
 import { guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { overviewLines } from "./brief.ts";
 

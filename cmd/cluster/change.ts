@@ -5,18 +5,18 @@ import {
   isError,
   isUnreachable,
   reasonsOf,
-} from "../../agent/base/schemas/calls.ts";
-import { callError, callOrThrow } from "../../agent/procedures/calls.ts";
-import { gatherForChange, waitUntil } from "../../agent/procedures/gather.ts";
-import { becomesAsynchronous } from "../../agent/procedures/members.ts";
+} from "../../agent/transport/rpc/calls.ts";
+import { callError, callOrThrow } from "../../procedures/calls.ts";
+import { gatherForChange, waitUntil } from "../../procedures/gather.ts";
+import { becomesAsynchronous } from "../../procedures/members.ts";
 import {
   type Condition,
   nodesAreGone,
   nodesAreIdle,
   nodesVote,
-} from "../../agent/shared/cluster/conditions.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
-import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
+} from "../../agent/diagnosis/cluster/conditions.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
+import { joinLines, withoutControls } from "../../agent/diagnosis/cluster/text.ts";
 import {
   type CommandLine,
   type OptionsOf,

@@ -1,7 +1,7 @@
 /** `xenon cluster add --enable-gtid`: asks for confirmation, and prints the progress and the result. */
-import { GtidProcedure, type GtidRisks } from "../../agent/procedures/enable_gtid.ts";
-import type { Cluster } from "../../agent/shared/cluster/agents.ts";
-import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
+import { GtidProcedure, type GtidRisks } from "../../procedures/enable_gtid.ts";
+import type { Cluster } from "../../agent/transport/rpc/agents.ts";
+import { joinLines, withoutControls } from "../../agent/diagnosis/cluster/text.ts";
 import { plural } from "../../lib/text.ts";
 import { changeDeadlineMs, workDeadlineMs } from "../calls/connect.ts";
 import { reportLines } from "../calls/request.ts";

@@ -3,10 +3,10 @@
  * reachable, it holds a normal election. If a majority is permanently lost, it evicts the lost
  * members, after the operator has confirmed the possible data loss.
  */
-import type { FailoverInventory } from "../../agent/base/schemas/cluster.ts";
-import type { FailoverPorts } from "../../agent/procedures/failover/ports.ts";
-import { prepareFailover } from "../../agent/procedures/failover/prepare.ts";
-import { runFailover } from "../../agent/procedures/failover/promote.ts";
+import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
+import type { FailoverPorts } from "../../procedures/failover/ports.ts";
+import { prepareFailover } from "../../procedures/failover/prepare.ts";
+import { runFailover } from "../../procedures/failover/promote.ts";
 import { type CommandLine, type OptionsOf, outputOption, parseNode } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { command } from "../command.ts";

@@ -1,19 +1,19 @@
 /** What `xenon cluster failover` prints: progress, obstacles, the plan and the result. */
-import type { FailoverInventory } from "../../agent/base/schemas/cluster.ts";
+import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
 import {
   type FailoverObstacle,
   type FailoverSurvey,
   isLedBy,
-} from "../../agent/procedures/failover/plan.ts";
-import type { FailoverEvent } from "../../agent/procedures/failover/ports.ts";
+} from "../../procedures/failover/plan.ts";
+import type { FailoverEvent } from "../../procedures/failover/ports.ts";
 import {
   failoverRemedy,
   insteadOfFailover,
   primaryMayRun,
-} from "../../agent/procedures/failover/remedies.ts";
-import { seconds } from "../../agent/shared/cluster/changes.ts";
-import { mayAcceptWrites } from "../../agent/shared/cluster/conditions.ts";
-import { type Line, listed, oneLine, type Section } from "../../agent/shared/cluster/text.ts";
+} from "../../procedures/failover/remedies.ts";
+import { seconds } from "../../agent/diagnosis/cluster/changes.ts";
+import { mayAcceptWrites } from "../../agent/diagnosis/cluster/conditions.ts";
+import { type Line, listed, oneLine, type Section } from "../../agent/diagnosis/cluster/text.ts";
 import { CommandError } from "../exit.ts";
 import { renderSections } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";

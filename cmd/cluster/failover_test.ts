@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { errorResult } from "../../agent/base/schemas/calls.ts";
-import type { failoverInventorySchema } from "../../agent/base/schemas/cluster.ts";
-import { decodeKeys, encodeKeys } from "../../agent/base/schemas/released_keys.ts";
-import { startServers } from "../../agent/procedures/failover/survivors.ts";
+import { errorResult } from "../../agent/transport/rpc/calls.ts";
+import type { failoverInventorySchema } from "../../agent/schemas/cluster.ts";
+import { decodeKeys, encodeKeys } from "../../agent/schemas/released_keys.ts";
+import { startServers } from "../../procedures/failover/survivors.ts";
 import {
   createFakeCluster,
   type FakeNode,

@@ -2,8 +2,8 @@
  * `xenon cluster leave`: takes this node out of a cluster that it joined or bootstrapped by
  * mistake. Only the agent's state is reset; the MySQL data is unchanged.
  */
-import { callEach } from "../../agent/base/schemas/calls.ts";
-import { valuesIn } from "../../agent/procedures/calls.ts";
+import { callEach } from "../../agent/transport/rpc/calls.ts";
+import { valuesIn } from "../../procedures/calls.ts";
 import { openLocalCluster, readDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";

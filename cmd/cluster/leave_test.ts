@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { CallResult } from "../../agent/base/schemas/calls.ts";
+import type { CallResult } from "../../agent/transport/rpc/calls.ts";
 import { contextOf, runLine } from "../../tests/fakes/commands.ts";
 import type { Cluster, Services, StoppedAgentState } from "../ports.ts";
 

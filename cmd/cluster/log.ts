@@ -1,7 +1,7 @@
 /** `xenon cluster log`: recent log lines of all agents, merged by timestamp. */
-import { callPeer, type NodeResult } from "../../agent/base/schemas/calls.ts";
-import type { LogPage } from "../../agent/base/schemas/node.ts";
-import { gather } from "../../agent/procedures/gather.ts";
+import { callPeer, type NodeResult } from "../../agent/transport/rpc/calls.ts";
+import type { LogPage } from "../../agent/schemas/node.ts";
+import { gather } from "../../procedures/gather.ts";
 import { outputOption, parseTime } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";

@@ -2,13 +2,13 @@
  * The per-node tables and JSON. Titles, keys and cell formats are those of radondb/xenon, because
  * scripts parse them.
  */
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { readerName } from "../../agent/base/schemas/readers.ts";
-import { applierRuns, receiverRuns } from "../../agent/shared/cluster/conditions.ts";
-import { statusMessage } from "../../agent/shared/cluster/text.ts";
-import type { StatusResult } from "../../agent/shared/cluster/gather.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
+import { readerName } from "../../agent/schemas/readers.ts";
+import { applierRuns, receiverRuns } from "../../agent/diagnosis/cluster/conditions.ts";
+import { statusMessage } from "../../agent/diagnosis/cluster/text.ts";
+import type { StatusResult } from "../../agent/diagnosis/cluster/gather.ts";
 import type { Table } from "../output/table.ts";
-import { encodeKeys } from "../../agent/base/schemas/released_keys.ts";
+import { encodeKeys } from "../../agent/schemas/released_keys.ts";
 
 /** The cell of an unreachable node. The misspelling is radondb/xenon's. */
 export const unknown = "UNKNOW";

@@ -1,11 +1,11 @@
 /** Prints the comparison of objects for `cluster verify`, `cluster add` and `join`. */
-import { describe, toJson } from "../../agent/base/schemas/checks.ts";
+import { describe, toJson } from "../../agent/schemas/checks.ts";
 import {
   compareObjects,
   currentObjectWarnings,
   findingsOfMembers,
-} from "../../agent/shared/cluster/objects.ts";
-import { joinLines, oneLine } from "../../agent/shared/cluster/text.ts";
+} from "../../agent/operations/objects.ts";
+import { joinLines, oneLine } from "../../agent/diagnosis/cluster/text.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster, Environment } from "../ports.ts";
 

@@ -1,9 +1,9 @@
 /** Shows the existing replication of a server whose agent is not in a cluster. */
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { topologyLines } from "../../agent/shared/cluster/topology_text.ts";
-import { topologyOf } from "../../agent/shared/cluster/topology.ts";
+import { callPeer } from "../../agent/transport/rpc/calls.ts";
+import type { NodeReplication } from "../../agent/schemas/replication.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
+import { topologyLines } from "../../agent/diagnosis/cluster/topology_text.ts";
+import { topologyOf } from "../../agent/diagnosis/cluster/topology.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster } from "../ports.ts";
 

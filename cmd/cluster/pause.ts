@@ -1,4 +1,4 @@
-/** `xenon cluster pause` and `resume`. The procedure is in agent/shared/cluster/pause.ts. */
+/** `xenon cluster pause` and `resume`. The procedure is in agent/operations/pause.ts. */
 import { Option } from "@commander-js/extra-typings";
 import {
   endPause,
@@ -6,19 +6,19 @@ import {
   pauseMsMax,
   type PauseResult,
   startPause,
-} from "../../agent/shared/cluster/pause.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+} from "../../agent/operations/pause.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
-import { formatDuration } from "../../raft/reason_messages.ts";
+import { formatDuration } from "../../raft/model/reason_messages.ts";
 import { outputOption, parseReason, parseSpan, parseTime, withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
-import { gatherForChange } from "../../agent/procedures/gather.ts";
+import { gatherForChange } from "../../procedures/gather.ts";
 import { command } from "../command.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 import type { Output } from "../output/formats.ts";
 import { resolveAhead, type When } from "../when.ts";
-import { toReleased } from "../../agent/base/schemas/released_keys.ts";
-import { joinLines } from "../../agent/shared/cluster/text.ts";
+import { toReleased } from "../../agent/schemas/released_keys.ts";
+import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 
 /** A duration is parsed as "ago", and here means that long from now. */
 const hour: When = { kind: "ago", ms: 3_600_000 };

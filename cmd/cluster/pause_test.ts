@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
 import {
   createFakeCluster,
   type FakeNode,

@@ -1,17 +1,17 @@
 /** The problems in `xenon status`: each once, the worst first, with its members and its remedy. */
-import { checks, severityOf } from "../../agent/base/schemas/checks.ts";
-import type { Advice } from "../../agent/shared/cluster/advice.ts";
-import { clusterAdvice } from "../../agent/shared/cluster/assessment.ts";
-import { hasWarning } from "../../agent/shared/cluster/conditions.ts";
+import { checks, severityOf } from "../../agent/schemas/checks.ts";
+import type { Advice } from "../../agent/diagnosis/cluster/advice.ts";
+import { clusterAdvice } from "../../agent/diagnosis/cluster/assessment.ts";
+import { hasWarning } from "../../agent/diagnosis/cluster/conditions.ts";
 import {
   type ClusterView,
   type StatusResult,
   withLocalNode,
-} from "../../agent/shared/cluster/gather.ts";
-import { type Problem, problemsOf } from "../../agent/shared/cluster/member_problems.ts";
-import { outageAdvice, replacementAdvice } from "../../agent/shared/cluster/outage_advice.ts";
-import { oneLine } from "../../agent/shared/cluster/text.ts";
-import { describeSchedule, type Verdict } from "../../agent/shared/cluster/verdict.ts";
+} from "../../agent/diagnosis/cluster/gather.ts";
+import { type Problem, problemsOf } from "../../agent/diagnosis/cluster/member_problems.ts";
+import { outageAdvice, replacementAdvice } from "../../agent/diagnosis/cluster/outage_advice.ts";
+import { oneLine } from "../../agent/diagnosis/cluster/text.ts";
+import { describeSchedule, type Verdict } from "../../agent/diagnosis/cluster/verdict.ts";
 import { fill, wordsOf, wrap } from "../output/blocks.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
 

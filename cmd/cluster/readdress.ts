@@ -1,8 +1,8 @@
 /** `xenon cluster readdress`: changes member addresses while the local agent is stopped. */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
-import { editSetting } from "../../agent/base/config/config_edit.ts";
-import { isWildcard, parseEndpoint } from "../../agent/base/config/endpoint.ts";
-import { type Addresses, whyNotReaddressed } from "../../agent/shared/cluster/readdress.ts";
+import { editSetting } from "../../agent/config/config_edit.ts";
+import { isWildcard, parseEndpoint } from "../../agent/config/endpoint.ts";
+import { type Addresses, whyNotReaddressed } from "../../procedures/readdress.ts";
 import { parseNodes } from "../arguments.ts";
 import { openLocalCluster } from "../calls/connect.ts";
 import { command } from "../command.ts";

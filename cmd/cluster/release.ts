@@ -1,6 +1,6 @@
 /** `xenon cluster release`: dissolves the cluster and leaves plain replication. */
-import type { ReleasePlan } from "../../agent/base/schemas/release.ts";
-import { releaseCluster, type ReleaseResult } from "../../agent/procedures/release.ts";
+import type { ReleasePlan } from "../../agent/schemas/release.ts";
+import { releaseCluster, type ReleaseResult } from "../../procedures/release.ts";
 import type { CommandLine } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { reportLines } from "../calls/request.ts";

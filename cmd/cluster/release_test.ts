@@ -1,11 +1,11 @@
 /** The order of a release, against agents that become unreachable at every possible call. */
 import assert from "node:assert/strict";
-import type { ReleasePlan } from "../../agent/base/schemas/release.ts";
+import type { ReleasePlan } from "../../agent/schemas/release.ts";
 import { guideNodes, type RecordedCall, statusOf } from "../../tests/fakes/cluster.ts";
 import type { Cluster } from "../ports.ts";
-import { quorumRefusal } from "../../raft/release.ts";
+import { quorumRefusal } from "../../raft/membership/release.ts";
 import { contextOf, runLine } from "../../tests/fakes/commands.ts";
-import { encodeKeys } from "../../agent/base/schemas/released_keys.ts";
+import { encodeKeys } from "../../agent/schemas/released_keys.ts";
 
 const [primary = "", , last = ""] = guideNodes;
 

@@ -1,7 +1,7 @@
 /** `xenon cluster restart`: shows the plan, then follows the job on the local agent. */
 import { Option } from "@commander-js/extra-typings";
-import { restartKinds } from "../../agent/base/schemas/restart.ts";
-import { planRestart, type RestartPlan } from "../../agent/shared/cluster/restart_plan.ts";
+import { restartKinds } from "../../agent/schemas/restart.ts";
+import { planRestart, type RestartPlan } from "../../agent/operations/restart_plan.ts";
 import { outputOption, parseNodes } from "../arguments.ts";
 import { openCluster } from "../calls/connect.ts";
 import { readMemberNames } from "../calls/host_names.ts";
@@ -11,7 +11,7 @@ import { exitCodes } from "../exit.ts";
 import { submitJob } from "../jobs.ts";
 import { withRestartOptions } from "../mysql/server.ts";
 import type { Output } from "../output/formats.ts";
-import { joinLines } from "../../agent/shared/cluster/text.ts";
+import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 
 export const restartCommand = command({
   name: "restart",

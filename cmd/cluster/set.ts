@@ -3,12 +3,12 @@
  * tries them before any member stores the list.
  */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
-import { type AgentCall, callEach, callPeer, isError } from "../../agent/base/schemas/calls.ts";
-import type { MemberVariables } from "../../agent/base/schemas/settings.ts";
-import { callEachMember, failuresIn, valuesIn } from "../../agent/procedures/calls.ts";
-import { gather } from "../../agent/procedures/gather.ts";
-import { statusesOf } from "../../agent/shared/cluster/gather.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import { type AgentCall, callEach, callPeer, isError } from "../../agent/transport/rpc/calls.ts";
+import type { MemberVariables } from "../../agent/schemas/settings.ts";
+import { callEachMember, failuresIn, valuesIn } from "../../procedures/calls.ts";
+import { gather } from "../../procedures/gather.ts";
+import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import {
   mergeVariables,
   parseVariables,

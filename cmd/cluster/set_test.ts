@@ -1,6 +1,6 @@
 /** `cluster set`, the offer of `join`, `mysql rotate` and host names, against fake agents. */
 import assert from "node:assert/strict";
-import { memberNamed } from "../../agent/procedures/members.ts";
+import { memberNamed } from "../../procedures/members.ts";
 import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { contextOf, expectRefusals, runLine } from "../../tests/fakes/commands.ts";
 import { offerVariables } from "../join/variables.ts";

@@ -1,12 +1,12 @@
-/** `xenon cluster follow` and `promote`. The primary's agent does the work; see agent/features/sites/. */
+/** `xenon cluster follow` and `promote`. The primary's agent does the work; see agent/features/cluster/sites/. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
-import { tokenPattern } from "../../agent/base/schemas/auth.ts";
-import { featureRefusal } from "../../agent/base/schemas/features.ts";
-import { askJobs, callOrThrow } from "../../agent/procedures/calls.ts";
-import { gatherWithLeader } from "../../agent/procedures/gather.ts";
-import { statusesOf } from "../../agent/shared/cluster/gather.ts";
-import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
+import { parseEndpoint } from "../../agent/config/endpoint.ts";
+import { tokenPattern } from "../../agent/schemas/auth.ts";
+import { featureRefusal } from "../../agent/schemas/features.ts";
+import { askJobs, callOrThrow } from "../../procedures/calls.ts";
+import { gatherWithLeader } from "../../procedures/gather.ts";
+import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
+import { assessCluster } from "../../agent/diagnosis/cluster/verdict.ts";
 import { whyNoPassword } from "../../mysql/accounts/replication_account.ts";
 import { sslModes, verifiesServer } from "../../mysql/client/transport.ts";
 import { type CommandLine, type OptionsOf, outputOption, parseNode } from "../arguments.ts";

@@ -1,27 +1,30 @@
 /** The read-only `cluster` commands: status, gtid, mysql, raft and xenon. */
 import { Option } from "@commander-js/extra-typings";
-import { encodeKeys, toReleased } from "../../agent/base/schemas/released_keys.ts";
-import { gather, waitUntil } from "../../agent/procedures/gather.ts";
-import { clientsReachPrimary, healthyAndCaughtUp } from "../../agent/shared/cluster/conditions.ts";
-import { zoneLines } from "../../agent/shared/cluster/explain.ts";
+import { encodeKeys, toReleased } from "../../agent/schemas/released_keys.ts";
+import { gather, waitUntil } from "../../procedures/gather.ts";
+import {
+  clientsReachPrimary,
+  healthyAndCaughtUp,
+} from "../../agent/diagnosis/cluster/conditions.ts";
+import { zoneLines } from "../../agent/diagnosis/cluster/explain.ts";
 import {
   type Gathered,
   type StatusResult,
   withLocalNode,
-} from "../../agent/shared/cluster/gather.ts";
-import { statusWithConditions } from "../../agent/shared/cluster/member_problems.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
-import { zoneLosses } from "../../agent/shared/cluster/prediction.ts";
-import { pendingRestartLines } from "../../agent/shared/cluster/restart_plan.ts";
+} from "../../agent/diagnosis/cluster/gather.ts";
+import { statusWithConditions } from "../../agent/diagnosis/cluster/member_problems.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
+import { zoneLosses } from "../../agent/diagnosis/cluster/prediction.ts";
+import { pendingRestartLines } from "../../agent/operations/restart_plan.ts";
 import {
   joinLines,
   oneLine,
   repositoryLines,
   standbyLines,
-} from "../../agent/shared/cluster/text.ts";
-import { pauseOf, verdictMessage } from "../../agent/shared/cluster/verdict.ts";
-import { coldLines } from "../../agent/shared/cluster/warm.ts";
-import { verificationLines } from "../../agent/shared/verify/report.ts";
+} from "../../agent/diagnosis/cluster/text.ts";
+import { pauseOf, verdictMessage } from "../../agent/diagnosis/cluster/verdict.ts";
+import { coldLines } from "../../agent/operations/warm.ts";
+import { verificationLines } from "../../agent/operations/verify/report.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
 import {
   type CommandLine,

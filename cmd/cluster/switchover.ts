@@ -1,12 +1,12 @@
-/** `xenon cluster switchover`: confirmation and output. The procedure is in agent/shared/cluster/switchover.ts. */
+/** `xenon cluster switchover`: confirmation and output. The procedure is in agent/operations/switchover.ts. */
 import { Option } from "@commander-js/extra-typings";
-import type { SuccessorsAnswer } from "../../agent/base/schemas/cluster.ts";
-import { encodeKeys, toReleased } from "../../agent/base/schemas/released_keys.ts";
-import { callOrThrow } from "../../agent/procedures/calls.ts";
-import { gatherWithLeader } from "../../agent/procedures/gather.ts";
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
-import type { ClusterView } from "../../agent/shared/cluster/gather.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import type { SuccessorsAnswer } from "../../agent/schemas/cluster.ts";
+import { encodeKeys, toReleased } from "../../agent/schemas/released_keys.ts";
+import { callOrThrow } from "../../procedures/calls.ts";
+import { gatherWithLeader } from "../../procedures/gather.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
+import type { ClusterView } from "../../agent/diagnosis/cluster/gather.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import {
   askCandidates,
   askTarget,
@@ -14,11 +14,11 @@ import {
   planSwitchover,
   runSwitchover,
   type SwitchoverPlan,
-} from "../../agent/shared/cluster/switchover.ts";
-import { joinLines, oneLine, timeOf } from "../../agent/shared/cluster/text.ts";
-import { measureTarget, warmTarget } from "../../agent/shared/cluster/warm.ts";
+} from "../../agent/operations/switchover.ts";
+import { joinLines, oneLine, timeOf } from "../../agent/diagnosis/cluster/text.ts";
+import { measureTarget, warmTarget } from "../../agent/operations/warm.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
-import { formatDuration } from "../../raft/reason_messages.ts";
+import { formatDuration } from "../../raft/model/reason_messages.ts";
 import {
   type CommandLine,
   type OptionsOf,

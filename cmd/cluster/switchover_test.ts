@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { errorResult } from "../../agent/base/schemas/calls.ts";
+import { errorResult } from "../../agent/transport/rpc/calls.ts";
 import {
   createFakeCluster,
   type FakeNode,

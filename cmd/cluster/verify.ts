@@ -1,20 +1,20 @@
 /** `xenon cluster verify`: starts the job on the primary's agent, follows it and prints its report. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { callEach } from "../../agent/base/schemas/calls.ts";
-import { featureRefusal } from "../../agent/base/schemas/features.ts";
-import type { VerifyReport, VerifySummary } from "../../agent/base/schemas/verify.ts";
-import { askJobs, valuesIn } from "../../agent/procedures/calls.ts";
-import { gather } from "../../agent/procedures/gather.ts";
-import { createCluster } from "../../agent/shared/cluster/agents.ts";
-import type { Gathered } from "../../agent/shared/cluster/gather.ts";
-import { joinLines } from "../../agent/shared/cluster/text.ts";
-import { primaryOf } from "../../agent/shared/verify/members.ts";
-import { onlyCopyAdvice } from "../../agent/shared/verify/only_copy.ts";
+import { callEach } from "../../agent/transport/rpc/calls.ts";
+import { featureRefusal } from "../../agent/schemas/features.ts";
+import type { VerifyReport, VerifySummary } from "../../agent/schemas/verify.ts";
+import { askJobs, valuesIn } from "../../procedures/calls.ts";
+import { gather } from "../../procedures/gather.ts";
+import { createCluster } from "../../agent/transport/rpc/agents.ts";
+import type { Gathered } from "../../agent/diagnosis/cluster/gather.ts";
+import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
+import { primaryOf } from "../../agent/operations/verify/members.ts";
+import { onlyCopyAdvice } from "../../agent/operations/verify/only_copy.ts";
 import {
   describeSummary,
   differenceLabels,
   summarizeReport,
-} from "../../agent/shared/verify/report.ts";
+} from "../../agent/operations/verify/report.ts";
 import {
   type CommandLine,
   type OptionsOf,
@@ -25,7 +25,7 @@ import {
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
 import { cancelJob, followJob, startJob } from "../jobs.ts";
 import { isForPrograms, type Output } from "../output/formats.ts";

@@ -2,13 +2,13 @@
 import { Argument } from "@commander-js/extra-typings";
 import { parseTimeout } from "../arguments.ts";
 import { openCluster } from "../calls/connect.ts";
-import { askLocal } from "../../agent/procedures/gather.ts";
+import { askLocal } from "../../procedures/gather.ts";
 import { command, type Tree } from "../command.ts";
 import { type Outcome, success } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";
 import { type Candidate, complete, type Completion } from "./complete.ts";
 import { completionScripts, shells } from "./scripts.ts";
-import { joinLines, withoutControls } from "../../agent/shared/cluster/text.ts";
+import { joinLines, withoutControls } from "../../agent/diagnosis/cluster/text.ts";
 
 /** Short, because a user is waiting. A `--timeout` on the line being completed overrides it. */
 const defaultDeadlineMs = 1000;

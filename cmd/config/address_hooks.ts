@@ -1,6 +1,6 @@
 /** Decides whether [vip] replaces the hooks of a radondb/xenon file for a user without capabilities. */
-import { parseConfig } from "../../agent/base/config/config.ts";
-import { type VipPrivileges, whyHooksStay } from "../../agent/shared/checks/vip_privileges.ts";
+import { parseConfig } from "../../agent/config/config.ts";
+import { type VipPrivileges, whyHooksStay } from "../../agent/diagnosis/checks/vip_privileges.ts";
 import type { FoundConfig, Services } from "../ports.ts";
 
 /** The address that [vip] would get, if only this user's capabilities prevent the conversion. */

@@ -1,19 +1,16 @@
 /** `xenon config`, and its commands for local files: `check`, `show`, `convert` and `downgrade`. */
-import { type FileFindings, readConfigText } from "../../agent/base/config/config.ts";
-import { downgradeValues } from "../../agent/base/config/config_edit.ts";
-import { withUnit } from "../../agent/base/config/config_key.ts";
-import { displayName, findSetting } from "../../agent/base/config/config_schema.ts";
-import {
-  type EffectiveSetting,
-  effectiveSettings,
-} from "../../agent/base/config/effective_settings.ts";
-import { hasReplacementCharacters } from "../../agent/base/config/file_text.ts";
-import { countProblems, describeFinding, findingsOf } from "../../agent/base/config/findings.ts";
-import { parseLenientJson } from "../../agent/base/config/lenient_json.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import { toReleased } from "../../agent/base/schemas/released_keys.ts";
-import { failuresIn, valuesIn } from "../../agent/procedures/calls.ts";
-import { gather } from "../../agent/procedures/gather.ts";
+import { type FileFindings, readConfigText } from "../../agent/config/config.ts";
+import { downgradeValues } from "../../agent/config/config_edit.ts";
+import { withUnit } from "../../agent/config/config_key.ts";
+import { displayName, findSetting } from "../../agent/config/config_schema.ts";
+import { type EffectiveSetting, effectiveSettings } from "../../agent/config/effective_settings.ts";
+import { hasReplacementCharacters } from "../../agent/config/file_text.ts";
+import { countProblems, describeFinding, findingsOf } from "../../agent/config/findings.ts";
+import { parseLenientJson } from "../../agent/config/lenient_json.ts";
+import { callPeer } from "../../agent/transport/rpc/calls.ts";
+import { toReleased } from "../../agent/schemas/released_keys.ts";
+import { failuresIn, valuesIn } from "../../procedures/calls.ts";
+import { gather } from "../../procedures/gather.ts";
 import { plural } from "../../lib/text.ts";
 import { type CommandLine, withOutput } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
@@ -29,9 +26,9 @@ import {
 import type { Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster, Environment, FoundConfig, Services } from "../ports.ts";
-import type { Config } from "../../agent/base/config/config_shape.ts";
-import { describe } from "../../agent/base/schemas/checks.ts";
-import { privilegeFindings } from "../../agent/shared/checks/vip_privileges.ts";
+import type { Config } from "../../agent/config/config_shape.ts";
+import { describe } from "../../agent/schemas/checks.ts";
+import { privilegeFindings } from "../../agent/diagnosis/checks/vip_privileges.ts";
 import { withSudoTested } from "./address_hooks.ts";
 import { convertConfig } from "./convert.ts";
 import { exampleCommand } from "./example.ts";

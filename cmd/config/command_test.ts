@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { readConfigText } from "../../agent/base/config/config.ts";
-import { effectiveSettings } from "../../agent/base/config/effective_settings.ts";
+import { readConfigText } from "../../agent/config/config.ts";
+import { effectiveSettings } from "../../agent/config/effective_settings.ts";
 import {
   createFakeCluster,
   type FakeNode,

@@ -1,7 +1,7 @@
 /** Writes settings and secret files on several members. */
-import { callEach, type NodeResult } from "../../agent/base/schemas/calls.ts";
-import type { Input } from "../../agent/base/schemas/methods.ts";
-import { callEachMember, failuresIn, valuesIn } from "../../agent/procedures/calls.ts";
+import { callEach, type NodeResult } from "../../agent/transport/rpc/calls.ts";
+import type { Input } from "../../agent/schemas/methods.ts";
+import { callEachMember, failuresIn, valuesIn } from "../../procedures/calls.ts";
 import { changeDeadlineMs } from "../calls/connect.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";

@@ -3,9 +3,9 @@ import {
   describeConfigMessage,
   parseConfig,
   type ReplacedPath,
-} from "../../agent/base/config/config.ts";
-import { renderSettings } from "../../agent/base/config/toml_text.ts";
-import { convertSettings } from "../../agent/base/config/json_config.ts";
+} from "../../agent/config/config.ts";
+import { renderSettings } from "../../agent/config/toml_text.ts";
+import { convertSettings } from "../../agent/config/json_config.ts";
 
 export interface Converted {
   readonly toml: string;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { parseConfig } from "../../agent/base/config/config.ts";
+import { parseConfig } from "../../agent/config/config.ts";
 import { convertConfig } from "./convert.ts";
-import { parseLenientJson } from "../../agent/base/config/lenient_json.ts";
+import { parseLenientJson } from "../../agent/config/lenient_json.ts";
 
 /** A typical radondb/xenon configuration, with comments. */
 const guide = `{

@@ -1,9 +1,9 @@
 /** `xenon config haproxy`: a complete HAProxy configuration for the current members. */
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { createHash } from "node:crypto";
-import { formatEndpoint, isWildcard, parseEndpoint } from "../../agent/base/config/endpoint.ts";
-import { gather } from "../../agent/procedures/gather.ts";
-import type { Gathered } from "../../agent/shared/cluster/gather.ts";
+import { formatEndpoint, isWildcard, parseEndpoint } from "../../agent/config/endpoint.ts";
+import { gather } from "../../procedures/gather.ts";
+import type { Gathered } from "../../agent/diagnosis/cluster/gather.ts";
 import { units } from "../../lib/units.ts";
 import { quantityBetween } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { decodeNodeStatus, type NodeStatus } from "../../agent/base/schemas/status.ts";
-import type { StatusResult } from "../../agent/shared/cluster/gather.ts";
+import { decodeNodeStatus, type NodeStatus } from "../../agent/schemas/status.ts";
+import type { StatusResult } from "../../agent/diagnosis/cluster/gather.ts";
 import { fakeStatus } from "../../tests/fakes/status.ts";
 import { printHaproxy } from "./haproxy.ts";
 

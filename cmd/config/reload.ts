@@ -1,18 +1,18 @@
 /** `config reload`: makes agents reread their files, and prints what changed. */
-import { agentControl } from "../../agent/base/config/agent_control.ts";
-import { countProblems, describeFinding } from "../../agent/base/config/findings.ts";
+import { agentControl } from "../../agent/config/agent_control.ts";
+import { countProblems, describeFinding } from "../../agent/config/findings.ts";
 import {
   describeSettingChange,
   describeSettingEffect,
   describeWaiting,
-} from "../../agent/base/config/setting_changes.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import type { Reloaded } from "../../agent/base/schemas/node.ts";
-import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
-import { callError } from "../../agent/procedures/calls.ts";
-import { nodesOf } from "../../agent/procedures/gather.ts";
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
-import { joinLines } from "../../agent/shared/cluster/text.ts";
+} from "../../agent/config/setting_changes.ts";
+import { callPeer } from "../../agent/transport/rpc/calls.ts";
+import type { Reloaded } from "../../agent/schemas/node.ts";
+import { fromReleased } from "../../agent/schemas/released_keys.ts";
+import { callError } from "../../procedures/calls.ts";
+import { nodesOf } from "../../procedures/gather.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
+import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 import { outputOption, parseNodes } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";

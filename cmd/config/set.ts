@@ -2,14 +2,14 @@
  * `config set`: writes a shared setting into the configuration of each node. All agents validate it
  * first, so nothing is written if any of them would refuse it.
  */
-import { readWanted } from "../../agent/base/config/config_edit.ts";
-import { formatValue } from "../../agent/base/config/config_key.ts";
-import { displayName, findSetting } from "../../agent/base/config/config_schema.ts";
-import { describeSettingChange, describeWaiting } from "../../agent/base/config/setting_changes.ts";
-import { type AgentCall, callEach, callPeer } from "../../agent/base/schemas/calls.ts";
-import type { SettingAnswer } from "../../agent/base/schemas/node.ts";
-import { failuresIn, valuesIn } from "../../agent/procedures/calls.ts";
-import { nodesOf } from "../../agent/procedures/gather.ts";
+import { readWanted } from "../../agent/config/config_edit.ts";
+import { formatValue } from "../../agent/config/config_key.ts";
+import { displayName, findSetting } from "../../agent/config/config_schema.ts";
+import { describeSettingChange, describeWaiting } from "../../agent/config/setting_changes.ts";
+import { type AgentCall, callEach, callPeer } from "../../agent/transport/rpc/calls.ts";
+import type { SettingAnswer } from "../../agent/schemas/node.ts";
+import { failuresIn, valuesIn } from "../../procedures/calls.ts";
+import { nodesOf } from "../../procedures/gather.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";

@@ -7,7 +7,7 @@ import {
 } from "../../tests/fakes/cluster.ts";
 import type { Services } from "../ports.ts";
 import { run } from "../program.ts";
-import { errorResult } from "../../agent/base/schemas/calls.ts";
+import { errorResult } from "../../agent/transport/rpc/calls.ts";
 import { isRecord } from "../../lib/json.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 

@@ -5,7 +5,7 @@ import { CommandError } from "../exit.ts";
 import type { Environment } from "../ports.ts";
 import { messageOf } from "../../lib/text.ts";
 import { has } from "../../mysql/capabilities.ts";
-import { selfCommand } from "../real/environment.ts";
+import { selfCommand } from "../host/environment.ts";
 
 const requirement = "MySQL 5.7 or later";
 

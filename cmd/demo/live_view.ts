@@ -2,14 +2,14 @@
  * The demo's output. On a terminal, progress lines scroll above a status table that is refreshed in
  * place. Otherwise only lines are printed.
  */
-import { statusesOf, type StatusResult } from "../../agent/shared/cluster/gather.ts";
-import { probeMs } from "../../lab/agent_client.ts";
-import type { Cluster } from "../../lab/cluster.ts";
-import type { Ledger } from "../../lab/ledger.ts";
+import { statusesOf, type StatusResult } from "../../agent/diagnosis/cluster/gather.ts";
+import { probeMs } from "../../sandbox/agent_client.ts";
+import type { Cluster } from "../../sandbox/cluster.ts";
+import type { Ledger } from "../../sandbox/ledger.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { statusBrief } from "../cluster/brief.ts";
-import { writeOut } from "../real/terminal.ts";
-import { decodeKeys } from "../../agent/base/schemas/released_keys.ts";
+import { writeOut } from "../host/terminal.ts";
+import { decodeKeys } from "../../agent/schemas/released_keys.ts";
 import { MemberNames } from "../../lib/member_names.ts";
 
 const redrawMs = 500;

@@ -4,10 +4,10 @@
  * the table and restores it.
  */
 import { killOrphans } from "../../backup/temporary/orphan_processes.ts";
-import { type Cluster, loopbackCluster } from "../../lab/cluster.ts";
-import type { ClusterNode } from "../../lab/cluster_node.ts";
-import { type Failover, failOver, waitForRejoin } from "../../lab/failover.ts";
-import { type Verdict, verifyWrites } from "../../lab/verdict.ts";
+import { type Cluster, loopbackCluster } from "../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../sandbox/cluster_node.ts";
+import { type Failover, failOver, waitForRejoin } from "../../sandbox/failover.ts";
+import { type Verdict, verifyWrites } from "../../sandbox/verdict.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { versionOf } from "../../mysql/server/server.ts";
@@ -15,9 +15,9 @@ import { exitCodes } from "../exit.ts";
 import type { DemoOptions, Environment } from "../ports.ts";
 import { findMysqld, programOf, templateDirectory } from "./find_mysqld.ts";
 import { LiveView } from "./live_view.ts";
-import { onSignals, stopSignals } from "../real/terminal.ts";
-import { waitFor } from "../../lab/wait.ts";
-import { tableName } from "../../lab/workload.ts";
+import { onSignals, stopSignals } from "../host/terminal.ts";
+import { waitFor } from "../../sandbox/wait.ts";
+import { tableName } from "../../sandbox/workload.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 

@@ -1,6 +1,6 @@
 /** The change to mysqld's AppArmor profile that `doctor --fix`, `init --invite` and `join` make. */
 import { appArmorRule } from "../../backup/files/apparmor_rule.ts";
-import type { HostFacts } from "../../agent/shared/checks/host_facts.ts";
+import type { HostFacts } from "../../agent/diagnosis/checks/host_facts.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { Doctor, Environment } from "../ports.ts";
 

@@ -1,22 +1,22 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
-import { callEach, callPeer } from "../../agent/base/schemas/calls.ts";
-import { type Diagnostics, type Finding, passed } from "../../agent/base/schemas/checks.ts";
-import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
-import { valuesIn } from "../../agent/procedures/calls.ts";
-import { gatherAnywhere } from "../../agent/procedures/gather.ts";
-import { compareDiagnostics, isTiming, type Member } from "../../agent/shared/checks/members.ts";
-import { assessMember, assessWithAdvice } from "../../agent/shared/cluster/assessment.ts";
+import { callEach, callPeer } from "../../agent/transport/rpc/calls.ts";
+import { type Diagnostics, type Finding, passed } from "../../agent/schemas/checks.ts";
+import { fromReleased } from "../../agent/schemas/released_keys.ts";
+import { valuesIn } from "../../procedures/calls.ts";
+import { gatherAnywhere } from "../../procedures/gather.ts";
+import { compareDiagnostics, isTiming, type Member } from "../../agent/diagnosis/checks/members.ts";
+import { assessMember, assessWithAdvice } from "../../agent/diagnosis/cluster/assessment.ts";
 import {
   type ClusterView,
   statusesOf,
   type StatusResult,
   withLocalNode,
-} from "../../agent/shared/cluster/gather.ts";
-import { startFailures } from "../../agent/shared/cluster/member_problems.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
-import { compareObjects, findingsOfMembers } from "../../agent/shared/cluster/objects.ts";
-import { repositoryLines } from "../../agent/shared/cluster/text.ts";
-import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
+} from "../../agent/diagnosis/cluster/gather.ts";
+import { startFailures } from "../../agent/diagnosis/cluster/member_problems.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
+import { compareObjects, findingsOfMembers } from "../../agent/operations/objects.ts";
+import { repositoryLines } from "../../agent/diagnosis/cluster/text.ts";
+import { assessCluster } from "../../agent/diagnosis/cluster/verdict.ts";
 import { MemberNames } from "../../lib/member_names.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
 import type { Cluster, CommandContext } from "../ports.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { diagnosticsOf } from "../../agent/shared/checks/host.ts";
-import type { HostFacts } from "../../agent/shared/checks/host_facts.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
+import { diagnosticsOf } from "../../agent/diagnosis/checks/host.ts";
+import type { HostFacts } from "../../agent/diagnosis/checks/host_facts.ts";
 import {
   createFakeCluster,
   type FakeNode,

@@ -2,21 +2,17 @@
  * Runs `xenon doctor`: checks this host (with or without an agent), applies `--fix`, and checks the
  * cluster.
  */
-import {
-  describeConfigMessage,
-  parseConfig,
-  readFoundConfig,
-} from "../../agent/base/config/config.ts";
-import type { Config } from "../../agent/base/config/config_shape.ts";
-import { agentPort, formatEndpoint, isLoopback } from "../../agent/base/config/endpoint.ts";
-import { findingsOf } from "../../agent/base/config/findings.ts";
-import { renderSettings, type TomlValue } from "../../agent/base/config/toml_text.ts";
-import { type Finding, passed } from "../../agent/base/schemas/checks.ts";
-import { observedFindings } from "../../agent/procedures/observed_findings.ts";
-import { checkHost, diagnosticsOf } from "../../agent/shared/checks/host.ts";
-import type { HostFacts } from "../../agent/shared/checks/host_facts.ts";
-import { lacksStopHook } from "../../agent/shared/checks/stop_hook.ts";
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import { describeConfigMessage, parseConfig, readFoundConfig } from "../../agent/config/config.ts";
+import type { Config } from "../../agent/config/config_shape.ts";
+import { agentPort, formatEndpoint, isLoopback } from "../../agent/config/endpoint.ts";
+import { findingsOf } from "../../agent/config/findings.ts";
+import { renderSettings, type TomlValue } from "../../agent/config/toml_text.ts";
+import { type Finding, passed } from "../../agent/schemas/checks.ts";
+import { observedFindings } from "../../procedures/observed_findings.ts";
+import { checkHost, diagnosticsOf } from "../../agent/diagnosis/checks/host.ts";
+import type { HostFacts } from "../../agent/diagnosis/checks/host_facts.ts";
+import { lacksStopHook } from "../../agent/diagnosis/checks/stop_hook.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { ownFileText } from "../../mysql/server/option_files.ts";
 import { outputOption } from "../arguments.ts";
 import { readDeadlineMs } from "../calls/connect.ts";

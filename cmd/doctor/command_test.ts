@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { HostFacts } from "../../agent/shared/checks/host_facts.ts";
+import type { HostFacts } from "../../agent/diagnosis/checks/host_facts.ts";
 import { createFakeCluster } from "../../tests/fakes/cluster.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import {

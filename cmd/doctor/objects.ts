@@ -1,14 +1,14 @@
 /** The part of `xenon doctor --fix` that creates missing objects on the replicas. */
-import { gatherAnywhere } from "../../agent/procedures/gather.ts";
-import { describeObjects, manualRemedy } from "../../agent/shared/checks/objects.ts";
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
-import { statusesOf } from "../../agent/shared/cluster/gather.ts";
-import { compareObjects, planCopies, runCopies } from "../../agent/shared/cluster/objects.ts";
-import { oneLine } from "../../agent/shared/cluster/text.ts";
+import { gatherAnywhere } from "../../procedures/gather.ts";
+import { describeObjects, manualRemedy } from "../../agent/diagnosis/checks/objects.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
+import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
+import { compareObjects, planCopies, runCopies } from "../../agent/operations/objects.ts";
+import { oneLine } from "../../agent/diagnosis/cluster/text.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
 import { requireConfirmation } from "../confirm.ts";
 import type { CommandContext, FoundConfig } from "../ports.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 
 const compareMs = 300_000;
 

@@ -1,8 +1,8 @@
 /** `xenon doctor` on a host outside a cluster, whose server may be in production. */
-import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
-import { askLocal } from "../../agent/procedures/gather.ts";
-import { observing } from "../../agent/procedures/observed_findings.ts";
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import type { NodeReplication } from "../../agent/schemas/replication.ts";
+import { askLocal } from "../../procedures/gather.ts";
+import { observing } from "../../procedures/observed_findings.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { observedBlock } from "../cluster/observed.ts";
 import type { Cluster } from "../ports.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { type Finding, toJson } from "../../agent/base/schemas/checks.ts";
-import { observedFindings } from "../../agent/procedures/observed_findings.ts";
+import { type Finding, toJson } from "../../agent/schemas/checks.ts";
+import { observedFindings } from "../../procedures/observed_findings.ts";
 import { fakeReplication } from "../../tests/fakes/replication.ts";
 import { needsWork } from "./show.ts";
 

@@ -1,6 +1,6 @@
 /** Only a running agent knows whether a proxy takes the place of MySQL at the virtual IP. */
-import type { Finding } from "../../agent/base/schemas/checks.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { Finding } from "../../agent/schemas/checks.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
 
 export function isUnbound({ name }: Pick<Finding<string>, "name">): boolean {
   return name === "virtual_address_unbound";

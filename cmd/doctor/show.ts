@@ -1,11 +1,11 @@
 /** Prints the findings of `xenon doctor`, the most severe first, each with its fix. */
-import { type Finding, severities, toJson } from "../../agent/base/schemas/checks.ts";
+import { type Finding, severities, toJson } from "../../agent/schemas/checks.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
 import { plural } from "../../lib/text.ts";
 import { wrap } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
-import { fromReleased } from "../../agent/base/schemas/released_keys.ts";
-import { joinLines } from "../../agent/shared/cluster/text.ts";
+import { fromReleased } from "../../agent/schemas/released_keys.ts";
+import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 
 /** `node` is empty for a finding about the whole cluster. */
 export type NodeFinding = Finding<string> & { readonly node: string };

@@ -1,9 +1,9 @@
 /** `xenon errant accept`: empty transactions on the primary, then a comparison of the affected tables. */
-import type { Report as ErrantReport } from "../../agent/base/schemas/errant.ts";
-import { minus } from "../../agent/base/schemas/errant_record.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { differenceLabels } from "../../agent/shared/verify/report.ts";
-import { remoteServer } from "../../agent/shared/verify/remote_server.ts";
+import type { Report as ErrantReport } from "../../agent/schemas/errant.ts";
+import { minus } from "../../agent/schemas/errant_record.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
+import { differenceLabels } from "../../agent/operations/verify/report.ts";
+import { remoteServer } from "../../agent/operations/verify/remote_server.ts";
 import { plural } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";

@@ -1,11 +1,11 @@
 /** Runs `xenon errant ...`, from any member. */
-import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { gather } from "../../agent/procedures/gather.ts";
-import { createCluster } from "../../agent/shared/cluster/agents.ts";
-import { hasWarning, servesClients } from "../../agent/shared/cluster/conditions.ts";
-import type { Gathered } from "../../agent/shared/cluster/gather.ts";
-import { collectTopology } from "../../agent/shared/cluster/topology.ts";
+import type { NodeReplication } from "../../agent/schemas/replication.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
+import { gather } from "../../procedures/gather.ts";
+import { createCluster } from "../../agent/transport/rpc/agents.ts";
+import { hasWarning, servesClients } from "../../agent/diagnosis/cluster/conditions.ts";
+import type { Gathered } from "../../agent/diagnosis/cluster/gather.ts";
+import { collectTopology } from "../../agent/diagnosis/cluster/topology.ts";
 import { outputOption, parseNode, parseNodes } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { command, group } from "../command.ts";

@@ -1,8 +1,8 @@
 /** Reads the agents' reports of errant transactions, and formats them. */
-import type { Report as ErrantReport } from "../../agent/base/schemas/errant.ts";
-import { intersection, minus } from "../../agent/base/schemas/errant_record.ts";
-import type { MethodCall, MethodName, Result } from "../../agent/base/schemas/methods.ts";
-import { callOrThrow } from "../../agent/procedures/calls.ts";
+import type { Report as ErrantReport } from "../../agent/schemas/errant.ts";
+import { intersection, minus } from "../../agent/schemas/errant_record.ts";
+import type { MethodCall, MethodName, Result } from "../../agent/schemas/methods.ts";
+import { callOrThrow } from "../../procedures/calls.ts";
 import { plural, truncate } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { hasControl } from "../../mysql/sql/quote.ts";

@@ -2,8 +2,8 @@
  * Linux empties an interface's neighbor cache when its carrier is lost, and then asks only once a
  * second. A loss of 2 s would so interrupt the heartbeats for 3 s, which is the election timeout.
  */
-import type { ListedAddress } from "../../agent/base/config/ip_address.ts";
-import { isIpv4 } from "../../agent/base/config/endpoint.ts";
+import type { ListedAddress } from "../../agent/config/ip_address.ts";
+import { isIpv4 } from "../../agent/config/endpoint.ts";
 import { messageOf } from "../../lib/text.ts";
 import { packagedConfig } from "../lookup.ts";
 import type { Environment, Setup } from "../ports.ts";

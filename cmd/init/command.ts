@@ -1,12 +1,12 @@
 /** Runs `xenon init`: writes the configuration for this host. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { describeConfigMessage, parseConfig } from "../../agent/base/config/config.ts";
-import { agentPort, formatEndpoint, isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
-import { type ListedAddress, sameAddress } from "../../agent/base/config/ip_address.ts";
-import { fastElectionMsWithVip, standardTiming } from "../../agent/base/config/timing.ts";
-import { renderSettings, type TomlValue } from "../../agent/base/config/toml_text.ts";
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
-import { joinLines } from "../../agent/shared/cluster/text.ts";
+import { describeConfigMessage, parseConfig } from "../../agent/config/config.ts";
+import { agentPort, formatEndpoint, isIpv4, isIpv6 } from "../../agent/config/endpoint.ts";
+import { type ListedAddress, sameAddress } from "../../agent/config/ip_address.ts";
+import { fastElectionMsWithVip, standardTiming } from "../../agent/config/timing.ts";
+import { renderSettings, type TomlValue } from "../../agent/config/toml_text.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
+import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 import { messageOf } from "../../lib/text.ts";
 import { newPassword } from "../../mysql/accounts/new_password.ts";
 import {

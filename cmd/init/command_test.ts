@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { acceptedSettings } from "../../agent/shared/backup/recorded_settings.ts";
-import { parseConfig } from "../../agent/base/config/config.ts";
+import { acceptedSettings } from "../../agent/operations/backup/recorded_settings.ts";
+import { parseConfig } from "../../agent/config/config.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { exitCodes } from "../exit.ts";
 import type {

@@ -1,5 +1,5 @@
 /** Detects the local MySQL for `xenon init`, and tests the login that the agent will use. */
-import type { TomlValue } from "../../agent/base/config/toml_text.ts";
+import type { TomlValue } from "../../agent/config/toml_text.ts";
 import { CommandError } from "../exit.ts";
 import type { Environment, LoginResult, MysqlLocation, Setup } from "../ports.ts";
 import { resolvePath } from "../lookup.ts";

@@ -1,6 +1,6 @@
 /** The difference between a recovery and a staging copy, which `xenon init` sets up after the same restore. */
-import type { FoundConfig } from "../../agent/base/config/config.ts";
-import { withoutControls } from "../../agent/shared/cluster/text.ts";
+import type { FoundConfig } from "../../agent/config/config.ts";
+import { withoutControls } from "../../agent/diagnosis/cluster/text.ts";
 import { abbreviateNames } from "../../backup/physical/copy_losses.ts";
 import { plural } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";

@@ -1,6 +1,6 @@
 /** The files of the package that xenon itself installs on a host without the package. Pure. */
-import { sha256 } from "../../agent/base/credentials/hashes.ts";
-import { stopHookPath, stopHookText, unitWords } from "../../agent/shared/checks/stop_hook.ts";
+import { sha256 } from "../../agent/credentials/hashes.ts";
+import { stopHookPath, stopHookText, unitWords } from "../../agent/diagnosis/checks/stop_hook.ts";
 import aws from "../../packaging/publish/aws" with { type: "text" };
 import azure from "../../packaging/publish/azure" with { type: "text" };
 import common from "../../packaging/publish/common.sh" with { type: "text" };

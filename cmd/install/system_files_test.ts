@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { stopHookText } from "../../agent/shared/checks/stop_hook.ts";
+import { stopHookText } from "../../agent/diagnosis/checks/stop_hook.ts";
 import service from "../../packaging/xenon.service" with { type: "text" };
 import * as files from "./system_files.ts";
 

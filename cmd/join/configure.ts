@@ -1,7 +1,7 @@
 /** Asks for the token and the MySQL login with which `xenon join` configures a new host. */
-import { configureHost, sameToken, type Settings } from "../../agent/procedures/join/configure.ts";
-import type { JoinProgress } from "../../agent/procedures/join/progress.ts";
-import { type JoinToken, parseToken } from "../../agent/shared/join/exchange.ts";
+import { configureHost, sameToken, type Settings } from "../../procedures/join/configure.ts";
+import type { JoinProgress } from "../../procedures/join/progress.ts";
+import { type JoinToken, parseToken } from "../../agent/operations/join/exchange.ts";
 import { CommandError } from "../exit.ts";
 import { tolerateCarrierLoss } from "../init/carrier.ts";
 import { describeServer, loginError } from "../init/server.ts";

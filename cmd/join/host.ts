@@ -1,9 +1,9 @@
 /** Connects the join procedure to this host, the terminal and the other commands. */
-import type { FoundConfig } from "../../agent/base/config/config.ts";
-import { displayName } from "../../agent/base/config/config_schema.ts";
-import type { Config } from "../../agent/base/config/config_shape.ts";
-import { readNodeReplication } from "../../agent/features/adoption/replication.ts";
-import { connectAsAgent } from "../../agent/features/server/database.ts";
+import type { FoundConfig } from "../../agent/config/config.ts";
+import { displayName } from "../../agent/config/config_schema.ts";
+import type { Config } from "../../agent/config/config_shape.ts";
+import { readNodeReplication } from "../../agent/features/cluster/adoption/replication.ts";
+import { connectAsAgent } from "../../agent/features/mysql/server/database.ts";
 import type {
   AgentLogin,
   Host,
@@ -12,9 +12,9 @@ import type {
   JoinQuestion,
   LocalSystem,
   SharedSteps,
-} from "../../agent/procedures/join/ports.ts";
-import type { JoinProgress } from "../../agent/procedures/join/progress.ts";
-import type { Cluster } from "../../agent/shared/cluster/agents.ts";
+} from "../../procedures/join/ports.ts";
+import type { JoinProgress } from "../../procedures/join/progress.ts";
+import type { Cluster } from "../../agent/transport/rpc/agents.ts";
 import { MemberNames } from "../../lib/member_names.ts";
 import { setUpAdministrator } from "../../mysql/accounts/local_setup.ts";
 import { changeDeadlineMs, waitMs, workDeadlineMs } from "../calls/connect.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { prepareHost } from "../../agent/procedures/join/host.ts";
-import { checkNewServer, needsRestart } from "../../agent/procedures/join/new_server.ts";
-import type { HostFacts, OptionFiles } from "../../agent/shared/checks/host_facts.ts";
-import { stopHookPath } from "../../agent/shared/checks/stop_hook.ts";
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import { prepareHost } from "../../procedures/join/host.ts";
+import { checkNewServer, needsRestart } from "../../procedures/join/new_server.ts";
+import type { HostFacts, OptionFiles } from "../../agent/diagnosis/checks/host_facts.ts";
+import { stopHookPath } from "../../agent/diagnosis/checks/stop_hook.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { createFakeCluster } from "../../tests/fakes/cluster.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { hostWith, loginWith, placeWith, serverWith } from "../../tests/fakes/host_facts.ts";

@@ -1,5 +1,5 @@
 /** Prints join tokens, for `xenon invite` and `xenon init --invite`. */
-import { issueTokens } from "../../agent/procedures/join/invite.ts";
+import { issueTokens } from "../../procedures/join/invite.ts";
 import { openLocalCluster } from "../calls/connect.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";

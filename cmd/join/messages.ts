@@ -1,10 +1,10 @@
 /** What `xenon join` and `xenon init --invite` print. */
-import { describe } from "../../agent/base/schemas/checks.ts";
-import type { JoinEvent } from "../../agent/procedures/join/events.ts";
-import type { JoinResult } from "../../agent/procedures/join/join.ts";
-import type { Observer } from "../../agent/procedures/ports.ts";
-import { unknownToBalancers } from "../../agent/shared/checks/balancers.ts";
-import { oneLine } from "../../agent/shared/cluster/text.ts";
+import { describe } from "../../agent/schemas/checks.ts";
+import type { JoinEvent } from "../../procedures/join/events.ts";
+import type { JoinResult } from "../../procedures/join/join.ts";
+import type { Observer } from "../../procedures/ports.ts";
+import { unknownToBalancers } from "../../agent/diagnosis/checks/balancers.ts";
+import { oneLine } from "../../agent/diagnosis/cluster/text.ts";
 import { MemberNames } from "../../lib/member_names.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";

@@ -1,5 +1,5 @@
 /** The options of `xenon invite` and `xenon join`. */
-import { inviteMsMax } from "../../agent/base/schemas/join.ts";
+import { inviteMsMax } from "../../agent/schemas/join.ts";
 import {
   type CommandLine,
   type OptionsOf,

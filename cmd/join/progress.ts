@@ -4,12 +4,12 @@ import {
   type JoinProgress,
   type JoinState,
   joinStateSchema,
-} from "../../agent/procedures/join/progress.ts";
+} from "../../procedures/join/progress.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import { parseJson } from "../../lib/json.ts";
 import { CommandError } from "../exit.ts";
 import { joinProgressPath } from "../lookup.ts";
-import { writePrivate } from "../real/environment.ts";
+import { writePrivate } from "../host/environment.ts";
 import * as v from "valibot";
 
 export class Progress implements JoinProgress {

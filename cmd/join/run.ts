@@ -4,9 +4,9 @@ import {
   isNewHost,
   prepareHost,
   prepareRestoredHost,
-} from "../../agent/procedures/join/host.ts";
-import { joinCluster } from "../../agent/procedures/join/join.ts";
-import type { Host, Joining } from "../../agent/procedures/join/ports.ts";
+} from "../../procedures/join/host.ts";
+import { joinCluster } from "../../procedures/join/join.ts";
+import type { Host, Joining } from "../../procedures/join/ports.ts";
 import { gatherMemberNames } from "../calls/host_names.ts";
 import { warnOfObjects } from "../cluster/objects.ts";
 import { CommandError } from "../exit.ts";

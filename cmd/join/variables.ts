@@ -1,9 +1,6 @@
 /** The last step of `xenon join`: compares the variables that matter to clients with the primary's. */
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
-import {
-  connectionLimitWarning,
-  limitVariable,
-} from "../../agent/shared/cluster/connection_limit.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
+import { connectionLimitWarning, limitVariable } from "../../agent/operations/connection_limit.ts";
 import { formatVariables, resultVariables } from "../../mysql/sql/cluster_variables.ts";
 import { readClusterVariables, setVariables } from "../cluster/set.ts";
 import { requireConfirmation } from "../confirm.ts";

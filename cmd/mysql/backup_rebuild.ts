@@ -1,8 +1,8 @@
 /** The commands of `xenon mysql` that copy data. They run as jobs of the agent, and survive a lost terminal. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { askJobs } from "../../agent/procedures/calls.ts";
-import { askLocal } from "../../agent/procedures/gather.ts";
-import { findExtraObjects } from "../../agent/shared/cluster/objects.ts";
+import { askJobs } from "../../procedures/calls.ts";
+import { askLocal } from "../../procedures/gather.ts";
+import { findExtraObjects } from "../../agent/operations/objects.ts";
 import { copyChoices } from "../../backup/physical/copy_method.ts";
 import { parseNode } from "../arguments.ts";
 import { openCluster, queryDeadlineMs } from "../calls/connect.ts";

@@ -1,8 +1,8 @@
 /** `xenon mysql`, and its read-only commands. */
-import { readersWarning } from "../../agent/base/schemas/node.ts";
-import { encodeKeys } from "../../agent/base/schemas/released_keys.ts";
-import { callOrThrow } from "../../agent/procedures/calls.ts";
-import { askLocal } from "../../agent/procedures/gather.ts";
+import { readersWarning } from "../../agent/schemas/node.ts";
+import { encodeKeys } from "../../agent/schemas/released_keys.ts";
+import { callOrThrow } from "../../procedures/calls.ts";
+import { askLocal } from "../../procedures/gather.ts";
 import { withOutput } from "../arguments.ts";
 import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { mysqlStatusJson } from "../cluster/node_tables.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type CallResult, errorResult } from "../../agent/base/schemas/calls.ts";
+import { type CallResult, errorResult } from "../../agent/transport/rpc/calls.ts";
 import { createFakeCluster, guideNodes, statusOf } from "../../tests/fakes/cluster.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { render } from "../output/output.ts";

@@ -1,12 +1,12 @@
-/** Runs `xenon mysql rotate`. agent/features/settings/passwords.ts explains the steps. */
+/** Runs `xenon mysql rotate`. agent/features/mysql/settings/passwords.ts explains the steps. */
 import { Argument } from "@commander-js/extra-typings";
-import { featureRefusal } from "../../agent/base/schemas/features.ts";
-import type { Input } from "../../agent/base/schemas/methods.ts";
-import { rotatedAccounts } from "../../agent/base/schemas/settings.ts";
-import { callEachMember, failuresIn } from "../../agent/procedures/calls.ts";
-import { gather } from "../../agent/procedures/gather.ts";
-import { primaryServesClients } from "../../agent/shared/cluster/conditions.ts";
-import { statusesOf } from "../../agent/shared/cluster/gather.ts";
+import { featureRefusal } from "../../agent/schemas/features.ts";
+import type { Input } from "../../agent/schemas/methods.ts";
+import { rotatedAccounts } from "../../agent/schemas/settings.ts";
+import { callEachMember, failuresIn } from "../../procedures/calls.ts";
+import { gather } from "../../procedures/gather.ts";
+import { primaryServesClients } from "../../agent/diagnosis/cluster/conditions.ts";
+import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { newPassword } from "../../mysql/accounts/new_password.ts";
 import { changeDeadlineMs, openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";

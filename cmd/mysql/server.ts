@@ -1,11 +1,11 @@
 /** The commands of `xenon mysql` that start, stop and adjust the local server. */
-import { callPeer, isUnreachable } from "../../agent/base/schemas/calls.ts";
-import type { Input, Result } from "../../agent/base/schemas/methods.ts";
-import { restartKinds } from "../../agent/base/schemas/restart.ts";
-import { callError, callOrThrow } from "../../agent/procedures/calls.ts";
-import { gatherCluster } from "../../agent/shared/cluster/gather.ts";
-import { memberNamesOf } from "../../agent/shared/cluster/names.ts";
-import { isLastAcknowledger } from "../../agent/shared/cluster/prediction.ts";
+import { callPeer, isUnreachable } from "../../agent/transport/rpc/calls.ts";
+import type { Input, Result } from "../../agent/schemas/methods.ts";
+import { restartKinds } from "../../agent/schemas/restart.ts";
+import { callError, callOrThrow } from "../../procedures/calls.ts";
+import { gatherCluster } from "../../agent/diagnosis/cluster/gather.ts";
+import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
+import { isLastAcknowledger } from "../../agent/diagnosis/cluster/prediction.ts";
 import { type CommandLine, integerBetween, parseReason, spanUpTo } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { printReport, requestChange, setSwitch } from "../calls/request.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { type CallResult, errorResult, type RpcRequest } from "../../agent/base/schemas/calls.ts";
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import { type CallResult, errorResult, type RpcRequest } from "../../agent/transport/rpc/calls.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { createFakeCluster } from "../../tests/fakes/cluster.ts";
 import { contextOf, runLine } from "../../tests/fakes/commands.ts";
 import { degradedClusters } from "../../tests/fakes/degraded.ts";

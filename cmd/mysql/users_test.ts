@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type CallResult, errorResult, type RpcRequest } from "../../agent/base/schemas/calls.ts";
+import { type CallResult, errorResult, type RpcRequest } from "../../agent/transport/rpc/calls.ts";
 import { contextOf, runLine } from "../../tests/fakes/commands.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { render } from "../output/output.ts";

@@ -1,5 +1,5 @@
 /** Layouts of wrapped text: a table as one block per row for narrow terminals, and titled sections. */
-import { joinLines, type Line, oneLine, type Section } from "../../agent/shared/cluster/text.ts";
+import { joinLines, type Line, oneLine, type Section } from "../../agent/diagnosis/cluster/text.ts";
 import { displayWidth, type Table, type Tint } from "./table.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
 

@@ -1,6 +1,6 @@
 /** Checks `xenon restore --copy` before the restore, through the primary's agent. It changes nothing. */
-import { callPeer, isError } from "../../agent/base/schemas/calls.ts";
-import { statusesOf } from "../../agent/shared/cluster/gather.ts";
+import { callPeer, isError } from "../../agent/transport/rpc/calls.ts";
+import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import {
   checkNames,
   checkSelected,
@@ -10,7 +10,7 @@ import {
 import { nameRule } from "../../backup/restore/table_names.ts";
 import type { Backup } from "../../backup/repository/catalog.ts";
 import { openLocalCluster, queryDeadlineMs, readDeadlineMs } from "../calls/connect.ts";
-import { gather } from "../../agent/procedures/gather.ts";
+import { gather } from "../../procedures/gather.ts";
 import type { CommandContext } from "../ports.ts";
 import type { RestoreOptions } from "./options.ts";
 

@@ -1,6 +1,6 @@
 /** After a restore on a new host, gives `xenon init` a MySQL login, the repository and the lost cluster's settings. */
-import { acceptedSettings } from "../../agent/shared/backup/recorded_settings.ts";
-import { inheritedFiles } from "../../agent/shared/join/grant.ts";
+import { acceptedSettings } from "../../agent/operations/backup/recorded_settings.ts";
+import { inheritedFiles } from "../../agent/operations/join/grant.ts";
 import { executedOn } from "../../backup/restore/replay.ts";
 import type { HostData } from "../../backup/restore/run_restore.ts";
 import { readCatalog } from "../../backup/repository/catalog_reader.ts";

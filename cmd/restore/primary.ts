@@ -2,19 +2,19 @@
  * Lets `restore --copy` and `undo` write to the primary. The agent's MySQL account may be local, so they
  * use a temporary one.
  */
-import { hasAgent, ownServerRoute } from "../../agent/base/host/own_route.ts";
-import { parseEndpoint } from "../../agent/base/config/endpoint.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { callOrThrow } from "../../agent/procedures/calls.ts";
-import { gather } from "../../agent/procedures/gather.ts";
-import { askStatus, statusesOf } from "../../agent/shared/cluster/gather.ts";
+import { hasAgent, ownServerRoute } from "../../agent/host/own_route.ts";
+import { parseEndpoint } from "../../agent/config/endpoint.ts";
+import { callPeer } from "../../agent/transport/rpc/calls.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
+import { callOrThrow } from "../../procedures/calls.ts";
+import { gather } from "../../procedures/gather.ts";
+import { askStatus, statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { temporaryName } from "../../backup/table_import/plan.ts";
 import { newPassword } from "../../mysql/accounts/new_password.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { quoteAccount } from "../../mysql/sql/quote.ts";
 import { findConfig, readConfig } from "../lookup.ts";
-import { hasWarning, isDelayed } from "../../agent/shared/cluster/conditions.ts";
+import { hasWarning, isDelayed } from "../../agent/diagnosis/cluster/conditions.ts";
 import { changeDeadlineMs, queryDeadlineMs } from "../calls/connect.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, CommandContext, Screen } from "../ports.ts";

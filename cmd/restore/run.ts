@@ -1,12 +1,12 @@
 /** Runs `xenon restore` in this process. Only `--copy` needs an agent or changes a member. */
 import { resolve } from "node:path";
-import { type Config, workDirectoryOf } from "../../agent/base/config/config_shape.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import { temporaryServerMemoryBytes } from "../../agent/features/backup/worker_tasks.ts";
-import { readServerLocation } from "../../agent/features/server/server.ts";
-import { advance, type Meter, shown } from "../../agent/shared/backup/job_meter.ts";
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
-import { withoutControls } from "../../agent/shared/cluster/text.ts";
+import { type Config, workDirectoryOf } from "../../agent/config/config_shape.ts";
+import { callPeer } from "../../agent/transport/rpc/calls.ts";
+import { temporaryServerMemoryBytes } from "../../agent/features/data/backup/worker_tasks.ts";
+import { readServerLocation } from "../../agent/features/mysql/server/server.ts";
+import { advance, type Meter, shown } from "../../agent/operations/backup/job_meter.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
+import { withoutControls } from "../../agent/diagnosis/cluster/text.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
 import { DamagedPages } from "../../backup/physical/copy_method.ts";
 import { DamagedObject } from "../../backup/repository/records.ts";
@@ -40,7 +40,7 @@ import { readRestored } from "../init/restored.ts";
 import { formatBytes, progressLine } from "../jobs.ts";
 import { newConfigPath, optionalConfig } from "../lookup.ts";
 import type { CommandContext, Environment, Screen } from "../ports.ts";
-import { onSignals, stopSignals } from "../real/terminal.ts";
+import { onSignals, stopSignals } from "../host/terminal.ts";
 import { resolveWhen } from "../when.ts";
 import { checkCopy } from "./check_copy.ts";
 import { copyToPrimary } from "./copy.ts";

@@ -1,7 +1,7 @@
 /** Writes the CA and the certificates, for `xenon tls` and `xenon init`. */
-import { tlsFileNames } from "../../agent/base/schemas/tls.ts";
-import { callEachMember } from "../../agent/procedures/calls.ts";
-import { gather } from "../../agent/procedures/gather.ts";
+import { tlsFileNames } from "../../agent/schemas/tls.ts";
+import { callEachMember } from "../../procedures/calls.ts";
+import { gather } from "../../procedures/gather.ts";
 import { messageOf } from "../../lib/text.ts";
 import { changeDeadlineMs } from "../calls/connect.ts";
 import { CommandError } from "../exit.ts";

@@ -1,11 +1,11 @@
 /** `xenon tls`: sets up mutual TLS between the agents. */
 import { lookForConfig } from "../lookup.ts";
 import { InvalidArgumentError } from "@commander-js/extra-typings";
-import { isIpv4, isIpv6 } from "../../agent/base/config/endpoint.ts";
-import { callEach } from "../../agent/base/schemas/calls.ts";
-import { TLS_DIRECTORY, type TlsMode } from "../../agent/base/schemas/tls.ts";
-import { callEachMember } from "../../agent/procedures/calls.ts";
-import { nodesOf } from "../../agent/procedures/gather.ts";
+import { isIpv4, isIpv6 } from "../../agent/config/endpoint.ts";
+import { callEach } from "../../agent/transport/rpc/calls.ts";
+import { TLS_DIRECTORY, type TlsMode } from "../../agent/schemas/tls.ts";
+import { callEachMember } from "../../procedures/calls.ts";
+import { nodesOf } from "../../procedures/gather.ts";
 import { units } from "../../lib/units.ts";
 import { quantityBetween, withOutput } from "../arguments.ts";
 import { changeDeadlineMs, openCluster, readDeadlineMs } from "../calls/connect.ts";

@@ -1,5 +1,5 @@
 /** What `xenon undo` prints. Only `planLines` contains row values. */
-import { joinLines } from "../../agent/shared/cluster/text.ts";
+import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 import { formatTime } from "../../backup/restore/target.ts";
 import type { UndoRefusal } from "../../backup/undo/refusal.ts";
 import type { Sample, SampleValue, TableCounts } from "../../backup/undo/report.ts";

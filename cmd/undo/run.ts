@@ -1,9 +1,9 @@
 /** Runs `xenon undo` in this process, so that no row value reaches an agent. */
 import { resolve } from "node:path";
-import { repositorySettings, workDirectoryOf } from "../../agent/base/config/config_shape.ts";
-import { callPeer } from "../../agent/base/schemas/calls.ts";
-import { callOrThrow } from "../../agent/procedures/calls.ts";
-import { Refusal } from "../../agent/shared/cluster/agents.ts";
+import { repositorySettings, workDirectoryOf } from "../../agent/config/config_shape.ts";
+import { callPeer } from "../../agent/transport/rpc/calls.ts";
+import { callOrThrow } from "../../procedures/calls.ts";
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
 import { UndoRefusal } from "../../backup/undo/refusal.ts";
@@ -17,7 +17,7 @@ import { CommandError } from "../exit.ts";
 import { findConfig, readConfig } from "../lookup.ts";
 import { isForPrograms, type Output } from "../output/formats.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import { onSignals, stopSignals } from "../real/terminal.ts";
+import { onSignals, stopSignals } from "../host/terminal.ts";
 import {
   checkPrimaryDisk,
   connectToPrimary,

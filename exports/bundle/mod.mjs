@@ -24,7 +24,7 @@ import {
 } from "./shared_gtid_mod.mjs";
 import "./shared_api_gtid_mod.mjs";
 
-// agent/base/config/secret.ts
+// agent/config/secret.ts
 var MASK = "***";
 var Secret = class {
   #value;
@@ -52,7 +52,7 @@ var Secret = class {
   }
 };
 
-// agent/base/credentials/secret_ring.ts
+// agent/credentials/secret_ring.ts
 var prefix = "also-accept: ";
 function otherSecretsIn(text) {
   return text.split(/\r\n?|\n/).slice(1).filter((line) => line.startsWith(prefix)).map((line) => new Secret(line.slice(prefix.length)));
@@ -61,7 +61,7 @@ function otherSecretsIn(text) {
 // agent/transport/http/route.ts
 var BODY_BYTES_MAX = 64 * 1024;
 
-// agent/base/credentials/hashes.ts
+// agent/credentials/hashes.ts
 import { Buffer } from "node:buffer";
 import { createHmac, createSecretKey, hash, timingSafeEqual } from "node:crypto";
 var importKey = cacheLast((key) => createSecretKey(Buffer.from(key)));

@@ -4,7 +4,7 @@ import {
   parse
 } from "./shared_api_gtid_mod.mjs";
 
-// agent/shared/api/client.ts
+// agent/api/client.ts
 import * as v37 from "valibot";
 
 // lib/text.ts
@@ -547,10 +547,10 @@ function isRecord(value2) {
   return typeof value2 === "object" && value2 !== null && !Array.isArray(value2);
 }
 
-// agent/base/schemas/calls.ts
+// agent/transport/rpc/calls.ts
 import * as v34 from "valibot";
 
-// agent/base/schemas/methods.ts
+// agent/schemas/methods.ts
 import * as v33 from "valibot";
 
 // backup/physical/clone/offer.ts
@@ -2605,10 +2605,10 @@ var targetsSchema = v4.object({
   copySession: v4.nullable(v4.string())
 });
 
-// agent/base/schemas/adoption.ts
+// agent/schemas/adoption.ts
 import * as v6 from "valibot";
 
-// agent/base/schemas/membership.ts
+// agent/schemas/membership.ts
 import * as v5 from "valibot";
 
 // mysql/client/transport.ts
@@ -2620,7 +2620,7 @@ var sslModes = [
   "VERIFY_IDENTITY"
 ];
 
-// agent/base/schemas/membership.ts
+// agent/schemas/membership.ts
 var idMax = 300;
 var membersMax = 64;
 var formerMax = 1e3;
@@ -2698,7 +2698,7 @@ var gtidSteps = [
   "ON"
 ];
 
-// agent/base/schemas/adoption.ts
+// agent/schemas/adoption.ts
 var step = (name5, entries2) => v6.object({
   step: v6.literal(name5),
   ...entries2
@@ -2774,7 +2774,7 @@ var gtidStepSchema = v6.object({
   dryRun: v6.boolean()
 });
 
-// agent/base/schemas/release.ts
+// agent/schemas/release.ts
 import * as v7 from "valibot";
 var address = v7.object({
   host: v7.string(),
@@ -2856,13 +2856,13 @@ var changeReportSchema = v7.object({
   manual: v7.array(v7.string())
 });
 
-// agent/base/schemas/restart.ts
+// agent/schemas/restart.ts
 import * as v17 from "valibot";
 
-// agent/base/schemas/status.ts
+// agent/schemas/status.ts
 import * as v16 from "valibot";
 
-// agent/base/schemas/clients.ts
+// agent/schemas/clients.ts
 import * as v8 from "valibot";
 var balancersMax = 256;
 var balancerSchema = v8.object({
@@ -2879,7 +2879,7 @@ var clientsSchema = v8.object({
   balancers: v8.pipe(v8.array(balancerSchema), v8.maxLength(balancersMax), v8.readonly())
 });
 
-// agent/base/schemas/backup.ts
+// agent/schemas/backup.ts
 import * as v9 from "valibot";
 var time = v9.pipe(v9.number(), v9.finite());
 var list = (item) => v9.pipe(v9.array(item), v9.readonly());
@@ -3057,7 +3057,7 @@ var jobParamsSchema = v9.object({
   donor: v9.exactOptional(v9.string())
 });
 
-// agent/base/schemas/rpc.ts
+// agent/schemas/rpc.ts
 var RPC_VERSION = 1;
 var RPC_TEXT_CHARACTERS_MAX = 1024 * 1024;
 var RPC_CALL_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
@@ -3148,7 +3148,7 @@ function decodeError(error) {
   };
 }
 
-// agent/base/schemas/readers.ts
+// agent/schemas/readers.ts
 import * as v10 from "valibot";
 var readerSchema = v10.object({
   user: v10.string(),
@@ -3159,7 +3159,7 @@ var readerSchema = v10.object({
   connected: v10.boolean()
 });
 
-// agent/base/schemas/verify.ts
+// agent/schemas/verify.ts
 import * as v11 from "valibot";
 
 // mysql/verify/checksum_sql.ts
@@ -3186,7 +3186,7 @@ var differenceKinds = [
   "busy"
 ];
 
-// agent/base/schemas/verify.ts
+// agent/schemas/verify.ts
 var text2 = v11.string();
 var count2 = v11.pipe(v11.number(), v11.safeInteger(), v11.minValue(0));
 var between = (min, max) => v11.pipe(count2, v11.minValue(min), v11.maxValue(max));
@@ -3437,10 +3437,10 @@ var reportParams = v11.object({
   job: count2
 });
 
-// agent/base/schemas/standby.ts
+// agent/schemas/standby.ts
 import * as v14 from "valibot";
 
-// agent/base/schemas/errant.ts
+// agent/schemas/errant.ts
 import * as v13 from "valibot";
 
 // mysql/binary_log/events.ts
@@ -3531,7 +3531,7 @@ var defaultSchema = new RegExp(`^use (${name2}); `);
 var emptying = new RegExp(`^(?:DELETE FROM|TRUNCATE TABLE) ${table2}$`);
 var tableDefinition = new RegExp(`^(?:(?:CREATE|ALTER|DROP)\\s+TABLE(?:\\s+IF(?:\\s+NOT)?\\s+EXISTS)?|TRUNCATE(?:\\s+TABLE)?|REPAIR\\s+TABLE|(?:CREATE|DROP)\\s+(?:\\w+\\s+)?INDEX\\s+${name2}\\s+ON)\\s+${table2}(\\s*,)?`, "i");
 
-// agent/base/schemas/errant_record.ts
+// agent/schemas/errant_record.ts
 import * as v12 from "valibot";
 
 // mysql/plans/plan.ts
@@ -3550,10 +3550,10 @@ function statement(sql, what, options2 = {}) {
   };
 }
 
-// agent/base/schemas/positions.ts
+// agent/schemas/positions.ts
 var recentCharactersMax = 16 * 1024 * 1024;
 
-// agent/base/schemas/errant_record.ts
+// agent/schemas/errant_record.ts
 var gtids = v12.optional(v12.string(), "");
 var detailSchema = v12.object({
   gtid: v12.string(),
@@ -3589,7 +3589,7 @@ var recordSchema = v12.object({
 });
 var emptyRecord = v12.parse(recordSchema, {});
 
-// agent/base/schemas/errant.ts
+// agent/schemas/errant.ts
 function isGtidSet(text11) {
   try {
     parse(text11);
@@ -3655,7 +3655,7 @@ var checksumSchema = v13.nullable(v13.object({
   tookMs: v13.number()
 }));
 
-// agent/base/schemas/standby.ts
+// agent/schemas/standby.ts
 var text3 = v14.pipe(v14.string(), v14.maxLength(RPC_TEXT_CHARACTERS_MAX));
 var ids = v14.pipe(v14.array(id), v14.maxLength(membersMax));
 var secretsSchema = v14.object({
@@ -3720,7 +3720,7 @@ var upstreamStatusSchema = v14.object({
 });
 var unreachableMsMax = 7 * 864e5;
 
-// agent/base/schemas/warm.ts
+// agent/schemas/warm.ts
 import * as v15 from "valibot";
 var count4 = v15.pipe(v15.number(), v15.safeInteger(), v15.minValue(0));
 var pagesParams = v15.object({
@@ -3776,7 +3776,7 @@ var progressSchema = v15.object({
   reason: v15.nullable(v15.string())
 });
 
-// agent/base/schemas/released_keys.ts
+// agent/schemas/released_keys.ts
 var releasedKeys = {
   blocker: "hindrance",
   downtime: "writesAway",
@@ -3818,7 +3818,7 @@ function rename(value2, names5) {
   ]));
 }
 
-// agent/base/schemas/status.ts
+// agent/schemas/status.ts
 var count5 = v16.pipe(v16.number(), v16.safeInteger(), v16.minValue(0));
 var publishSchema = v16.object({
   /** "failing" if the last attempt failed, even after an earlier success. */
@@ -4002,7 +4002,7 @@ var nodeStatusSchema = v16.object({
   publish: v16.exactOptional(publishSchema),
   /** The status message. */
   sentence: text4,
-  /** The reasons behind the message, the outermost first. See `raft/reason.ts`. */
+  /** The reasons behind the message, the outermost first. See `raft/model/reason.ts`. */
   reasons: v16.optional(reasons, []),
   /** `[raft] priority`. */
   priority: v16.optional(count5, 100),
@@ -4056,7 +4056,7 @@ var nodeStatusSchema = v16.object({
     "spare",
     "no"
   ])),
-  /** What an election would read of this node; see `raft/election.ts`. */
+  /** What an election would read of this node; see `raft/election/election.ts`. */
   election: v16.exactOptional(electionSchema),
   /** Errant transactions, which elections ignore. */
   errant: v16.optional(text4, ""),
@@ -4138,7 +4138,7 @@ function decodeNodeStatus(value2) {
   };
 }
 
-// agent/base/schemas/restart.ts
+// agent/schemas/restart.ts
 var flag = v17.optional(v17.boolean(), false);
 var ids2 = v17.pipe(v17.array(v17.string()), v17.maxLength(membersMax2));
 var serverRequestSchema = v17.object({
@@ -4200,7 +4200,7 @@ var inspectionSchema2 = v17.object({
   last: v17.nullable(progressSchema2)
 });
 
-// agent/base/schemas/replication.ts
+// agent/schemas/replication.ts
 import * as v18 from "valibot";
 var position3 = v18.object({
   file: v18.string(),
@@ -4303,10 +4303,10 @@ var nodeReplicationSchema = v18.object({
   }))
 });
 
-// agent/base/schemas/checks.ts
+// agent/schemas/checks.ts
 import * as v20 from "valibot";
 
-// agent/base/schemas/sender.ts
+// agent/schemas/sender.ts
 import * as v19 from "valibot";
 var wordLengthMax = 255;
 var pathLengthMax = 4096;
@@ -4366,7 +4366,7 @@ var sentSchema = v19.variant("state", [
   })
 ]);
 
-// agent/base/schemas/checks.ts
+// agent/schemas/checks.ts
 var severities = [
   "error",
   "warning",
@@ -4414,7 +4414,7 @@ var proofSchema = v20.object({
   })))
 });
 
-// agent/base/schemas/auth.ts
+// agent/schemas/auth.ts
 import * as v21 from "valibot";
 import { createHash as createHash2 } from "node:crypto";
 var tokenRoles = [
@@ -4527,7 +4527,7 @@ var auditPageSchema = v21.object({
 });
 var tokenPattern = /^xenon_[0-9a-f]{64}$/;
 
-// agent/base/schemas/sites.ts
+// agent/schemas/sites.ts
 import * as v22 from "valibot";
 var siteAccessSchema = v22.object({
   token: v22.pipe(v22.string(), v22.regex(tokenPattern)),
@@ -4588,7 +4588,7 @@ var demoteParams = v22.object({
   ticket: v22.optional(ticket)
 });
 
-// agent/base/schemas/tls.ts
+// agent/schemas/tls.ts
 import * as v23 from "valibot";
 var tlsModes = [
   "off",
@@ -4625,7 +4625,7 @@ var secretStepParams = v23.object({
   secret: v23.pipe(v23.string(), v23.regex(/^[!-~]{16,256}$/))
 });
 
-// agent/base/schemas/cluster.ts
+// agent/schemas/cluster.ts
 import * as v24 from "valibot";
 var lines = v24.optional(v24.array(v24.string()), []);
 var names3 = v24.pipe(v24.array(v24.string()), v24.readonly());
@@ -4877,7 +4877,7 @@ var accessResultSchema = v24.object({
   executed: v24.string()
 });
 
-// agent/base/schemas/fetch.ts
+// agent/schemas/fetch.ts
 import * as v25 from "valibot";
 var transfer = v25.pipe(v25.string(), v25.maxLength(64));
 var count7 = v25.pipe(v25.number(), v25.safeInteger(), v25.minValue(0));
@@ -4907,7 +4907,7 @@ var outcomesSchema = v25.nullable(v25.array(v25.object({
   message: v25.string()
 })));
 
-// agent/base/schemas/jobs.ts
+// agent/schemas/jobs.ts
 import * as v26 from "valibot";
 var jobStates = [
   "running",
@@ -4971,7 +4971,7 @@ var cancelParams = v26.object({
   number: v26.nullable(jobNumber)
 });
 
-// agent/base/schemas/join.ts
+// agent/schemas/join.ts
 import * as v27 from "valibot";
 var inviteMsMax = 864e5;
 var nodes = v27.pipe(v27.array(v27.string()), v27.maxLength(membersMax));
@@ -5012,7 +5012,7 @@ var grantSchema = v27.object({
   date: v27.optional(v27.number())
 });
 
-// agent/base/schemas/mysql.ts
+// agent/schemas/mysql.ts
 import * as v28 from "valibot";
 var holdMsMax = 7 * 864e5;
 var privilegesMax = 64;
@@ -5082,10 +5082,10 @@ var accountsSchema = v28.object({
   }))
 });
 
-// agent/base/schemas/node.ts
+// agent/schemas/node.ts
 import * as v30 from "valibot";
 
-// agent/base/schemas/history.ts
+// agent/schemas/history.ts
 import * as v29 from "valibot";
 var campaignCauses = [
   "founding",
@@ -5184,7 +5184,7 @@ var eventSchema = v29.object({
 });
 var eventsSchema = v29.fallback(v29.pipe(v29.array(eventSchema), v29.readonly()), []);
 
-// agent/base/schemas/node.ts
+// agent/schemas/node.ts
 var rewindSchema = v30.object({
   /** Local time in ISO format. */
   at: v30.string(),
@@ -5317,7 +5317,7 @@ var connectionsParams = v30.object({
   ])), v30.maxLength(connectionsMax))
 });
 
-// agent/base/schemas/objects.ts
+// agent/schemas/objects.ts
 import * as v31 from "valibot";
 
 // mysql/sql/binary_logging.ts
@@ -5975,7 +5975,7 @@ var differenceStates = [
   "changed"
 ];
 
-// agent/base/schemas/objects.ts
+// agent/schemas/objects.ts
 var copiedMax = 40;
 var kind = v31.picklist(kinds);
 var key = v31.array(v31.string());
@@ -6056,7 +6056,7 @@ var copyParams = v31.object({
   from: v31.string()
 });
 
-// agent/base/schemas/settings.ts
+// agent/schemas/settings.ts
 import * as v32 from "valibot";
 var rotatedAccounts = [
   "admin",
@@ -6149,7 +6149,7 @@ var appliedSchema = v32.object({
   ])
 });
 
-// agent/base/schemas/methods.ts
+// agent/schemas/methods.ts
 function withAccess(access) {
   return (params, result) => {
     return {
@@ -6410,7 +6410,7 @@ function accessOf(name5) {
   };
 }
 
-// agent/base/schemas/calls.ts
+// agent/transport/rpc/calls.ts
 function errorResult(name5, reason, reasons2 = []) {
   return {
     failed: {
@@ -6433,10 +6433,10 @@ function reasonsOf(failure) {
   return failure.kind === "rpc" ? failure.reasons ?? [] : [];
 }
 
-// agent/shared/api/routes.ts
+// agent/api/routes.ts
 import * as v36 from "valibot";
 
-// agent/shared/cluster/verdict.ts
+// agent/diagnosis/cluster/verdict.ts
 var verdictNames = [
   "no_cluster",
   "writes_open",
@@ -6453,10 +6453,10 @@ var verdictNames = [
   "nobody_answers"
 ];
 
-// agent/shared/cluster/pause.ts
+// agent/operations/pause.ts
 var pauseMsMax = 7 * 864e5;
 
-// agent/shared/api/schemas.ts
+// agent/api/schemas.ts
 var schemas_exports = {};
 __export(schemas_exports, {
   actionSchema: () => actionSchema,
@@ -6479,7 +6479,7 @@ __export(schemas_exports, {
 });
 import * as v35 from "valibot";
 
-// agent/shared/cluster/advice.ts
+// agent/diagnosis/cluster/advice.ts
 function remedy(what, fix) {
   return {
     message: `${what}: ${fix}`,
@@ -6497,7 +6497,7 @@ var commandOrAddress = new RegExp([
   address2
 ].map(({ source }) => source).join("|"), "g");
 
-// agent/base/config/endpoint.ts
+// agent/config/endpoint.ts
 function parseEndpoint(text11) {
   const match = /^(?:\[([0-9a-f:.]+)\]|([^:[\]\s/@]+)):(\d{1,5})$/i.exec(text11);
   const host = match?.[1] ?? match?.[2];
@@ -6533,7 +6533,7 @@ function isAddressOrName(host) {
   return host === "*" || /^[a-z0-9_](?:[a-z0-9_.-]{0,251}[a-z0-9_])?$/i.test(host);
 }
 
-// agent/shared/cluster/premature.ts
+// agent/diagnosis/cluster/premature.ts
 var needPrimary = [
   "add",
   "remove",
@@ -6543,7 +6543,7 @@ var needPrimary = [
   "verify"
 ].map((verb) => `cluster ${verb}`);
 
-// agent/shared/cluster/member_problems.ts
+// agent/diagnosis/cluster/member_problems.ts
 var startMysql = remedy("start MySQL on that host", "xenon mysql start");
 var rebuild = remedy("rebuild it on that host, which saves its extra transactions to files", "xenon mysql rebuildme --force");
 var waitForJob = symptom("server_unavailable", [
@@ -6564,7 +6564,7 @@ function symptom(name5, state2, advice) {
   };
 }
 
-// agent/shared/cluster/assessment.ts
+// agent/diagnosis/cluster/assessment.ts
 var ratingLevels = [
   "ok",
   "warn",
@@ -6572,7 +6572,7 @@ var ratingLevels = [
   "neutral"
 ];
 
-// agent/shared/api/schemas.ts
+// agent/api/schemas.ts
 var list3 = (item) => v35.pipe(v35.array(item), v35.readonly());
 var about = (description2, schema) => v35.pipe(schema, v35.description(description2));
 var text10 = v35.string();
@@ -6861,7 +6861,7 @@ function decodeRelayed(body) {
   return errorResult(body.busy ? "busy" : "refused", message2, body.reasons);
 }
 
-// agent/shared/api/routes.ts
+// agent/api/routes.ts
 var apiPrefix = "/api/v1";
 var { nodeId: node, dryRun: dryRun2 } = schemas_exports;
 var input = v36.strictObject;
@@ -7052,7 +7052,7 @@ function pathParameters({ path: path3 }) {
   return path3.split("/").filter((part2) => part2.startsWith("{")).map((part2) => part2.slice(1, -1));
 }
 
-// agent/shared/api/client.ts
+// agent/api/client.ts
 var ApiError = class extends Error {
   name = "ApiError";
   /** The HTTP status; null if there was no response. A change may then have been made all the same. */

@@ -55,7 +55,7 @@ export interface FollowGoal {
   readonly mayResume?: boolean;
   /** An operator's STOP may be ending the receiver, so it is not restarted to make it acknowledge. */
   readonly mayBeStopping?: boolean;
-  /** Set when the source can send the unapplied relay log again; see `raft/held.ts`. */
+  /** Set when the source can send the unapplied relay log again; see `raft/data/held.ts`. */
   readonly replaceRelayLog?: "diverged" | "needed" | null;
 }
 

@@ -1,4 +1,4 @@
-/** The channel through which a standby's leader replicates from its upstream; see `raft/standby.ts`. */
+/** The channel through which a standby's leader replicates from its upstream; see `raft/sites/standby.ts`. */
 import { dialectOfFacts, type LogPosition, type ServerFacts } from "../facts/facts.ts";
 import { formatLine, fromInterval, parse } from "../gtid.ts";
 import {

@@ -1,12 +1,12 @@
 /** Three fake agents with fixed responses on real sockets, for tests of commands. */
 import { type Listener, serveHttp } from "../../agent/transport/http/server.ts";
-import { Secret } from "../../agent/base/config/secret.ts";
-import { encodeState } from "../../agent/base/state/codec.ts";
+import { Secret } from "../../agent/config/secret.ts";
+import { encodeState } from "../../agent/state/codec.ts";
 import { createHandler } from "../../agent/transport/rpc/handler.ts";
-import { RpcError } from "../../agent/base/schemas/rpc.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import { RpcError } from "../../agent/schemas/rpc.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
 import { statusOf } from "./cluster.ts";
-import { encodeKeys } from "../../agent/base/schemas/released_keys.ts";
+import { encodeKeys } from "../../agent/schemas/released_keys.ts";
 
 /** The file that starts the program. */
 export const main = new URL("../../main.ts", import.meta.url).pathname;

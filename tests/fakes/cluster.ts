@@ -2,7 +2,7 @@
  * A fake cluster whose nodes respond, refuse or hang. Time advances only when a hanging call
  * reaches its deadline.
  */
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
 import type { Cluster } from "../../cmd/ports.ts";
 import { settle } from "./clock.ts";
 import {
@@ -10,8 +10,8 @@ import {
   type CallResult,
   errorResult,
   type RpcRequest,
-} from "../../agent/base/schemas/calls.ts";
-import { encodeKeys } from "../../agent/base/schemas/released_keys.ts";
+} from "../../agent/transport/rpc/calls.ts";
+import { encodeKeys } from "../../agent/schemas/released_keys.ts";
 
 /** A command awaits one thing after another before it waits for a node. */
 const settleRounds = 200;

@@ -1,7 +1,7 @@
 /** Runs command lines against fake agents. */
 import assert from "node:assert/strict";
-import type { MethodName } from "../../agent/base/schemas/methods.ts";
-import type { Cluster } from "../../agent/shared/cluster/agents.ts";
+import type { MethodName } from "../../agent/schemas/methods.ts";
+import type { Cluster } from "../../agent/transport/rpc/agents.ts";
 import { exitCodes, type Outcome } from "../../cmd/exit.ts";
 import type { CommandContext, Environment, Services, Setup } from "../../cmd/ports.ts";
 import { run } from "../../cmd/program.ts";

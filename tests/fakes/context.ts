@@ -1,10 +1,10 @@
 /** Pieces of the agent's context for unit tests. `changes` is called at each read, as after a reload. */
-import { settings } from "../../agent/base/config/config_schema.ts";
-import { type Config, shapeConfig } from "../../agent/base/config/config_shape.ts";
-import type { JobView } from "../../agent/base/ports.ts";
-import { freshMemory, type NodeMemory, type Store } from "../../agent/base/state/store.ts";
-import type { State } from "../../raft/state.ts";
-import { type Durable, freshDurable } from "../../raft/types.ts";
+import { settings } from "../../agent/config/config_schema.ts";
+import { type Config, shapeConfig } from "../../agent/config/config_shape.ts";
+import type { JobView } from "../../agent/ports.ts";
+import { freshMemory, type NodeMemory, type Store } from "../../agent/state/store.ts";
+import type { State } from "../../raft/model/state.ts";
+import { type Durable, freshDurable } from "../../raft/model/types.ts";
 
 const defaults = shapeConfig(
   new Map(settings.map(({ path, fallback }) => [path, fallback])),

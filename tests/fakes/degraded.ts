@@ -1,5 +1,5 @@
 /** The guide's cluster with host names and a virtual IP, and with typical faults. */
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
 import { type FakeNode, guideNodes, statusOf } from "./cluster.ts";
 
 const [db1 = "", db2 = "", db3 = ""] = guideNodes;

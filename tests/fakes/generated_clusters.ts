@@ -1,9 +1,9 @@
 /** Generated states of a cluster, as a command sees them that may reach only some of the agents. */
 import fc from "fast-check";
-import type { FailoverInventory } from "../../agent/base/schemas/cluster.ts";
-import { encodeKeys } from "../../agent/base/schemas/released_keys.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import { electionOf } from "../../agent/shared/cluster/conditions.ts";
+import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
+import { encodeKeys } from "../../agent/schemas/released_keys.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
+import { electionOf } from "../../agent/diagnosis/cluster/conditions.ts";
 import { type FakeNode, guideNodes, statusOf } from "./cluster.ts";
 
 type Changes = Partial<Omit<NodeStatus, "mysql">> & {

@@ -1,14 +1,14 @@
 /** A host on which nothing is wrong, for the tests of the checks: each changes what it is about. */
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { followerWith } from "./mysql_server.ts";
-import { parseConfig } from "../../agent/base/config/config.ts";
-import type { Config } from "../../agent/base/config/config_shape.ts";
+import { parseConfig } from "../../agent/config/config.ts";
+import type { Config } from "../../agent/config/config_shape.ts";
 import type {
   HostFacts,
   LoginFacts,
   OptionFiles,
   ServerSettingFacts,
-} from "../../agent/shared/checks/host_facts.ts";
+} from "../../agent/diagnosis/checks/host_facts.ts";
 
 /** The standard timing. `text` continues the section [raft]. */
 export function configOf(text = ""): Config {

@@ -4,8 +4,8 @@
  */
 import { wait } from "../../lib/clock.ts";
 import type { ProcessEnd, ProcessResult, RunOptions } from "../../lib/process.ts";
-import type { VipConfig } from "../../agent/base/config/config_shape.ts";
-import { withPrefix } from "../../agent/features/vip/vip_commands.ts";
+import type { VipConfig } from "../../agent/config/config_shape.ts";
+import { withPrefix } from "../../agent/features/routing/vip/vip_commands.ts";
 import type { FakeClock } from "./clock.ts";
 
 /** The hardware address of another host that has the address. */

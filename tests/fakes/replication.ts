@@ -1,6 +1,6 @@
 /** Answers to `node.replication` for tests: node N is `dbN:8801`, with server id N. */
 import type { ChannelState, ReplicationState } from "../../mysql/replication/state.ts";
-import type { NodeReplication } from "../../agent/base/schemas/replication.ts";
+import type { NodeReplication } from "../../agent/schemas/replication.ts";
 
 export function uuidOf(number: number): string {
   return `00000000-0000-0000-0000-${String(number).padStart(12, "0")}`;

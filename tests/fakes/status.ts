@@ -1,6 +1,6 @@
 /** The status of a healthy follower, for fake agents. */
-import { Counters } from "../../agent/features/status/counters.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
+import { Counters } from "../../agent/features/monitoring/status/counters.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
 
 /** In wire format; `mysql` overrides fields of the server's status. */
 export function fakeStatus(id: string, mysql: Partial<NodeStatus["mysql"]> = {}) {

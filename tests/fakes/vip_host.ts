@@ -1,9 +1,9 @@
 /** A fake host with a virtual IP, a quorum and a kernel. */
 import assert from "node:assert/strict";
 import { FakeClock, settle } from "./clock.ts";
-import type { Claim } from "../../agent/features/vip/vip.ts";
-import type { ClientConnection } from "../../agent/base/schemas/node.ts";
-import { VipLease } from "../../agent/features/vip/lease.ts";
+import type { Claim } from "../../agent/features/routing/vip/vip.ts";
+import type { ClientConnection } from "../../agent/schemas/node.ts";
+import { VipLease } from "../../agent/features/routing/vip/lease.ts";
 import { FakeKernel } from "./kernel.ts";
 
 export const vip = { address: "192.0.2.9", prefix: 24, interface: "eth0", leaseMs: 2_000 };

@@ -1,9 +1,9 @@
 /** The real monitor on a fake server. */
 import { FakeClock } from "./clock.ts";
-import type { Database } from "../../agent/base/ports.ts";
+import type { Database } from "../../agent/ports.ts";
 import type { PollResult } from "../../mysql/database_types.ts";
-import { Watch } from "../../agent/features/watch/watch.ts";
-import { reasonMessage } from "../../raft/reason_messages.ts";
+import { Watch } from "../../agent/features/mysql/watch/watch.ts";
+import { reasonMessage } from "../../raft/model/reason_messages.ts";
 import { fakeConfig, fakeStore, memberState, noJobs } from "./context.ts";
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };

@@ -18,7 +18,7 @@ import {
   removeSandbox,
   type Sandbox,
   startSandbox,
-} from "../../lab/sandbox.ts";
+} from "../../sandbox/sandbox.ts";
 
 const limits = { deadlineMs: 600_000 };
 export const labCluster = "00000000-0000-4000-8000-000000000001";

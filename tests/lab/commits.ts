@@ -1,6 +1,6 @@
 /** The sources and executables of earlier commits, for upgrade tests and comparisons. */
 import { existsSync } from "node:fs";
-import { outputOf } from "../../lab/cluster_node.ts";
+import { outputOf } from "../../sandbox/cluster_node.ts";
 import { run } from "../../lib/process.ts";
 import { fromExecutable } from "./checkout.ts";
 

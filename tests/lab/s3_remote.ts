@@ -7,9 +7,9 @@
  *     const settings = settingsOf({ ...server.options("prefix"), ...remote.options });
  */
 import { createAuthority, issueCertificate } from "../../agent/transport/tls/authority.ts";
-import { AgentProcess } from "../../lab/agent_process.ts";
-import { findFreePorts } from "../../lab/sandbox.ts";
-import { waitFor } from "../../lab/wait.ts";
+import { AgentProcess } from "../../sandbox/agent_process.ts";
+import { findFreePorts } from "../../sandbox/sandbox.ts";
+import { waitFor } from "../../sandbox/wait.ts";
 
 const delayProgram = new URL("s3_delay.ts", import.meta.url).pathname;
 const hostname = "127.0.0.1";

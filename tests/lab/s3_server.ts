@@ -1,11 +1,11 @@
 /** A real S3 server for tests and benchmarks: SeaweedFS or MinIO, with authentication and without telemetry. */
 import { AwsClient } from "aws4fetch";
-import { nullOnTimeout, waitFor } from "../../lab/wait.ts";
+import { nullOnTimeout, waitFor } from "../../sandbox/wait.ts";
 import { createHash } from "node:crypto";
 import type { RepositoryOptions } from "../../backup/repository/settings.ts";
 import { run, succeeded } from "../../lib/process.ts";
-import { AgentProcess } from "../../lab/agent_process.ts";
-import { findFreePorts } from "../../lab/sandbox.ts";
+import { AgentProcess } from "../../sandbox/agent_process.ts";
+import { findFreePorts } from "../../sandbox/sandbox.ts";
 
 const script = new URL("../../packaging/fetch_s3_server.sh", import.meta.url).pathname;
 const bucket = "backups";

@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { documentedOptions } from "./hosts/packaged_files.ts";
-import { memberLines, sandboxOptionFile, type SandboxOptions } from "../../lab/sandbox_options.ts";
+import {
+  memberLines,
+  sandboxOptionFile,
+  type SandboxOptions,
+} from "../../sandbox/sandbox_options.ts";
 import type { Version } from "../../mysql/version.ts";
 
 function version(major: number, minor: number, patch: number): Version {

@@ -1,12 +1,12 @@
 /** Two clusters with their own secrets and CAs, of which one is the standby of the other. */
 import { cacheDirectory, findMysqld, program } from "./checkout.ts";
-import { Cluster, type ClusterOptions, defaultSize, loopbackNode } from "../../lab/cluster.ts";
-import type { ClusterNode } from "../../lab/cluster_node.ts";
-import { assertSafe, assertSameData } from "../../lab/safety.ts";
+import { Cluster, type ClusterOptions, defaultSize, loopbackNode } from "../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../sandbox/cluster_node.ts";
+import { assertSafe, assertSameData } from "../../sandbox/safety.ts";
 import { NamespaceNode } from "./hosts/namespace_node.ts";
 import type { HostNetwork } from "./hosts/network.ts";
 import { requireTls, tlsDirectory } from "./tls.ts";
-import { verifyWrites } from "../../lab/verdict.ts";
+import { verifyWrites } from "../../sandbox/verdict.ts";
 
 export const standbyAccount = { user: "standby", password: "Standby-password-1" } as const;
 

@@ -15,7 +15,7 @@
  * - packaged: also Debian's file layout and service, set up with the commands of the manual.
  */
 import { cacheDirectory, findMysqld, program } from "./checkout.ts";
-import { type Cluster, type ClusterOptions, loopbackCluster } from "../../lab/cluster.ts";
+import { type Cluster, type ClusterOptions, loopbackCluster } from "../../sandbox/cluster.ts";
 import { NamespaceCluster, type NetworkOptions } from "./hosts/namespace_cluster.ts";
 import { NamespaceNode } from "./hosts/namespace_node.ts";
 import { PackagedNode } from "./hosts/packaged_node.ts";

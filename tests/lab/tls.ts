@@ -1,5 +1,5 @@
 /** Certificates for a lab cluster, in a directory beside each node's configuration. */
-import type { ClusterNode } from "../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../sandbox/cluster_node.ts";
 import {
   createAuthority,
   issueCertificate,

@@ -1,10 +1,10 @@
 /** Runs one fault under write load (steady state, fault, healing, recovery) and measures it. */
-import type { Cluster } from "../../lab/cluster.ts";
-import { type Verdict, verifyWrites } from "../../lab/verdict.ts";
+import type { Cluster } from "../../sandbox/cluster.ts";
+import { type Verdict, verifyWrites } from "../../sandbox/verdict.ts";
 import type { NamespaceCluster } from "../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../lab/hosts/namespace_node.ts";
-import { type Ledger, longestGap } from "../../lab/ledger.ts";
-import { type LogLine, readLogs } from "../../lab/timeline.ts";
+import { type Ledger, longestGap } from "../../sandbox/ledger.ts";
+import { type LogLine, readLogs } from "../../sandbox/timeline.ts";
 import { HeavyLoad } from "./heavy_load.ts";
 import { Watchers } from "./watchers.ts";
 import { AddressSampler } from "../lab/hosts/address_sampler.ts";
@@ -12,7 +12,7 @@ import { type Fault, type Scene } from "./fault.ts";
 import type { Outcome } from "./outcome.ts";
 import { converge } from "./converge.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { assertSameData } from "../../lab/safety.ts";
+import { assertSameData } from "../../sandbox/safety.ts";
 
 export interface Stage {
   readonly cluster: NamespaceCluster;

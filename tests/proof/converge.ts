@@ -3,7 +3,7 @@
  */
 import type { NamespaceCluster } from "../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../lab/hosts/namespace_node.ts";
-import { waitFor } from "../../lab/wait.ts";
+import { waitFor } from "../../sandbox/wait.ts";
 import { contains, parse, union } from "../../mysql/gtid.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 

@@ -1,7 +1,7 @@
 /** Consecutive faults, faults during an operation, and planned operations. */
 import assert from "node:assert/strict";
 import type { NamespaceNode } from "../lab/hosts/namespace_node.ts";
-import { tableName } from "../../lab/workload.ts";
+import { tableName } from "../../sandbox/workload.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../lib/process.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { isolated } from "../lab/hosts/network_faults.ts";

@@ -2,8 +2,8 @@
  * Extra load with occasional 1 MB rows and long transactions. It runs beside `Workload`, whose
  * small rows are the ones that are verified.
  */
-import type { Locator } from "../../lab/locator.ts";
-import { type Account, largeRowsTableName } from "../../lab/workload.ts";
+import type { Locator } from "../../sandbox/locator.ts";
+import { type Account, largeRowsTableName } from "../../sandbox/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { pause } from "../../lib/real_clock.ts";

@@ -11,7 +11,7 @@
  */
 import { parseArgs } from "node:util";
 import { writeAllSync } from "../../lib/files.ts";
-import { timingNamed } from "../../lab/node_config.ts";
+import { timingNamed } from "../../sandbox/node_config.ts";
 import { checkoutCommit, findMysqld } from "../lab/checkout.ts";
 import { whyNoHosts } from "../live/support/hosts.ts";
 import { run } from "../../lib/process.ts";

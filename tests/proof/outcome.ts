@@ -1,6 +1,6 @@
 /** The measured outcome of a fault, and its comparison with the expected result. */
 import type { Expectation } from "./fault.ts";
-import { SafetyError } from "../../lab/safety.ts";
+import { SafetyError } from "../../sandbox/safety.ts";
 
 export interface Outcome {
   readonly fault: string;

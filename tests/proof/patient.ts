@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import type { NamespaceCluster } from "../lab/hosts/namespace_cluster.ts";
 import { mysqlPort } from "../lab/hosts/namespace_node.ts";
-import { tableName } from "../../lab/workload.ts";
+import { tableName } from "../../sandbox/workload.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { pause } from "../../lib/real_clock.ts";

@@ -1,15 +1,15 @@
 /** Runs faults in sequence, each on a healthy cluster of the size that it needs. */
 import { isDeepStrictEqual } from "node:util";
-import { verifyWrites } from "../../lab/verdict.ts";
+import { verifyWrites } from "../../sandbox/verdict.ts";
 import { startCluster } from "../lab/start_cluster.ts";
 import { whyNoBreaking } from "../live/support/hosts.ts";
-import type { Timing } from "../../lab/node_config.ts";
+import type { Timing } from "../../sandbox/node_config.ts";
 import { act, type Stage, verifyAllNodes } from "./act.ts";
 import type { Fault } from "./fault.ts";
 import { fakeClockLibrary } from "./faults_time.ts";
 import type { Outcome } from "./outcome.ts";
 import { messageOf } from "../../lib/text.ts";
-import { assertSafe, SafetyError } from "../../lab/safety.ts";
+import { assertSafe, SafetyError } from "../../sandbox/safety.ts";
 import { SetupTimeout } from "../lab/setup_timeout.ts";
 
 const leaderMs = 10_000;

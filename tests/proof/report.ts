@@ -1,5 +1,5 @@
 /** Formats the outcomes of many runs as the table in docs/internals/benchmarks.md. */
-import { median } from "../../lab/ledger.ts";
+import { median } from "../../sandbox/ledger.ts";
 import type { Fault } from "./fault.ts";
 import { complaintsOf, type Outcome } from "./outcome.ts";
 

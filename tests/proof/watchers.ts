@@ -6,8 +6,8 @@
 import { Connection, type Endpoint } from "../../mysql/client/client.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { pause } from "../../lib/real_clock.ts";
-import { overlapMs, runsOf } from "../../lab/ledger.ts";
-import { type Account, probesName } from "../../lab/workload.ts";
+import { overlapMs, runsOf } from "../../sandbox/ledger.ts";
+import { type Account, probesName } from "../../sandbox/workload.ts";
 
 const everyMs = 20;
 const connectMs = 200;

@@ -1,8 +1,8 @@
 /** Runs one job in a temporary directory of its own, and removes what it leaves behind. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { commandsLog, keptLogsVariable } from "../../lab/kept_logs.ts";
-import { portsVariable } from "../../lab/sandbox.ts";
+import { commandsLog, keptLogsVariable } from "../../sandbox/kept_logs.ts";
+import { portsVariable } from "../../sandbox/sandbox.ts";
 import { thorough } from "../live/support/thorough.ts";
 import { readResult, type Result } from "./result.ts";
 import { heavy, type Job, type Part, rootless } from "./suite.ts";

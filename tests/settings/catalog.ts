@@ -1,5 +1,5 @@
 /** The variables of a MySQL release that can be changed, and the lines that change them. */
-import { connectAsRoot, findFreePorts, runStatements } from "../../lab/sandbox.ts";
+import { connectAsRoot, findFreePorts, runStatements } from "../../sandbox/sandbox.ts";
 import { run } from "../../lib/process.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";

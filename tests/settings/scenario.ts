@@ -1,11 +1,11 @@
 /** One cluster with the given lines goes through the faults and jobs that matter, under writes. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../lab/cluster.ts";
-import type { ClusterNode } from "../../lab/cluster_node.ts";
-import { assertSameData } from "../../lab/safety.ts";
-import { findFreePorts } from "../../lab/sandbox.ts";
+import type { Cluster } from "../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../sandbox/cluster_node.ts";
+import { assertSameData } from "../../sandbox/safety.ts";
+import { findFreePorts } from "../../sandbox/sandbox.ts";
 import { startCluster } from "../lab/start_cluster.ts";
-import { tableName, workloadSchema } from "../../lab/workload.ts";
+import { tableName, workloadSchema } from "../../sandbox/workload.ts";
 import { messageOf } from "../../lib/text.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { contains, parse } from "../../mysql/gtid.ts";

@@ -2,7 +2,7 @@
  * The kernel's view of one host's virtual IP, whose lifetime only a command can renew. Commands
  * take time, complete even if their agent has died, and can be delayed by a freeze of the agent.
  */
-import { kernelLateMs } from "../../agent/features/vip/vip.ts";
+import { kernelLateMs } from "../../agent/features/routing/vip/vip.ts";
 import type { Clock } from "./clock.ts";
 import type { Random } from "./random.ts";
 

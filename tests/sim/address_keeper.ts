@@ -1,6 +1,6 @@
 /**
  * One agent process's handling of the virtual IP: take, renew and release. It uses the real rules
- * of `agent/features/vip/vip.ts`. There is no conflict probe, because a partition that hides the old leader
+ * of `agent/features/routing/vip/vip.ts`. There is no conflict probe, because a partition that hides the old leader
  * would hide its reply too.
  */
 import {
@@ -11,11 +11,11 @@ import {
   leaseFreshness,
   renewalDue,
   waitBeforeAddMs,
-} from "../../agent/features/vip/vip.ts";
-import type { Promotion } from "../../raft/effect.ts";
-import type { State } from "../../raft/state.ts";
-import { leaseEnd } from "../../raft/timing.ts";
-import type { Config } from "../../raft/types.ts";
+} from "../../agent/features/routing/vip/vip.ts";
+import type { Promotion } from "../../raft/model/effect.ts";
+import type { State } from "../../raft/model/state.ts";
+import { leaseEnd } from "../../raft/model/timing.ts";
+import type { Config } from "../../raft/model/types.ts";
 import type { HostAddress } from "./address.ts";
 import type { Flaws } from "./flaws.ts";
 

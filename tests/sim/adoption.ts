@@ -1,8 +1,8 @@
 /** Servers that already replicate from the first host, and the steps of their adoption on that primary. */
-import { ADOPTED_TERM } from "../../raft/adoption.ts";
-import { quorum } from "../../raft/quorum.ts";
-import { isManaged } from "../../raft/state.ts";
-import type { Membership, NodeId } from "../../raft/types.ts";
+import { ADOPTED_TERM } from "../../raft/membership/adoption.ts";
+import { quorum } from "../../raft/model/quorum.ts";
+import { isManaged } from "../../raft/model/state.ts";
+import type { Membership, NodeId } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";

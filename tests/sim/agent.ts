@@ -2,17 +2,17 @@
  * A simulated agent: feeds events to the core one at a time and executes its effects in order. Disk
  * writes take time, effects wait for a `persist` unless it is in the background, and a crash can come in between.
  */
-import type { Effect, Following } from "../../raft/effect.ts";
-import type { Event } from "../../raft/event.ts";
-import type { Envelope, Message } from "../../raft/message.ts";
-import { isManaged, isReadOnly, type State } from "../../raft/state.ts";
-import { silence } from "../../raft/common.ts";
-import { type Departure, ignoresAfterRelease } from "../../raft/release.ts";
+import type { Effect, Following } from "../../raft/model/effect.ts";
+import type { Event } from "../../raft/model/event.ts";
+import type { Envelope, Message } from "../../raft/model/message.ts";
+import { isManaged, isReadOnly, type State } from "../../raft/model/state.ts";
+import { silence } from "../../raft/roles/common.ts";
+import { type Departure, ignoresAfterRelease } from "../../raft/membership/release.ts";
 import { StateFile } from "./state_file.ts";
-import { quorum } from "../../raft/quorum.ts";
-import { mayResume } from "../../raft/resume.ts";
-import { successionMs } from "../../raft/timing.ts";
-import type { Config, Durable, NodeId } from "../../raft/types.ts";
+import { quorum } from "../../raft/model/quorum.ts";
+import { mayResume } from "../../raft/roles/resume.ts";
+import { successionMs } from "../../raft/model/timing.ts";
+import type { Config, Durable, NodeId } from "../../raft/model/types.ts";
 import { Askers } from "./askers.ts";
 import { AddressKeeper } from "./address_keeper.ts";
 import { isAnswer } from "./late_answers.ts";
@@ -139,7 +139,7 @@ export class SimAgent {
     this.#environment.clock.after(pollMs, () => this.#poll(run));
   }
 
-  /** As agent/features/failover/leader_probe.ts does after a missed heartbeat. */
+  /** As agent/features/cluster/failover/leader_probe.ts does after a missed heartbeat. */
   #probeLeader(): void {
     const { state } = this;
     const { clock, config, refusesConnections } = this.#environment;

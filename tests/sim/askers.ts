@@ -1,5 +1,5 @@
 /** Requests that are waiting for a reply from an agent's core. */
-import type { Message } from "../../raft/message.ts";
+import type { Message } from "../../raft/model/message.ts";
 
 const waitingMax = 200;
 

@@ -1,8 +1,8 @@
 /**
  * A request and its reply between two agents on an operator's behalf, over the simulated network.
  */
-import type { Message } from "../../raft/message.ts";
-import type { NodeId } from "../../raft/types.ts";
+import type { Message } from "../../raft/model/message.ts";
+import type { NodeId } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Clock } from "./clock.ts";
 import type { Network } from "./network.ts";

@@ -2,8 +2,8 @@
  * The coordinator of "cluster add" on new nodes: reserve, store, start, each step on all nodes
  * before the next. It stops if its agent dies, and the operator runs it again.
  */
-import type { BootstrapMessage, Verdict } from "../../raft/message.ts";
-import type { Bootstrap, Member, NodeId } from "../../raft/types.ts";
+import type { BootstrapMessage, Verdict } from "../../raft/model/message.ts";
+import type { Bootstrap, Member, NodeId } from "../../raft/model/types.ts";
 import type { Adoption } from "./adoption.ts";
 import type { SimAgent } from "./agent.ts";
 import { ask, type AskingWorld } from "./asking.ts";

@@ -1,7 +1,7 @@
 /** The safety properties, checked throughout a run. Each has a name. */
-import type { Envelope } from "../../raft/message.ts";
-import type { Reason } from "../../raft/reason.ts";
-import type { Durable } from "../../raft/types.ts";
+import type { Envelope } from "../../raft/model/message.ts";
+import type { Reason } from "../../raft/model/reason.ts";
+import type { Durable } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Observer } from "./environment.ts";
 import type { Clock } from "./clock.ts";
@@ -9,7 +9,7 @@ import type { FakeServer, Session } from "./fake_mysql.ts";
 import type { Connection } from "./replication.ts";
 import { compactPositions, type Transaction, type TransactionSet } from "./transactions.ts";
 import { nameOf } from "./view.ts";
-import { isNewer } from "../../raft/quorum.ts";
+import { isNewer } from "../../raft/model/quorum.ts";
 
 export type CheckerName =
   | "oneLeaderATerm"

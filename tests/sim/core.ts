@@ -1,16 +1,16 @@
 /** The Raft core as the simulator drives it. Injected bugs wrap these functions. */
 import { describeEffect, describeEvent, describeState } from "../../raft/describe.ts";
-import type { Effect } from "../../raft/effect.ts";
-import type { Event } from "../../raft/event.ts";
-import { fetchable, mayApplyFetched } from "../../raft/fetch.ts";
-import { relayLogReplacement } from "../../raft/held.ts";
-import { detachRefusal, quorumRefusal } from "../../raft/release.ts";
-import type { State } from "../../raft/state.ts";
+import type { Effect } from "../../raft/model/effect.ts";
+import type { Event } from "../../raft/model/event.ts";
+import { fetchable, mayApplyFetched } from "../../raft/data/fetch.ts";
+import { relayLogReplacement } from "../../raft/data/held.ts";
+import { detachRefusal, quorumRefusal } from "../../raft/membership/release.ts";
+import type { State } from "../../raft/model/state.ts";
 import { nextDeadline, start, step } from "../../raft/step.ts";
-import type { Config, Durable, Millis } from "../../raft/types.ts";
-import { activeUpstream, applyLimit, lostUpstream } from "../../raft/standby.ts";
-import { committedPosition } from "../../raft/committed.ts";
-import { demotionOf, readWriteRefusal } from "../../raft/site_promotion.ts";
+import type { Config, Durable, Millis } from "../../raft/model/types.ts";
+import { activeUpstream, applyLimit, lostUpstream } from "../../raft/sites/standby.ts";
+import { committedPosition } from "../../raft/data/committed.ts";
+import { demotionOf, readWriteRefusal } from "../../raft/sites/site_promotion.ts";
 
 type Stepped = readonly [State, readonly Effect[]];
 

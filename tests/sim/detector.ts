@@ -1,12 +1,12 @@
-/** Drives the real failure detection as agent/features/watch/watch.ts does. */
+/** Drives the real failure detection as agent/features/mysql/watch/watch.ts does. */
 import {
   detect,
   type Detection,
   type Moment,
   newDetection,
   type Observation,
-} from "../../agent/features/watch/detection.ts";
-import { needsSample } from "../../agent/features/watch/stalls.ts";
+} from "../../agent/features/mysql/watch/detection.ts";
+import { needsSample } from "../../agent/features/mysql/watch/stalls.ts";
 import type { FailedPoll, SuccessfulPoll } from "../../mysql/database_types.ts";
 import type { ProcessUse } from "../../mysql/server/process_use.ts";
 import type { Clock } from "./clock.ts";

@@ -1,8 +1,8 @@
 /** Runs with the standard timing, whose faults must not change the primary. */
 import assert from "node:assert/strict";
-import { parseConfig } from "../../agent/base/config/config.ts";
-import { protocolConfig } from "../../agent/base/config/running_config.ts";
-import { standardTiming } from "../../agent/base/config/timing.ts";
+import { parseConfig } from "../../agent/config/config.ts";
+import { protocolConfig } from "../../agent/config/running_config.ts";
+import { standardTiming } from "../../agent/config/timing.ts";
 import type { Fault } from "./faults.ts";
 import { fault, passing } from "./injected_faults.ts";
 import type { Random } from "./random.ts";

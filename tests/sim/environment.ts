@@ -1,8 +1,8 @@
 /** The environment of a simulated agent, and the events that it reports to the checkers. */
-import type { Event } from "../../raft/event.ts";
-import type { Envelope } from "../../raft/message.ts";
-import type { Reason } from "../../raft/reason.ts";
-import type { Config, Durable, NodeId } from "../../raft/types.ts";
+import type { Event } from "../../raft/model/event.ts";
+import type { Envelope } from "../../raft/model/message.ts";
+import type { Reason } from "../../raft/model/reason.ts";
+import type { Config, Durable, NodeId } from "../../raft/model/types.ts";
 import type { HostAddress } from "./address.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Clock } from "./clock.ts";

@@ -1,8 +1,8 @@
 /**
  * Errant transactions in the model: how they arise, and an agent's record of them (see
- * agent/features/errant/).
+ * agent/features/data/errant/).
  */
-import type { Position, ServerView } from "../../raft/types.ts";
+import type { Position, ServerView } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";

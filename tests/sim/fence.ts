@@ -6,7 +6,7 @@ import {
   Fencer,
   fenceRequestOf,
   type FencerOptions,
-} from "../../agent/features/failover/fencer.ts";
+} from "../../agent/features/cluster/failover/fencer.ts";
 import type { FenceResult } from "../../mysql/database_types.ts";
 import { isAlreadyReadOnly } from "../../mysql/operations/demote.ts";
 import {
@@ -18,10 +18,10 @@ import {
   fenceStart,
   stageOf,
 } from "../../mysql/plans/plan_fence.ts";
-import { quorum } from "../../raft/quorum.ts";
-import type { Reason } from "../../raft/reason.ts";
-import type { Durable } from "../../raft/types.ts";
-import { sameRun } from "../../raft/uncertain.ts";
+import { quorum } from "../../raft/model/quorum.ts";
+import type { Reason } from "../../raft/model/reason.ts";
+import type { Durable } from "../../raft/model/types.ts";
+import { sameRun } from "../../raft/data/uncertain.ts";
 import { busyMs, demandKillNeeded, fenceMs } from "./kills.ts";
 import {
   identityOf,

@@ -1,11 +1,11 @@
-/** Fetching from a member that cannot lead, as `agent/features/members/fetcher.ts` does. */
+/** Fetching from a member that cannot lead, as `agent/features/cluster/members/fetcher.ts` does. */
 import {
   type FetchSource,
   fetchSources,
   hasFailedElection,
   isLeaderless,
-} from "../../raft/fetch.ts";
-import { assess, inventory, type InventoryResult } from "../../raft/forced_quorum.ts";
+} from "../../raft/data/fetch.ts";
+import { assess, inventory, type InventoryResult } from "../../raft/membership/forced_quorum.ts";
 import type { SimAgent } from "./agent.ts";
 import { type Core, realCore } from "./core.ts";
 import type { FakeServer } from "./fake_mysql.ts";

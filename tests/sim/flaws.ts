@@ -1,8 +1,8 @@
 /**
  * Bugs that can be injected into the model's servers and procedures. The simulator must find each.
  */
-import type { State } from "../../raft/state.ts";
-import type { Config } from "../../raft/types.ts";
+import type { State } from "../../raft/model/state.ts";
+import type { Config } from "../../raft/model/types.ts";
 
 interface RuleInput {
   readonly config: Config;

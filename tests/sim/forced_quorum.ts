@@ -1,6 +1,6 @@
 /**
  * A majority is lost, and an operator forces a failover on a survivor, as in
- * `agent/features/members/failover_calls.ts`. Later the lost nodes return with all their data.
+ * `agent/features/cluster/members/failover_calls.ts`. Later the lost nodes return with all their data.
  */
 import {
   alternativeTo,
@@ -8,11 +8,11 @@ import {
   type InventoryResult,
   isDown,
   listWithout,
-} from "../../raft/forced_quorum.ts";
-import type { InventoryReply, Message } from "../../raft/message.ts";
-import { quorumOf, wasEvicted } from "../../raft/quorum.ts";
-import { hasMarker } from "../../raft/state.ts";
-import type { Config, NodeId } from "../../raft/types.ts";
+} from "../../raft/membership/forced_quorum.ts";
+import type { InventoryReply, Message } from "../../raft/model/message.ts";
+import { quorumOf, wasEvicted } from "../../raft/model/quorum.ts";
+import { hasMarker } from "../../raft/model/state.ts";
+import type { Config, NodeId } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import { ask, type AskingWorld } from "./asking.ts";
 import { type Checkers, Violation } from "./checkers.ts";

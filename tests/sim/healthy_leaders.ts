@@ -1,6 +1,6 @@
 /** No returning node and no delayed message deposes a leader that has had a quorum since its election. */
-import type { Leader, State } from "../../raft/state.ts";
-import { confirmedAt } from "../../raft/timing.ts";
+import type { Leader, State } from "../../raft/model/state.ts";
+import { confirmedAt } from "../../raft/model/timing.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { Clock } from "./clock.ts";

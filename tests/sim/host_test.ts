@@ -1,6 +1,6 @@
 /** The simulations of one host, and the injected bugs that they must find. */
 import assert from "node:assert/strict";
-import { detect } from "../../agent/features/watch/detection.ts";
+import { detect } from "../../agent/features/mysql/watch/detection.ts";
 import { follow } from "../../mysql/plans/plan_follow.ts";
 import { threadStatement } from "../../mysql/plans/statements.ts";
 import { trackThreads } from "../../mysql/replication/thread_tracking.ts";

@@ -2,8 +2,8 @@
 import type { HostAddress } from "./address.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Clock } from "./clock.ts";
-import type { Reason } from "../../raft/reason.ts";
-import { type Durable, freshDurable } from "../../raft/types.ts";
+import type { Reason } from "../../raft/model/reason.ts";
+import { type Durable, freshDurable } from "../../raft/model/types.ts";
 import type { Random } from "./random.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Fault, OperatorAction } from "./faults.ts";

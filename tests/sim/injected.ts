@@ -2,9 +2,9 @@
  * Injected bugs: small mutations of the core, its settings, or the agent's procedures. Finding them
  * shows that the simulator can detect real bugs.
  */
-import type { Effect } from "../../raft/effect.ts";
-import type { Event } from "../../raft/event.ts";
-import type { Position } from "../../raft/types.ts";
+import type { Effect } from "../../raft/model/effect.ts";
+import type { Event } from "../../raft/model/event.ts";
+import type { Position } from "../../raft/model/types.ts";
 import type { CheckerName } from "./checkers.ts";
 import type { Flaws } from "./flaws.ts";
 import {

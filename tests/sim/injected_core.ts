@@ -1,10 +1,10 @@
 /** Helpers that mutate the core's inputs, state and effects. */
-import type { Effect } from "../../raft/effect.ts";
-import type { Event } from "../../raft/event.ts";
-import type { Envelope, Message } from "../../raft/message.ts";
-import { quorum } from "../../raft/quorum.ts";
-import type { State } from "../../raft/state.ts";
-import type { Config } from "../../raft/types.ts";
+import type { Effect } from "../../raft/model/effect.ts";
+import type { Event } from "../../raft/model/event.ts";
+import type { Envelope, Message } from "../../raft/model/message.ts";
+import { quorum } from "../../raft/model/quorum.ts";
+import type { State } from "../../raft/model/state.ts";
+import type { Config } from "../../raft/model/types.ts";
 import { type Core, realCore } from "./core.ts";
 
 type Disk = Parameters<Core["start"]>[1];

@@ -1,4 +1,4 @@
-/** Injected bugs around a replica that keeps rewound transactions; see raft/diverged.ts. */
+/** Injected bugs around a replica that keeps rewound transactions; see raft/data/diverged.ts. */
 import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
 import type { InjectedBug } from "./injected.ts";

@@ -1,7 +1,7 @@
 /** Injected bugs in the rules that keep a later term from deposing a leader that has a quorum. */
-import { campaign } from "../../raft/candidate.ts";
-import { toFollower } from "../../raft/common.ts";
-import type { Event } from "../../raft/event.ts";
+import { campaign } from "../../raft/roles/candidate.ts";
+import { toFollower } from "../../raft/roles/common.ts";
+import type { Event } from "../../raft/model/event.ts";
 import { type Core, realCore } from "./core.ts";
 import type { InjectedBug } from "./injected.ts";
 import { withState } from "./injected_core.ts";

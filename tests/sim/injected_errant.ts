@@ -1,4 +1,4 @@
-/** Injected bugs around errant transactions; see raft/errant.ts. */
+/** Injected bugs around errant transactions; see raft/data/errant.ts. */
 import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
 import type { InjectedBug } from "./injected.ts";

@@ -1,6 +1,6 @@
 /** Injected bugs in the forced failover and other ways out of an outage, and the faults that expose them. */
-import type { Message } from "../../raft/message.ts";
-import { wasEvicted } from "../../raft/quorum.ts";
+import type { Message } from "../../raft/model/message.ts";
+import { wasEvicted } from "../../raft/model/quorum.ts";
 import { type Core, realCore } from "./core.ts";
 import type { Random } from "./random.ts";
 import type { Fault } from "./faults.ts";
@@ -9,7 +9,7 @@ import { onMessage, withEvents, withState } from "./injected_core.ts";
 import { closedBinlogRun, gtidResetRun, unacknowledgedRun } from "./unsafe_commits.ts";
 import { closedPortRun, outageRun } from "./outage.ts";
 import { obstructedRun } from "./promotion.ts";
-import { EMPTY_POSITION } from "../../raft/types.ts";
+import { EMPTY_POSITION } from "../../raft/model/types.ts";
 import { predictionRun } from "./prediction.ts";
 import { threeVoters } from "./shape.ts";
 

@@ -1,7 +1,7 @@
 /** Injected bugs in the rules that only the fault profiles reach. */
-import type { Effect } from "../../raft/effect.ts";
-import { isHeld } from "../../raft/held.ts";
-import { type Durable, EMPTY_POSITION } from "../../raft/types.ts";
+import type { Effect } from "../../raft/model/effect.ts";
+import { isHeld } from "../../raft/data/held.ts";
+import { type Durable, EMPTY_POSITION } from "../../raft/model/types.ts";
 import type { CheckerName } from "./checkers.ts";
 import { type Core, realCore } from "./core.ts";
 import type { Flaws } from "./flaws.ts";
@@ -16,7 +16,7 @@ import {
 } from "./injected_core.ts";
 import { compactPositions } from "./transactions.ts";
 import { profiles } from "./profiles.ts";
-import { isReadOnly, type State } from "../../raft/state.ts";
+import { isReadOnly, type State } from "../../raft/model/state.ts";
 
 interface ProfileBug {
   readonly name: string;

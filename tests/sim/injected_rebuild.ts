@@ -1,5 +1,5 @@
 /** Injected bugs in the rules for rebuilt and other uncertain voters. */
-import { EMPTY_POSITION } from "../../raft/types.ts";
+import { EMPTY_POSITION } from "../../raft/model/types.ts";
 import { Violation } from "./checkers.ts";
 import type { InjectedBug } from "./injected.ts";
 import { withEvents, withState } from "./injected_core.ts";

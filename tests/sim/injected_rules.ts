@@ -2,7 +2,7 @@
  * Injected bugs in the rules for votes, membership, roles and switchovers; `injected.ts` has the
  * others.
  */
-import { EMPTY_POSITION } from "../../raft/types.ts";
+import { EMPTY_POSITION } from "../../raft/model/types.ts";
 import type { InjectedBug } from "./injected.ts";
 import {
   majorityOffByOne,

@@ -1,6 +1,6 @@
 /** Injected bugs in the rules for slow servers and hosts. */
-import type { HeartbeatReply } from "../../raft/message.ts";
-import type { ServerView } from "../../raft/types.ts";
+import type { HeartbeatReply } from "../../raft/model/message.ts";
+import type { ServerView } from "../../raft/model/types.ts";
 import type { CheckerName } from "./checkers.ts";
 import type { Core } from "./core.ts";
 import type { Flaws } from "./flaws.ts";

@@ -1,5 +1,7 @@
 /** A bug that is found proves that some seed reaches its rule, and that a checker depends on it. */
 import assert from "node:assert/strict";
+import { basename } from "node:path";
+import { listFiles } from "../tidy_lists.ts";
 import { basicBugs, type InjectedBug } from "./injected.ts";
 import { disturbanceBugs } from "./injected_disturbances.ts";
 import { electionBugs } from "./injected_elections.ts";
@@ -110,8 +112,8 @@ const withoutRules = {
 };
 
 Deno.test("every file of raft/ with rules has an injected bug", () => {
-  const files = [...Deno.readDirSync(new URL("../../raft", import.meta.url))]
-    .map(({ name }) => name.replace(".ts", "")).filter((name) => !name.endsWith("_test"));
+  const files = listFiles(new URL("../../raft", import.meta.url).pathname)
+    .map((path) => basename(path, ".ts")).filter((name) => !name.endsWith("_test"));
   const listed = [...Object.keys(bugByFile), ...Object.values(withoutRules).flat()];
   assert.deepEqual(files.sort(), listed.sort());
   const names = bugs.map(({ name }) => name);

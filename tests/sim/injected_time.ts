@@ -1,5 +1,5 @@
 /** Injected bugs in the timing rules: late replies, leases and the virtual IP. */
-import type { Event } from "../../raft/event.ts";
+import type { Event } from "../../raft/model/event.ts";
 import type { InjectedBug } from "./injected.ts";
 import { onEffect, onMessage, withEvents, withoutWaitAfterRestart } from "./injected_core.ts";
 import {

@@ -2,7 +2,7 @@
  * Late replies, which are held until the requester has persisted a later term or stopped waiting. A
  * merely slow network would not delay them that long.
  */
-import type { Message } from "../../raft/message.ts";
+import type { Message } from "../../raft/model/message.ts";
 import type { Clock } from "./clock.ts";
 import type { Random } from "./random.ts";
 

@@ -1,7 +1,7 @@
 /** Clients lose their way to the virtual IP on some hosts, while the members still reach each other. */
-import { LinkLosses } from "../../agent/features/vip/link_losses.ts";
-import { SwitchoverRule } from "../../agent/features/vip/switchover_rule.ts";
-import { isLeading } from "../../raft/state.ts";
+import { LinkLosses } from "../../agent/features/routing/vip/link_losses.ts";
+import { SwitchoverRule } from "../../agent/features/routing/vip/switchover_rule.ts";
+import { isLeading } from "../../raft/model/state.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import { stableRun } from "./disturbances.ts";

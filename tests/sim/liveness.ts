@@ -7,10 +7,10 @@ import { type Checkers, Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { compactPositions } from "./transactions.ts";
 import { nameOf } from "./view.ts";
-import { readOnlyPolicy } from "../../raft/priority.ts";
-import { reasonMessage } from "../../raft/reason_messages.ts";
-import { memberOf } from "../../raft/quorum.ts";
-import type { Member, NodeId, Position } from "../../raft/types.ts";
+import { readOnlyPolicy } from "../../raft/election/priority.ts";
+import { reasonMessage } from "../../raft/model/reason_messages.ts";
+import { memberOf } from "../../raft/model/quorum.ts";
+import type { Member, NodeId, Position } from "../../raft/model/types.ts";
 
 /** How fresh the newest acknowledged write must be at the end. */
 const freshMs = 2000;

@@ -1,6 +1,6 @@
 /** Messages and connection attempts between agents. */
-import type { Envelope } from "../../raft/message.ts";
-import type { NodeId } from "../../raft/types.ts";
+import type { Envelope } from "../../raft/model/message.ts";
+import type { NodeId } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Clock } from "./clock.ts";
 import type { Hosts } from "./hosts.ts";

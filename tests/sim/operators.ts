@@ -1,7 +1,7 @@
 /** Operator requests: take over, leave, disable, enable, add and remove. */
-import type { MemberChange } from "../../raft/event.ts";
-import type { Reason } from "../../raft/reason.ts";
-import type { Access, Durable, NodeId } from "../../raft/types.ts";
+import type { MemberChange } from "../../raft/model/event.ts";
+import type { Reason } from "../../raft/model/reason.ts";
+import type { Access, Durable, NodeId } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Random } from "./random.ts";
 import { nameOf } from "./view.ts";

@@ -3,8 +3,8 @@
  * with a lagging replica. After the faults, an operator runs `cluster follow --replace`. Each
  * transaction carries a row, so that the data is checked apart from the GTIDs.
  */
-import { permanentlyLost } from "../../raft/standby.ts";
-import type { Access } from "../../raft/types.ts";
+import { permanentlyLost } from "../../raft/sites/standby.ts";
+import type { Access } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";

@@ -2,21 +2,25 @@
  * Checks `xenon why` against the outcome: one more host is lost, writes must do what status predicted,
  * and the advised command must restore them. The prediction and the advice are the product's own.
  */
-import { assessWithAdvice } from "../../agent/shared/cluster/assessment.ts";
-import { type Gathered, newestOf, type StatusResult } from "../../agent/shared/cluster/gather.ts";
-import { nextLeader, nextLosses } from "../../agent/shared/cluster/prediction.ts";
-import type { NodeStatus } from "../../agent/base/schemas/status.ts";
-import type { Position } from "../../raft/types.ts";
+import { assessWithAdvice } from "../../agent/diagnosis/cluster/assessment.ts";
+import {
+  type Gathered,
+  newestOf,
+  type StatusResult,
+} from "../../agent/diagnosis/cluster/gather.ts";
+import { nextLeader, nextLosses } from "../../agent/diagnosis/cluster/prediction.ts";
+import type { NodeStatus } from "../../agent/schemas/status.ts";
+import type { Position } from "../../raft/model/types.ts";
 import { rebuild } from "./rebuild.ts";
-import { assessCluster } from "../../agent/shared/cluster/verdict.ts";
-import { Counters } from "../../agent/features/status/counters.ts";
-import { snapshot } from "../../agent/features/status/snapshot.ts";
-import { freshMemory } from "../../agent/base/state/store.ts";
+import { assessCluster } from "../../agent/diagnosis/cluster/verdict.ts";
+import { Counters } from "../../agent/features/monitoring/status/counters.ts";
+import { snapshot } from "../../agent/features/monitoring/status/snapshot.ts";
+import { freshMemory } from "../../agent/state/store.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { Fetchers } from "./fetch.ts";
-import { alternativeTo, assess } from "../../raft/forced_quorum.ts";
+import { alternativeTo, assess } from "../../raft/membership/forced_quorum.ts";
 import { ForcedFailover, type SimCluster } from "./forced_quorum.ts";
 import { gtidsOf, MARKER, uuidOf } from "./transactions.ts";
 import { factsOf, mysqlPort, nameOf } from "./view.ts";

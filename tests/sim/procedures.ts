@@ -3,8 +3,8 @@
  * set the wait count and follow. A procedure yields the milliseconds to wait. A crash or abort can end it at
  * any yield, but a statement that was sent still completes.
  */
-import type { Promotion } from "../../raft/effect.ts";
-import type { Incarnation, Position, Replica } from "../../raft/types.ts";
+import type { Promotion } from "../../raft/model/effect.ts";
+import type { Incarnation, Position, Replica } from "../../raft/model/types.ts";
 import type { FenceResult } from "../../mysql/database_types.ts";
 import { extraMs } from "./slowness.ts";
 import type { Clock } from "./clock.ts";

@@ -1,5 +1,5 @@
 /** The random generator of a simulated run. The seed alone determines the whole run. */
-import { next } from "../../raft/prng.ts";
+import { next } from "../../raft/model/prng.ts";
 
 export class Random {
   #seed: number;

@@ -1,5 +1,5 @@
 /** An operator who runs "cluster read-only" and "read-write", and checks that a confirmed state stays. */
-import { isLeading } from "../../raft/state.ts";
+import { isLeading } from "../../raft/model/state.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { FakeServer, Session } from "./fake_mysql.ts";

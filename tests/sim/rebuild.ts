@@ -1,6 +1,6 @@
 /** A rebuild in progress, as `backup/rebuild/steps.ts` runs it. The agent keeps running without a server. */
-import { confirmedBound } from "../../raft/rebuild.ts";
-import type { Position } from "../../raft/types.ts";
+import { confirmedBound } from "../../raft/data/rebuild.ts";
+import type { Position } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Fault, FaultWorld } from "./faults.ts";

@@ -1,5 +1,5 @@
 /** The file names and position of the relay log. `FakeServer.relay` holds its content. */
-import type { Position, ServerView } from "../../raft/types.ts";
+import type { Position, ServerView } from "../../raft/model/types.ts";
 
 export class RelayLog {
   #name = 1;

@@ -1,10 +1,10 @@
 /**
- * "cluster release --force", in the order of agent/procedures/release.ts. Once the primary's agent has left,
+ * "cluster release --force", in the order of procedures/release.ts. Once the primary's agent has left,
  * only the agents' checks apply, because the command may be of an older version.
  */
-import { voters } from "../../raft/quorum.ts";
-import { memberBlocker, type PlannedRelease } from "../../raft/release.ts";
-import { freshDurable } from "../../raft/types.ts";
+import { voters } from "../../raft/model/quorum.ts";
+import { memberBlocker, type PlannedRelease } from "../../raft/membership/release.ts";
+import { freshDurable } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Core } from "./core.ts";
 import type { SimCluster } from "./forced_quorum.ts";

@@ -4,7 +4,7 @@ import { fault } from "./injected_faults.ts";
 import type { Random } from "./random.ts";
 import { threeVoters } from "./shape.ts";
 import { run } from "./world.ts";
-import { voters } from "../../raft/quorum.ts";
+import { voters } from "../../raft/model/quorum.ts";
 import { type Core, realCore } from "./core.ts";
 
 const seeds = Array.from({ length: 30 }, (_, index) => index + 1);

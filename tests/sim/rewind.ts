@@ -1,8 +1,8 @@
-/** The rewind of a former primary in the model; see agent/features/rewind/rewind.ts. */
-import { laterLeader, mayStart } from "../../agent/features/rewind/rewind.ts";
-import { extraTransactions } from "../../raft/heartbeat.ts";
-import type { KnownLeader, State } from "../../raft/state.ts";
-import type { Config, Position } from "../../raft/types.ts";
+/** The rewind of a former primary in the model; see agent/features/data/rewind/rewind.ts. */
+import { laterLeader, mayStart } from "../../agent/features/data/rewind/rewind.ts";
+import { extraTransactions } from "../../raft/roles/heartbeat.ts";
+import type { KnownLeader, State } from "../../raft/model/state.ts";
+import type { Config, Position } from "../../raft/model/types.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
 import type { Environment } from "./environment.ts";

@@ -2,8 +2,8 @@
  * One server goes through random conditions, while its agent polls, is suspended, restarts and
  * changes the server. A healthy server is never called hung, and a hung one is within its limit.
  */
-import type { detect, Detection } from "../../agent/features/watch/detection.ts";
-import { pollTimeoutMsMax } from "../../agent/features/watch/poll_failure.ts";
+import type { detect, Detection } from "../../agent/features/mysql/watch/detection.ts";
+import { pollTimeoutMsMax } from "../../agent/features/mysql/watch/poll_failure.ts";
 import { followerFacts } from "../fakes/mysql_server.ts";
 import { Violation } from "./checkers.ts";
 import { Clock } from "./clock.ts";

@@ -6,9 +6,9 @@ import {
   type Member,
   type MemberKind,
   type NodeId,
-} from "../../raft/types.ts";
-import { PRIORITY_MAX, readOnlyPolicy } from "../../raft/priority.ts";
-import { quorumOf } from "../../raft/quorum.ts";
+} from "../../raft/model/types.ts";
+import { PRIORITY_MAX, readOnlyPolicy } from "../../raft/election/priority.ts";
+import { quorumOf } from "../../raft/model/quorum.ts";
 import { Random } from "./random.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { compactPositions } from "./transactions.ts";

@@ -1,11 +1,11 @@
 /**
- * What operators do with simulated sites, as in agent/features/sites/promote.ts. Each exported
+ * What operators do with simulated sites, as in agent/features/cluster/sites/promote.ts. Each exported
  * function starts its commands, and returns the liveness check of the run.
  */
-import type { Demotion } from "../../raft/site_promotion.ts";
-import { reasonMessage } from "../../raft/reason_messages.ts";
-import { isReadOnly } from "../../raft/state.ts";
-import type { Position } from "../../raft/types.ts";
+import type { Demotion } from "../../raft/sites/site_promotion.ts";
+import { reasonMessage } from "../../raft/model/reason_messages.ts";
+import { isReadOnly } from "../../raft/model/state.ts";
+import type { Position } from "../../raft/model/types.ts";
 import { Violation } from "./checkers.ts";
 import { onClientCommit, primariesOf } from "./read_only.ts";
 import { type Primary, roundMs, type Sites, standbyOf, withoutMarkers } from "./sites.ts";

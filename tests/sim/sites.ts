@@ -1,8 +1,8 @@
 /**
- * Standby clusters, as in agent/features/sites/. Each site is a whole simulated cluster.
+ * Standby clusters, as in agent/features/cluster/sites/. Each site is a whole simulated cluster.
  * Term markers stay within their site, and an applier runs only while its agent does.
  */
-import type { Access, Position } from "../../raft/types.ts";
+import type { Access, Position } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";

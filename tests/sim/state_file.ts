@@ -1,5 +1,5 @@
 /** An agent's state file. Writes take time and complete in order; a crash loses the unfinished ones. */
-import type { Durable } from "../../raft/types.ts";
+import type { Durable } from "../../raft/model/types.ts";
 import type { Environment } from "./environment.ts";
 
 export class StateFile {

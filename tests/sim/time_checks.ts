@@ -8,8 +8,8 @@ import { Violation } from "./checkers.ts";
 import type { Clock } from "./clock.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import { nameOf } from "./view.ts";
-import { readOnlyPolicy } from "../../raft/priority.ts";
-import { leaseEnd } from "../../raft/timing.ts";
+import { readOnlyPolicy } from "../../raft/election/priority.ts";
+import { leaseEnd } from "../../raft/model/timing.ts";
 
 /** The time that a resumed agent gets to check its lease and its commands. */
 const wakeMs = 30;

@@ -4,7 +4,7 @@
  * As text, for the core: `*1.4 a12 b3`. The differences that the core computes have ranges: `a5-9,12-12`.
  */
 import { createHash } from "node:crypto";
-import type { Position, Positions } from "../../raft/types.ts";
+import type { Position, Positions } from "../../raft/model/types.ts";
 
 /** The origin of term markers, whose number is the term. */
 export const MARKER = "*";
@@ -96,7 +96,7 @@ export class TransactionSet {
   }
 }
 
-/** The origin of seed markers; see raft/seed.ts. */
+/** The origin of seed markers; see raft/sites/seed.ts. */
 export const SEED = "Seed";
 
 /** Ascending pairs: the number before a range, and its last one. */

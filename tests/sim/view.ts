@@ -1,5 +1,5 @@
 /** A simulated agent's poll of its server. */
-import type { ServerView } from "../../raft/types.ts";
+import type { ServerView } from "../../raft/model/types.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { semiSyncTimeoutMs } from "../../mysql/plans/primary_settings.ts";
 import { followerFacts, followerWith } from "../fakes/mysql_server.ts";

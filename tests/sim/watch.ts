@@ -2,9 +2,14 @@
  * What a simulated agent does at every poll: reports changes to the core, maintains the requested
  * replication, and releases commits whose acknowledgement was lost.
  */
-import type { Following } from "../../raft/effect.ts";
-import type { Reason } from "../../raft/reason.ts";
-import { EMPTY_POSITION, type Position, type ServerView, UNSEEN_SERVER } from "../../raft/types.ts";
+import type { Following } from "../../raft/model/effect.ts";
+import type { Reason } from "../../raft/model/reason.ts";
+import {
+  EMPTY_POSITION,
+  type Position,
+  type ServerView,
+  UNSEEN_SERVER,
+} from "../../raft/model/types.ts";
 import {
   accountOf,
   follow,
@@ -15,9 +20,9 @@ import {
 } from "./procedures.ts";
 import type { Environment } from "./environment.ts";
 import { factsOf, sameView, viewOf } from "./view.ts";
-import { isHeld } from "../../raft/held.ts";
-import { isManaged, type State } from "../../raft/state.ts";
-import { mayDiscardRelayLog, sameRun } from "../../raft/uncertain.ts";
+import { isHeld } from "../../raft/data/held.ts";
+import { isManaged, type State } from "../../raft/model/state.ts";
+import { mayDiscardRelayLog, sameRun } from "../../raft/data/uncertain.ts";
 import { type GuardPlan, planGuard } from "../../mysql/plans/plan_shutdown_guard.ts";
 import { followerFacts } from "../fakes/mysql_server.ts";
 import { Detector } from "./detector.ts";
@@ -149,7 +154,7 @@ export class Watch {
       : { transaction, since: this.#agent.now() };
   }
 
-  /** As agent/features/failover/reconciler.ts reports it. */
+  /** As agent/features/cluster/failover/reconciler.ts reports it. */
   #acknowledged(view: ServerView): Pick<ServerView, "acknowledged"> {
     const { site: { server }, config: { positions } } = this.#environment;
     const quiet = isHeld(view) && !server.acknowledges && !this.#agent.following()?.acknowledge;

@@ -1,6 +1,6 @@
 /** One simulated run: a cluster, its clients and its faults, all derived from one seed. */
-import { InvariantError } from "../../raft/invariant.ts";
-import type { Config, Durable, NodeId } from "../../raft/types.ts";
+import { InvariantError } from "../../raft/model/invariant.ts";
+import type { Config, Durable, NodeId } from "../../raft/model/types.ts";
 import { HostAddress } from "./address.ts";
 import { SimAgent } from "./agent.ts";
 import { Checkers, Violation } from "./checkers.ts";

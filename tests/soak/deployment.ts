@@ -5,14 +5,14 @@
  */
 import assert from "node:assert/strict";
 import type { Target } from "../../bench/clients/loads.ts";
-import { AgentClient } from "../../lab/agent_client.ts";
-import { newSecret } from "../../lab/cluster.ts";
+import { AgentClient } from "../../sandbox/agent_client.ts";
+import { newSecret } from "../../sandbox/cluster.ts";
 import { openIdleConnections } from "../lab/profile/idle_connections.ts";
 import { pastStatements, pendingEvent, toolkitJobs } from "../lab/profile/past.ts";
 import { readVersion } from "../../mysql/version.ts";
 import { findS3Server, S3Server } from "../lab/s3_server.ts";
-import { waitFor } from "../../lab/wait.ts";
-import { workloadSchema } from "../../lab/workload.ts";
+import { waitFor } from "../../sandbox/wait.ts";
+import { workloadSchema } from "../../sandbox/workload.ts";
 import { type Haproxy, haproxyUserFlags, startHaproxy } from "../live/clients/client_steps.ts";
 import { type DebianHost, DebianHosts } from "../live/install/debian_hosts.ts";
 import { loadData } from "./heavy_load.ts";

@@ -1,6 +1,6 @@
 /** The faults, short disturbances and routine jobs of the soak test. */
 import { kinds } from "../../bench/disturbances/list.ts";
-import { waitFor } from "../../lab/wait.ts";
+import { waitFor } from "../../sandbox/wait.ts";
 import { pause } from "../../lib/real_clock.ts";
 import type { DebianHost } from "../live/install/debian_hosts.ts";
 import type { Deployment } from "./deployment.ts";

@@ -3,8 +3,8 @@ import type { Target } from "../../bench/clients/loads.ts";
 import { sequence } from "../lab/profile/full_binlog.ts";
 import { openConnections } from "../lab/profile/idle_connections.ts";
 import { runawayQuery } from "../lab/profile/overload.ts";
-import { catchUp } from "../../lab/safety.ts";
-import { waitFor } from "../../lab/wait.ts";
+import { catchUp } from "../../sandbox/safety.ts";
+import { waitFor } from "../../sandbox/wait.ts";
 import { succeeded } from "../../lib/process.ts";
 import type { DebianHost } from "../live/install/debian_hosts.ts";
 

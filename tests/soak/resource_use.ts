@@ -1,6 +1,6 @@
 /** Computes the agents' resource use over time from samples of /proc. No I/O. */
 import { type Meter, processorIn, residentMbIn } from "../../bench/process_use.ts";
-import { median } from "../../lab/ledger.ts";
+import { median } from "../../sandbox/ledger.ts";
 
 /** One sample of an agent process; see proc_pid_status(5) and proc_pid_stat(5). */
 export interface Sample {

@@ -1,6 +1,6 @@
 /** The statements of `cluster release` and `--enable-gtid` for a server of one version. */
 import { fakeChannel, fakeReplication } from "../fakes/replication.ts";
-import { persistedQueries } from "../../agent/features/server/server_changes.ts";
+import { persistedQueries } from "../../agent/features/mysql/server/server_changes.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { violationsQuery } from "../../mysql/facts/gtid_violations.ts";
 import { gtidStep, gtidSteps } from "../../mysql/plans/plan_gtid_mode.ts";
@@ -31,7 +31,7 @@ export function saidInRelease(version: Version): Readonly<Record<string, readonl
   const source = { host: "b", port: 3306 };
   const goal = { user: "r", password: "p", createsAccount: true, semiSync: true, source };
   return {
-    "agent/features/server/server_changes.ts": Object.values(persistedQueries(version) ?? {}),
+    "agent/features/mysql/server/server_changes.ts": Object.values(persistedQueries(version) ?? {}),
     "mysql/facts/gtid_violations.ts": [violationsQuery(version)].filter((sql) => sql !== null),
     "mysql/plans/plan_gtid_mode.ts": sqlOf(gtidSteps.flatMap((step) => gtidStep(facts, step))),
     "mysql/plans/plan_release.ts": sqlOf([

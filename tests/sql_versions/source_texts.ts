@@ -7,7 +7,7 @@ export interface SourceText {
   readonly text: string;
 }
 
-const ours = /^(agent|backup|cmd|lab|mysql)\/.*(?<!_test)\.ts$/;
+const ours = /^(agent|backup|cmd|mysql|procedures|sandbox)\/.*(?<!_test)\.ts$/;
 
 export function sourceTexts(root: string): readonly SourceText[] {
   return listFiles(root).filter((path) => ours.test(path))

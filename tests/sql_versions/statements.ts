@@ -1,5 +1,5 @@
 /** The SQL that xenon sends to a given release, by source file. */
-import { remedyFor } from "../../agent/shared/checks/variables.ts";
+import { remedyFor } from "../../agent/diagnosis/checks/variables.ts";
 import { dataFilesQuery } from "../../mysql/buffer_pool/data_files.ts";
 import { sizeQuery } from "../../backup/physical/clone/offer.ts";
 import { fixedQuery } from "../../backup/physical/fixed_settings.ts";
@@ -28,7 +28,7 @@ import { rowWaitsQuery } from "../../mysql/plans/plan_blocking_sessions.ts";
 import { preparePlan } from "../../mysql/plans/plan_prepare.ts";
 import { givePassword } from "../../mysql/accounts/replication_account.ts";
 import { replicationQueries } from "../../mysql/replication/state.ts";
-import { sandboxOptionFile } from "../../lab/sandbox_options.ts";
+import { sandboxOptionFile } from "../../sandbox/sandbox_options.ts";
 import { readOnlyStartOptions } from "../../mysql/server/start_options.ts";
 import { originsQuery } from "../../mysql/facts/inventory.ts";
 import type { Version } from "../../mysql/version.ts";
@@ -50,7 +50,7 @@ export async function saidTo(
   const receiverError = "reading initial communication packet";
   const silent = followerWith({ ...facts, replication: { ...connecting, receiverError } });
   return {
-    "agent/shared/checks/variables.ts": persisted(version),
+    "agent/diagnosis/checks/variables.ts": persisted(version),
     ...saidInRelease(version),
     "backup/physical/clone/offer.ts": [sizeQuery(version)],
     "backup/physical/fixed_settings.ts": [fixedQuery],

@@ -4,7 +4,7 @@
  */
 import { once } from "node:events";
 import * as net from "node:net";
-import type { Endpoint } from "../../base/config/endpoint.ts";
+import type { Endpoint } from "../../config/endpoint.ts";
 
 /** A socket that has accepted nothing during so many checks gets a connection from this process. */
 const quietChecks = 4;

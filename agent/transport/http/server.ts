@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import * as http from "node:http";
 import type * as net from "node:net";
-import { type Endpoint, formatEndpoint, unmapped } from "../../base/config/endpoint.ts";
+import { type Endpoint, formatEndpoint, unmapped } from "../../config/endpoint.ts";
 import { headerReader } from "./body.ts";
 import { AcceptedConnection } from "./connection.ts";
 import { AnonymousConnections } from "./eviction.ts";

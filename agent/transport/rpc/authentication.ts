@@ -2,11 +2,11 @@
  * Decides whether a request to /rpc comes from a holder of the cluster secret, and reads its body.
  * Whatever the headers alone can show is checked before the body is read.
  */
-import { isLoopback, parseEndpoint, unmapped } from "../../base/config/endpoint.ts";
-import type { Secret } from "../../base/config/secret.ts";
+import { isLoopback, parseEndpoint, unmapped } from "../../config/endpoint.ts";
+import type { Secret } from "../../config/secret.ts";
 import type { OnLimit } from "../http/limits.ts";
 import { BODY_BYTES_MAX, HttpError, type HttpRequest } from "../http/route.ts";
-import { sameSignature } from "../../base/credentials/hashes.ts";
+import { sameSignature } from "../../credentials/hashes.ts";
 import {
   createReplayGuard,
   type Freshness,
@@ -18,7 +18,7 @@ import {
   type Stamp,
 } from "./signing.ts";
 import { createSlots } from "./slots.ts";
-import { RPC_CALL_BYTES_MAX, RpcError } from "../../base/schemas/rpc.ts";
+import { RPC_CALL_BYTES_MAX, RpcError } from "../../schemas/rpc.ts";
 import type { CallerHooks } from "./caller_hooks.ts";
 
 /** Large bodies that are read at the same time for callers that have proved nothing yet. */

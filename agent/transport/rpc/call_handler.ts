@@ -1,8 +1,8 @@
 /** Serves POST /rpc: authenticates the caller, runs the method within limits, and signs the answer. */
-import { readMs } from "../../base/schemas/objects.ts";
+import { readMs } from "../../schemas/objects.ts";
 import { messageOf } from "../../../lib/text.ts";
-import { InvariantError } from "../../../raft/invariant.ts";
-import type { Secret } from "../../base/config/secret.ts";
+import { InvariantError } from "../../../raft/model/invariant.ts";
+import type { Secret } from "../../config/secret.ts";
 import { exceededJsonLimit } from "../http/limits.ts";
 import { HttpError, type HttpReply, type HttpRequest } from "../http/route.ts";
 import { type AuthenticationOptions, Authenticator } from "./authentication.ts";
@@ -18,7 +18,7 @@ import {
   type RpcCall,
   RpcError,
   type RpcMethods,
-} from "../../base/schemas/rpc.ts";
+} from "../../schemas/rpc.ts";
 
 /** Methods that may run at the same time. Raft has its own share, so other calls cannot starve it. */
 const raftCallsMax = 64;

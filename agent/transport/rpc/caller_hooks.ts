@@ -1,5 +1,5 @@
 /** What the RPC handler reports about its callers, for the audit log. */
-import type { RpcCall } from "../../base/schemas/rpc.ts";
+import type { RpcCall } from "../../schemas/rpc.ts";
 
 export interface Caller {
   /** IP address, without a port. */

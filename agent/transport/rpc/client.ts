@@ -1,10 +1,10 @@
 /** The RPC client for other programs. It throws on failure, and decodes `node.status`. */
-import { Secret } from "../../base/config/secret.ts";
-import { otherSecretsIn } from "../../base/credentials/secret_ring.ts";
-import { decodeNodeStatus, type ReleasedStatus } from "../../base/schemas/status.ts";
-import type { CallFailure as Failure } from "../../base/schemas/calls.ts";
+import { Secret } from "../../config/secret.ts";
+import { otherSecretsIn } from "../../credentials/secret_ring.ts";
+import { decodeNodeStatus, type ReleasedStatus } from "../../schemas/status.ts";
+import type { CallFailure as Failure } from "./calls.ts";
 import { createPeers } from "./peers.ts";
-import { encodeKeys } from "../../base/schemas/released_keys.ts";
+import { encodeKeys } from "../../schemas/released_keys.ts";
 
 const usualMs = 1_500;
 

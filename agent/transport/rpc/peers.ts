@@ -4,9 +4,9 @@
  */
 import { readBody } from "../http/body.ts";
 import { BODY_BYTES_MAX } from "../http/route.ts";
-import { type Endpoint, isLoopback, parseEndpoint } from "../../base/config/endpoint.ts";
-import type { Secret } from "../../base/config/secret.ts";
-import { sameSignature } from "../../base/credentials/hashes.ts";
+import { type Endpoint, isLoopback, parseEndpoint } from "../../config/endpoint.ts";
+import type { Secret } from "../../config/secret.ts";
+import { sameSignature } from "../../credentials/hashes.ts";
 import {
   createPeerClocks,
   HEADER_BOOT,
@@ -25,7 +25,7 @@ import {
   encodeCall,
   RPC_ANSWER_BYTES_MAX,
   RPC_CALL_BYTES_MAX,
-} from "../../base/schemas/rpc.ts";
+} from "../../schemas/rpc.ts";
 import {
   type Answer,
   type ClientTls,
@@ -37,13 +37,7 @@ import {
 import { seal, SEAL_NONCE_BYTES } from "./sealing.ts";
 import { after } from "../../../lib/real_clock.ts";
 import { messageOf } from "../../../lib/text.ts";
-import type {
-  CallDeadline,
-  CallFailure,
-  CallResult,
-  Peers,
-  RpcRequest,
-} from "../../base/schemas/calls.ts";
+import type { CallDeadline, CallFailure, CallResult, Peers, RpcRequest } from "./calls.ts";
 import { isRecord, parseJson } from "../../../lib/json.ts";
 
 export interface PeerConnections extends Peers {

@@ -1,5 +1,5 @@
 /** Requests that are waiting for Raft's answer, each with its own timeout. */
-import type { Clock } from "../../base/ports.ts";
+import type { Clock } from "../../ports.ts";
 
 const waitingMax = 256;
 

@@ -7,7 +7,7 @@
  */
 import { Buffer } from "node:buffer";
 import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
-import type { Secret } from "../../base/config/secret.ts";
+import type { Secret } from "../../config/secret.ts";
 
 /** A nonce must never be reused with the same secret. */
 export const SEAL_NONCE_BYTES = 12;

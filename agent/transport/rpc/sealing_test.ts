@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { seal, SEAL_NONCE_BYTES, unseal } from "./sealing.ts";
-import { Secret } from "../../base/config/secret.ts";
+import { Secret } from "../../config/secret.ts";
 
 const secret = new Secret("the same on every node");
 const sealing = { secret, method: "user.change" } as const;

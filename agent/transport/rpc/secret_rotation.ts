@@ -1,13 +1,8 @@
 /** An agent's part in `xenon secret rotate`. secret_ring.ts explains the steps. */
-import { Secret } from "../../base/config/secret.ts";
-import type { Log } from "../../base/ports.ts";
-import type { Params } from "../../base/schemas/methods.ts";
-import {
-  accepts,
-  afterStep,
-  formatRing,
-  type SecretRing,
-} from "../../base/credentials/secret_ring.ts";
+import { Secret } from "../../config/secret.ts";
+import type { Log } from "../../ports.ts";
+import type { Params } from "../../schemas/methods.ts";
+import { accepts, afterStep, formatRing, type SecretRing } from "../../credentials/secret_ring.ts";
 import { serialQueue } from "../../../lib/serial_queue.ts";
 
 /** Each interrupted rotation leaves one more, and each costs time when a signature is wrong. */

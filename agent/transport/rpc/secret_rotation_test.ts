@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { Secret } from "../../base/config/secret.ts";
-import { accepts, otherSecretsIn, type SecretRing } from "../../base/credentials/secret_ring.ts";
+import { Secret } from "../../config/secret.ts";
+import { accepts, otherSecretsIn, type SecretRing } from "../../credentials/secret_ring.ts";
 import { SecretRotation } from "./secret_rotation.ts";
 
 const ringIn = (text: string): SecretRing => ({

@@ -7,13 +7,8 @@ import {
   methods,
   type Params,
   type Returned,
-} from "../../base/schemas/methods.ts";
-import {
-  type RpcContext,
-  RpcError,
-  type RpcMethod,
-  type RpcMethods,
-} from "../../base/schemas/rpc.ts";
+} from "../../schemas/methods.ts";
+import { type RpcContext, RpcError, type RpcMethod, type RpcMethods } from "../../schemas/rpc.ts";
 import { messageOf } from "../../../lib/text.ts";
 
 export type Handlers = {

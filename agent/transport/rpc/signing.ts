@@ -7,8 +7,8 @@
  * know the receiver's time gets it in a challenge and repeats the call. The signature of an answer
  * covers the nonce, so an answer cannot be forged or reused.
  */
-import type { Secret } from "../../base/config/secret.ts";
-import { hmacSha256, sha256 } from "../../base/credentials/hashes.ts";
+import type { Secret } from "../../config/secret.ts";
+import { hmacSha256, sha256 } from "../../credentials/hashes.ts";
 
 /** A request may be this old when it arrives, on the receiver's clock. */
 export const REPLAY_WINDOW_MS = 30_000;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { Secret } from "../../base/config/secret.ts";
-import { sameSignature } from "../../base/credentials/hashes.ts";
+import { Secret } from "../../config/secret.ts";
+import { sameSignature } from "../../credentials/hashes.ts";
 import {
   createPeerClocks,
   createReplayGuard,

@@ -5,10 +5,10 @@
  * node off from one of them is refused, because on the leader it would cause a failover.
  */
 import { messageOf } from "../../../lib/text.ts";
-import type { Config } from "../../base/config/config_shape.ts";
-import type { Log } from "../../base/ports.ts";
-import { type CallFailure, callPeer } from "../../base/schemas/calls.ts";
-import type { Result } from "../../base/schemas/methods.ts";
+import type { Config } from "../../config/config_shape.ts";
+import type { Log } from "../../ports.ts";
+import { type CallFailure, callPeer } from "../rpc/calls.ts";
+import type { Result } from "../../schemas/methods.ts";
 import type { PeerConnections } from "../rpc/peers.ts";
 import { checkTls, loadTls, readTls, type TlsFiles, type TlsTexts } from "./files.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { Config } from "../../base/config/config_shape.ts";
-import type { CallResult } from "../../base/schemas/calls.ts";
+import type { Config } from "../../config/config_shape.ts";
+import type { CallResult } from "../rpc/calls.ts";
 import { AgentTls } from "./agent_tls.ts";
 import { createAuthority, issueCertificate } from "./authority.ts";
 

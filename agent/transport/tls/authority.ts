@@ -3,7 +3,7 @@ import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { CA_NAME } from "../../base/schemas/tls.ts";
+import { CA_NAME } from "../../schemas/tls.ts";
 
 /** PEM texts. */
 export interface KeyPair {

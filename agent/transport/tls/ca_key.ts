@@ -3,8 +3,8 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { dirname } from "node:path";
 import { replaceInPlace, unlessMissing, writeAtomically } from "../../../lib/files.ts";
 import { pemCertificates } from "../../../lib/trust_store.ts";
-import type { Config } from "../../base/config/config_shape.ts";
-import { CA_NAME, tlsFileNames } from "../../base/schemas/tls.ts";
+import type { Config } from "../../config/config_shape.ts";
+import { CA_NAME, tlsFileNames } from "../../schemas/tls.ts";
 import type { KeyPair } from "./authority.ts";
 
 /** Null without a usable key. The key of a CA that xenon did not create is never passed on. */

@@ -2,8 +2,8 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { messageOf } from "../../../lib/text.ts";
-import type { Config } from "../../base/config/config_shape.ts";
-import { decodeFileText } from "../../base/config/file_text.ts";
+import type { Config } from "../../config/config_shape.ts";
+import { decodeFileText } from "../../config/file_text.ts";
 import {
   authoritiesOf,
   unsupportedAlgorithm,

@@ -1,23 +1,23 @@
 /** Connects a running agent's certificates and cluster secret with its files, reloads and RPC methods. */
 import { Periodic } from "../../../lib/periodic.ts";
-import { type HostPaths, readFoundConfig } from "../../base/config/config.ts";
-import { editSetting } from "../../base/config/config_edit.ts";
-import type { Config } from "../../base/config/config_shape.ts";
-import { Secret } from "../../base/config/secret.ts";
-import type { LoadedSecrets } from "../../base/credentials/secrets.ts";
+import { type HostPaths, readFoundConfig } from "../../config/config.ts";
+import { editSetting } from "../../config/config_edit.ts";
+import type { Config } from "../../config/config_shape.ts";
+import { Secret } from "../../config/secret.ts";
+import type { LoadedSecrets } from "../../credentials/secrets.ts";
 import { replaceInPlace } from "../../../lib/files.ts";
 import type { ClientTls } from "../http/transport.ts";
-import { readExactly } from "../../base/host/files.ts";
-import { ownAgentRoute } from "../../base/host/own_route.ts";
-import type { Params } from "../../base/schemas/methods.ts";
+import { readExactly } from "../../host/files.ts";
+import { ownAgentRoute } from "../../host/own_route.ts";
+import type { Params } from "../../schemas/methods.ts";
 import { createPeers, type PeerConnections, type PeersOptions } from "../rpc/peers.ts";
-import type { SecretRing } from "../../base/credentials/secret_ring.ts";
+import type { SecretRing } from "../../credentials/secret_ring.ts";
 import { SecretRotation } from "../rpc/secret_rotation.ts";
 import { refusing, serve } from "../rpc/serve.ts";
-import type { RpcMethods } from "../../base/schemas/rpc.ts";
-import type { NodeStatus } from "../../base/schemas/status.ts";
+import type { RpcMethods } from "../../schemas/rpc.ts";
+import type { NodeStatus } from "../../schemas/status.ts";
 import { AgentTls } from "./agent_tls.ts";
-import type { Clock, Log } from "../../base/ports.ts";
+import type { Clock, Log } from "../../ports.ts";
 import { storeCa } from "./ca_key.ts";
 
 const refreshMs = 10_000;

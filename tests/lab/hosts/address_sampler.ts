@@ -2,7 +2,7 @@
  * Samples which hosts have the virtual IP, many times a second and without starting a program: the
  * kernel lists a namespace's addresses under /proc for each of its processes.
  */
-import { overlapMs, runsOf } from "../../../lab/ledger.ts";
+import { overlapMs, runsOf } from "../../../sandbox/ledger.ts";
 import { startDetached } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import type { Host } from "./network.ts";

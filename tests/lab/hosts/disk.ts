@@ -5,7 +5,7 @@
  */
 import { freeBytes } from "../../../mysql/server/server_directories.ts";
 import { run, succeeded } from "../../../lib/process.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { disksDirectory, imagesOf, memoryDirectory, must, removeDisk, unmount } from "./cleanup.ts";
 
 /** Enough memory for five full disks, their servers and the page cache. */

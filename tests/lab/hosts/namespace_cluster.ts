@@ -1,7 +1,7 @@
 /** A cluster whose nodes have their own hosts. This process is a client in their network. */
-import { formatEndpoint } from "../../../agent/base/config/endpoint.ts";
-import { Cluster, type ClusterOptions, defaultSize } from "../../../lab/cluster.ts";
-import type { NodeSetup } from "../../../lab/cluster_node.ts";
+import { formatEndpoint } from "../../../agent/config/endpoint.ts";
+import { Cluster, type ClusterOptions, defaultSize } from "../../../sandbox/cluster.ts";
+import type { NodeSetup } from "../../../sandbox/cluster_node.ts";
 import type { HostDisk } from "./disk.ts";
 import { type HostSetup, mysqlPort, type NamespaceNode } from "./namespace_node.ts";
 import { clientInterface, hostInterface, HostNetwork } from "./network.ts";

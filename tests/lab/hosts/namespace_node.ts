@@ -1,7 +1,7 @@
 /** A node in its own network namespace, with faults of its host: power, disk and wall clock. */
-import { ClusterNode, type NodeSetup } from "../../../lab/cluster_node.ts";
-import type { NodeConfig } from "../../../lab/node_config.ts";
-import type { Sandbox } from "../../../lab/sandbox.ts";
+import { ClusterNode, type NodeSetup } from "../../../sandbox/cluster_node.ts";
+import type { NodeConfig } from "../../../sandbox/node_config.ts";
+import type { Sandbox } from "../../../sandbox/sandbox.ts";
 import { must, pidsIn, signalOne } from "./cleanup.ts";
 import type { HostDisk } from "./disk.ts";
 import { type Host, hostInterface, type HostNetwork } from "./network.ts";

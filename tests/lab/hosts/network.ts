@@ -6,7 +6,7 @@
 import { HostDisk } from "./disk.ts";
 import { type Fault, rulesOf } from "./network_faults.ts";
 import { MysqlServer } from "../../../mysql/server/server.ts";
-import type { Sandbox } from "../../../lab/sandbox.ts";
+import type { Sandbox } from "../../../sandbox/sandbox.ts";
 import { type ProcessResult, run } from "../../../lib/process.ts";
 import {
   disksDirectory,

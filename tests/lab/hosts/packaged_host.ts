@@ -4,8 +4,8 @@
  * processes see no other host.
  */
 import { program } from "../checkout.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { AgentProcess } from "../../../lab/agent_process.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { AgentProcess } from "../../../sandbox/agent_process.ts";
 import { type ProcessResult, run } from "../../../lib/process.ts";
 import type { Host } from "./network.ts";
 import type { HostDisk } from "./disk.ts";

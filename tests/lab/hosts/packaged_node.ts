@@ -4,8 +4,8 @@
  * only for localhost, and the agent's config, including its timing, is what `xenon init` writes.
  */
 import { Connection } from "../../../mysql/client/client.ts";
-import type { NodeSetup } from "../../../lab/cluster_node.ts";
-import { defaultDeadlineMs } from "../../../lab/wait.ts";
+import type { NodeSetup } from "../../../sandbox/cluster_node.ts";
+import { defaultDeadlineMs } from "../../../sandbox/wait.ts";
 import { signalOne } from "./cleanup.ts";
 import { type HostSetup, NamespaceNode } from "./namespace_node.ts";
 import { prepareData } from "./packaged_data.ts";

@@ -4,10 +4,10 @@
  * replicates from the first, and has no agent.
  */
 import { dirname } from "node:path";
-import { catchUp } from "../../../lab/safety.ts";
-import { killSandbox, startSandbox } from "../../../lab/sandbox.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { workloadSchema } from "../../../lab/workload.ts";
+import { catchUp } from "../../../sandbox/safety.ts";
+import { killSandbox, startSandbox } from "../../../sandbox/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { workloadSchema } from "../../../sandbox/workload.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { changeSource, dialectOf } from "../../../mysql/sql/dialect.ts";
 import { findMysqld } from "../checkout.ts";

@@ -1,5 +1,5 @@
 /** Controls which rows of `largeTable` a server has in its buffer pool. */
-import { connectAsRoot, runStatements, type Sandbox } from "../../../lab/sandbox.ts";
+import { connectAsRoot, runStatements, type Sandbox } from "../../../sandbox/sandbox.ts";
 import { largeTable } from "./data_sets.ts";
 
 /** Makes the rows the most recently used ones, and returns the number of pages read from disk. */

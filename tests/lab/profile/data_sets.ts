@@ -11,7 +11,7 @@ import {
   openForWrites,
   removeSandbox,
   startSandbox,
-} from "../../../lab/sandbox.ts";
+} from "../../../sandbox/sandbox.ts";
 import { sequence } from "./full_binlog.ts";
 
 export interface DataSet {

@@ -1,6 +1,6 @@
 /** Fills the current binary log. That cannot be cached, because every start begins a new file. */
-import { connectAsRoot, type Sandbox } from "../../../lab/sandbox.ts";
-import { defaultDeadlineMs } from "../../../lab/wait.ts";
+import { connectAsRoot, type Sandbox } from "../../../sandbox/sandbox.ts";
+import { defaultDeadlineMs } from "../../../sandbox/wait.ts";
 
 /** The cost of a scan depends on the number of events, and small transactions have small ones. */
 export const smallEventsLine = "binlog_row_event_max_size=256";

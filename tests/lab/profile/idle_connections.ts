@@ -1,7 +1,7 @@
 /** Idle client connections. A child process holds them, so that their end delays no writer of a test. */
 import { Connection } from "../../../mysql/client/client.ts";
-import { defaultDeadlineMs } from "../../../lab/wait.ts";
-import type { Account } from "../../../lab/workload.ts";
+import { defaultDeadlineMs } from "../../../sandbox/wait.ts";
+import type { Account } from "../../../sandbox/workload.ts";
 
 export interface Login extends Account {
   readonly host: string;

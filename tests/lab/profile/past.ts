@@ -1,7 +1,7 @@
 /** What a server collects over the years: events, stored objects, old accounts and Percona Toolkit's tables. */
 import { has } from "../../../mysql/capabilities.ts";
 import type { Version } from "../../../mysql/version.ts";
-import type { Account } from "../../../lab/workload.ts";
+import type { Account } from "../../../sandbox/workload.ts";
 
 /** It has a partial revoke, and the plugin mysql_native_password if the server does by default. */
 export const oldAccount: Account = { user: "legacy", password: "Old-secret-1" };

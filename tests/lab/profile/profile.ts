@@ -3,8 +3,8 @@
  *
  *     await using cluster = await startCluster({ profile: { connections: 5_000 } });
  */
-import { catchUp } from "../../../lab/safety.ts";
-import type { Sandbox } from "../../../lab/sandbox.ts";
+import { catchUp } from "../../../sandbox/safety.ts";
+import type { Sandbox } from "../../../sandbox/sandbox.ts";
 import { fillBinaryLog, smallEventsLine } from "./full_binlog.ts";
 import { type Login, openIdleConnections } from "./idle_connections.ts";
 import { directReadsLine, limitReads } from "./slow_disk.ts";

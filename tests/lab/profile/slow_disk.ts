@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { pause } from "../../../lib/real_clock.ts";
 import { must } from "../hosts/cleanup.ts";
-import type { Sandbox } from "../../../lab/sandbox.ts";
+import type { Sandbox } from "../../../sandbox/sandbox.ts";
 
 /** Without it, the page cache would serve the reads. */
 export const directReadsLine = "innodb_flush_method=O_DIRECT";

@@ -1,5 +1,5 @@
 /** A slow start of mysqld: it listens, but greets no client until its init file has run. */
-import type { Sandbox } from "../../../lab/sandbox.ts";
+import type { Sandbox } from "../../../sandbox/sandbox.ts";
 
 /** Applies to every later start of this server. 0 ends the delay. */
 export function delayStarts({ directory, myCnfPath }: Sandbox, seconds: number): void {

@@ -1,10 +1,10 @@
 /** An adoption of replicas that an operator stopped or delayed before any agent ran. */
 import assert from "node:assert/strict";
-import { outputOf } from "../../../lab/cluster_node.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
 import { add } from "./adoption_checks.ts";
 import { ExistingTopology } from "../support/existing_topology.ts";
 import { countRows, replica, sql, untilStatus } from "../replication/replica_steps.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 
 Deno.test("an adoption keeps stopped threads and a delay", async () => {
   await using topology = await ExistingTopology.open({ servers: 4 });

@@ -1,11 +1,11 @@
 /** What the live tests of an adoption share: the command under load, and what must hold afterwards. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { tableName, type Workload } from "../../../lab/workload.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { tableName, type Workload } from "../../../sandbox/workload.ts";
 import { type ProcessResult, succeeded } from "../../../lib/process.ts";
 import { type ExistingTopology, replicationOf } from "../support/existing_topology.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 
 export const waitMs = 90_000;
 

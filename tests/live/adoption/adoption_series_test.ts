@@ -1,5 +1,5 @@
 /** An adoption on the older series, with the semi-sync that an operator had set up. */
-import { outputOf } from "../../../lab/cluster_node.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
 import { add, assertAdopted, assertFailover } from "./adoption_checks.ts";
 import { ExistingTopology, type TopologyOptions } from "../support/existing_topology.ts";
 import { type Series, testWithSeries } from "../support/series.ts";

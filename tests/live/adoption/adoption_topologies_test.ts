@@ -1,10 +1,10 @@
 /** Existing topologies other than one primary with two direct replicas, and adoptions that fail halfway. */
 import assert from "node:assert/strict";
-import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { add, assertAdopted, assertFailover, refusalOf } from "./adoption_checks.ts";
 import { ExistingTopology, replicationOf } from "../support/existing_topology.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 const channelOf = async (node: ClusterNode) => (await replicationOf(node)).channels[0];
 

@@ -1,9 +1,9 @@
 /** Routine work on a cluster with a past, after which nothing may have changed for the application. */
 import assert from "node:assert/strict";
-import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
-import { assertSafe, catchUp, tableChecksums } from "../../../lab/safety.ts";
-import { runStatements } from "../../../lab/sandbox.ts";
-import { verifyWrites } from "../../../lab/verdict.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
+import { assertSafe, catchUp, tableChecksums } from "../../../sandbox/safety.ts";
+import { runStatements } from "../../../sandbox/sandbox.ts";
+import { verifyWrites } from "../../../sandbox/verdict.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import { type AgedCluster, startAgedCluster } from "../../lab/profile/aged.ts";
 import {

@@ -3,7 +3,7 @@
  * another. A bootstrap reports each before it changes anything.
  */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { testWithHosts } from "../support/hosts.ts";

@@ -1,8 +1,8 @@
 /** `xenon cluster release` on adopted servers under writes. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import type { ReleasePlan } from "../../../agent/base/schemas/release.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import type { ReleasePlan } from "../../../agent/schemas/release.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { has } from "../../../mysql/capabilities.ts";
@@ -11,7 +11,7 @@ import {
   replicationAccount,
   replicationOf,
 } from "../support/existing_topology.ts";
-import { assertSafe } from "../../../lab/safety.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 import { testWithSeries } from "../support/series.ts";
 import { whyNotNow } from "../support/thorough.ts";
 import { skippable } from "../../programs.ts";

@@ -1,10 +1,10 @@
 /** The replication state of hand-made topologies, read from real servers. */
 import assert from "node:assert/strict";
 import * as v from "valibot";
-import { collectTopology } from "../../../agent/shared/cluster/topology.ts";
-import { topologyLines } from "../../../agent/shared/cluster/topology_text.ts";
+import { collectTopology } from "../../../agent/diagnosis/cluster/topology.ts";
+import { topologyLines } from "../../../agent/diagnosis/cluster/topology_text.ts";
 import { ExistingTopology, replicationOf } from "../support/existing_topology.ts";
-import { nodeReplicationSchema } from "../../../agent/base/schemas/replication.ts";
+import { nodeReplicationSchema } from "../../../agent/schemas/replication.ts";
 
 function collect(existing: ExistingTopology, numbers: readonly number[]) {
   return collectTopology(numbers.map(String), async (id) => {

@@ -1,17 +1,17 @@
 /** The virtual IP stays up while xenon adopts a primary that has it, and after `xenon cluster release`. */
 import assert from "node:assert/strict";
-import { outputOf } from "../../../lab/cluster_node.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { workloadSchema } from "../../../lab/workload.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { workloadSchema } from "../../../sandbox/workload.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { refusalOf, waitMs } from "./adoption_checks.ts";
 import { startApplication } from "../support/existing_topology.ts";
 import { hostInterface } from "../../lab/hosts/network.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 /** Longer than the lease of the address during a pause. */
 const leasesMs = 12_000;

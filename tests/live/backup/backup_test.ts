@@ -3,10 +3,10 @@
  * backups by both methods, and a restore on an empty host.
  */
 import assert from "node:assert/strict";
-import { verifyWrites } from "../../../lab/verdict.ts";
+import { verifyWrites } from "../../../sandbox/verdict.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { decodeManifest, type Manifest } from "../../../backup/local/manifest.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
@@ -17,7 +17,7 @@ import { fillNewHost, fillUnderData } from "./copy_disks.ts";
 import { donorSteps, rarerDonorSteps } from "./copy_donors.ts";
 import { canClone, SshSetup, whyNoCopies } from "../support/ssh_setup.ts";
 import { parted } from "../../lab/hosts/network_faults.ts";
-import { assertSafe } from "../../../lab/safety.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 import { copyWriteEveryMs, thoroughStep } from "../support/thorough.ts";
 import { assertNothingTold } from "../support/secret_scan.ts";
 

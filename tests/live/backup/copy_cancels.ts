@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { commandLineOf } from "../support/command_lines.ts";
 
 const statementMs = 5_000;

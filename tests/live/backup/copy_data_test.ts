@@ -1,9 +1,9 @@
 /** No rebuild, backup or restore by clone loses rows of another storage engine, or files of the host. */
 import assert from "node:assert/strict";
-import { runStatements } from "../../../lab/sandbox.ts";
-import { defaultDeadlineMs } from "../../../lab/wait.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import { runStatements } from "../../../sandbox/sandbox.ts";
+import { defaultDeadlineMs } from "../../../sandbox/wait.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { contentsOf } from "../../fakes/restore.ts";
 import { decodeManifest, encodeManifest } from "../../../backup/local/manifest.ts";
@@ -13,7 +13,7 @@ import { emptyHost, namesIn, refusal, withoutSsh } from "./copy_steps.ts";
 import { holdCopyBelow } from "../rebuild/held_copy.ts";
 import { patienceMs, uuidOf } from "../rebuild/rebuild_jobs.ts";
 import { rebuildFromWaitingLeader } from "../rebuild/rebuild_waiting.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 interface Stage {
   readonly cluster: Cluster;

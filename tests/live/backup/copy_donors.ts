@@ -1,8 +1,8 @@
 /** What happens on the donor during an xtrabackup copy: its options, queries, DDL, damage and crashes. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { type ProcessResult, succeeded } from "../../../lib/process.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { commandLineOf } from "../support/command_lines.ts";

@@ -1,8 +1,8 @@
 /** XtraBackup 8 with tables outside InnoDB, with DDL under its backup lock, and with kept old data. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSameData } from "../../../lab/safety.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { canClone, SshSetup, whyNoCopies } from "../support/ssh_setup.ts";

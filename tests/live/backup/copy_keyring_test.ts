@@ -1,14 +1,14 @@
 /** Encrypted tables with component_keyring_file: rebuilds keep them readable, and local backups refuse them. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { outputOf } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { namesIn, refusal } from "./copy_steps.ts";
 import { withKeyringComponent } from "./keyring_component.ts";
 import { holdCopyBelow } from "../rebuild/held_copy.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { patienceMs } from "../rebuild/rebuild_jobs.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 Deno.test("temporary servers leave the keyring of the real server alone", async (test) => {
   using installation = new TemporaryDirectory();

@@ -1,14 +1,14 @@
 /** Rebuilds, backups and restores with logs and tablespaces outside the data directory, and with symbolic links. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { beforeFirstStart, emptyHost, namesIn, refusal } from "./copy_steps.ts";
 import { holdCopyBelow } from "../rebuild/held_copy.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { patienceMs } from "../rebuild/rebuild_jobs.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 /** The data directory is a link, and every kind of log is elsewhere: the binary log behind a link in it. */
 function spreadOut(directory: string, disk = directory): readonly string[] {

@@ -8,7 +8,7 @@ import { installStandin } from "../../fixtures/xtrabackup/install.ts";
 import { namesIn, refusal } from "./copy_steps.ts";
 import { cloneOverFailingLink } from "../rebuild/rebuild_link.ts";
 import { canClone, SshSetup, usesRealTool, whyNoCopies } from "../support/ssh_setup.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 await testWithHosts(
   "clone with a network failure; xtrabackup with a lagging position, other engines and log names",

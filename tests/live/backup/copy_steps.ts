@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:net";
 import { program } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { type ProcessResult, succeeded } from "../../../lib/process.ts";
-import { findFreePorts } from "../../../lab/sandbox.ts";
+import { findFreePorts } from "../../../sandbox/sandbox.ts";
 
 /** The error of a command that must fail, on one line. */
 export function refusal(result: ProcessResult): string {

@@ -7,7 +7,7 @@ import {
   unverifiedFiles,
 } from "../../../backup/physical/xtrabackup/table_checksums.ts";
 import { integer, type Query, text } from "../../../mysql/sql/rows.ts";
-import { openForWrites } from "../../../lab/sandbox.ts";
+import { openForWrites } from "../../../sandbox/sandbox.ts";
 import { connectAsXenon, LabServer } from "../support/lab.ts";
 
 const { signal } = new AbortController();

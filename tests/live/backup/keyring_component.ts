@@ -1,5 +1,5 @@
 /** A MySQL installation whose servers use component_keyring_file. */
-import { connectAsRoot, runStatements } from "../../../lab/sandbox.ts";
+import { connectAsRoot, runStatements } from "../../../sandbox/sandbox.ts";
 import { argumentsOf } from "../../../mysql/server/server_process.ts";
 import { LabServer } from "../support/lab.ts";
 import { beforeFirstStart, namesIn } from "./copy_steps.ts";

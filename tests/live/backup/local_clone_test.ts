@@ -7,8 +7,8 @@ import {
   type LocalServer,
 } from "../../../backup/physical/clone/local_clone.ts";
 import { startOnce } from "../../../backup/physical/start_once.ts";
-import { killSandbox } from "../../../lab/sandbox.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { killSandbox } from "../../../sandbox/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { startDetached } from "../../../lib/process.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { ArchivedServer } from "../../lab/archived_server.ts";

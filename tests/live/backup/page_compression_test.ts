@@ -1,10 +1,10 @@
 /** A table with page compression keeps its holes in every kind of copy, and the space checks count them. */
 import assert from "node:assert/strict";
-import { dataBytesOf } from "../../../agent/features/copies/copy_calls.ts";
+import { dataBytesOf } from "../../../agent/features/data/copies/copy_calls.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { restoreHoles } from "../../../backup/repository/holes.ts";
 import { workName } from "../../../backup/restore/restore_state.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import { must } from "../../lab/hosts/cleanup.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { cacheDirectory, findMysqld } from "../../lab/checkout.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { removeSoon } from "../../../backup/files/trees.ts";
 import { Sending } from "../../../backup/physical/xtrabackup/sending.ts";
@@ -31,7 +31,7 @@ import {
   openForWrites,
   type Sandbox,
   startSandbox,
-} from "../../../lab/sandbox.ts";
+} from "../../../sandbox/sandbox.ts";
 import { installStandin, whyNoStandin } from "../../fixtures/xtrabackup/install.ts";
 import { commandLineOf, sampleCommandLines } from "../support/command_lines.ts";
 import { type Host, HostNetwork } from "../../lab/hosts/network.ts";

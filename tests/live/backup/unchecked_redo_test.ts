@@ -1,8 +1,8 @@
 /** Recovery of a clone stops at the first redo log block without a checksum, and MySQL starts anyway. */
 import assert from "node:assert/strict";
 import { startOnce } from "../../../backup/physical/start_once.ts";
-import { connectAsRoot, openForWrites, runStatements } from "../../../lab/sandbox.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { connectAsRoot, openForWrites, runStatements } from "../../../sandbox/sandbox.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { LabServer, TemporaryDirectory } from "../support/lab.ts";
 import { refusal, withoutSsh } from "./copy_steps.ts";

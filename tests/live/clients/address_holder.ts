@@ -6,10 +6,10 @@
  * CONNECTIONS is the list that its predecessor shared. It prints "taken", each list that it shares,
  * and "given up" if its leadership expired while it was frozen.
  */
-import { raisePriority } from "../../../agent/base/host/priority.ts";
+import { raisePriority } from "../../../agent/host/priority.ts";
 import { run } from "../../../lib/process.ts";
 import { createClock } from "../../../lib/real_clock.ts";
-import { VipLease } from "../../../agent/features/vip/lease.ts";
+import { VipLease } from "../../../agent/features/routing/vip/lease.ts";
 
 /** The heartbeat interval of a simulated quorum that always responds. */
 const askEveryMs = 100;

@@ -1,20 +1,20 @@
 /** The virtual IP in the kernels of namespace hosts, as their neighbours see it. */
 import assert from "node:assert/strict";
 import { testWithHosts } from "../support/hosts.ts";
-import { VipLease } from "../../../agent/features/vip/lease.ts";
+import { VipLease } from "../../../agent/features/routing/vip/lease.ts";
 import { createClock, pause } from "../../../lib/real_clock.ts";
 import {
   connectedCommand,
   refusalMs,
   resetCommand,
-} from "../../../agent/features/vip/client_reset_commands.ts";
-import type { Claim } from "../../../agent/features/vip/vip.ts";
+} from "../../../agent/features/routing/vip/client_reset_commands.ts";
+import type { Claim } from "../../../agent/features/routing/vip/vip.ts";
 import { run, startDetached, succeeded } from "../../../lib/process.ts";
 import { type Host, hostInterface, HostNetwork } from "../../lab/hosts/network.ts";
 import { must } from "../../lab/hosts/cleanup.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { whyNotRealRoot } from "../../programs.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 
 /** Long enough for a renewal on a busy machine. */
 const leaseMs = 3_000;

@@ -1,6 +1,6 @@
 /** Clients that pin a CA or an RSA key, before and after the procedure of the manual. */
 import assert from "node:assert/strict";
-import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { codeBlocks } from "../install/manual.ts";
 import { runWithClients } from "../support/client_programs.ts";

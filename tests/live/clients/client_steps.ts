@@ -1,9 +1,9 @@
 /** What the tests and the benchmark of client connections share: HAProxy, switchovers and verdicts. */
 import assert from "node:assert/strict";
-import { outputOf } from "../../../lab/cluster_node.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import {
   ambiguousCommits,
   type Load,
@@ -13,7 +13,7 @@ import {
 import { Connection } from "../../../mysql/client/client.ts";
 import type { Host } from "../../lab/hosts/network.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 
 export const patienceMs = 60_000;
 export const limit = { deadlineMs: 20_000 } as const;

@@ -16,7 +16,7 @@ import {
 } from "../../../bench/disturbances/measure.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { mysqlPort } from "../../lab/hosts/namespace_node.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { whyMissing } from "../../programs.ts";
 import { testWithHosts } from "../support/hosts.ts";

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { ambiguousCommits, mysql2Load, type Target } from "../../../bench/clients/loads.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { whyMissing } from "../../programs.ts";
 import {
   connect,

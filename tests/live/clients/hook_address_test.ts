@@ -1,7 +1,7 @@
 /** An address that hooks move stays on a host whose agent is killed, and the status says so. */
 import assert from "node:assert/strict";
-import type { ReleasedStatus } from "../../../agent/base/schemas/status.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ReleasedStatus } from "../../../agent/schemas/status.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { must } from "../../lab/hosts/cleanup.ts";
 import { hostInterface } from "../../lab/hosts/network.ts";
 import { startCluster } from "../../lab/start_cluster.ts";

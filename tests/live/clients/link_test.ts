@@ -1,8 +1,8 @@
 /** Replication uses eth0, and the virtual IP is on eth1, where clients may not reach a healthy member. */
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
-import { standardTiming } from "../../../agent/base/config/timing.ts";
-import { tableName, type Workload } from "../../../lab/workload.ts";
+import { standardTiming } from "../../../agent/config/timing.ts";
+import { tableName, type Workload } from "../../../sandbox/workload.ts";
 import { must } from "../../lab/hosts/cleanup.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";

@@ -4,16 +4,16 @@
  */
 import assert from "node:assert/strict";
 import { cacheDirectory, findMysqld, program } from "../../lab/checkout.ts";
-import { type Cluster, loopbackCluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { findFreePorts } from "../../../lab/sandbox.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { type Cluster, loopbackCluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { findFreePorts } from "../../../sandbox/sandbox.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { run } from "../../../lib/process.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { DnsServer, whyNoDns } from "../support/dns_server.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 const deadlineMs = 60_000;
 const [publicPort = 0, ...bindPorts] = findFreePorts(4);

@@ -1,8 +1,8 @@
 /** Steps for the tests of members that clients cannot reach. */
 import assert from "node:assert/strict";
-import type { Released } from "../../../agent/base/schemas/released_keys.ts";
-import type { Change } from "../../../agent/shared/cluster/changes.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { Released } from "../../../agent/schemas/released_keys.ts";
+import type { Change } from "../../../agent/diagnosis/cluster/changes.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 

@@ -1,9 +1,9 @@
 /** A read-only cluster under privileged writers, and manual changes to a server. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { mysqlPort } from "../../lab/hosts/namespace_node.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { Connection } from "../../../mysql/client/client.ts";

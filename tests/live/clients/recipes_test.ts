@@ -1,7 +1,7 @@
 /** The manual's pool settings for Go, SQLAlchemy and PDO, with Debian's drivers and a virtual IP. */
 import assert from "node:assert/strict";
 import { ambiguousCommits, periodicLoad } from "../../../bench/clients/loads.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { mysqlPort } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";

@@ -1,9 +1,9 @@
 /** The virtual IP for the user mysql, with real sudo and ip(8), on a host without a server. */
 import assert from "node:assert/strict";
-import { SudoIp } from "../../../agent/features/vip/sudo_ip.ts";
-import { sudoBatchCommand } from "../../../agent/features/vip/vip_commands.ts";
-import { outputOf } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { SudoIp } from "../../../agent/features/routing/vip/sudo_ip.ts";
+import { sudoBatchCommand } from "../../../agent/features/routing/vip/vip_commands.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { type ProcessResult, succeeded } from "../../../lib/process.ts";
 import { FakeClock } from "../../fakes/clock.ts";
 import { hostInterface, HostNetwork } from "../../lab/hosts/network.ts";

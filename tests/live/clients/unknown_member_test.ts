@@ -1,7 +1,7 @@
 /** A host is replaced, and HAProxy keeps the configuration of the former members. */
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
-import { outputOf } from "../../../lab/cluster_node.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
 import { Progress } from "../../../cmd/join/progress.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { agentPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";

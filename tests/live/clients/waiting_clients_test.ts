@@ -1,13 +1,13 @@
 /** What connected applications see in a switchover, in a pause and in a failover, on separate hosts. */
 import assert from "node:assert/strict";
-import { outputOf } from "../../../lab/cluster_node.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { defaultDeadlineMs, waitFor } from "../../../lab/wait.ts";
+import { defaultDeadlineMs, waitFor } from "../../../sandbox/wait.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { mysql2Load, type Target } from "../../../bench/clients/loads.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { Connection } from "../../../mysql/client/client.ts";
@@ -24,7 +24,7 @@ import {
   switchesUnderLoad,
   written,
 } from "./client_steps.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 
 const switchover = ["cluster", "switchover", "--yes"];
 const longDrain = "[clients]\ndrain-timeout = 2000\n";

@@ -1,7 +1,7 @@
 /** Mistakes that stop an agent: each gives a clear error, changes nothing and loses nothing. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { describeResult, type ProcessResult } from "../../../lib/process.ts";
 

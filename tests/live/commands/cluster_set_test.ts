@@ -1,7 +1,7 @@
 /** `cluster set` and host names, under writes. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { TemporaryDirectory } from "../support/lab.ts";

@@ -1,11 +1,11 @@
 /** Runs the commands of dist/xenon against three real nodes, healthy and degraded. */
 import assert from "node:assert/strict";
 import { startCluster } from "../../lab/start_cluster.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { type ProcessResult, run as runProgram } from "../../../lib/process.ts";
-import { stackPrograms } from "../../../cmd/real/stacks.ts";
+import { stackPrograms } from "../../../cmd/host/stacks.ts";
 import { reportsWithoutSecrets } from "./report_steps.ts";
 
 const program = new URL("../../../dist/xenon", import.meta.url).pathname;

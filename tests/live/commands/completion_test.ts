@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { completionScripts, type Shell } from "../../../cmd/completion/scripts.ts";
 import { type Agents, main, withAgents } from "../../fakes/agents.ts";
 import { skippable, whyMissing } from "../../programs.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 
 /** Each TAB starts xenon from source, possibly on a busy machine. */
 const tabMsMax = 60_000;

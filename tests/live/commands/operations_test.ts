@@ -1,9 +1,9 @@
 /** The server and account commands of the real program, on a real cluster. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { describeResult, type ProcessResult } from "../../../lib/process.ts";

@@ -3,7 +3,7 @@
  */
 
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { noopCommit } from "../../../mysql/sql/empty_transaction.ts";
@@ -25,7 +25,7 @@ import {
   isUsable,
 } from "../../../mysql/accounts/replication_account.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
-import { connectAsRoot } from "../../../lab/sandbox.ts";
+import { connectAsRoot } from "../../../sandbox/sandbox.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { LabServer } from "../support/lab.ts";
 import { stopForVote } from "../../../mysql/plans/plan_apply.ts";

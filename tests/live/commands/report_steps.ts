@@ -1,7 +1,7 @@
 /** The archive of `xenon report`. */
 import assert from "node:assert/strict";
-import { outputOf } from "../../../lab/cluster_node.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
 import { run } from "../../../lib/process.ts";
 import { listFiles } from "../../tidy_lists.ts";
 import { editConfig } from "../remedies/steps.ts";

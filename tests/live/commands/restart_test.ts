@@ -1,8 +1,8 @@
 /** `cluster restart` and `mysql restart` on real servers under writes. */
 import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { assertRecovered, startUnderLoad, waitForJob } from "../rebuild/rebuild_jobs.ts";
 

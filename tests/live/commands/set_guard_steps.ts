@@ -1,9 +1,9 @@
 /** Values that `cluster set` accepts, and that break logins, replication or the next start. */
 import assert from "node:assert/strict";
-import { encodeState } from "../../../agent/base/state/codec.ts";
+import { encodeState } from "../../../agent/state/codec.ts";
 import { findMysqld } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { has } from "../../../mysql/capabilities.ts";
 
 const limit = { deadlineMs: 60_000 };

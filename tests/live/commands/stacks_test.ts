@@ -1,6 +1,6 @@
 /** Stack traces with a real debugger. */
 import assert from "node:assert/strict";
-import { stackPrograms, takeStacks } from "../../../cmd/real/stacks.ts";
+import { stackPrograms, takeStacks } from "../../../cmd/host/stacks.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 
 Deno.test({

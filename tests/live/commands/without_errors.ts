@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
 
 /** Runs `work` under writes, none of which may fail or be lost. */
 export async function withoutErrors(cluster: Cluster, work: (cluster: Cluster) => Promise<void>) {

@@ -1,7 +1,7 @@
 /** The primary stalls and crashes while both replicas apply a long ALTER. */
 import assert from "node:assert/strict";
 import { readMeter } from "../../../bench/process_use.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import type { Steps } from "../remedies/steps.ts";
 

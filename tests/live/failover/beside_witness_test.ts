@@ -1,6 +1,6 @@
 /** One of two servers is lost beside a witness, and the printed command brings writes back. */
 import assert from "node:assert/strict";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 
 for (const role of ["primary", "replica"]) {

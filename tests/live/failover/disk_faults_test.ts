@@ -1,7 +1,7 @@
 /** Disks that lose their unsynced data, freeze or fill up. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";

@@ -1,9 +1,9 @@
 /** What a promotion waits for: an apply backlog, and a long binary log. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { fillBinaryLog, smallEventsLine } from "../../lab/profile/full_binlog.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { defaultDeadlineMs as deadlineMs, waitFor } from "../../../lab/wait.ts";
+import { defaultDeadlineMs as deadlineMs, waitFor } from "../../../sandbox/wait.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { runSteps, type Scene } from "../remedies/steps.ts";
 import { backlogSteps } from "./backlog_steps.ts";

@@ -1,7 +1,7 @@
 /** Scheduled events and event_scheduler follow the primary. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { advised, writeOnReplica } from "../remedies/steps.ts";
 import { switchOverTo } from "../support/switchover.ts";

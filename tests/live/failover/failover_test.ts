@@ -1,11 +1,11 @@
 /** Failovers with real servers and agents lose no acknowledged write. */
 import assert from "node:assert/strict";
 import { whyNotNow } from "../support/thorough.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { switchOverTo } from "../support/switchover.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { skippable } from "../../programs.ts";

@@ -1,12 +1,12 @@
 /** Two of three hosts are lost or damaged, and `xenon cluster failover` promotes the last one. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import { damagedPage } from "./takeover_steps.ts";
 
 /** Written and acknowledged before the two are lost, and received by one of them only. */

@@ -3,14 +3,14 @@
  * includes their agent's state. Their votes elect no primary, and they recover.
  */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
-import { startSandbox } from "../../../lab/sandbox.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
+import { startSandbox } from "../../../sandbox/sandbox.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { lastOf, parse } from "../../../mysql/gtid.ts";
 import {

@@ -1,9 +1,9 @@
 /** Replicas keep answering heartbeats while the disk of their state files is frozen. */
 import assert from "node:assert/strict";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { whyNoBreaking } from "../support/hosts.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { skippable } from "../../programs.ts";
 import { HostDisk } from "../../lab/hosts/disk.ts";

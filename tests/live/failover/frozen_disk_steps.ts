@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
-import { probesName } from "../../../lab/workload.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { probesName } from "../../../sandbox/workload.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
 

@@ -1,9 +1,9 @@
 /** The main features in turn on one cluster, under writes. It needs no privileges and only MySQL. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { restoredAt } from "../recovery/recovery_lab.ts";
 import { clientFileIn, noSchedules, untilRepository } from "../recovery/repository_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";

@@ -15,7 +15,7 @@ import { type Fault, nothing, type Scene } from "../../proof/fault.ts";
 import { isBroken } from "../../proof/outcome.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { whyNotNow } from "../support/thorough.ts";
-import { assertSafe } from "../../../lab/safety.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 
 const patienceMs = 600_000;
 const faultMs = 15_000;

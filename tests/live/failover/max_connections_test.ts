@@ -1,7 +1,7 @@
 /** A failover to replicas whose connections are all taken by pools that keep retrying. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import type { Connection } from "../../../mysql/client/client.ts";

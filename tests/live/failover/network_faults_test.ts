@@ -1,7 +1,7 @@
 /** Failovers beside a replica that a firewall or a partition cuts off. */
 import assert from "node:assert/strict";
-import { assertSameData } from "../../../lab/safety.ts";
-import { probesName } from "../../../lab/workload.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
+import { probesName } from "../../../sandbox/workload.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { isolated } from "../../lab/hosts/network_faults.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";

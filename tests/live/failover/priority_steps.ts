@@ -1,10 +1,10 @@
 /** A server with priority 0 never becomes writable, even if only it has the last writes. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { tableName } from "../../../lab/workload.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { assertSafe } from "../../../lab/safety.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 import { reconfigure } from "../remedies/steps.ts";
 
 const quick = { deadlineMs: 20_000 } as const;

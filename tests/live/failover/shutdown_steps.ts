@@ -1,7 +1,7 @@
 /** A shutdown that bypasses xenon must not confirm commits that no replica has received. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSafe } from "../../../lab/safety.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 import { limit, type Scene, type Steps } from "../remedies/steps.ts";
 
 export const shutdownSteps: Steps = {

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { cacheDirectory, findMysqld } from "../../lab/checkout.ts";
 import { MysqlDatabase } from "../../../mysql/database.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
@@ -14,7 +14,7 @@ import {
   removeSandbox,
   type Sandbox,
   startSandbox,
-} from "../../../lab/sandbox.ts";
+} from "../../../sandbox/sandbox.ts";
 
 const patienceMs = 60_000;
 const quick = { deadlineMs: patienceMs };

@@ -1,13 +1,13 @@
 /** A server that is only slow is waited for: no step here may kill one unless an operator asks. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { openConnections, openIdleConnections } from "../../lab/profile/idle_connections.ts";
 import { runawayQuery } from "../../lab/profile/overload.ts";
 import { delayStarts } from "../../lab/profile/slow_start.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { defaultDeadlineMs } from "../../../lab/wait.ts";
+import { defaultDeadlineMs } from "../../../sandbox/wait.ts";
 import { pause } from "../../../lib/real_clock.ts";
 
 const limits = { deadlineMs: 5 * defaultDeadlineMs };

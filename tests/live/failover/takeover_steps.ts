@@ -3,9 +3,9 @@
  * ends with a forced failover, which evicts the former primary.
  */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSafe, assertSameData, tableChecksums } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSafe, assertSameData, tableChecksums } from "../../../sandbox/safety.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 
 type Checksums = ReadonlyMap<string, string>;

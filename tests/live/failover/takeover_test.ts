@@ -1,6 +1,6 @@
 /** The primary's host is lost, and only a member that cannot be promoted has the last writes. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { priorityZero, withPriorityZero } from "./priority_steps.ts";
 import { failedApplier, serverCannotStart } from "./takeover_steps.ts";

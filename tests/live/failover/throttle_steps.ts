@@ -1,9 +1,9 @@
 /** The primary throttles commits for a lagging candidate, and always removes the throttle. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { tableName } from "../../../lab/workload.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { throttleMicros } from "../../../mysql/plans/plan_throttle.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import type { Steps } from "../remedies/steps.ts";

@@ -1,8 +1,8 @@
 /** A primary that commits without logging, with reused GTIDs, or without waiting for acknowledgements. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { lastOf, parse } from "../../../mysql/gtid.ts";

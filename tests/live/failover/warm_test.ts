@@ -1,10 +1,10 @@
 /** Warming of buffer pools, before a switchover and in the background. */
 import assert from "node:assert/strict";
-import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { cacheRows } from "../../lab/profile/cached_rows.ts";
 import { largeTable } from "../../lab/profile/data_sets.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 
 /** 4,000 pages. */
 const hot = "id < 60000";

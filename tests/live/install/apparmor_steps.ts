@@ -1,6 +1,6 @@
 /** The steps of apparmor_test.ts, in order. Each leaves a healthy cluster. */
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import type { S3Server } from "../../lab/s3_server.ts";
 import type { DebianHost } from "./debian_hosts.ts";
 import type { EmulatedHost } from "./emulated_host.ts";

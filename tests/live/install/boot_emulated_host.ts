@@ -1,5 +1,5 @@
 /** Boots the emulated host and two hosts in namespaces for use by hand, until Enter is pressed. Needs root and `make deb`. */
-import { joinLines } from "../../../agent/shared/cluster/text.ts";
+import { joinLines } from "../../../agent/diagnosis/cluster/text.ts";
 import { quoteShell } from "../../../lib/text.ts";
 import { DebianHosts } from "./debian_hosts.ts";
 import { EmulatedHost } from "./emulated_host.ts";

@@ -7,7 +7,7 @@
  *     await using host = await EmulatedHost.open(hosts.network.client);
  */
 import { basename } from "node:path";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
 import { type Host, hostInterface } from "../../lab/hosts/network.ts";
 import { whyMissing } from "../../programs.ts";

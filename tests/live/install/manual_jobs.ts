@@ -3,12 +3,12 @@
  * writes. Each job reports its commands, client errors and checksums.
  */
 import assert from "node:assert/strict";
-import { Ledger } from "../../../lab/ledger.ts";
-import { FixedLocator, Locator } from "../../../lab/locator.ts";
-import { assertSafe, assertSameData, isWritable, tableChecksums } from "../../../lab/safety.ts";
-import { writtenIntegers } from "../../../lab/verdict.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { Workload, workloadSchema } from "../../../lab/workload.ts";
+import { Ledger } from "../../../sandbox/ledger.ts";
+import { FixedLocator, Locator } from "../../../sandbox/locator.ts";
+import { assertSafe, assertSameData, isWritable, tableChecksums } from "../../../sandbox/safety.ts";
+import { writtenIntegers } from "../../../sandbox/verdict.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { Workload, workloadSchema } from "../../../sandbox/workload.ts";
 import { succeeded } from "../../../lib/process.ts";
 import type { DebianHost, DebianHosts } from "./debian_hosts.ts";
 import { Operator, print } from "./manual.ts";

@@ -5,7 +5,7 @@ import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { skippable } from "../../programs.ts";
-import { assertSafe } from "../../../lab/safety.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 
 const root = new URL("../../../", import.meta.url).pathname;
 const installMs = 300_000;

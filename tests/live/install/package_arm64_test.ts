@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
-import { findFreePorts } from "../../../lab/sandbox.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { findFreePorts } from "../../../sandbox/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { program, v8Flags } from "../../lab/checkout.ts";
 import { skippable, whyMissing } from "../../programs.ts";

@@ -1,6 +1,6 @@
 /** The manual's adoption of existing servers, and the replacement of one; see manual_jobs.ts. */
 import assert from "node:assert/strict";
-import { workloadSchema } from "../../../lab/workload.ts";
+import { workloadSchema } from "../../../sandbox/workload.ts";
 import { skippable } from "../../programs.ts";
 import { DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
 import type { Operator } from "./manual.ts";

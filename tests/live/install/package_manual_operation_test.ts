@@ -1,7 +1,7 @@
 /** The manual's routine jobs and removal; see manual_jobs.ts. */
 import assert from "node:assert/strict";
-import { assertSafe, tableChecksums } from "../../../lab/safety.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { assertSafe, tableChecksums } from "../../../sandbox/safety.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { skippable } from "../../programs.ts";
 import { createTable, inserts } from "../recovery/recovery_lab.ts";
 import { DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";

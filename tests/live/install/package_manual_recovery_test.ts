@@ -1,6 +1,6 @@
 /** The manual's recovery of a lost cluster; see manual_jobs.ts. */
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { skippable } from "../../programs.ts";
 import { DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";

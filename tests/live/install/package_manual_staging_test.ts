@@ -1,7 +1,7 @@
 /** The manual's staging cluster, beside a production cluster under writes; see manual_jobs.ts. */
 import assert from "node:assert/strict";
-import { assertSameData } from "../../../lab/safety.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { skippable } from "../../programs.ts";
 import { DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
 import type { Operator } from "./manual.ts";

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { stripVTControlCharacters } from "node:util";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { skippable } from "../../programs.ts";
 import { DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
 import { Operator } from "./manual.ts";

@@ -1,6 +1,6 @@
 /** The manual's installation, upgrades and reboots; see manual_jobs.ts. */
 import assert from "node:assert/strict";
-import { assertSafe, isWritable } from "../../../lab/safety.ts";
+import { assertSafe, isWritable } from "../../../sandbox/safety.ts";
 import { skippable } from "../../programs.ts";
 import { type DebianHost, DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
 import { codeBlocks, type Operator } from "./manual.ts";

@@ -1,6 +1,6 @@
 /** The manual's installation, upgrade and removal on hosts that have only dist/xenon. */
 import assert from "node:assert/strict";
-import { workloadSchema } from "../../../lab/workload.ts";
+import { workloadSchema } from "../../../sandbox/workload.ts";
 import { skippable } from "../../programs.ts";
 import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
 import { type DebianHost, DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";

@@ -6,7 +6,7 @@
  */
 import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { skippable } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";

@@ -1,6 +1,6 @@
 /** The manual's setup without root, with the file capability that Red Hat gives mysqld. */
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { skippable } from "../../programs.ts";
 import { DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
 import { codeBlocks } from "./manual.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { assertSafe } from "../../../lab/safety.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 import type { SystemdHost } from "./systemd_host.ts";
 import { codeBlocks } from "./manual.ts";
 

@@ -3,9 +3,9 @@
  * switchover, rebuild, backup and restore.
  */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { throttleCommits, throttleMicros } from "../../../mysql/plans/plan_throttle.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { switchOverTo } from "../support/switchover.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { assertRecovered, startUnderLoad } from "../rebuild/rebuild_jobs.ts";
 import { findMysqld } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { install, ownProgram } from "../support/own_program.ts";

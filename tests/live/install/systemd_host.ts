@@ -5,7 +5,7 @@
  *     await using host = await SystemdHost.open("/", null);
  *     await host.must("systemctl start mysql");
  */
-import { nullOnTimeout, waitFor } from "../../../lab/wait.ts";
+import { nullOnTimeout, waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
 import { within } from "../../../lib/real_clock.ts";
 import { TemporaryDirectory } from "../support/lab.ts";

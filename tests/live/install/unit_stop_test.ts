@@ -4,14 +4,14 @@
  */
 import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { nodeConfigText } from "../../../lab/node_config.ts";
-import { stopHookText } from "../../../agent/shared/checks/stop_hook.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { nodeConfigText } from "../../../sandbox/node_config.ts";
+import { stopHookText } from "../../../agent/diagnosis/checks/stop_hook.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
-import { sandboxOptionFile } from "../../../lab/sandbox_options.ts";
+import { sandboxOptionFile } from "../../../sandbox/sandbox_options.ts";
 import { furnish, unpackedBeside } from "../../lab/hosts/packaged_host.ts";
-import { assertSafe } from "../../../lab/safety.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 import { SystemdHost, whyNoSystemd } from "./systemd_host.ts";
 import { skippable } from "../../programs.ts";
 

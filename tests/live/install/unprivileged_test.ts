@@ -4,8 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { outputOf } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { type ProcessResult, succeeded } from "../../../lib/process.ts";
 import { type Host, HostNetwork } from "../../lab/hosts/network.ts";
 import { whyNotRealRoot } from "../../programs.ts";

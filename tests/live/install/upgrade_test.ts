@@ -3,12 +3,12 @@
  * between old and new agents, and the leader last.
  */
 import assert from "node:assert/strict";
-import { withNameResolution } from "../../../lab/sandbox_options.ts";
+import { withNameResolution } from "../../../sandbox/sandbox_options.ts";
 import { program } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { skippable } from "../../programs.ts";
 import {
@@ -17,7 +17,7 @@ import {
   releasedVersions,
   whyReleaseMissing,
 } from "../support/releases.ts";
-import { createApiClient } from "../../../agent/shared/api/client.ts";
+import { createApiClient } from "../../../agent/api/client.ts";
 
 /** Generous for a busy machine; switchover speed is measured in bench/. */
 const patienceMs = 60_000;

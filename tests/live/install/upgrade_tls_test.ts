@@ -4,11 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { program } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { requireTls, tlsDirectory } from "../../lab/tls.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { run } from "../../../lib/process.ts";
 import type { ApiClient } from "../../../mod.ts";
 import { skippable } from "../../programs.ts";

@@ -1,6 +1,6 @@
 /** Members are added and removed while the primary stays writable. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { describeResult } from "../../../lib/process.ts";
 import { isRefused } from "./removed_member.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { SshSetup, whyNoCopies } from "../support/ssh_setup.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 await testWithHosts("everything works on hosts without IPv4", async (test) => {
   await using copies = await SshSetup.open({ ipv6Only: true });

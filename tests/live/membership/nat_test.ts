@@ -1,6 +1,6 @@
 /** Members behind NAT routers that forward nothing from the inside to the published address. */
 import assert from "node:assert/strict";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { must } from "../../lab/hosts/cleanup.ts";
 import { agentPort, mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { inside, putBehind } from "../../lab/hosts/nat.ts";

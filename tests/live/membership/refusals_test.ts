@@ -1,11 +1,11 @@
 /** Nodes that `cluster add` refuses: each gives a clear error, and changes nothing. */
 import assert from "node:assert/strict";
 import { type Listener, serveHttp } from "../../../agent/transport/http/server.ts";
-import { readSecretFile } from "../../../agent/base/credentials/secrets.ts";
+import { readSecretFile } from "../../../agent/credentials/secrets.ts";
 import { createHandler } from "../../../agent/transport/rpc/handler.ts";
-import { RpcError } from "../../../agent/base/schemas/rpc.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { RpcError } from "../../../agent/schemas/rpc.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { describeResult } from "../../../lib/process.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 

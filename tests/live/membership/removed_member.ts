@@ -1,6 +1,6 @@
 /** A removed member can no longer replicate. */
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 
 /** ER_ACCOUNT_HAS_BEEN_LOCKED. */
 const lockedAccount = 3118;

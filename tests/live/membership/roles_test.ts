@@ -1,9 +1,9 @@
 /** Idle, disabled and removed nodes on real servers: which nodes vote, acknowledge and lead. */
 import assert from "node:assert/strict";
-import type { Inspection } from "../../../agent/base/schemas/release.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Inspection } from "../../../agent/schemas/release.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../../lib/process.ts";
 import { isRefused } from "./removed_member.ts";

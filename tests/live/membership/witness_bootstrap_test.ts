@@ -1,8 +1,8 @@
 /** Two servers and a witness: a concurrent bootstrap, and then a rebuild of the only replica. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSameData } from "../../../lab/safety.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { refusal, withoutSsh } from "../backup/copy_steps.ts";

@@ -1,6 +1,6 @@
 /** Two servers get a witness under writes, fail over, and replace the witness. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { describeResult } from "../../../lib/process.ts";
 

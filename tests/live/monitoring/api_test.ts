@@ -1,11 +1,11 @@
 /** The HTTP API, tokens and the audit log on a real cluster. */
 import assert from "node:assert/strict";
 import { program } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import type { AuditEntry } from "../../../agent/base/schemas/auth.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import type { AuditEntry } from "../../../agent/schemas/auth.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import {
   ApiError,
@@ -15,7 +15,7 @@ import {
   createClient,
 } from "../../../mod.ts";
 import { Contract, send } from "./api_checks.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { noSchedules } from "../recovery/repository_steps.ts";
 import { rowValues } from "./row_value_steps.ts";
 

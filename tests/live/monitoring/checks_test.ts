@@ -1,8 +1,8 @@
 /** The operator's check commands on real servers: when they run, and the effect of a veto. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../../lib/process.ts";
 
 Deno.test("a veto keeps the leader or lets another node lead, and is always reported", async (t) => {

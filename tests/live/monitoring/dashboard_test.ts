@@ -1,8 +1,8 @@
 /** The web dashboard in Chromium, and the Grafana dashboard's queries in Prometheus, on a real cluster. */
 import assert from "node:assert/strict";
 import type { Browser, Page } from "playwright-core";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { succeeded } from "../../../lib/process.ts";
 import grafana from "../../../packaging/grafana/xenon.json" with { type: "json" };
@@ -10,7 +10,7 @@ import { skippable, whyMissing } from "../../programs.ts";
 import { assertAccessible, launchBrowser, openPage } from "../support/browser.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { Prometheus, prometheusIsThere } from "../support/prometheus.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { noSchedules } from "../recovery/repository_steps.ts";
 
 const timeoutMs = 60_000;

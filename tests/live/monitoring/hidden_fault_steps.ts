@@ -1,6 +1,6 @@
 /** Faults that look like a healthy cluster must show in status and doctor. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
 import { succeeded } from "../../../lib/process.ts";
 
 const limit = { deadlineMs: 60_000 };

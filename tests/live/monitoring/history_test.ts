@@ -1,16 +1,16 @@
 /** The leadership history of each member, and its use by `xenon why` and the webhooks, on real servers. */
 import assert from "node:assert/strict";
 import { largeTransaction } from "../../../mysql/facts/blockers.ts";
-import type { Disturbance } from "../../../agent/base/schemas/history.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Disturbance } from "../../../agent/schemas/history.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import type { Change } from "../../../agent/shared/cluster/changes.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import type { Change } from "../../../agent/diagnosis/cluster/changes.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { Prometheus, prometheusIsThere } from "../support/prometheus.ts";
 import { skippable, whyMissing } from "../../programs.ts";
-import type { Released } from "../../../agent/base/schemas/released_keys.ts";
+import type { Released } from "../../../agent/schemas/released_keys.ts";
 import { losesReplica, postsBootstrap, Receiver, repeatsDelivery } from "./webhook_steps.ts";
 
 const leadMs = 60_000;

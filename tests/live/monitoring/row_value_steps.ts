@@ -1,12 +1,12 @@
 /** A viewer gets no row value from the API. */
 import assert from "node:assert/strict";
-import { routes } from "../../../agent/shared/api/routes.ts";
-import { methods } from "../../../agent/base/schemas/methods.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { routes } from "../../../agent/api/routes.ts";
+import { methods } from "../../../agent/schemas/methods.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { createApiClient } from "../../../mod.ts";
 import { send } from "./api_checks.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 const marker = "bob@example.com";
 

@@ -2,10 +2,10 @@
  * Clusters that replicate normally but would fail at the next failover get a warning in advance.
  */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { hiddenFaultSteps } from "./hidden_fault_steps.ts";
 

@@ -1,9 +1,9 @@
 /** Webhook notifications for leadership changes and failure tolerance on real servers. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import type { WebhookEvent } from "../../../agent/features/webhooks/webhook_event.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import type { WebhookEvent } from "../../../agent/features/monitoring/webhooks/webhook_event.ts";
 
 export class Receiver implements AsyncDisposable {
   readonly heard: WebhookEvent[] = [];

@@ -16,7 +16,7 @@ import { DatabaseNode } from "../support/database_node.ts";
 import { replicationAccount } from "../../../mysql/accounts/replication_account.ts";
 import { LabServer } from "../support/lab.ts";
 import { loadPasswordPolicy } from "../support/password_policy.ts";
-import { connectAsRoot, runStatements } from "../../../lab/sandbox.ts";
+import { connectAsRoot, runStatements } from "../../../sandbox/sandbox.ts";
 import { parse } from "../../../mysql/gtid.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { sequence } from "../../lab/profile/full_binlog.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
-import { openForWrites, startSandbox } from "../../../lab/sandbox.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
+import { openForWrites, startSandbox } from "../../../sandbox/sandbox.ts";
 import { startCluster, type StartOptions } from "../../lab/start_cluster.ts";
-import { defaultDeadlineMs, waitFor } from "../../../lab/wait.ts";
+import { defaultDeadlineMs, waitFor } from "../../../sandbox/wait.ts";
 import { BufferPool } from "../../../mysql/buffer_pool/buffer_pool.ts";
 import { hasPage } from "../../../mysql/buffer_pool/page_set.ts";
 import type { Changes } from "../../../mysql/buffer_pool/temporary_variables.ts";

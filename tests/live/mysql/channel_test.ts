@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
-import { assertSafe } from "../../../lab/safety.ts";
-import { killSandbox, openForWrites } from "../../../lab/sandbox.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
+import { killSandbox, openForWrites } from "../../../sandbox/sandbox.ts";
 import { applierHasFailed } from "../../../mysql/facts/facts.ts";
 import { receiverErrors } from "../../../mysql/replication/receiver_errors.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 
 Deno.test("a failed applier keeps its relay log if the source crashes during a TLS handshake", async () => {
   await using source = new DatabaseNode(await LabServer.start(1));

@@ -1,11 +1,11 @@
 /** `Connection` against a real server: results, errors and timeouts. */
 
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { killAndVerify } from "../../../mysql/client/kill.ts";
 import { DatabaseError, type DatabaseErrorKind } from "../../../mysql/client/client_error.ts";
-import { connectAsRoot, findFreePorts, openForWrites } from "../../../lab/sandbox.ts";
+import { connectAsRoot, findFreePorts, openForWrites } from "../../../sandbox/sandbox.ts";
 import { LabServer } from "../support/lab.ts";
 import { probeLogin } from "../../../mysql/client/login_probe.ts";
 

@@ -1,7 +1,7 @@
 /** Table comparison between a real source and its replica, without agents. */
 import assert from "node:assert/strict";
-import { openForWrites } from "../../../lab/sandbox.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { openForWrites } from "../../../sandbox/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { describeRange, wholeTable } from "../../../mysql/verify/checksum_sql.ts";
 import { compareTable, type Comparison } from "../../../mysql/verify/compare_table.ts";
 import { ComparisonSession } from "../../../mysql/verify/comparison_session.ts";

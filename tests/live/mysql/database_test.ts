@@ -1,7 +1,7 @@
 /** `MysqlDatabase` against three real servers, through bootstrap, failover and switchover. */
 
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { programName } from "../../../mysql/client/sessions.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";

@@ -1,6 +1,6 @@
 /** Scheduled events on real servers run only on the primary. */
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { DatabaseNode } from "../support/database_node.ts";

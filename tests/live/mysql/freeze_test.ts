@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { contains, parse, subtract } from "../../../mysql/gtid.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const quick = { deadlineMs: 20_000 } as const;

@@ -14,7 +14,7 @@ import {
   subtract,
   union,
 } from "../../../mysql/gtid.ts";
-import { connectAsRoot } from "../../../lab/sandbox.ts";
+import { connectAsRoot } from "../../../sandbox/sandbox.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { LabServer } from "../support/lab.ts";
 

@@ -1,17 +1,17 @@
 /** The server monitor when a real server's binary log is legitimately blocked for a long time. */
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
-import type { Database } from "../../../agent/base/ports.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import type { Database } from "../../../agent/ports.ts";
 import { createClock, pause } from "../../../lib/real_clock.ts";
-import { Watch } from "../../../agent/features/watch/watch.ts";
-import type { ServerView } from "../../../raft/types.ts";
+import { Watch } from "../../../agent/features/mysql/watch/watch.ts";
+import type { ServerView } from "../../../raft/model/types.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { checkProcess } from "../../../mysql/server/server.ts";
-import { serverPort } from "../../../agent/features/server/server.ts";
+import { serverPort } from "../../../agent/features/mysql/server/server.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
-import { reasonMessage } from "../../../raft/reason_messages.ts";
+import { reasonMessage } from "../../../raft/model/reason_messages.ts";
 import { fakeConfig, fakeStore, memberState, noJobs } from "../../fakes/context.ts";
 
 const slow = { deadlineMs: 120_000 } as const;

@@ -1,7 +1,7 @@
 /** The paths that xenon derives from the option files are those that a real server uses, in every layout. */
 import assert from "node:assert/strict";
-import { checkLogAccess, laterStart } from "../../../agent/features/rewind/offline_binlog.ts";
-import { connectAsRoot, killSandbox, startSandbox } from "../../../lab/sandbox.ts";
+import { checkLogAccess, laterStart } from "../../../agent/features/data/rewind/offline_binlog.ts";
+import { connectAsRoot, killSandbox, startSandbox } from "../../../sandbox/sandbox.ts";
 import { directoriesOf, temporaryTablespace } from "../../../mysql/server/server_variables.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { LabServer } from "../support/lab.ts";

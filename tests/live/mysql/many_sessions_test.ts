@@ -1,7 +1,7 @@
 /** Polls and demotions of a server with hundreds of sessions, in each series. */
 import assert from "node:assert/strict";
 import { openConnections } from "../../lab/profile/idle_connections.ts";
-import { defaultDeadlineMs as deadlineMs, waitFor } from "../../../lab/wait.ts";
+import { defaultDeadlineMs as deadlineMs, waitFor } from "../../../sandbox/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";

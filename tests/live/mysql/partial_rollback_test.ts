@@ -1,7 +1,7 @@
 /** Writes do not wait for the rollback of a partly received transaction. */
 import assert from "node:assert/strict";
 import { sequence } from "../../lab/profile/full_binlog.ts";
-import { defaultDeadlineMs, waitFor } from "../../../lab/wait.ts";
+import { defaultDeadlineMs, waitFor } from "../../../sandbox/wait.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 

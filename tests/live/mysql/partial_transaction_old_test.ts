@@ -1,11 +1,11 @@
 /** On MySQL 5.7, a partially received transaction must not block the stop of a parallel applier. */
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
-import { connectAsRoot, openForWrites } from "../../../lab/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { connectAsRoot, openForWrites } from "../../../sandbox/sandbox.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { killPartialAppliers } from "../../../mysql/replication/partial_transaction.ts";
 import { LabServer } from "../support/lab.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { testWithSeries } from "../support/series.ts";
 
 /** Less than the minute for which STOP SLAVE would wait. */

@@ -1,11 +1,11 @@
 /** A partially received transaction must not block a promotion. */
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { killPartialAppliers } from "../../../mysql/replication/partial_transaction.ts";
-import { connectAsRoot, openForWrites } from "../../../lab/sandbox.ts";
+import { connectAsRoot, openForWrites } from "../../../sandbox/sandbox.ts";
 import { LabServer } from "../support/lab.ts";
-import { assertSafe } from "../../../lab/safety.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 
 /** A busy machine is slow. */
 const deadlineMs = 120_000;

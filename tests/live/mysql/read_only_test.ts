@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 import { has } from "../../../mysql/capabilities.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { pause } from "../../../lib/real_clock.ts";
 
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";

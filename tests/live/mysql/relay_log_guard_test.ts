@@ -1,7 +1,7 @@
 /** No statement of the agent deletes the only copy of received transactions. */
 import assert from "node:assert/strict";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
-import { runStatements } from "../../../lab/sandbox.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
+import { runStatements } from "../../../sandbox/sandbox.ts";
 import { applierHasFailed, unapplied } from "../../../mysql/facts/facts.ts";
 import { count } from "../../../mysql/gtid.ts";
 import { clearDelay, setDelay } from "../../../mysql/plans/plan_hold.ts";
@@ -9,7 +9,7 @@ import { guardRelayLog, pruneSavedRelayLogs } from "../../../mysql/replication/r
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 
 Deno.test("the relay log guard", (test) => checkGuard(test, []));
 await testWithSeries(

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { cacheDirectory, findMysqld } from "../../lab/checkout.ts";
-import { nullOnTimeout, waitFor } from "../../../lab/wait.ts";
+import { nullOnTimeout, waitFor } from "../../../sandbox/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
@@ -15,7 +15,7 @@ import {
   findFreePorts,
   type Sandbox,
   startSandbox,
-} from "../../../lab/sandbox.ts";
+} from "../../../sandbox/sandbox.ts";
 import { checkProcess, MysqlServer } from "../../../mysql/server/server.ts";
 import { askServer } from "../../../mysql/server/server_finder.ts";
 import {

@@ -1,14 +1,14 @@
 /** The shutdown guard on one server of each series. XENON_SHUTDOWNS sets the number of shutdowns. */
 import assert from "node:assert/strict";
-import { assertSafe } from "../../../lab/safety.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 import {
   connectAsRoot,
   killSandbox,
   runStatements,
   type Sandbox,
   startSandbox,
-} from "../../../lab/sandbox.ts";
-import { defaultDeadlineMs as deadlineMs, waitFor } from "../../../lab/wait.ts";
+} from "../../../sandbox/sandbox.ts";
+import { defaultDeadlineMs as deadlineMs, waitFor } from "../../../sandbox/wait.ts";
 import { MysqlDatabase } from "../../../mysql/database.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { installSource, semiSync } from "../../../mysql/plans/primary_settings.ts";

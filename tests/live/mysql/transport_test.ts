@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { userInfo } from "node:os";
 import { Connection, type ConnectOptions } from "../../../mysql/client/client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "../../../mysql/client/client_error.ts";
-import { connectAsRoot, findFreePorts, openForWrites, type Sandbox } from "../../../lab/sandbox.ts";
+import {
+  connectAsRoot,
+  findFreePorts,
+  openForWrites,
+  type Sandbox,
+} from "../../../sandbox/sandbox.ts";
 import { Sessions } from "../../../mysql/client/sessions.ts";
 import type { Transport } from "../../../mysql/client/transport.ts";
 import { LabServer } from "../support/lab.ts";

@@ -1,7 +1,7 @@
 /** What a real server's performance_schema shows of sessions that set sql_log_bin. */
 import assert from "node:assert/strict";
-import { openForWrites } from "../../../lab/sandbox.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { openForWrites } from "../../../sandbox/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { disableBinaryLog } from "../../../mysql/plans/statements.ts";
 import { setLogBin } from "../../../mysql/sql/binary_logging.ts";
 import { tableLabel } from "../../../mysql/verify/table.ts";

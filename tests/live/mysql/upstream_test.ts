@@ -1,13 +1,13 @@
 /** The upstream channel on real servers. The limits of the applier behave differently in each series. */
 import assert from "node:assert/strict";
-import { gtidPositions, position } from "../../../agent/base/schemas/positions.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
-import { runStatements } from "../../../lab/sandbox.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { gtidPositions, position } from "../../../agent/schemas/positions.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
+import { runStatements } from "../../../sandbox/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { copyOwnAccount } from "../../../mysql/accounts/agent_account.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { connectUpstream, maintainUpstream } from "../../../mysql/plans/plan_upstream.ts";
-import { applyLimit } from "../../../raft/standby.ts";
+import { applyLimit } from "../../../raft/sites/standby.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";

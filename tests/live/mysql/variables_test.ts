@@ -1,7 +1,7 @@
 /** The table of server variables against real servers. */
 import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
-import { connectAsRoot, findFreePorts, runStatements } from "../../../lab/sandbox.ts";
+import { connectAsRoot, findFreePorts, runStatements } from "../../../sandbox/sandbox.ts";
 import { run } from "../../../lib/process.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { versionOf } from "../../../mysql/server/server.ts";

@@ -1,7 +1,7 @@
 /** Fencing with X Protocol clients, whose sockets KILL does not close. */
 
 import assert from "node:assert/strict";
-import { findFreePorts } from "../../../lab/sandbox.ts";
+import { findFreePorts } from "../../../sandbox/sandbox.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";

@@ -1,6 +1,6 @@
 /** The kinds of objects against one real server of each series. */
 import assert from "node:assert/strict";
-import type { Sandbox } from "../../../lab/sandbox.ts";
+import type { Sandbox } from "../../../sandbox/sandbox.ts";
 import { defineAccount, defineObjects } from "../../../mysql/objects/definitions.ts";
 import { excludedTables } from "../../../mysql/objects/excluded.ts";
 import { classicHashing, type Kind, kinds, sourcesOf } from "../../../mysql/objects/kinds.ts";

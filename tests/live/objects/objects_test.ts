@@ -1,7 +1,7 @@
 /** Objects that only some members have: their report, their repair, and the absence of false alarms. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { findMysqld } from "../../lab/checkout.ts";

@@ -1,6 +1,6 @@
 /** A replica whose option file lacks what the application's logins need on the primary. */
 import assert from "node:assert/strict";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { advised, doctor, restartServer } from "../remedies/steps.ts";

@@ -1,7 +1,7 @@
 /** Loads a dump of one server into the schema `app` of another, with the clients beside `mysqld`. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
-import type { Sandbox } from "../../../lab/sandbox.ts";
+import type { Sandbox } from "../../../sandbox/sandbox.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 
 export async function reload(mysqld: string, from: Sandbox, to: Sandbox, dumpOptions: string) {

@@ -1,7 +1,7 @@
 /** `doctor --fix` refuses what it cannot copy exactly, and its advice repairs that. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { doctor } from "../remedies/steps.ts";
 import { testWithSeries } from "../support/series.ts";

@@ -1,8 +1,8 @@
 /** SET super_read_only waits for the applier's statement. Neither a job nor an election may depend on that. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { defaultDeadlineMs as deadlineMs, waitFor } from "../../../lab/wait.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { defaultDeadlineMs as deadlineMs, waitFor } from "../../../sandbox/wait.ts";
 import { DatabaseError } from "../../../mysql/client/client_error.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { isolated } from "../../lab/hosts/network_faults.ts";

@@ -1,5 +1,5 @@
 /** Pauses a clone, because a small one finishes before a test could disturb it. */
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { argumentsOf } from "../../../mysql/server/server_process.ts";
 
 /**

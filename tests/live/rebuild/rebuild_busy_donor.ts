@@ -1,9 +1,9 @@
 /** MySQL serves one clone at a time, so a rebuild can meet a backup on its donor. */
 import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { RecoveryLab } from "../recovery/recovery_lab.ts";

@@ -1,9 +1,9 @@
 /** A replica with a damaged InnoDB page, and a transaction that no replica can apply. */
 import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { readHint } from "../../../mysql/verify/unlogged_hints.ts";
 import { skippable } from "../../programs.ts";
 import { createTables, damage, whyNoPageCheck } from "../backup/damaged_page.ts";

@@ -1,8 +1,8 @@
 /** The primary is lost while a replica is being rebuilt, and the copy finishes. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { runCommand } from "../remedies/steps.ts";
 import {
   assertRecovered,

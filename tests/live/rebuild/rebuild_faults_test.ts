@@ -2,8 +2,8 @@
  * After any fault during a rebuild, the node is rolled back or rebuilt, and the cluster is healthy.
  */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { cancelOnce, cancels, lockReplicas } from "./rebuild_cancels.ts";
 import { copyWriteEveryMs } from "../support/thorough.ts";

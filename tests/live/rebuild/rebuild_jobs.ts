@@ -1,11 +1,11 @@
 /** Shared by the live rebuild tests: a cluster under write load, and helpers for its jobs. */
 import assert from "node:assert/strict";
 import * as v from "valibot";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster, type StartOptions } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { jobListSchema, jobPageSchema } from "../../../agent/base/schemas/jobs.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { jobListSchema, jobPageSchema } from "../../../agent/schemas/jobs.ts";
 import { holdCopy } from "./held_copy.ts";
 import { copyWriteEveryMs } from "../support/thorough.ts";
 

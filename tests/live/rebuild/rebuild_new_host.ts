@@ -3,8 +3,8 @@
  * option file names a separate directory for each kind of log.
  */
 import { program } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { onlyTls } from "./rebuild_jobs.ts";
 import {
   installServiceManager,

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { connect, createServer, type Socket } from "node:net";
 import * as v from "valibot";
-import { diagnosticsSchema } from "../../../agent/base/schemas/checks.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { diagnosticsSchema } from "../../../agent/schemas/checks.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { rebuildFromBusyDonor } from "./rebuild_busy_donor.ts";
 import {
   assertRecovered,

@@ -1,7 +1,7 @@
 /** Small disks: binary logs that are kept for an absent member, and a rebuild without room for two copies. */
 import assert from "node:assert/strict";
 import { statfsSync } from "node:fs";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { must, unmount } from "../../lab/hosts/cleanup.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { skippable, whyNotRealRoot } from "../../programs.ts";

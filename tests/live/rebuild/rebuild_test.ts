@@ -1,9 +1,9 @@
 /** Rebuilds with the clone plugin under write load. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { findFreePorts } from "../../../lab/sandbox.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { findFreePorts } from "../../../sandbox/sandbox.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { assertRecovered, leftovers, startUnderLoad, uuidOf, waitForJob } from "./rebuild_jobs.ts";
 import { NewHost } from "./rebuild_new_host.ts";

@@ -1,10 +1,10 @@
 /** A replica is rebuilt from a primary that cannot commit until that replica acknowledges. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { outputOf } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { refusal } from "../backup/copy_steps.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 /** The cluster must not have the account for clones yet. */
 export async function rebuildFromWaitingLeader(cluster: Cluster): Promise<void> {

@@ -1,7 +1,7 @@
 /** `restore --time` on a real binary log in which some commit times are a year wrong. */
 import assert from "node:assert/strict";
-import { tableChecksums } from "../../../lab/safety.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { findMysqld } from "../../lab/checkout.ts";

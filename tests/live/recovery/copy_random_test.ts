@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { findMysqld } from "../../lab/checkout.ts";
-import { connectAsRoot } from "../../../lab/sandbox.ts";
+import { connectAsRoot } from "../../../sandbox/sandbox.ts";
 import { Random } from "../../sim/random.ts";
 import { testWithSeries } from "../support/series.ts";
 import { copy, labZone, type Servers } from "./copy_steps.ts";

@@ -4,7 +4,7 @@ import { differenceOf, readDefinition } from "../../../backup/table_import/defin
 import { readTargets } from "../../../backup/restore/table_names.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { findMysqld } from "../../lab/checkout.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { connectAsXenon } from "../support/lab.ts";
 import { TableReader } from "../../../mysql/verify/table_reader.ts";
 import { has } from "../../../mysql/capabilities.ts";

@@ -1,7 +1,7 @@
 /** Differential backups in a repository: the choice of the kind, damage, retention and earlier releases. */
 import assert from "node:assert/strict";
-import { backupWarnings } from "../../../agent/features/backup/warnings.ts";
-import { overviewOf } from "../../../agent/shared/backup/overview.ts";
+import { backupWarnings } from "../../../agent/features/data/backup/warnings.ts";
+import { overviewOf } from "../../../agent/operations/backup/overview.ts";
 import type { maintain } from "../../../backup/archive/maintenance.ts";
 import { hashedBytes } from "../../../backup/repository/block_hashes.ts";
 import { totalBytes } from "../../../backup/repository/catalog.ts";

@@ -1,10 +1,10 @@
 /** Restores and drills that start from a differential backup of a real server. */
 import assert from "node:assert/strict";
-import { contentsOf } from "../../../agent/shared/backup/overview.ts";
+import { contentsOf } from "../../../agent/operations/backup/overview.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { keys } from "../../../backup/repository/records.ts";
 import { runDrill } from "../../../backup/restore/drill.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { run } from "../../../lib/process.ts";
 import { labRestoreHost } from "../../lab/archived_server.ts";
 import { findMysqld, program } from "../../lab/checkout.ts";

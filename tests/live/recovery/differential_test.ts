@@ -1,9 +1,9 @@
 /** Differential backups on a cluster, with DDL, a failover, a rebuild and a rollback between them. */
 import assert from "node:assert/strict";
 import { formatTime } from "../../../backup/restore/target.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { program } from "../../lab/checkout.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { startCluster } from "../../lab/start_cluster.ts";

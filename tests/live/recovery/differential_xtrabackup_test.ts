@@ -1,6 +1,6 @@
 /** Differential backups without the clone plugin, where one replica copies another with XtraBackup. */
 import assert from "node:assert/strict";
-import { tableChecksums } from "../../../lab/safety.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { whyNoStandin } from "../../fixtures/xtrabackup/install.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { whyNoSshd } from "../support/hosts_sshd.ts";

@@ -1,9 +1,9 @@
 /** An agent, its API and its dashboard on generated repositories. XENON_ONLY=PATTERN selects them. */
 import assert from "node:assert/strict";
 import * as v from "valibot";
-import { backupsSchema } from "../../../agent/shared/api/schemas.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { backupsSchema } from "../../../agent/api/schemas.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { contains, formatLine, parse, subtract } from "../../../mysql/gtid.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import { findMysqld } from "../../lab/checkout.ts";

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
-import { overviewSchema } from "../../../agent/base/schemas/backup.ts";
+import { overviewSchema } from "../../../agent/schemas/backup.ts";
 import { noDamage } from "../../../backup/repository/catalog.ts";
 import { settingsOf } from "../../../backup/repository/settings.ts";
 import { formatLine, parse, union } from "../../../mysql/gtid.ts";

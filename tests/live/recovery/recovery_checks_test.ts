@@ -1,10 +1,10 @@
 /** The checks before a restore, and a lost repository.json, with lower_case_table_names = 1 and encryption. */
 import assert from "node:assert/strict";
 import { removeRestore } from "../../../backup/restore/restore_state.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSameData } from "../../../lab/safety.ts";
-import { accountStatements } from "../../../lab/sandbox.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
+import { accountStatements } from "../../../sandbox/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import { startCluster } from "../../lab/start_cluster.ts";

@@ -1,14 +1,14 @@
 /** Writers, two failovers, a rewind, a rebuild, an S3 outage and a DROP TABLE; then the loss of all three hosts. */
 import assert from "node:assert/strict";
 import { program } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { removeRestore } from "../../../backup/restore/restore_state.ts";
-import { Ledger } from "../../../lab/ledger.ts";
+import { Ledger } from "../../../sandbox/ledger.ts";
 import { findS3Server, S3Server } from "../../lab/s3_server.ts";
-import { tableName, Workload } from "../../../lab/workload.ts";
+import { tableName, Workload } from "../../../sandbox/workload.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { Connection } from "../../../mysql/client/client.ts";
@@ -24,7 +24,7 @@ import {
   untilArchived,
   untilRepository,
 } from "./repository_steps.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 
 const weed = await findS3Server("seaweedfs");
 const limits = { deadlineMs: patienceMs };

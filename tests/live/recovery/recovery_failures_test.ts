@@ -1,10 +1,10 @@
 /** Ten ways in which other tools have lost or misplaced binary logs, each with real servers. */
 import assert from "node:assert/strict";
 import { findMysqld, program } from "../../lab/checkout.ts";
-import { WorkerTasks } from "../../../agent/features/backup/worker_tasks.ts";
-import { overviewOf } from "../../../agent/shared/backup/overview.ts";
-import { backupWarnings } from "../../../agent/features/backup/warnings.ts";
-import type { RepositoryStatus } from "../../../agent/base/schemas/backup.ts";
+import { WorkerTasks } from "../../../agent/features/data/backup/worker_tasks.ts";
+import { overviewOf } from "../../../agent/operations/backup/overview.ts";
+import { backupWarnings } from "../../../agent/features/data/backup/warnings.ts";
+import type { RepositoryStatus } from "../../../agent/schemas/backup.ts";
 import { Archiver } from "../../../backup/archive/archiver.ts";
 import { findTransactions } from "../../../backup/archive/find.ts";
 import { replay } from "../../../backup/restore/replay.ts";
@@ -28,7 +28,7 @@ import {
   requestFor,
   restoredAt,
 } from "./recovery_lab.ts";
-import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
+import { assertSameData, tableChecksums } from "../../../sandbox/safety.ts";
 import { startReplayServer } from "../../../backup/restore/replay_server.ts";
 
 const anyTime = { table: null, text: null, since: 0, until: Infinity, limit: 1 };

@@ -11,7 +11,7 @@ import { skippable, whyMissing } from "../../programs.ts";
 import { createTable, inserts, latest, RecoveryLab } from "./recovery_lab.ts";
 import { shell } from "./repository_steps.ts";
 import { mergeAll } from "./synthetic_archive.ts";
-import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
+import { assertSameData, tableChecksums } from "../../../sandbox/safety.ts";
 import { testWithSeries } from "../support/series.ts";
 
 const manual = await Deno.readTextFile(new URL("../../../docs/backup.md", import.meta.url));

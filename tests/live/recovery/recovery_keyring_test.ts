@@ -1,9 +1,9 @@
 /** Point-in-time recovery of tables with ENCRYPTION='Y', with the keyring component and the keyring plugin. */
 import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode, NodeOptions } from "../../../lab/cluster_node.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode, NodeOptions } from "../../../sandbox/cluster_node.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { beforeFirstStart, namesIn } from "../backup/copy_steps.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { realDirectories } from "../../../backup/files/real_directories.ts";
 import { ArchivedServer, labRestoreHost } from "../../lab/archived_server.ts";
 import { cacheDirectory, findMysqld } from "../../lab/checkout.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { createTable, inserts, latest, RecoveryLab, requestFor } from "./recovery_lab.ts";
 
 Deno.test("a restored data directory uses the host's redo and undo directories", async () => {

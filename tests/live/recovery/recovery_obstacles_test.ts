@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { entriesMax } from "../../../backup/physical/inventory.ts";
 import { formatTime } from "../../../backup/restore/target.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { count, parse, subtract } from "../../../mysql/gtid.ts";
 import { withoutSsh } from "../backup/copy_steps.ts";

@@ -1,7 +1,7 @@
 /** Two clusters at one repository, and changes of the key file. */
 import assert from "node:assert/strict";
-import { overviewOf } from "../../../agent/shared/backup/overview.ts";
-import { WorkerTasks } from "../../../agent/features/backup/worker_tasks.ts";
+import { overviewOf } from "../../../agent/operations/backup/overview.ts";
+import { WorkerTasks } from "../../../agent/features/data/backup/worker_tasks.ts";
 import { listedRanges } from "../../../backup/restore/ranges.ts";
 import { freeBackupName } from "../../../backup/repository/backups.ts";
 import { noDamage } from "../../../backup/repository/catalog.ts";

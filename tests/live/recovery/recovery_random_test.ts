@@ -16,7 +16,7 @@ import { type RepositoryOptions, settingsOf } from "../../../backup/repository/s
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import { findS3Server, S3Server } from "../../lab/s3_server.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { Random } from "../../sim/random.ts";

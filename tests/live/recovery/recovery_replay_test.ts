@@ -9,12 +9,12 @@ import { allTables, parseTablePattern } from "../../../backup/restore/target.ts"
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import type { Repository } from "../../../backup/repository/repository.ts";
 import { type ArchivedServer, labRestoreHost } from "../../lab/archived_server.ts";
-import { connectAsRoot } from "../../../lab/sandbox.ts";
+import { connectAsRoot } from "../../../sandbox/sandbox.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
 import { recordChecksums } from "../../../mysql/verify/server_checksums.ts";
 import { findMysqld } from "../../lab/checkout.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { testWithSeries } from "../support/series.ts";
 import {
   createTable,

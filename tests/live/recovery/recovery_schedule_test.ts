@@ -1,8 +1,8 @@
 /** Scheduled backups, retention and the hold on purging with real agents, and a forced failover. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { timeOfName } from "../../../backup/local/directory.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { noSchedules, patienceMs, untilRepository } from "./repository_steps.ts";

@@ -1,8 +1,8 @@
 /** Backups and restores across an in-place upgrade of MySQL. */
 import assert from "node:assert/strict";
 import { formatTime } from "../../../backup/restore/target.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";

@@ -1,11 +1,11 @@
 /** Point-in-time recovery as an operator uses it, on a cluster with a directory as its repository. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { removeRestore } from "../../../backup/restore/restore_state.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { restoredAt } from "./recovery_lab.ts";
 import {
@@ -19,7 +19,7 @@ import {
   untilRepository,
   writeArchived,
 } from "./repository_steps.ts";
-import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
+import { assertSameData, tableChecksums } from "../../../sandbox/safety.ts";
 
 const limits = { deadlineMs: patienceMs };
 

@@ -6,8 +6,8 @@ import { readCatalog, verifyObjects } from "../../../backup/repository/catalog_r
 import { Repository } from "../../../backup/repository/repository.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { cacheDirectory, findMysqld, program } from "../../lab/checkout.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { run } from "../../../lib/process.ts";
 import { count } from "../../../mysql/gtid.ts";

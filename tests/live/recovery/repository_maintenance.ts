@@ -4,8 +4,8 @@ import { Archiver } from "../../../backup/archive/archiver.ts";
 import { noDamage } from "../../../backup/repository/catalog.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import { settingsOf } from "../../../backup/repository/settings.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { s3Error, type S3Mock } from "../../lab/s3_mock.ts";
 import { shell, untilArchived, untilRepository } from "./repository_steps.ts";
 

@@ -1,12 +1,12 @@
 /** Shared by the tests of point-in-time recovery that run a cluster with agents. */
 import assert from "node:assert/strict";
 import * as v from "valibot";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { backupStatusSchema, type RepositoryStatus } from "../../../agent/base/schemas/backup.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { backupStatusSchema, type RepositoryStatus } from "../../../agent/schemas/backup.ts";
 import { removeRestore } from "../../../backup/restore/restore_state.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { restoredAt } from "./recovery_lab.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { maintain } from "../../../backup/archive/maintenance.ts";
 import { findDamage, readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import type { RestoreOptions } from "../../../backup/restore/run_restore.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import {
   createTable,

@@ -1,10 +1,10 @@
 /** `backup setup`, `webhook setup` and `restore --copy`, typed on a replica's host, and the maintenance of that repository. */
 import assert from "node:assert/strict";
 import { removeRestore } from "../../../backup/restore/restore_state.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { s3Error, S3Mock } from "../../lab/s3_mock.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { skippable, whyMissing } from "../../programs.ts";

@@ -1,9 +1,9 @@
 /** A staging copy neither replicates nor runs production's events, and leaves the repository unchanged. */
 import assert from "node:assert/strict";
 import { datadirLines } from "../../../cmd/restore/next_steps.ts";
-import { outputOf } from "../../../lab/cluster_node.ts";
-import { killSandbox } from "../../../lab/sandbox.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
+import { killSandbox } from "../../../sandbox/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { run, startDetached } from "../../../lib/process.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { findMysqld, program } from "../../lab/checkout.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { dirname } from "node:path";
-import { contentsOf } from "../../../agent/shared/backup/overview.ts";
+import { contentsOf } from "../../../agent/operations/backup/overview.ts";
 import { maintain } from "../../../backup/archive/maintenance.ts";
 import { walk } from "../../../backup/files/trees.ts";
 import { backupName } from "../../../backup/local/directory.ts";
@@ -14,7 +14,7 @@ import { type BackupRecord, sha256Of } from "../../../backup/repository/records.
 import { Repository } from "../../../backup/repository/repository.ts";
 import type { RetentionPolicy } from "../../../backup/repository/retention.ts";
 import type { Location, RepositorySettings } from "../../../backup/repository/settings.ts";
-import { SafetyError } from "../../../lab/safety.ts";
+import { SafetyError } from "../../../sandbox/safety.ts";
 import { SyntheticPrimary } from "../../lab/synthetic_primary.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { shell } from "./repository_steps.ts";

@@ -1,7 +1,7 @@
 /** `xenon undo` with a lagging replica, Ctrl-C and a failover. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { patienceMs } from "./repository_steps.ts";

@@ -1,6 +1,6 @@
 /** `xenon undo` as an operator runs it, on a single server with its agent. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { quoteShell } from "../../../lib/text.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";

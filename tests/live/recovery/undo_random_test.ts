@@ -8,8 +8,8 @@
 import assert from "node:assert/strict";
 import type { Repository } from "../../../backup/repository/repository.ts";
 import { UndoRefusal } from "../../../backup/undo/refusal.ts";
-import { SafetyError } from "../../../lab/safety.ts";
-import { connectAsRoot } from "../../../lab/sandbox.ts";
+import { SafetyError } from "../../../sandbox/safety.ts";
+import { connectAsRoot } from "../../../sandbox/sandbox.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { findMysqld } from "../../lab/checkout.ts";

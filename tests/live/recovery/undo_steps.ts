@@ -1,7 +1,7 @@
 /** Shared by the tests of `xenon undo` that run without agents. */
 import assert from "node:assert/strict";
 import { Undo, type UndoOptions } from "../../../backup/undo/undo.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
 import { type ArchivedServer, labRestoreHost } from "../../lab/archived_server.ts";
 import { findMysqld } from "../../lab/checkout.ts";

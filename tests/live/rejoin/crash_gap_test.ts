@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
-import { tableName } from "../../../lab/workload.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { tableName } from "../../../sandbox/workload.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 const statementMs = 10_000;
 /** InnoDB flushes once a second anyway, so a crash could lose only the last writes. */

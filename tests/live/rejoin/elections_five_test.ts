@@ -1,10 +1,10 @@
 /** Elections among five voters, in which the member with the most transactions must not be promoted. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import { countRows, purge, write } from "../replication/replica_steps.ts";
 import { disconnectReplicas } from "../support/waiting_commits.ts";
 
@@ -45,7 +45,7 @@ async function purgedWinner(cluster: Cluster): Promise<void> {
 /**
  * A replica whose agent is down keeps a commit that the former primary rewinds, and then receives the
  * next primary's writes through it. It has the largest GTID set but must not be elected: see
- * raft/diverged.ts. Leaves it INVALID.
+ * raft/data/diverged.ts. Leaves it INVALID.
  */
 async function rewoundCommit(cluster: Cluster): Promise<void> {
   const first = await cluster.waitForPrimary();

@@ -1,9 +1,9 @@
 /** Errant transactions that are older than the cluster: listed before the adoption, resolved after it. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { ExistingTopology, replicationOf } from "../support/existing_topology.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 Deno.test("errant transactions from before the adoption", async (test) => {
   await using topology = await ExistingTopology.open();

@@ -1,11 +1,11 @@
 /** Errant transactions in a running cluster of three. The steps share the cluster, and each leaves it healthy. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import type { ReleasedStatus } from "../../../agent/base/schemas/status.ts";
+import type { ReleasedStatus } from "../../../agent/schemas/status.ts";
 import { succeeded } from "../../../lib/process.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 
 const timeoutMs = 90_000;
 

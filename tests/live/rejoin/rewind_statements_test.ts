@@ -4,11 +4,16 @@
  */
 import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
-import { openOfflineBinlog } from "../../../agent/features/rewind/offline_binlog.ts";
-import { assertSameData } from "../../../lab/safety.ts";
-import { connectAsRoot, openForWrites, type Sandbox, startSandbox } from "../../../lab/sandbox.ts";
+import { openOfflineBinlog } from "../../../agent/features/data/rewind/offline_binlog.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
+import {
+  connectAsRoot,
+  openForWrites,
+  type Sandbox,
+  startSandbox,
+} from "../../../sandbox/sandbox.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { cutOf } from "../../../mysql/binary_log/tail.ts";
 import { ownedOf } from "../../../mysql/facts/poll.ts";
 import { count, emptySet, parse } from "../../../mysql/gtid.ts";

@@ -7,9 +7,12 @@ import { fromSource } from "../../lab/checkout.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
-import { listRewound, openOfflineBinlog } from "../../../agent/features/rewind/offline_binlog.ts";
+import {
+  listRewound,
+  openOfflineBinlog,
+} from "../../../agent/features/data/rewind/offline_binlog.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";

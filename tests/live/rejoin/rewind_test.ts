@@ -4,23 +4,23 @@
  */
 import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { delayStarts } from "../../lab/profile/slow_start.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { openOfflineBinlog } from "../../../agent/features/rewind/offline_binlog.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { openOfflineBinlog } from "../../../agent/features/data/rewind/offline_binlog.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { formatLine, parse } from "../../../mysql/gtid.ts";
 import { run, succeeded } from "../../../lib/process.ts";
-import { connectAsRoot, type Sandbox } from "../../../lab/sandbox.ts";
+import { connectAsRoot, type Sandbox } from "../../../sandbox/sandbox.ts";
 import { directoriesOf } from "../../../mysql/server/server_variables.ts";
 import { restartServer } from "../remedies/steps.ts";
 import { switchOverTo } from "../support/switchover.ts";
 import { LabServer } from "../support/lab.ts";
 import { replicationAccounts, uuidOf, waitingCommits } from "../support/waiting_commits.ts";
 import { thoroughStep } from "../support/thorough.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 const patienceMs = 60_000;
 const statementMs = 10_000;

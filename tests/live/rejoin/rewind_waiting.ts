@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { uuidOf } from "../support/waiting_commits.ts";
 
 const patienceMs = 90_000;

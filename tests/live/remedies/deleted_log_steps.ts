@@ -1,9 +1,9 @@
 /** Log files that are deleted while the server uses them. */
 import assert from "node:assert/strict";
-import { canAcknowledge } from "../../../agent/shared/cluster/conditions.ts";
+import { canAcknowledge } from "../../../agent/diagnosis/cluster/conditions.ts";
 import { dirname } from "node:path";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { decodeKeys } from "../../../agent/base/schemas/released_keys.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { decodeKeys } from "../../../agent/schemas/released_keys.ts";
 import { restartServer, type Steps } from "./steps.ts";
 
 const reconnect = ["STOP REPLICA IO_THREAD", "START REPLICA IO_THREAD"];

@@ -1,7 +1,7 @@
 /** The remedies that doctor prints for hosts and settings. */
-import { outputOf } from "../../../lab/cluster_node.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
 import { mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
-import { withNameResolution } from "../../../lab/sandbox_options.ts";
+import { withNameResolution } from "../../../sandbox/sandbox_options.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { SshSetup, whyNoCopies } from "../support/ssh_setup.ts";
 import {

@@ -1,8 +1,8 @@
 /** A forced failover either works, or prints the commands that end the outage. */
 import assert from "node:assert/strict";
 import { startCluster } from "../../lab/start_cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { withKeyringComponent } from "../backup/keyring_component.ts";
 import { shell } from "../recovery/repository_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";

@@ -1,6 +1,6 @@
 /** What operators commonly do to a replica, and faults for which the usual advice is wrong. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { breakApplier, limit, runSteps, type Scene, type Steps, writeOnReplica } from "./steps.ts";
 

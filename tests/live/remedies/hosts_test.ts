@@ -15,14 +15,14 @@ import {
   type Steps,
 } from "./steps.ts";
 import { freeBytes } from "../../../mysql/server/server_directories.ts";
-import { outputOf } from "../../../lab/cluster_node.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
 import { run } from "../../../lib/process.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { AgentClient } from "../../../lab/agent_client.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { AgentClient } from "../../../sandbox/agent_client.ts";
 import { refusal } from "../backup/copy_steps.ts";
 import { hostInterface } from "../../lab/hosts/network.ts";
 import { must } from "../../lab/hosts/cleanup.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 class Agent extends AgentClient {}
 

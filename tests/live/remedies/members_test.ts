@@ -1,7 +1,7 @@
 /** The remedies for members that cannot start, replicate or be promoted. */
 import assert from "node:assert/strict";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { runStatements } from "../../../lab/sandbox.ts";
+import { runStatements } from "../../../sandbox/sandbox.ts";
 import { shell } from "../recovery/repository_steps.ts";
 import {
   breakApplier,

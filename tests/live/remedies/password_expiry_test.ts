@@ -1,8 +1,8 @@
 /** Follows the advice for an agent's password before and after it expires, and joins under that policy. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { advised, doctor, editConfig } from "./steps.ts";
 

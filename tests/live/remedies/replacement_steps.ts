@@ -1,8 +1,8 @@
 /** A host is replaced during an outage, by the commands that `xenon why` and `xenon join` print. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { outputOf } from "../../../lab/cluster_node.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { outputOf } from "../../../sandbox/cluster_node.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { advised, editConfig, runCommand } from "./steps.ts";
 
 /** The former primary does not return. */

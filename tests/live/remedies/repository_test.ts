@@ -1,6 +1,6 @@
 /** The remedies for backups, and what is reported about them during an outage. */
 import assert from "node:assert/strict";
-import type { WebhookEvent } from "../../../agent/features/webhooks/webhook_event.ts";
+import type { WebhookEvent } from "../../../agent/features/monitoring/webhooks/webhook_event.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { runSteps, type Steps } from "./steps.ts";
 

@@ -1,7 +1,7 @@
 /** The remedies for a standby and its upstream, with one server each. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSameData, tableChecksums } from "../../../sandbox/safety.ts";
 import { followArguments, startSites } from "../../lab/sites.ts";
 import { advised } from "./steps.ts";
 

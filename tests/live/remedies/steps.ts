@@ -1,16 +1,12 @@
 /** Runs steps that each cause a fault, and follow the advice that `xenon why` prints for it. */
 import assert from "node:assert/strict";
-import type { Advice } from "../../../agent/shared/cluster/advice.ts";
-import { assessWithAdvice } from "../../../agent/shared/cluster/assessment.ts";
-import { newestOf, type StatusResult } from "../../../agent/shared/cluster/gather.ts";
-import type { Cluster, Roles } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
-import {
-  decodeKeys,
-  fromReleased,
-  type Released,
-} from "../../../agent/base/schemas/released_keys.ts";
+import type { Advice } from "../../../agent/diagnosis/cluster/advice.ts";
+import { assessWithAdvice } from "../../../agent/diagnosis/cluster/assessment.ts";
+import { newestOf, type StatusResult } from "../../../agent/diagnosis/cluster/gather.ts";
+import type { Cluster, Roles } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
+import { decodeKeys, fromReleased, type Released } from "../../../agent/schemas/released_keys.ts";
 
 export const limit = { deadlineMs: 60_000 };
 

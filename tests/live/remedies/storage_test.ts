@@ -4,9 +4,9 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { Archiver } from "../../../backup/archive/archiver.ts";
 import { noDamage } from "../../../backup/repository/catalog.ts";
 import { s3Error } from "../../lab/s3_mock.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import {
   bootstrapAlone,

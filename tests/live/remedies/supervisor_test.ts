@@ -1,10 +1,10 @@
 /** doctor names the mysqld_safe of a real server, and its advice leaves that server running. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
-import { readHostFacts } from "../../../agent/features/checks/read_host_facts.ts";
-import { checkHost } from "../../../agent/shared/checks/host.ts";
-import { connectAsRoot, runStatements } from "../../../lab/sandbox.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { readHostFacts } from "../../../agent/features/monitoring/checks/read_host_facts.ts";
+import { checkHost } from "../../../agent/diagnosis/checks/host.ts";
+import { connectAsRoot, runStatements } from "../../../sandbox/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { startDetached } from "../../../lib/process.ts";
 import { signalServer } from "../../../mysql/server/server.ts";
 import { livingProcess } from "../../../mysql/server/server_process.ts";

@@ -1,12 +1,12 @@
 /** The remedies for old agents, servers and certificates, on two members. */
 import assert from "node:assert/strict";
 import { findMysqld, program } from "../../lab/checkout.ts";
-import { assertSameData } from "../../../lab/safety.ts";
-import { withNameResolution } from "../../../lab/sandbox_options.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
+import { withNameResolution } from "../../../sandbox/sandbox_options.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { configureTls, tlsDirectory } from "../../lab/tls.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { releasedProgram } from "../support/releases.ts";
 import { testWithSeries } from "../support/series.ts";
 import { advised, editConfig, repaired, restartAgent, restartServer, runCommand } from "./steps.ts";

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { findMysqld } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { withDefaultApplier } from "../../../lab/sandbox_options.ts";
-import { tableName } from "../../../lab/workload.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { withDefaultApplier } from "../../../sandbox/sandbox_options.ts";
+import { tableName } from "../../../sandbox/workload.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { testWithSeries } from "../support/series.ts";
 
 const deadlineMs = 60_000;

@@ -1,7 +1,7 @@
 /** A delayed replica as a member: it keeps its delay, and a failover works beside it. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { firstPoll } from "../../../mysql/facts/read_facts.ts";
 import {
   acknowledges,
@@ -13,7 +13,7 @@ import {
   untilStatus,
   write,
 } from "./replica_steps.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 
 const delay = 3600;
 

@@ -1,15 +1,15 @@
 /** Replicas and readers outside the cluster: their binary logs stay, they are listed, and a rewind names them. */
 import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { tableName } from "../../../lab/workload.ts";
-import { connectAsRoot } from "../../../lab/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { tableName } from "../../../sandbox/workload.ts";
+import { connectAsRoot } from "../../../sandbox/sandbox.ts";
 import { LabServer } from "../support/lab.ts";
 import { disconnectReplicas, replicationAccounts } from "../support/waiting_commits.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 const quick = { deadlineMs: 30_000 } as const;
 

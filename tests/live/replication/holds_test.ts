@@ -3,12 +3,12 @@
  * failovers and switchovers while the threads are stopped, blocked or have failed.
  */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
-import { defaultDeadlineMs as deadlineMs } from "../../../lab/wait.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { defaultDeadlineMs as deadlineMs } from "../../../sandbox/wait.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { runSteps, type Scene, type Steps } from "../remedies/steps.ts";
 import { logFromNow } from "../support/log_from_now.ts";
@@ -25,7 +25,7 @@ import {
   untilStatus,
   write,
 } from "./replica_steps.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 
 const holdSteps: Steps = {
   "a backup script stops the applier, and starts it again": stoppedApplier,

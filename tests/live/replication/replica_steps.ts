@@ -1,8 +1,8 @@
 /** Steps that the tests of held and delayed replicas share. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { tableName } from "../../../lab/workload.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import type { Row } from "../../../mysql/client/client.ts";
 
 export const patienceMs = 90_000;

@@ -1,7 +1,7 @@
 /** Writes with sql_log_bin = 0 on the primary: the warning, its protection and its remedies. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { codeBlocks } from "../install/manual.ts";
 import { runWithClients } from "../support/client_programs.ts";

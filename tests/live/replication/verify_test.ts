@@ -1,8 +1,8 @@
 /** `xenon cluster verify` and suspect members, on one cluster. */
 import assert from "node:assert/strict";
-import type { VerifyReport, VerifySummary } from "../../../agent/base/schemas/verify.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { VerifyReport, VerifySummary } from "../../../agent/schemas/verify.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 
 const limit = { deadlineMs: 120_000 };

@@ -3,7 +3,7 @@
  * repair of primary settings that were changed by hand.
  */
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { count, ofSource, parse } from "../../../mysql/gtid.ts";
 import { replicationAccount } from "../../../mysql/accounts/replication_account.ts";

@@ -1,8 +1,8 @@
 /** A cluster that verifies certificates: the warning before an expiry, the cause after it, and a new CA. */
 import assert from "node:assert/strict";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 

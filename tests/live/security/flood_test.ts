@@ -3,14 +3,14 @@
  * same address as the peers, the health checks and the commands.
  */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { readSecretFile } from "../../../agent/base/credentials/secrets.ts";
+import { readSecretFile } from "../../../agent/credentials/secrets.ts";
 import { createHttpTransport } from "../../../agent/transport/http/transport.ts";
 import { createPeers } from "../../../agent/transport/rpc/peers.ts";
 import { readStamp, signRequest } from "../../../agent/transport/rpc/signing.ts";
-import { getPage } from "../../../lab/get_page.ts";
+import { getPage } from "../../../sandbox/get_page.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { Random } from "../../sim/random.ts";

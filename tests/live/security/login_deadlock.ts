@@ -3,10 +3,10 @@
  * reconnect at that moment deadlock with it, and only a fence of the primary resolves that.
  */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { configure, type Scene } from "../remedies/steps.ts";
 
 const patienceMs = 60_000;

@@ -1,7 +1,7 @@
 /** Changed passwords and login rules, and blocked logins, do not break a change of the primary. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { runSteps, type Scene } from "../remedies/steps.ts";

@@ -1,7 +1,7 @@
 /** xenon's accounts on one server with a strict password policy. */
 import assert from "node:assert/strict";
-import { checkPasswordExpiry } from "../../../agent/shared/checks/password_expiry.ts";
-import { openForWrites } from "../../../lab/sandbox.ts";
+import { checkPasswordExpiry } from "../../../agent/diagnosis/checks/password_expiry.ts";
+import { openForWrites } from "../../../sandbox/sandbox.ts";
 import { copyOwnAccount } from "../../../mysql/accounts/agent_account.ts";
 import { readPasswordExpiries } from "../../../mysql/accounts/expiry.ts";
 import { setUpAdministrator } from "../../../mysql/accounts/local_setup.ts";

@@ -3,7 +3,7 @@
  * member.
  */
 import assert from "node:assert/strict";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { replicationAccount } from "../../../mysql/accounts/replication_account.ts";
 import { DatabaseNode } from "../support/database_node.ts";

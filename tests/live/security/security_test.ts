@@ -4,20 +4,20 @@
  */
 import assert from "node:assert/strict";
 import { program } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { Secret } from "../../../agent/base/config/secret.ts";
+import { Secret } from "../../../agent/config/secret.ts";
 import { readBody } from "../../../agent/transport/http/body.ts";
 import { createHttpTransport } from "../../../agent/transport/http/transport.ts";
-import { cloneAccount } from "../../../agent/features/copies/copy_calls.ts";
+import { cloneAccount } from "../../../agent/features/data/copies/copy_calls.ts";
 import { createClient } from "../../../agent/transport/rpc/client.ts";
-import { getPage } from "../../../lab/get_page.ts";
+import { getPage } from "../../../sandbox/get_page.ts";
 import { configureTls, tlsDirectory } from "../../lab/tls.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { withoutSsh } from "../backup/copy_steps.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { SecretSearch } from "../support/secret_search.ts";
 
 const timeoutMs = 60_000;

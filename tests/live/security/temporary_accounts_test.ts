@@ -1,7 +1,7 @@
 /** Temporary accounts on a real server allow logins and leave nothing behind. */
 import assert from "node:assert/strict";
 import { MysqlDatabase } from "../../../mysql/database.ts";
-import { connectAsRoot } from "../../../lab/sandbox.ts";
+import { connectAsRoot } from "../../../sandbox/sandbox.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { LabServer } from "../support/lab.ts";
 import { loadPasswordPolicy } from "../support/password_policy.ts";

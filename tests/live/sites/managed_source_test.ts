@@ -1,8 +1,8 @@
 /** A source that acts like a managed service: no clone, no global lock, and housekeeping tables. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import {
   followArguments,
   standbyAccountSql,

@@ -1,7 +1,7 @@
 /** Migrates a plain MySQL server to a cluster under writes: from a dump across series, and by clone. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import {
   assertSitesAgree,
   followArguments,
@@ -12,7 +12,7 @@ import {
   writeEverywhere,
 } from "../../lab/sites.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { probesName, workloadSchema } from "../../../lab/workload.ts";
+import { probesName, workloadSchema } from "../../../sandbox/workload.ts";
 import { run } from "../../../lib/process.ts";
 import { testWithSeries } from "../support/series.ts";
 import { expectCommand, runClient, waitForWriteOn } from "./steps.ts";

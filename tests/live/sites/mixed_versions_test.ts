@@ -1,8 +1,8 @@
 /** A site of xenon 0.4.0 with a backup repository, beside a site of this version. */
 import assert from "node:assert/strict";
 import { program } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { tableChecksums } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import {
   assertSitesAgree,
   followArguments,

@@ -1,8 +1,8 @@
 /** A standby of three loses no row when its plain source is changed, restored or lost. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import {
   followArguments,
   standbyAccount,

@@ -3,8 +3,8 @@
  * unless a command named its GTID as given up. XENON_SEED, XENON_STEPS and XENON_SITE_SIZE vary it.
  */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { assertSafe, assertSameData } from "../../../lab/safety.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import { followArguments, startSites, waitForLeader } from "../../lab/sites.ts";
 import {
   contains,

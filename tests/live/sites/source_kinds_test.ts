@@ -1,8 +1,8 @@
 /** The checks of a plain source, on a replication group and across MySQL series. */
 import assert from "node:assert/strict";
-import { readWriters } from "../../../agent/features/sites/source_writers.ts";
-import { connectAsRoot, findFreePorts, runStatements } from "../../../lab/sandbox.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { readWriters } from "../../../agent/features/cluster/sites/source_writers.ts";
+import { connectAsRoot, findFreePorts, runStatements } from "../../../sandbox/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { isReused, readIdentity } from "../../../mysql/binary_log/commit_identity.ts";
 import { LabServer } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";

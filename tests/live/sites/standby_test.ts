@@ -1,7 +1,7 @@
 /** The daily operations on a standby, while its upstream takes writes and has changed root's password. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import {
   assertSitesAgree,
   followArguments,
@@ -12,7 +12,7 @@ import {
 } from "../../lab/sites.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { requireTls } from "../../lab/tls.ts";
-import { defaultDeadlineMs, waitFor } from "../../../lab/wait.ts";
+import { defaultDeadlineMs, waitFor } from "../../../sandbox/wait.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { SecretSearch } from "../support/secret_search.ts";

@@ -1,10 +1,10 @@
 /** Steps that the tests of standby clusters share. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../lab/cluster.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
 import { waitForLeader } from "../../lab/sites.ts";
 import { dirname } from "node:path";
-import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
-import { startSandbox } from "../../../lab/sandbox.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
+import { startSandbox } from "../../../sandbox/sandbox.ts";
 import { run } from "../../../lib/process.ts";
 
 /** A command may copy the data three times. */

@@ -1,9 +1,9 @@
 /** Two clusters of one: tokens without TLS, late calls, many purged GTIDs and a restored upstream. */
 import assert from "node:assert/strict";
-import { sitePeers } from "../../../agent/features/sites/site_peers.ts";
-import { call } from "../../../agent/features/sites/source.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { sitePeers } from "../../../agent/features/cluster/sites/site_peers.ts";
+import { call } from "../../../agent/features/cluster/sites/source.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 import { followArguments, standbyAccount, startSites, waitForLeader } from "../../lab/sites.ts";
 import { expectCommand, insertRows, runSteps, shopSql, takeSnapshot } from "./steps.ts";
 

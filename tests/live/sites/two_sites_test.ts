@@ -1,13 +1,13 @@
 /** Two clusters of three under writes: failures on both sides, site switches and forced promotions. */
 import assert from "node:assert/strict";
-import { sitePeers } from "../../../agent/features/sites/site_peers.ts";
-import { call } from "../../../agent/features/sites/source.ts";
-import type { Cluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import { sitePeers } from "../../../agent/features/cluster/sites/site_peers.ts";
+import { call } from "../../../agent/features/cluster/sites/source.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { mysqlPort } from "../../lab/hosts/namespace_node.ts";
 import { HostNetwork } from "../../lab/hosts/network.ts";
 import { parted } from "../../lab/hosts/network_faults.ts";
-import { assertSafe } from "../../../lab/safety.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
 import {
   assertSitesAgree,
   followArguments,
@@ -17,7 +17,7 @@ import {
   writeEverywhere,
 } from "../../lab/sites.ts";
 import { tlsDirectory } from "../../lab/tls.ts";
-import { tableName } from "../../../lab/workload.ts";
+import { tableName } from "../../../sandbox/workload.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { expectCommand, waitForWriteOn } from "./steps.ts";

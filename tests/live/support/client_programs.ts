@@ -1,6 +1,6 @@
 /** Runs shell commands that use MySQL's client programs, such as those of the manual. */
 import { dirname } from "node:path";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 
 /**
  * `mysql` and `mysqldump` log in to this node as root. All nodes of a cluster share the working

@@ -1,6 +1,6 @@
 /** A real server with its `MysqlDatabase`, for live tests. */
 
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { MysqlDatabase } from "../../../mysql/database.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";

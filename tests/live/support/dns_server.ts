@@ -1,6 +1,6 @@
 /** A real Knot DNS server on loopback, with one zone that accepts updates signed by one key. */
-import { waitFor } from "../../../lab/wait.ts";
-import { findFreePorts } from "../../../lab/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { findFreePorts } from "../../../sandbox/sandbox.ts";
 import { run } from "../../../lib/process.ts";
 import { whyMissing } from "../../programs.ts";
 

@@ -5,17 +5,17 @@
  */
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
-import { assertSameData, tableChecksums } from "../../../lab/safety.ts";
-import { type Workload, workloadSchema } from "../../../lab/workload.ts";
+import { assertSameData, tableChecksums } from "../../../sandbox/safety.ts";
+import { type Workload, workloadSchema } from "../../../sandbox/workload.ts";
 import { cacheDirectory, findMysqld, program } from "../../lab/checkout.ts";
-import { type Cluster, loopbackCluster } from "../../../lab/cluster.ts";
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { nullOnTimeout, waitFor } from "../../../lab/wait.ts";
+import { type Cluster, loopbackCluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { nullOnTimeout, waitFor } from "../../../sandbox/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { changeSource, dialectOf } from "../../../mysql/sql/dialect.ts";
 import { startDetached } from "../../../lib/process.ts";
 import { readReplicationState, type ReplicationState } from "../../../mysql/replication/state.ts";
-import { startSandbox } from "../../../lab/sandbox.ts";
+import { startSandbox } from "../../../sandbox/sandbox.ts";
 import { has } from "../../../mysql/capabilities.ts";
 
 export interface TopologyOptions {

@@ -1,5 +1,5 @@
 /** A real sshd on a namespace host, with its own keys, configuration and known_hosts. */
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import type { SshIdentity, SshTarget } from "../../../backup/physical/xtrabackup/ssh.ts";
 import { startDetached } from "../../../lib/process.ts";
 import type { Host } from "../../lab/hosts/network.ts";

@@ -1,9 +1,9 @@
 /** Tests the host network itself: connectivity, faults and cleanup. */
 import assert from "node:assert/strict";
 import { cacheDirectory, findMysqld } from "../../lab/checkout.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { testWithHosts, whyNoBreaking } from "./hosts.ts";
-import { connectAsRoot, createSandbox, startSandbox } from "../../../lab/sandbox.ts";
+import { connectAsRoot, createSandbox, startSandbox } from "../../../sandbox/sandbox.ts";
 import { checkProcess } from "../../../mysql/server/server.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { type Host, hostInterface, HostNetwork } from "../../lab/hosts/network.ts";

@@ -7,7 +7,7 @@ import {
   removeSandbox,
   type Sandbox,
   startSandbox,
-} from "../../../lab/sandbox.ts";
+} from "../../../sandbox/sandbox.ts";
 import { setupError } from "../../lab/setup_timeout.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 

@@ -1,5 +1,5 @@
 /** For steps that share a cluster, and must not see the log lines of earlier steps. */
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 
 /** The result reads what the agent of one of these nodes has logged since this call. */
 export function logFromNow(nodes: readonly ClusterNode[]): (node: ClusterNode) => string {

@@ -1,5 +1,5 @@
 /** Password files for each node, which `mysql rotate` needs. A cluster's nodes otherwise share theirs. */
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 
 export function ownPasswordFiles(config: string, node: ClusterNode): string {
   return config.replaceAll(/(?<=passwd-file = ")[^"]+/g, (path) => {

@@ -1,6 +1,6 @@
 /** A local Prometheus that scrapes a test cluster, with xenon's alert rules. */
-import { waitFor } from "../../../lab/wait.ts";
-import { findFreePorts } from "../../../lab/sandbox.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { findFreePorts } from "../../../sandbox/sandbox.ts";
 import { isThere } from "../../programs.ts";
 import { TemporaryDirectory } from "./lab.ts";
 

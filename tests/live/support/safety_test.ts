@@ -1,8 +1,8 @@
 /** The comparison of table checksums finds differences that GTID sets do not show. */
 import assert from "node:assert/strict";
-import { connectAsRoot, openForWrites } from "../../../lab/sandbox.ts";
+import { connectAsRoot, openForWrites } from "../../../sandbox/sandbox.ts";
 import { LabServer } from "./lab.ts";
-import { assertSameData } from "../../../lab/safety.ts";
+import { assertSameData } from "../../../sandbox/safety.ts";
 
 const schema = [
   "CREATE DATABASE `a``b`",

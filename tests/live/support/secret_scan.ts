@@ -1,8 +1,8 @@
 /** Searches the logs and command output of a host cluster for its secrets. */
 import assert from "node:assert/strict";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
-import { cloneAccount } from "../../../agent/features/copies/copy_calls.ts";
-import { Secret } from "../../../agent/base/config/secret.ts";
+import { cloneAccount } from "../../../agent/features/data/copies/copy_calls.ts";
+import { Secret } from "../../../agent/config/secret.ts";
 
 /** Commands that an operator runs after a rebuild or backup. */
 const questions = [

@@ -1,7 +1,7 @@
 /** Searches for secrets in the command lines, files and output of a test cluster. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import type { Cluster } from "../../../lab/cluster.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
 
 /** MySQL itself keeps the replication password in mysql.slave_master_info, and so in every backup. */
 const mysqlStorage = /\/data\/(mysql\.ibd|undo_\d+|#ib_.*\.dblwr|#innodb_redo\/.*)$/;

@@ -1,5 +1,5 @@
 /** A stand-in for systemctl with one unit, a test server. */
-import type { Sandbox } from "../../../lab/sandbox.ts";
+import type { Sandbox } from "../../../sandbox/sandbox.ts";
 
 /** The only unit. */
 export const serviceName = "mysql-lab";

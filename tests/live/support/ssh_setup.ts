@@ -2,7 +2,7 @@
  * A cluster on namespace hosts that can copy over ssh: each has an sshd, keys, and Percona XtraBackup
  * if it is installed, or else its stand-in.
  */
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import type { NamespaceCluster, NetworkOptions } from "../../lab/hosts/namespace_cluster.ts";
 import { startCluster } from "../../lab/start_cluster.ts";

@@ -1,6 +1,6 @@
 /** A switchover to a given node. */
-import type { Cluster } from "../../../lab/cluster.ts";
-import { type ClusterNode, outputOf } from "../../../lab/cluster_node.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { succeeded } from "../../../lib/process.ts";
 
 /** Runs `raft trytoleader`, and repeats it while the node is still applying transactions. */

@@ -1,6 +1,6 @@
 /** Commits on a primary that no replica receives. */
-import type { ClusterNode } from "../../../lab/cluster_node.ts";
-import { waitFor } from "../../../lab/wait.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { killSessions } from "../../../mysql/client/kill.ts";
 import { ownedOf } from "../../../mysql/facts/poll.ts";

@@ -1,0 +1,272 @@
+/** The typed client of the HTTP API. */
+import * as v from "valibot";
+import { messageOf } from "../../lib/text.ts";
+import { readBody } from "../transport/http/body.ts";
+import {
+  type Answer,
+  createHttpTransport,
+  type HttpTransport,
+} from "../transport/http/transport.ts";
+import { isRecord, parseJson } from "../../lib/json.ts";
+import {
+  type CallDeadline,
+  type CallResult,
+  errorResult,
+  type RpcRequest,
+} from "../transport/rpc/calls.ts";
+import { accessOf } from "../schemas/methods.ts";
+import {
+  apiPrefix,
+  pathParameters,
+  type RouteDefinition,
+  type RouteInput,
+  type RouteName,
+  type RouteResult,
+  routes,
+} from "./routes.ts";
+import { type ClusterDocument, clusterSchema, decodeRelayed, errorSchema } from "./schemas.ts";
+import { withPort } from "../config/endpoint.ts";
+
+export interface ApiClientOptions {
+  /** Any member: "https://db1.example:8801", or "http://db1.example:8801" without TLS. A bare host name means HTTPS on port 8801. */
+  readonly agent: string;
+  readonly token: string;
+  /** The PEM text of the CA that signed the agents' certificates. Required for HTTPS. */
+  readonly ca?: string | undefined;
+}
+
+export interface RequestOptions {
+  /** By default a request times out after 90 s, and an event stream after 5 s without an event. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The input is optional if all of its keys are. */
+type Arguments<Input> = Record<never, never> extends Input
+  ? [input?: Input, options?: RequestOptions]
+  : [input: Input, options?: RequestOptions];
+
+/** One method for each route, named like its operation in the OpenAPI document. Disposing closes idle connections. */
+export type ApiClient =
+  & Disposable
+  & {
+    [Name in Exclude<RouteName, "events">]: (
+      ...args: Arguments<RouteInput<Name>>
+    ) => Promise<RouteResult<Name>>;
+  }
+  & {
+    /** Ends when the signal is aborted, and throws if the connection is lost. */
+    events(options?: RequestOptions): AsyncGenerator<ClusterDocument>;
+  };
+
+export class ApiError extends Error {
+  override readonly name = "ApiError";
+  /** The HTTP status; null if there was no response. A change may then have been made all the same. */
+  readonly status: number | null;
+  /** What to do about it. */
+  readonly next: string | null;
+  readonly details: readonly string[];
+
+  constructor(
+    status: number | null,
+    { because, next, details = [] }: v.InferOutput<typeof errorSchema>,
+  ) {
+    super(because);
+    this.status = status;
+    this.next = next ?? null;
+    this.details = details;
+  }
+}
+
+const requestMs = 90_000;
+const silenceMs = 5_000;
+const responseBytesMax = 64 * 1024 * 1024;
+
+interface Connection {
+  readonly base: URL;
+  readonly token: string;
+  readonly open: () => HttpTransport;
+  readonly shared: HttpTransport;
+}
+
+/** Nothing connects before the first request. Throws a TypeError for invalid options. */
+export function createApiClient({ agent, token, ca }: ApiClientOptions): ApiClient {
+  const base = baseUrl(agent);
+  if (base.protocol === "https:" && ca === undefined) {
+    throw new TypeError(
+      `A CA certificate is needed to verify ${base.origin}; without TLS, use http://${base.host}`,
+    );
+  }
+  if (!/^[!-~]+$/.test(token.trim())) {
+    throw new TypeError("The token is empty or has invalid characters");
+  }
+  const credentials = base.protocol === "https:" && ca !== undefined
+    ? { ca, required: true }
+    : null;
+  const open = () => createHttpTransport({ tls: () => credentials });
+  const connection = { base, token: token.trim(), open, shared: open() };
+  const methods = Object.entries(routes).map(([name, route]) => [
+    name,
+    (input = {}, { signal = AbortSignal.timeout(requestMs) }: RequestOptions = {}) =>
+      request(connection, route, { input, signal }),
+  ]);
+  return {
+    ...Object.fromEntries(methods),
+    events: (options = {}) => events(connection, options),
+    [Symbol.dispose]: () => connection.shared.close(),
+  };
+}
+
+/** Calls an RPC method of `node` through the client's agent, which gets `relayMs` more than the deadline. */
+export async function relayCall(
+  client: ApiClient,
+  node: string,
+  { method, params, deadlineMs, relayMs }: RpcRequest & CallDeadline & { readonly relayMs: number },
+): Promise<CallResult> {
+  const call = { node, method, params: isRecord(params) ? params : {}, deadlineMs };
+  const signal = AbortSignal.timeout(Math.ceil(deadlineMs) + relayMs);
+  try {
+    return decodeRelayed(await client.rpc(call, { signal }));
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    const reason = error.message;
+    return error.status === null
+      ? { failed: { kind: signal.aborted ? "timeout" : "unreachable", message: reason } }
+      : errorResult("refused", reason);
+  }
+}
+
+function baseUrl(agent: string): URL {
+  const url = URL.parse(agent.includes("://") ? agent : `https://${withPort(agent)}`);
+  if (
+    url !== null && ["http:", "https:"].includes(url.protocol) && url.username + url.password === ""
+  ) return url;
+  throw new TypeError(
+    "The agent's address must be HOST:PORT, optionally after https:// or http://",
+  );
+}
+
+interface Sent {
+  readonly input: Readonly<Record<string, unknown>>;
+  readonly signal: AbortSignal;
+}
+
+async function request(
+  connection: Connection,
+  route: RouteDefinition,
+  sent: Sent,
+): Promise<unknown> {
+  const missing = pathParameters(route).find((name) => sent.input?.[name] === undefined);
+  if (!isRecord(sent.input) || missing !== undefined) {
+    const needs = missing === undefined ? "" : ` with the key "${missing}"`;
+    throw new TypeError(`The input for ${route.method} ${route.path} must be an object${needs}`);
+  }
+  // The transport repeats a request if a reused connection breaks, which must not happen to a change.
+  const changes = route.changes ||
+    (route === routes.rpc && accessOf(String(sent.input.method)).changes);
+  const transport = changes ? connection.open() : connection.shared;
+  try {
+    const response = await send({ ...connection, shared: transport }, route, sent);
+    return decode(route.result, await readText(connection, response, sent.signal), response.status);
+  } finally {
+    if (changes) transport.close();
+  }
+}
+
+/** Rejects unless the status is 200. */
+async function send(
+  connection: Connection,
+  route: RouteDefinition,
+  { input, signal }: Sent,
+): Promise<Answer> {
+  const { base, token, shared } = connection;
+  const path = route.path.replace(
+    /\{(\w+)\}/g,
+    (_, name) => encodeURIComponent(String(input[name])),
+  );
+  const url = new URL(`${base.pathname.replace(/\/$/, "")}${apiPrefix}${path}`, base);
+  const rest = Object.entries(input).filter(([name, value]) =>
+    value !== undefined && !pathParameters(route).includes(name)
+  );
+  if (route.method === "GET") {
+    for (const [name, value] of rest) url.searchParams.set(name, String(value));
+  }
+  const body = new TextEncoder().encode(
+    route.method === "GET" ? "" : JSON.stringify(Object.fromEntries(rest)),
+  );
+  const headers = { "authorization": `Bearer ${token}`, "content-type": "application/json" };
+  const response = await shared.send(url, { method: route.method, headers, body, signal }).catch(
+    (error) => {
+      throw unreachable(connection, messageOf(error));
+    },
+  );
+  if (response.status === 200) return response;
+  const error = v.safeParse(errorSchema, parseJson(await readText(connection, response, signal)));
+  const reason = `${base.host} responded with HTTP status ${response.status}` +
+    (response.status === 404 ? ": it may run a version of xenon without the API" : "");
+  throw new ApiError(response.status, error.success ? error.output : { because: reason });
+}
+
+async function readText(
+  connection: Connection,
+  response: Answer,
+  signal: AbortSignal,
+): Promise<string> {
+  const body = await readBody(response, { bytesMax: responseBytesMax, signal });
+  if (body.kind === "read") return new TextDecoder().decode(body.bytes);
+  throw unreachable(
+    connection,
+    body.kind === "broken" ? body.reason : "the response is too large",
+  );
+}
+
+function decode<Schema extends v.GenericSchema>(
+  schema: Schema,
+  text: string,
+  status: number,
+): v.InferOutput<Schema> {
+  const decoded = v.safeParse(schema, parseJson(text));
+  if (decoded.success) return decoded.output;
+  throw new ApiError(status, {
+    because: `Cannot read the response: ${v.summarize([decoded.issues[0]])}`,
+  });
+}
+
+function unreachable({ base }: Connection, reason: string): ApiError {
+  return new ApiError(null, { because: `Cannot reach ${base.origin}: ${reason}` });
+}
+
+async function* events(
+  connection: Connection,
+  { signal }: RequestOptions,
+): AsyncGenerator<ClusterDocument> {
+  const stop = new AbortController();
+  const watch = () =>
+    setTimeout(() => stop.abort(new Error(`no event for ${silenceMs} ms`)), silenceMs);
+  let timer = watch();
+  try {
+    const sent = { input: {}, signal: AbortSignal.any([stop.signal, ...signal ? [signal] : []]) };
+    const { body } = await send(connection, routes.events, sent);
+    const decoder = new TextDecoder();
+    let buffer = "";
+    for await (const chunk of body ?? []) {
+      clearTimeout(timer);
+      const blocks = (buffer + decoder.decode(chunk, { stream: true })).split("\n\n");
+      buffer = blocks.pop() ?? "";
+      for (const block of blocks) {
+        const [, name, data = ""] = /^event: (\w+)\ndata: ([^\n]*)$/.exec(block) ?? [];
+        if (name === "error") throw new ApiError(401, decode(errorSchema, data, 200));
+        if (name === "cluster") yield decode(clusterSchema, data, 200);
+      }
+      timer = watch();
+    }
+    throw unreachable(connection, "the event stream ended");
+  } catch (error) {
+    if (signal?.aborted) return;
+    throw error instanceof ApiError
+      ? error
+      : unreachable(connection, messageOf(stop.signal.reason ?? error));
+  } finally {
+    clearTimeout(timer);
+    stop.abort();
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * The assessment of the cluster and its members that status, why, doctor, dry runs, the HTTP API and
+ * the dashboard present. A member needs attention exactly if there is advice for it.
+ */
+import type { UpstreamStatus } from "../../schemas/standby.ts";
+import type { NodeStatus } from "../../schemas/status.ts";
+import { type Advice, remedy } from "./advice.ts";
+import { isDelayed } from "./conditions.ts";
+import type { ClusterView, StatusResult } from "./gather.ts";
+import { lagWarningSeconds, problemsOf } from "./member_problems.ts";
+import { outageAdvice } from "./outage_advice.ts";
+import { zoneLosses } from "./prediction.ts";
+import { formatLag } from "./text.ts";
+import { assessCluster, type Verdict } from "./verdict.ts";
+
+/** These names appear in the HTTP API. "neutral" is neither healthy nor a problem. */
+export const ratingLevels = ["ok", "warn", "bad", "neutral"] as const;
+
+export interface Rating {
+  readonly level: typeof ratingLevels[number];
+  /** A few words, such as "MySQL is down". */
+  readonly message: string;
+}
+
+/** With fewer voters, the loss of a host stops writes or replication is asynchronous. */
+const recommendedVoters = 3;
+
+/** The verdict, and everything that needs an operator's attention. */
+export function assessWithAdvice(
+  gathered: ClusterView,
+): { verdict: Verdict; advice: readonly Advice[] } {
+  const verdict = assessCluster(gathered);
+  const all = [
+    ...gathered.nodes.flatMap((node) => assessMember(gathered, node).advice),
+    ...clusterAdvice(gathered),
+  ];
+  const outage = outageAdvice(gathered, verdict);
+  const isNew = ({ node, name }: Advice) =>
+    !outage.some((advice) => advice.node === node && advice.name === name);
+  return { verdict, advice: [...all.filter(isNew), ...outage] };
+}
+
+export function assessMember(
+  gathered: ClusterView,
+  node: StatusResult,
+): { rating: Rating; advice: readonly Advice[] } {
+  const problems = problemsOf(node, gathered);
+  const advice = problems.map(({ state: _, deferred: __, ...problem }) => ({
+    node: node.id,
+    ...problem,
+  }));
+  const state = problems.find(({ state }) => state)?.state;
+  if (state || "failed" in node) return { rating: rating(...state ?? ["bad", ""]), advice };
+  const { cluster, warnings } = node.ok;
+  const label = accessLabel(node.ok);
+  if (advice.length === 0) return { rating: rating(cluster ? "ok" : "neutral", label), advice };
+  const concern = warnings.length > 0 ? "with a warning" : "not ready for a failover";
+  return { rating: rating("warn", `${label}, ${concern}`), advice };
+}
+
+function accessLabel({ role, mysql }: NodeStatus): string {
+  if (role === "WITNESS") return "Running";
+  const access = mysql.option === "READWRITE" ? "Writable" : "Read-only";
+  const votes = role === "LEADER" || role === "FOLLOWER";
+  return votes ? access : `${access}, no vote`;
+}
+
+/** The advice that concerns no single member, apart from an outage. */
+export function clusterAdvice(gathered: ClusterView): readonly Advice[] {
+  return [...tooFewVoters(gathered), ...zoneAdvice(gathered), ...failedSwitchover(gathered)];
+}
+
+function tooFewVoters({ view }: ClusterView): readonly Advice[] {
+  if (view?.role !== "LEADER" || view.voters.length >= recommendedVoters) return [];
+  const what = `add hosts until there are ${recommendedVoters} voters, to tolerate a failure`;
+  return [{ node: view.id, name: "voters_few", ...remedy(what, "xenon invite HOST") }];
+}
+
+function failedSwitchover({ view }: ClusterView): readonly Advice[] {
+  if (!view?.switchover?.refused) return [];
+  const what =
+    "discard the failed switchover with xenon cluster switchover --cancel, or fix its cause and repeat it";
+  return [{
+    node: view.id,
+    name: "switchover_refused",
+    ...remedy(what, "xenon cluster switchover"),
+  }];
+}
+
+/** Rates a replica's connection to the primary. With "ok" and "warn", both threads run. */
+export function rateReplication({ view }: ClusterView, node: StatusResult): Rating {
+  if ("failed" in node) return rating("neutral", "Replication unknown");
+  if (node.ok.role === "WITNESS") return rating("neutral", "Votes only");
+  const { state, receiverRunning, applierRunning, secondsBehind, semiSync } = node.ok.mysql;
+  if (state !== "ALIVE" || view?.role !== "LEADER") return rating("bad", "Not replicating");
+  if (!receiverRunning) return rating("bad", "Receiver stopped");
+  if (!applierRunning) return rating("bad", "Applier stopped");
+  const mode = semiSync.replica ? "Semi-sync" : "Async";
+  const seconds = secondsBehind === "" ? null : Number(secondsBehind);
+  return isDelayed(node.ok)
+    ? rating("ok", `Delayed, ${formatLag(seconds)}`)
+    : rateLag(mode, seconds);
+}
+
+/** Rates a standby cluster's connection to its upstream. */
+export function rateUpstream({ channel }: UpstreamStatus): Rating {
+  if (channel === null) return rating("neutral", "Replication unknown");
+  if (channel.state === "failed") return rating("bad", "Replication failed");
+  if (channel.state === "connecting") return rating("warn", "Connecting");
+  return rateLag("Async", channel.lagSeconds);
+}
+
+function rateLag(mode: string, seconds: number | null): Rating {
+  return rating(
+    (seconds ?? 0) >= lagWarningSeconds ? "warn" : "ok",
+    `${mode}, ${formatLag(seconds)}`,
+  );
+}
+
+function rating(level: Rating["level"], message: string): Rating {
+  return { level, message };
+}
+
+/** A warning for a layout over several zones that protects less than it appears to. */
+export function zoneAdvice(gathered: ClusterView): readonly Advice[] {
+  const { view } = gathered;
+  const losses = zoneLosses(gathered);
+  // A reduced failure tolerance has its own advice.
+  if (view === null || losses.length < 2 || view.tolerance.reasons.length > 0) return [];
+  return losses.filter(({ lossless }) => !lossless).map(({ zone }) => ({
+    node: view.id,
+    name: "zone_loses_writes",
+    message: `acknowledged writes may exist only in zone ${zone}: spread the voters so that ` +
+      `the primary's zone has at most ${view.quorum.k} of them`,
+  }));
+}

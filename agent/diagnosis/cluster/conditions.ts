@@ -1,0 +1,347 @@
+/** Conditions that an operator can wait for. Each returns null if it holds, otherwise what is missing. */
+import type { NodeStatus } from "../../schemas/status.ts";
+import {
+  type ClusterView,
+  type Gathered,
+  leaderOf,
+  statusesOf,
+  type StatusResult,
+} from "./gather.ts";
+import { downOrStarting, oneLine } from "./text.ts";
+import { gtidPositions, position } from "../../schemas/positions.ts";
+import type { Elector } from "../../../raft/election/election.ts";
+import type { Position } from "../../../raft/model/types.ts";
+import { isHeldName } from "../../../raft/data/held.ts";
+import { isNeverWritable } from "../../../raft/election/priority.ts";
+import type { ReasonName } from "../../../raft/model/reason.ts";
+import { contains, parse } from "../../../mysql/gtid.ts";
+
+export type Condition = (gathered: Gathered) => string | null;
+
+const noPrimary = "there is no primary";
+/** A busy replica is often a few seconds behind. */
+const lagSecondsMax = 5;
+
+/** Whether the node has finished its promotion. In a read-only cluster, its server stays read-only. */
+export function servesClients({ role, mysql, readOnlyPrimary }: NodeStatus): boolean {
+  return role === "LEADER" && (mysql.option === "READWRITE" || readOnlyPrimary === true);
+}
+
+export function primaryServesClients(gathered: Gathered): string | null {
+  const leader = leaderOf(gathered.nodes);
+  if (leader === undefined) return noPrimary;
+  if (hasLostQuorum(leader)) return `${leader.id} has no contact with a quorum`;
+  const { mysql, promotion } = leader;
+  if (mysql.state === "ALIVE" && servesClients(leader) && promotion === "") return null;
+  if (leader.mysqld.inaccessible) return `MySQL on ${leader.id} is ${downOrStarting(leader)}`;
+  if (leader.reasons[0]?.name === "server_stalled") return `MySQL on ${leader.id} is stalled`;
+  if (leader.reasons.some(({ name }) => name === "diverged")) {
+    return `${leader.id} has diverged, and stays read-only until another node can take over`;
+  }
+  const unreached = ["virtual_ip_unreachable", "load_balancer_missing"];
+  if (leader.reasons.some(({ name }) => unreached.includes(name))) {
+    return `clients would not reach ${leader.id}, which stays read-only until another node takes over`;
+  }
+  return leader.reasons[0]?.name === "successor_awaited"
+    ? `${leader.id} is configured never to be writable, and keeps the data until another node takes over`
+    : `${leader.id} was elected, but its server is not writable yet`;
+}
+
+/** The primary serves clients, and they can reach it at the virtual IP. */
+export function clientsReachPrimary(gathered: Gathered): string | null {
+  const leader = leaderOf(gathered.nodes);
+  return leader?.clients?.reachable === false
+    ? `clients cannot reach ${leader.id} at the virtual IP`
+    : primaryServesClients(gathered);
+}
+
+/** Whether `view` is the status of a primary that serves clients. */
+export function hasServingPrimary(
+  cluster: ClusterView,
+): cluster is Gathered & { view: { role: "LEADER" } } {
+  return cluster.view !== null && cluster.view.role === "LEADER" &&
+    primaryServesClients(cluster) === null;
+}
+
+/** Such a leader keeps its role for a grace period, although another may have been elected. */
+export function hasLostQuorum({ reasons }: NodeStatus): boolean {
+  return reasons[0]?.name === "quorum_silent";
+}
+
+/** Whether the reachable voters have too few servers for a primary and its acknowledgements. */
+export function lacksServers({ nodes, view: { voters, witness, quorum } }: Gathered): boolean {
+  return statusesOf(nodes).filter(({ id }) => voters.includes(id) && id !== witness).length <=
+    quorum.k;
+}
+
+/** The primary is writable, every member replicates from it, and every voter could help in a failover. */
+export function clusterIsHealthy(gathered: Gathered): string | null {
+  const ids = gathered.nodes.map(({ id }) => id);
+  return clientsReachPrimary(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered) ??
+    acknowledge(ids, gathered) ?? lagging(gathered) ?? readLockOf(gathered.view);
+}
+
+/** The warning about a global read lock on the primary, or null. */
+export function readLockOf({ warnings }: NodeStatus): string | null {
+  const lock = warnings.find(({ name }) => name === "global_read_lock");
+  return lock === undefined ? null : oneLine(lock.message);
+}
+
+export function healthyAndCaughtUp(): Condition {
+  const inSync = caughtUp();
+  return (gathered) => clusterIsHealthy(gathered) ?? inSync(gathered);
+}
+
+/**
+ * No voter lags, and each has applied what the primary had at the first check. MySQL reports no lag
+ * while a receiver is still fetching a backlog.
+ */
+export function caughtUp(): Condition {
+  let first: NodeStatus | undefined;
+  return (gathered) => {
+    const lag = lagging(gathered);
+    if (lag !== null) return lag;
+    const leader = leaderOf(gathered.nodes);
+    if (first?.term !== leader?.term) first = leader;
+    const target = parse(first?.mysql.executed ?? "");
+    const behind = votingReplicas(gathered).find(({ mysql }) =>
+      !contains(parse(mysql.executed), target)
+    );
+    return behind === undefined ? null : `${behind.id} has not caught up with the primary yet`;
+  };
+}
+
+function lagging(gathered: Gathered): string | null {
+  const behind = votingReplicas(gathered).find(({ mysql }) =>
+    Number(mysql.secondsBehind) > lagSecondsMax
+  );
+  return behind === undefined ? null : `${behind.id} is ${behind.mysql.secondsBehind} s behind`;
+}
+
+/** Without those that are delayed on purpose. */
+function votingReplicas({ nodes }: Gathered): readonly NodeStatus[] {
+  return statusesOf(nodes).filter((status) => status.role === "FOLLOWER" && !isDelayed(status));
+}
+
+export function hasWarning({ warnings }: NodeStatus, name: string): boolean {
+  return warnings.some((warning) => warning.name === name);
+}
+
+export function isDelayed({ ineligible }: NodeStatus): boolean {
+  return ineligible?.reasons.some(({ name }) => name === "replica_delayed") ?? false;
+}
+
+/** Whether the node acknowledges commits. It is derived for an agent up to 0.5.0. */
+export function acknowledgement(status: NodeStatus): NonNullable<NodeStatus["acknowledges"]> {
+  const { acknowledges, role, mysql, ineligible, quorum } = status;
+  if (acknowledges !== undefined) return acknowledges;
+  if (role !== "FOLLOWER" || mysql.state !== "ALIVE" || !mysql.receiverRunning) return "no";
+  if (mysql.semiSync.replica) return "yes";
+  return quorum.k > 0 && ineligible?.reasons.some(({ name }) => isHeldName(name)) ? "spare" : "no";
+}
+
+/** Whether it acknowledges now, in a moment, or as soon as it is needed. */
+export function canAcknowledge(status: NodeStatus): boolean {
+  return acknowledgement(status) !== "no";
+}
+
+/** The same without a receiver that is restarting, and may fail to connect. */
+export function isAcknowledging(status: NodeStatus): boolean {
+  return canAcknowledge(status) && acknowledgement(status) !== "restarting";
+}
+
+/** A new voter, for example, has yet to restart its receiver. */
+function acknowledge(ids: readonly string[], { nodes, view }: Gathered): string | null {
+  const silent = statusesOf(nodes).find((status) =>
+    ids.includes(status.id) && status.role === "FOLLOWER" && !isAcknowledging(status)
+  );
+  return silent && view.quorum.k > 0 ? `${silent.id} does not acknowledge commits yet` : null;
+}
+
+/** Whether an operator has chosen this reason against a promotion. */
+export function isIntended(name: string): boolean {
+  return isNeverWritable({ ineligibleName: name }) || ["replica_delayed", "paused"].includes(name);
+}
+
+/** Whether a job, such as a rebuild, keeps the server stopped. */
+export function isStoppedByJob({ role, mysql, backup }: NodeStatus): boolean {
+  return role === "LEARNER" && mysql.state !== "ALIVE" && backup.state !== "NONE";
+}
+
+/** Whether too few replicas are connected to this primary, or acknowledge its commits. */
+export function commitsWait({ mysql: { semiSync }, mysqld }: NodeStatus): boolean {
+  return mysqld.commitsBlocked === true || semiSync.source && semiSync.clients < semiSync.k;
+}
+
+/**
+ * Whether the members that responded show a primary that may be completing commits. No advice then
+ * risks data, whichever members are unreachable from here.
+ */
+export function mayAcceptWrites({ nodes, view }: ClusterView): boolean {
+  if (view === null) return false;
+  const isHidden = (id: string) => nodes.some((node) => node.id === id && "failed" in node);
+  const statuses = statusesOf(nodes);
+  if (statuses.some(({ leader, term }) => isHidden(leader) && term >= view.term)) return true;
+  if (view.role === "LEADER") {
+    const { overloaded = false, inaccessible = false } = view.mysqld;
+    return (servesClients(view) || overloaded || inaccessible) && !commitsWait(view);
+  }
+  // A primary keeps running without its agent.
+  return statuses.some(({ mysql, election }) =>
+    mysql.receiverRunning && isHidden(election?.lastLeader?.id ?? "")
+  );
+}
+
+/** Whether a leader with a quorum hears this voter, which may be unreachable only from here. */
+export function leaderReaches({ view }: ClusterView, id: string): boolean {
+  if (view?.role !== "LEADER" || hasLostQuorum(view) || !view.voters.includes(id)) return false;
+  const { losses, reasons } = view.tolerance;
+  // Without either, the leader has not rated its voters.
+  const isRated = losses > 0 || reasons.some(({ node }) => node !== null);
+  return isRated && !reasons.some(({ node, name }) => node === id && name === "silent");
+}
+
+/** A refused connection does not count, because the leader notices the end of an agent later. */
+export function isUnreachableOnlyFromHere(cluster: ClusterView, node: StatusResult): boolean {
+  return "failed" in node && node.failed.kind !== "refused" && leaderReaches(cluster, node.id);
+}
+
+/** A voter may replicate and still be disabled, uncertain, or stopped by an operator. */
+function fullTolerance(gathered: Gathered): string | null {
+  const leader = leaderOf(gathered.nodes);
+  if (leader === undefined) return noPrimary;
+  const { tolerance, quorum } = leader;
+  // Waiting clears no suspicion, and removing its cause can take a rolling restart.
+  const causes = new Set(tolerance.reasons.map(({ name }) => name));
+  if (causes.size === 1 && causes.has("data_suspect")) return null;
+  return tolerance.losses >= quorum.n - quorum.q ? null : tolerance.message;
+}
+
+/** These nodes are voters, and replicate and acknowledge. If one leads, its promotion has ended. */
+export function nodesVote(ids: readonly string[]): Condition {
+  return (gathered) => {
+    const { voters, witness, leader } = gathered.view;
+    const without = ids.find((id) => !voters.includes(id) && id !== witness);
+    if (without !== undefined) return `${without} is not a voter yet`;
+    const promotion = ids.includes(leader) ? primaryServesClients(gathered) : null;
+    return replicate(ids, gathered) ?? acknowledge(ids, gathered) ?? promotion;
+  };
+}
+
+/** These nodes are idle members, and replicate. */
+export function nodesAreIdle(ids: readonly string[]): Condition {
+  return (gathered) => {
+    const without = ids.find((id) => !gathered.view.idle.includes(id));
+    return without === undefined ? replicate(ids, gathered) : `${without} is not idle yet`;
+  };
+}
+
+export function nodesAreGone(ids: readonly string[]): Condition {
+  return ({ view }) => {
+    const left = ids.find((id) => view.members.includes(id));
+    return left === undefined ? null : `${left} is still a member`;
+  };
+}
+
+function replicate(ids: readonly string[], { nodes, view }: Gathered): string | null {
+  for (const node of nodes.filter(({ id }) => ids.includes(id))) {
+    const missing = unhealthy(node, view);
+    if (missing !== null) return missing;
+  }
+  return null;
+}
+
+/** Why a member is not healthy under the leader that `view` names; null if it is. */
+export function unhealthy(node: StatusResult, view: NodeStatus): string | null {
+  if ("failed" in node) return `${node.id} is unreachable (${oneLine(node.failed.message)})`;
+  const { id, ok: status } = node;
+  const healthy: readonly NodeStatus["role"][] = ["LEADER", "FOLLOWER", "WITNESS"];
+  const idle = status.role === "IDLE" && view.idle.includes(id);
+  if (!healthy.includes(status.role) && !idle) return `${id} is ${status.role}: ${status.message}`;
+  if (status.leader !== view.leader) return `${id} does not follow ${view.leader} yet`;
+  if (status.role === "WITNESS") return null;
+  if (status.mysql.state !== "ALIVE") return `MySQL on ${id} is ${downOrStarting(status)}`;
+  return receiverRuns(status) && applierRuns(status) ? null : `${id} does not replicate yet`;
+}
+
+/** A running primary has no replication threads, but radondb/xenon reports them as running, and scripts rely on it. */
+export function receiverRuns({ role, mysql }: NodeStatus): boolean {
+  return mysql.state === "ALIVE" && (role === "LEADER" || mysql.receiverRunning);
+}
+
+/** See `receiverRuns`. */
+export function applierRuns({ role, mysql }: NodeStatus): boolean {
+  return mysql.state === "ALIVE" && (role === "LEADER" || mysql.applierRunning);
+}
+
+export function cannotWriteState(status: NodeStatus): boolean {
+  return hasWarning(status, "state_unwritable");
+}
+
+export function isCrashing(status: NodeStatus): boolean {
+  return hasWarning(status, "server_crashing");
+}
+
+/** These do not prevent a campaign, or a forced failover overrides them. */
+const minorBlockers: readonly string[] = [
+  "transactions_uncertain",
+  "transactions_lost",
+  "committed_missing",
+  "no_vote",
+  "paused",
+  "priority_zero",
+  "super_idle",
+  "diverged",
+] satisfies ReasonName[];
+
+/** Whether the node can be the target of `cluster failover`. */
+export function canStand({ ineligible }: NodeStatus): boolean {
+  return ineligible === null || minorBlockers.includes(ineligible.reasons[0]?.name ?? "");
+}
+
+function isUncertain(status: NodeStatus): boolean {
+  return status.ineligible?.reasons.some(({ name }) => name === "transactions_uncertain") ?? false;
+}
+
+/** The set that voters compare: executed plus retrieved, without errant transactions. */
+export function votingPosition({ mysql, errant }: NodeStatus): Position {
+  const all = gtidPositions.union(position(mysql.executed), position(mysql.received));
+  return gtidPositions.subtract(all, position(errant));
+}
+
+/** Several attempts fit into this time. */
+const electionMsMax = 20_000;
+
+/** For how long no reachable member has known a leader, if an election should have ended; else null. */
+export function overdueElectionMs({ nodes }: ClusterView): number | null {
+  const times = statusesOf(nodes).flatMap(({ election }) => election?.leaderlessMs ?? []);
+  return times.length > 0 && Math.min(...times) > electionMsMax ? Math.min(...times) : null;
+}
+
+/** The node in an election. Some of that is derived, or unknown, for an agent up to 0.5.0. */
+export function electionOf(
+  status: NodeStatus,
+): Elector & Readonly<Record<"stands" | "readOnly", boolean>> & { readonly needed: number } {
+  const { id, role, ineligible, mysql, errant, quorum } = status;
+  const name = ineligible?.reasons[0]?.name;
+  const readOnly = name === "diverged" || isNeverWritable({ ineligibleName: name ?? "" });
+  const election = status.election ?? {
+    votes: role === "WITNESS" || role !== "IDLE" && mysql.state === "ALIVE",
+    stands: ineligible === null || readOnly || name === "transactions_uncertain",
+    readOnly,
+    needed: quorum.q,
+    uncertain: isUncertain(status),
+    promised: votingPosition(status),
+    lastLeader: null,
+  };
+  const votes = election.votes && name !== "disabled" && !cannotWriteState(status) &&
+    !hasWarning(status, "replication_stop_blocked");
+  // The brands of ids and positions exist only in the types.
+  return {
+    ...election,
+    id,
+    votes,
+    position: votingPosition(status),
+    errantSet: errant,
+  } as ReturnType<typeof electionOf>;
+}

@@ -1,0 +1,198 @@
+/** The commands that end an outage of writes, with the cheapest first, or replace a lost host. */
+import { count, parse } from "../../../mysql/gtid.ts";
+import { isUnreachable } from "../../transport/rpc/calls.ts";
+import { gtidPositions } from "../../schemas/positions.ts";
+import type { NodeStatus } from "../../schemas/status.ts";
+import { type Advice, remedy } from "./advice.ts";
+import {
+  canAcknowledge,
+  cannotWriteState,
+  canStand,
+  commitsWait,
+  hasServingPrimary,
+  isCrashing,
+  isStoppedByJob,
+  isUnreachableOnlyFromHere,
+  lacksServers,
+  leaderReaches,
+  mayAcceptWrites,
+  overdueElectionMs,
+  votingPosition,
+} from "./conditions.ts";
+import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
+import { nextLeader } from "./prediction.ts";
+import { listed } from "./text.ts";
+import type { Verdict } from "./verdict.ts";
+
+/** Empty while a primary can commit, or is about to be elected. */
+export function outageAdvice(
+  cluster: ClusterView,
+  { name }: Pick<Verdict, "name">,
+): readonly Advice[] {
+  if (cluster.view === null || cluster.view.cluster === null || name === "leader_silent") return [];
+  const { view, nodes } = cluster;
+  if (view.role === "LEADER" && !isFailingPromotion(view)) {
+    return lacksAcknowledgers(cluster) && !mayAcceptWrites(cluster)
+      ? [...cancelJobs(cluster), ...lastResorts(cluster, view, "servers_gone")]
+      : [];
+  }
+  const statuses = statusesOf(nodes);
+  const target = bestTarget(statuses);
+  const { winner, votes, needed } = nextLeader(cluster);
+  if (target === undefined) return [];
+  if (winner !== null && !statuses.some(isCrashing)) {
+    if (overdueElectionMs(cluster) === null) return [];
+    const what = "the election does not end: correct what the members' status messages and logs " +
+      "report, or request an election, which names what prevents it";
+    const fix = `xenon cluster failover --to ${winner}`;
+    return [{ node: winner, name: "election_blocked", ...remedy(what, fix) }];
+  }
+  const forced = mayAcceptWrites(cluster) ? [] : lastResorts(cluster, target, "forced_failover");
+  const noQuorum = name === "majority_silent";
+  // Without force, the command can add votes only by starting servers.
+  const stopped = statuses.some((status) =>
+    status.role !== "WITNESS" && status.mysql.state !== "ALIVE" && !isStoppedByJob(status)
+  );
+  if (hasFailedApplier(target) || votes < needed && !noQuorum && !stopped) {
+    return [...cancelJobs(cluster), ...forced];
+  }
+  const what = noQuorum
+    ? "if the other members are permanently lost, see what a forced failover would cost"
+    : "start stopped servers, fetch what this node lacks from the others' logs, and elect it if " +
+      "that loses nothing";
+  return [...cancelJobs(cluster), {
+    node: target.id,
+    name: noQuorum ? "majority_gone" : "election_blocked",
+    ...remedy(what, `xenon cluster failover --to ${target.id}`),
+  }, ...forced];
+}
+
+/** A clone does not finish while commits wait on its donor. */
+function cancelJobs({ nodes, view }: Gathered): readonly Advice[] {
+  const starts = (status: NodeStatus) => status.mysqld.starting && !isStoppedByJob(status);
+  if (statusesOf(nodes).some(starts)) return [];
+  const what =
+    "writes need another replica. If no other can come back, and this one still received " +
+    "transactions before its rebuild and has its old data (no --discard-old), cancel the job on that host";
+  return statusesOf(nodes).filter((status) =>
+    view.voters.includes(status.id) && isStoppedByJob(status)
+  )
+    .map(({ id }) => ({
+      node: id,
+      name: "server_unavailable",
+      ...remedy(what, "xenon jobs cancel"),
+    }));
+}
+
+/** A server that keeps crashing may never get through its relay log. */
+export function isFailingPromotion(leader: NodeStatus): boolean {
+  return isCrashing(leader) && leader.promotion !== "";
+}
+
+/** Whether too few replicas can acknowledge the commits of the leader in `view`. */
+export function lacksAcknowledgers(cluster: Gathered): boolean {
+  const { nodes, view } = cluster;
+  const hidden = nodes.filter((node) =>
+    "failed" in node && node.id !== view.witness && leaderReaches(cluster, node.id)
+  );
+  const able = statusesOf(nodes).filter((status) =>
+    status.id !== view.id && view.voters.includes(status.id) && status.role === "FOLLOWER" &&
+    !isFailing(status) &&
+    (canAcknowledge(status) || status.ineligible === null && status.warnings.length === 0)
+  );
+  return able.length + (commitsWait(view) ? 0 : hidden.length) < view.quorum.k;
+}
+
+function isFailing(status: NodeStatus): boolean {
+  if (cannotWriteState(status)) return true;
+  return status.role !== "WITNESS" && (status.mysql.state !== "ALIVE" || isCrashing(status));
+}
+
+/** Whether its server is in an ordinary start, such as a crash recovery. */
+function isReturning(status: NodeStatus): boolean {
+  return status.mysqld.starting === true && !isStoppedByJob(status) && !isCrashing(status) &&
+    !cannotWriteState(status);
+}
+
+function hasFailedApplier({ ineligible }: NodeStatus): boolean {
+  return ineligible?.reasons[0]?.name === "applier_failed";
+}
+
+/** A server that is down ranks before one that is known to be ineligible, because it may start. */
+function eligibilityRank(status: NodeStatus): number {
+  if (status.mysql.state !== "ALIVE") return 2;
+  if (canStand(status)) return 3;
+  return hasFailedApplier(status) ? 0 : 1;
+}
+
+function bestTarget(statuses: readonly NodeStatus[]): NodeStatus | undefined {
+  const ranks = (status: NodeStatus) => [
+    Number(!isCrashing(status) && !cannotWriteState(status)),
+    eligibilityRank(status),
+    gtidPositions.markerTerm(votingPosition(status), status.cluster ?? ""),
+    Number(count(parse(hasFailedApplier(status) ? status.mysql.executed : votingPosition(status)))),
+    Number(status.voters.includes(status.id)),
+    status.priority,
+  ];
+  return statuses.filter(({ role, id, members }) => role !== "WITNESS" && members.includes(id))
+    .map((status) => ({ status, ranks: ranks(status) }))
+    .sort((left, right) => right.ranks.map((rank, at) => rank - left.ranks[at]!).find(Boolean) ?? 0)
+    .at(0)?.status;
+}
+
+/** Only an operator can know that the other members will not return. */
+function lastResorts(cluster: Gathered, target: NodeStatus, name: string): readonly Advice[] {
+  const others = cluster.nodes.filter((node) =>
+    node.id !== target.id && ("ok" in node || !leaderReaches(cluster, node.id))
+  );
+  const failing = others.filter((node) => "failed" in node || isFailing(node.ok));
+  const evicted = failing.map(({ id }) => id);
+  const discards = hasFailedApplier(target);
+  // The GTID set of a starting server is not known yet.
+  const ahead = statusesOf(others).filter((status) =>
+    target.role !== "LEADER" && !isReturning(target) && !isFailing(status) && !canStand(status) &&
+    !gtidPositions.contains(votingPosition(target), votingPosition(status))
+  ).map(({ id }) => id);
+  const allReturn = failing.every((node) => "ok" in node && isReturning(node.ok));
+  if (allReturn && ahead.length === 0 && !discards) return [];
+  const lost = others.filter((node) => "failed" in node).map(({ id }) => id);
+  const membersAhead = listed(ahead, "and");
+  const costs = [
+    evicted.length > 0 && `evicts ${listed(evicted, "and")}`,
+    lost.length > 0 && name !== "servers_gone" &&
+    `loses any writes that exist only on ${listed(lost, "or")}`,
+    ahead.length > 0 &&
+    `evicts ${membersAhead} and loses the last writes, if they cannot be fetched from there`,
+    discards && "discards what this node's failed applier has not applied",
+    target.voters.filter((id) => !evicted.includes(id)).length < 3 &&
+    "leaves replication asynchronous",
+  ].filter((cost) => cost !== false);
+  const what = `as a last resort, force a failover. It ${costs.join("; it ")} ` +
+    "(power lost hosts off first; --dry-run shows the details)";
+  const fix = `xenon cluster failover --to ${target.id} --allow-data-loss`;
+  return [
+    { node: target.id, name, ...remedy(what, fix) },
+    ...lost.map((node) => ({
+      node,
+      name: "host_replacement",
+      message: "if its host is permanently lost, replace it once writes are back, which copies " +
+        `all data: run "xenon invite HOST" on a member, and "${joinCommand(target, node)}" on ` +
+        "the new host (without --replace once it is evicted)",
+    })),
+  ];
+}
+
+/** For a member that is down. Empty during an outage, in which `join` would be refused. */
+export function replacementAdvice(cluster: ClusterView, node: StatusResult): readonly Advice[] {
+  if ("ok" in node || !isUnreachable(node.failed)) return [];
+  if (isUnreachableOnlyFromHere(cluster, node)) return [];
+  if (!hasServingPrimary(cluster) || lacksServers(cluster) || commitsWait(cluster.view)) return [];
+  const what = 'if its host is permanently lost, run "xenon invite HOST" on a member, ' +
+    "and then on the new host";
+  const fix = joinCommand(cluster.view, node.id);
+  return [{ node: node.id, name: "host_replacement", ...remedy(what, fix) }];
+}
+
+function joinCommand({ witness }: NodeStatus, lost: string): string {
+  return `xenon join --replace ${lost}${lost === witness ? " --witness" : ""}`;
+}

@@ -1,0 +1,213 @@
+/** Turns Raft messages and operator commands into events, and waits for Raft's answer to each. */
+import { verdict } from "../../../../raft/roles/common.ts";
+import type { Event } from "../../../../raft/model/event.ts";
+import type { Envelope, Message } from "../../../../raft/model/message.ts";
+import { transferCandidate } from "../../../../raft/switchover/transfer.ts";
+import type { Reason } from "../../../../raft/model/reason.ts";
+import { formatDuration, reasonMessage } from "../../../../raft/model/reason_messages.ts";
+import type { NodeId } from "../../../../raft/model/types.ts";
+import { LeaderChecks, type LeaderChecksOptions } from "./check_commands.ts";
+import {
+  describe,
+  type Finding,
+  promotionBlocker,
+  switchoverBlocker,
+} from "../../../schemas/checks.ts";
+import type { Health } from "../../monitoring/checks/health.ts";
+import { inventory } from "../../../../raft/membership/forced_quorum.ts";
+import type { StateDirectoryCheck } from "../../monitoring/checks/state_directory.ts";
+import type { Counters } from "../../monitoring/status/counters.ts";
+import { probeAsSuccessor, type SuccessorProbeOptions } from "./successor_probe.ts";
+import { AutoEnable } from "./auto_enable.ts";
+import { type OperatorAnswer, Requests } from "../../../transport/rpc/requests.ts";
+import { effectOfDisabling } from "../../../diagnosis/cluster/prediction.ts";
+import { abbreviate, BaselineCache, expand } from "./heartbeat_delta.ts";
+import { decodeEnvelope, encodeEnvelope } from "../../../schemas/raft.ts";
+import { RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
+import type { Params, Report } from "../../../schemas/methods.ts";
+import { callPeer, isError } from "../../../transport/rpc/calls.ts";
+import { serve } from "../../../transport/rpc/serve.ts";
+import type { Context } from "../../context.ts";
+
+export interface ExchangesOptions extends
+  LeaderChecksOptions,
+  SuccessorProbeOptions,
+  Pick<
+    Context,
+    "protocol" | "clock" | "date" | "log" | "store" | "peers" | "state" | "post"
+  > {
+  readonly counters: Counters;
+  readonly health: Pick<Health, "warnings">;
+  readonly stateDirectory: Pick<StateDirectoryCheck, "suspension">;
+}
+
+/** Added to the switchover timeout for an operator's command. */
+const operatorExtraMs = 5_000;
+
+/** Longer than the successor's probe and the operator's check command may take. */
+const mayLeadMs = 15_000;
+
+const enabled = "Enabled: if this node is a voter, it votes and acknowledges commits again";
+
+export class Exchanges {
+  /** Messages and commands that are waiting for an answer. */
+  readonly replies: Requests<Message>;
+  readonly answers: Requests<OperatorAnswer>;
+  readonly checks: LeaderChecks;
+  readonly #options: ExchangesOptions;
+  readonly #autoEnable: AutoEnable;
+  readonly #baselines = new BaselineCache();
+
+  constructor(options: ExchangesOptions) {
+    this.#options = options;
+    this.replies = new Requests(options.clock);
+    this.answers = new Requests(options.clock);
+    this.checks = new LeaderChecks(options);
+    const enable = () => this.operator((request, at) => ({ kind: "enable", at, request }));
+    this.#autoEnable = new AutoEnable({ ...options, enable });
+  }
+
+  methods(): RpcMethods {
+    return serve({
+      "raft.message": (params) => this.#message(params),
+      "raft.tryToLeader": () => this.#campaign(),
+      "raft.mayLead": async () => {
+        refuseWith(promotionBlocker(this.#options.health.warnings));
+        refuseWith(await probeAsSuccessor(this.#options));
+        refuseFor(await this.checks.asSuccessor());
+        return {};
+      },
+      "raft.enable": () => this.#enable(),
+      "raft.disable": (params) => this.#disable(params),
+      "raft.pause": (params) => this.#pause(params),
+    });
+  }
+
+  /** Delivers a message from a peer or from this node, and returns Raft's reply. */
+  async ask(envelope: Envelope): Promise<Message> {
+    const { clock, protocol, post, stateDirectory: { suspension } } = this.#options;
+    if (suspension !== null) {
+      const own = inventory(protocol, this.#options.state(), clock.now());
+      if (envelope.message.kind !== "inventory" || envelope.cluster !== own.membership?.cluster) {
+        throw new RpcError("refused", suspension);
+      }
+      // A forced failover then reads this member's logs and evicts it, as if its server were down.
+      const down = { ready: false, votes: false, ineligibleName: "server_unavailable" };
+      return { ...own, ...down, ineligible: suspension };
+    }
+    const limitMs = envelope.message.kind === "takeover"
+      ? protocol.transferMs + operatorExtraMs
+      : protocol.electionMs;
+    try {
+      return await this.replies.wait(limitMs, (request) => {
+        post({ kind: "received", at: clock.now(), envelope, request });
+      });
+    } catch (error) {
+      throw new RpcError("refused", (error as Error).message, { cause: error });
+    }
+  }
+
+  /** Posts an operator's command and waits for the result. */
+  operator(event: (request: number, at: number) => Event): Promise<OperatorAnswer> {
+    const { clock, protocol, post, stateDirectory: { suspension } } = this.#options;
+    const limitMs = 2 * protocol.transferMs + operatorExtraMs;
+    return this.answers.wait(limitMs, (request) => {
+      const command = event(request, clock.now());
+      if (suspension === null || command.kind === "leave") post(command);
+      else this.answers.answer(request, { refused: suspension, temporary: false });
+    });
+  }
+
+  async #message(params: unknown): Promise<unknown> {
+    const baseline = this.#baselines.of(params);
+    const decoded = decodeEnvelope(expand(params, baseline));
+    if (decoded.kind === "refused") throw new RpcError("invalidParams", decoded.reason);
+    const { envelope } = decoded;
+    const { counters, state } = this.#options;
+    counters.heard(envelope.message.kind, state().role);
+    if (envelope.message.kind === "takeover") {
+      const refused = await this.checks.beforeSwitchover(envelope.from);
+      if (refused !== null) {
+        return encodeEnvelope(this.#envelope(envelope.from, verdict(state(), refused)));
+      }
+    }
+    const reply = encodeEnvelope(this.#envelope(envelope.from, await this.ask(envelope)));
+    return baseline === null ? reply : abbreviate(reply, baseline);
+  }
+
+  #envelope(to: NodeId, message: Message): Envelope {
+    const { protocol, store } = this.#options;
+    const { membership, member } = store.current.durable;
+    return { cluster: membership?.cluster ?? null, from: protocol.id, member, to, message };
+  }
+
+  async #command(event: (request: number, at: number) => Event, done: string): Promise<Report> {
+    const { refused } = await this.operator(event);
+    if (refused !== null) throw new RpcError("refused", refused);
+    return { messages: [done] };
+  }
+
+  #pause({ forMs: leftMs, ...rest }: Params<"raft.pause">): Promise<Report> {
+    const word = { ...rest, leftMs };
+    const message = leftMs === 0 ? "The pause is over" : "Failovers are paused";
+    return this.#command((request, at) => ({ kind: "pause", at, request, notice: word }), message);
+  }
+
+  async #campaign(): Promise<Report> {
+    const now = this.#options.state();
+    const campaign = () =>
+      this.#command((request, at) => ({ kind: "campaign", at, request }), "This node leads now");
+    if (now.role !== "follower" || now.leader === null) return await campaign();
+    // Checked first, while writes and replication still run.
+    refuseWith(switchoverBlocker(this.#options.health.warnings));
+    refuseWith(await probeAsSuccessor(this.#options));
+    refuseFor(await this.checks.beforeCampaign());
+    return await campaign().finally(() => this.checks.campaignEnded());
+  }
+
+  async #enable(): Promise<Report> {
+    const done = await this.#command((request, at) => ({ kind: "enable", at, request }), enabled);
+    await this.#autoEnable.plan(null);
+    return done;
+  }
+
+  async #disable({ forMs }: Params<"raft.disable">): Promise<Report> {
+    await this.#checkSwitchover();
+    // Scheduled first, so that a crash cannot leave the node disabled permanently. Enabling twice is harmless.
+    await this.#autoEnable.plan(forMs);
+    await this.#command((request, at) => ({ kind: "disable", at, request }), "");
+    const { protocol: { id: self }, clock, peers, state } = this.#options;
+    const { membership } = state().durable;
+    const span = forMs === null ? "" : `for ${formatDuration(forMs)}, or `;
+    const said =
+      `Disabled ${span}until "xenon raft enable": this node neither votes nor acknowledges`;
+    const effects = membership ? await effectOfDisabling({ self, clock, peers }, membership) : [];
+    return { messages: [said, ...effects] };
+  }
+
+  /** Disabling the leader starts a switchover, so the check commands of both nodes must allow it. */
+  async #checkSwitchover(): Promise<void> {
+    const { clock, protocol, state, peers } = this.#options;
+    const now = state();
+    if (now.role !== "leader") return;
+    const found = transferCandidate(protocol, now, clock.now());
+    if (!("id" in found)) return;
+    refuseFor(await this.checks.beforeSwitchover(found.id));
+    const answer = await callPeer(peers, found.id, {
+      method: "raft.mayLead",
+      params: {},
+      deadlineMs: mayLeadMs,
+    });
+    // An older agent lacks this method, and Raft itself handles an unreachable candidate.
+    if ("ok" in answer || !isError(answer.failed, "refused")) return;
+    throw new RpcError("refused", `${found.id} cannot take over: ${answer.failed.message}`);
+  }
+}
+
+function refuseWith(finding: Finding | undefined): void {
+  if (finding) throw new RpcError("refused", describe(finding));
+}
+
+function refuseFor(reason: Reason | null): void {
+  if (reason !== null) throw new RpcError("refused", reasonMessage(reason));
+}

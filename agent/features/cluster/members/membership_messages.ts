@@ -1,0 +1,68 @@
+/** Messages about membership changes: their impact, and which members have stored them. */
+import type { MemberChange } from "../../../../raft/model/event.ts";
+import { memberOf, quorumOf, voters } from "../../../../raft/model/quorum.ts";
+import type { Config, Membership, NodeId } from "../../../../raft/model/types.ts";
+import { hasStored } from "../../../../raft/roles/peer_status.ts";
+import type { State } from "../../../../raft/model/state.ts";
+
+export function isWitness(membership: Membership | null, id: string): boolean {
+  return memberOf(membership, id as NodeId)?.kind === "witness";
+}
+
+export type KnownChange = MemberChange & { readonly witness?: boolean };
+
+/** `membership` is the list before the change. Most changes need no warning. */
+export function describeChangeImpact(
+  membership: Membership | null,
+  change: KnownChange,
+): readonly string[] {
+  if (membership === null) return [];
+  if (change.kind === "remove") return removalImpact(membership, change);
+  return change.witness === true ? witnessImpact(membership) : [];
+}
+
+/** Warns if the witness replaces another one, or adds no failure tolerance. */
+function witnessImpact(membership: Membership): readonly string[] {
+  const before = membership.members.find(({ kind }) => kind === "witness");
+  if (before !== undefined) {
+    return [`${before.id} is no longer the witness, and leaves: a cluster can have only one`];
+  }
+  const { n, q } = quorumOf(voters(membership).length);
+  const grown = quorumOf(n + 1);
+  if (n < 2 || grown.n - grown.q > n - q) return [];
+  return [
+    `${grown.n} voters tolerate no more failures than ${n}: a witness helps with an even number of servers`,
+  ];
+}
+
+/** Warns if fewer than three voters remain. */
+function removalImpact(
+  membership: Membership,
+  change: MemberChange & { readonly kind: "remove" },
+): readonly string[] {
+  const votes = voters(membership).filter(({ kind }) => kind !== "leaving");
+  const stay = votes.filter(({ id }) => id !== change.id);
+  if (memberOf(membership, change.id) === undefined || stay.length === votes.length) return [];
+  const { n, k } = quorumOf(stay.length);
+  if (k > 0 || n === 0) return [];
+  if (n === 1) return ["One voter is left (n=1): there is no replica and no failover"];
+  if (change.replaced) return ["Until a third voter joins, commits need both remaining voters"];
+  return [
+    "Two voters are left (n=2, k=0): commits no longer wait for acknowledgements, so a failure " +
+    "of the primary can lose writes, and an election needs both nodes",
+  ];
+}
+
+/** Empty unless this node is the leader. */
+export function describeListPropagation(config: Config, state: State): readonly string[] {
+  const { membership } = state.durable;
+  if (state.role !== "leader" || membership === null) return [];
+  const ids = (stored: boolean) =>
+    membership.members.map(({ id }) => id)
+      .filter((id) => hasStored(config, state, id, membership) === stored).join(", ");
+  const missing = ids(false);
+  const stored = `Member list ${membership.epoch} is stored on ${ids(true)}`;
+  return missing === ""
+    ? [stored]
+    : [stored, `Not yet on ${missing}: the next heartbeat delivers it`];
+}

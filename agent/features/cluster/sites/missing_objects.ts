@@ -1,0 +1,99 @@
+/** Finds what the source's applications may use, and a dump of their schemas does not contain. */
+import { messageOf } from "../../../../lib/text.ts";
+import { type Query, text } from "../../../../mysql/sql/rows.ts";
+import { systemSchemasSql } from "../../../../mysql/facts/tables.ts";
+
+const inUserSchema = (column: string) => `${column} NOT IN (${systemSchemasSql})`;
+const objects = (table: string, prefix: string) => {
+  const schema = `${prefix}_SCHEMA`;
+  return `SELECT CONCAT(${schema}, '.', ${prefix}_NAME) AS name FROM information_schema.${table} ` +
+    `WHERE ${inUserSchema(schema)}`;
+};
+const grants = (table: string, on: string) =>
+  `SELECT CONCAT(REPLACE(GRANTEE, '''', ''), ' on ', ${on}) AS name, PRIVILEGE_TYPE AS detail FROM information_schema.${table} ` +
+  "WHERE PRIVILEGE_TYPE IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE', 'EXECUTE', 'TRIGGER', 'EVENT')";
+
+const accountsSql = "SELECT CONCAT(User, '@', Host) AS name FROM mysql.user";
+const stored = { TRIGGERS: "TRIGGER", VIEWS: "TABLE", ROUTINES: "ROUTINE", EVENTS: "EVENT" };
+const accountKinds = {
+  accounts: [accountsSql],
+  "privileges of": [
+    grants("USER_PRIVILEGES", "'*.*'"),
+    grants("SCHEMA_PRIVILEGES", "TABLE_SCHEMA"),
+    grants("TABLE_PRIVILEGES", "TABLE_SCHEMA, '.', TABLE_NAME"),
+  ],
+};
+/** The source lists triggers and events only to an account with those privileges. */
+const otherKinds = {
+  ...Object.fromEntries(
+    Object.entries(stored).map((
+      [table, prefix],
+    ) => [table.toLowerCase(), [objects(table, prefix)]]),
+  ),
+  "loadable functions": ["SELECT name FROM mysql.func"],
+  plugins: [
+    "SELECT PLUGIN_NAME AS name FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' " +
+    "AND (PLUGIN_TYPE IN ('STORAGE ENGINE', 'FTPARSER') AND PLUGIN_LIBRARY IS NOT NULL OR PLUGIN_NAME IN " +
+    "(SELECT plugin FROM mysql.user WHERE account_locked = 'N'))",
+  ],
+  "time zones in": ["SELECT 'mysql.time_zone_name' AS name FROM mysql.time_zone_name LIMIT 1"],
+};
+/** The accounts of MySQL itself and of managed services. */
+const serviceAccount = /^(mysql\.|rds(admin|repladmin|_)|AWS_|azure_|cloudsql|cloudiam)/;
+const shownMax = 20;
+
+/** Returns warnings. `user` is the standby's account, which is not needed here. */
+export async function missingObjects(
+  local: Query,
+  source: Query,
+  user: string,
+): Promise<readonly string[]> {
+  const warnings: string[] = [];
+  const check = async (kind: string, find: () => Promise<readonly string[]>) => {
+    try {
+      const names = [...new Set(await find())];
+      const shown = names.slice(0, shownMax).join(", ");
+      const more = names.length > shownMax ? ` and ${names.length - shownMax} more` : "";
+      const advice = kind in otherKinds
+        ? ""
+        : ": on the source, repeat CREATE USER IF NOT EXISTS and GRANT while this cluster follows";
+      if (names.length > 0) {
+        warnings.push(`warning: this cluster lacks the ${kind} ${shown}${more}${advice}`);
+      }
+    } catch (error) {
+      warnings.push(`warning: the comparison with the source is incomplete: ${messageOf(error)}`);
+    }
+  };
+  await check("definers", () => missingDefiners(local));
+  for (const [kind, queries] of Object.entries({ ...accountKinds, ...otherKinds })) {
+    const isNeeded = (name: string) =>
+      kind in otherKinds || !(serviceAccount.test(name) || name.startsWith(`${user}@`));
+    await check(kind, async () => (await onlyOn(source, local, queries)).filter(isNeeded));
+  }
+  return warnings;
+}
+
+async function onlyOn(source: Query, local: Query, queries: readonly string[]): Promise<string[]> {
+  const names: string[] = [];
+  for (const sql of queries) {
+    const theirs = await source(sql);
+    const ours = new Set((await local(sql)).map((row) => JSON.stringify(row)));
+    for (const row of theirs) if (!ours.has(JSON.stringify(row))) names.push(text(row, "name"));
+  }
+  return names;
+}
+
+/** Replicated rows run no triggers, so these fail only after the promotion, with error 1449. */
+async function missingDefiners(local: Query): Promise<readonly string[]> {
+  const accounts = new Set((await local(accountsSql)).map((row) => text(row, "name")));
+  const missing = new Map<string, string>();
+  for (const [table, prefix] of Object.entries(stored)) {
+    for (
+      const row of await local(objects(table, prefix).replace(" FROM", ", DEFINER AS account FROM"))
+    ) {
+      const account = text(row, "account");
+      if (!accounts.has(account)) missing.set(account, `${account} (of ${text(row, "name")})`);
+    }
+  }
+  return [...missing.values()];
+}

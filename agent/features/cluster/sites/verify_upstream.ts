@@ -1,0 +1,56 @@
+/** The upstream as the reference of `xenon cluster verify --upstream`. */
+import { ComparisonSession } from "../../../../mysql/verify/comparison_session.ts";
+import { upstreamOf } from "../../../../raft/sites/standby.ts";
+import type { Access } from "../../../../raft/model/types.ts";
+import type { Params } from "../../../schemas/methods.ts";
+import { timeOf } from "../../../diagnosis/cluster/text.ts";
+import type { UpstreamReference } from "../../data/verify/job.ts";
+import { primaryState, type SiteContext } from "./context.ts";
+import { sitePeers } from "./site_peers.ts";
+import { findLeader, sourceServer } from "./source.ts";
+import { describeDivergence } from "./divergence.ts";
+
+export async function upstreamReference(context: SiteContext): Promise<UpstreamReference> {
+  const node = context.node();
+  const upstream = node && upstreamOf(node.state.durable);
+  if (!node || !upstream) throw new Error("This cluster is not a standby: omit --upstream");
+  const { diverged } = node.state.durable.membership?.access ?? {};
+  if (diverged) throw new Error(`Cannot compare: ${describeDivergence(diverged, upstream)}`);
+  const { site, password } = node.site.standby.secrets(upstream);
+  const find = async () => {
+    if (upstream.cluster === null) return upstream.addresses[0] ?? "";
+    using peers = sitePeers(context, site);
+    return (await findLeader(peers, upstream.addresses)).mysql.endpoint;
+  };
+  const id = await find();
+  const { connect } = sourceServer(id, { ...upstream, password });
+  return {
+    id,
+    open: () => ComparisonSession.open(connect, { locksTables: false }),
+    isCurrent: async () => upstreamOf(node.state.durable) !== null && await find() === id,
+  };
+}
+
+/** Only a complete and equal result ends a known difference. */
+export async function recordVerification(
+  context: SiteContext,
+  { result, partial, endedAt }: Params<"site.verified">,
+) {
+  const { record, standby } = primaryState(context);
+  const verified = {
+    result: partial && result === "equal" ? "incomplete" : result,
+    endedAt,
+  } as const;
+  if (record?.verified === undefined || verified.result !== "incomplete") {
+    await standby.note({ verified });
+  }
+  return {};
+}
+
+export function describeVerification({ verified }: Partial<Access> = {}): string {
+  if (verified === undefined) {
+    return 'warning: the rows were not compared with "xenon cluster verify --upstream"';
+  }
+  const time = timeOf(new Date(verified.endedAt).toISOString());
+  return `Last comparison with the upstream (${time}): ${verified.result}`;
+}

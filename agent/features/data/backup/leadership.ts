@@ -1,0 +1,132 @@
+/** The leader's part of point-in-time recovery during one term: the archive and the schedule. */
+import { formats } from "../../../../backup/repository/records.ts";
+import type { RepositorySettings } from "../../../../backup/repository/settings.ts";
+import { callEach, isError } from "../../../transport/rpc/calls.ts";
+import { LeaderArchive, type LeaderArchiveOptions, type LeaderPosition } from "./leader_archive.ts";
+import { BackupScheduler, type SchedulerOptions } from "./scheduler.ts";
+import { callMs, type ServiceOptions } from "./service_options.ts";
+import { encodeSubmitParams } from "../../../schemas/jobs.ts";
+import type { DonorCandidate } from "../../../../backup/physical/donor.ts";
+import { callOrNull, callOrThrow } from "../../peer_calls.ts";
+
+interface LeadershipStart
+  extends Pick<LeaderArchiveOptions, "settings" | "inherited" | "mayCreate"> {
+  /** From `leadershipKey`. */
+  readonly key: string;
+  readonly previous: SchedulerOptions["previous"];
+  readonly onJobEnded: () => void;
+}
+
+const checkMembersEveryMs = 30_000;
+
+/** Changes with the term and the settings. Either starts a new leadership. */
+export function leadershipKey(
+  position: LeaderPosition | null,
+  settings: RepositorySettings | null,
+): string {
+  return position === null ? "" : JSON.stringify([position.cluster, position.term, settings]);
+}
+
+export class Leadership {
+  readonly key: string;
+  readonly archive: LeaderArchive;
+  readonly scheduler: BackupScheduler;
+  readonly #options: ServiceOptions;
+  #memberCheck = { nextAt: 0, error: null as string | null };
+
+  constructor(options: ServiceOptions, { key, previous, onJobEnded, ...start }: LeadershipStart) {
+    const { config, members, peers } = this.#options = options;
+    this.key = key;
+    this.archive = new LeaderArchive({ ...options, ...start });
+    const schedule = (cron: string) => ({ cron, timeZone: config.repository.timeZone });
+    this.scheduler = new BackupScheduler({
+      date: Date.now,
+      schedules: () => ({
+        backup: schedule(config.repository.schedule),
+        drill: schedule(config.repository.drillSchedule),
+      }),
+      members,
+      previous,
+      jobsOf: async (node) => {
+        const call = { method: "jobs.list", params: {}, deadlineMs: callMs } as const;
+        return (await callOrNull(peers, node, call))?.jobs ?? null;
+      },
+      submit: async (node, kind, request) => {
+        const call = { params: encodeSubmitParams(kind, request), deadlineMs: 2 * callMs };
+        return (await callOrThrow(peers, node, { method: "jobs.submit", ...call })).number;
+      },
+      ended: () => {
+        this.archive.changed();
+        onJobEnded();
+      },
+    });
+  }
+
+  /** Names the members that could not archive after a failover. */
+  get accessError(): string | null {
+    return this.#memberCheck.error;
+  }
+
+  /** Starts the jobs that are due. */
+  async runDuties(): Promise<void> {
+    if (this.archive.current !== null) await this.scheduler.round(this.archive.current);
+    const { clock, degraded, members } = this.#options;
+    // A warning about retention should end as soon as the settings are corrected.
+    const due = clock.now() >= this.#memberCheck.nextAt ||
+      this.archive.retention.findings.length > 0;
+    if (!due && !degraded()) return;
+    const all = await members();
+    if (due) await this.#checkMembers(all);
+    for (const { id, status } of all) {
+      if (status?.unapplied) await this.archive.recordApplierError(id, status.unapplied);
+    }
+  }
+
+  /** Finds members without [repository], which cannot report that themselves, with an older format or another retention. */
+  async #checkMembers(members: readonly DonorCandidate[]): Promise<void> {
+    const { clock, peers } = this.#options;
+    this.#memberCheck.nextAt = clock.now() + checkMembersEveryMs;
+    const servers = members.filter(({ status }) => status?.role !== "WITNESS");
+    const call = { method: "backup.status", params: {}, deadlineMs: callMs } as const;
+    const answers = await callEach(peers, servers.map(({ id }) => id), call);
+    const states = answers.map(({ id, ...answer }) =>
+      "ok" in answer
+        ? {
+          id,
+          format: answer.ok.format ?? formats.first,
+          unconfigured: answer.ok.repository === null,
+          retention: answer.ok.repository === null ? null : answer.ok.retention ?? null,
+        }
+        : {
+          id,
+          format: null,
+          retention: null,
+          unconfigured: isError(answer.failed, "methodNotFound"),
+        }
+    );
+    if (states.length > 0) {
+      this.archive.retention.setMembers(
+        new Map(states.map(({ id, retention }) => [id, retention])),
+      );
+      this.archive.setMembersFormat(
+        Math.min(...states.map(({ format }) => format ?? formats.first)),
+      );
+    }
+    const hasDifferentials = this.archive.overview?.format === formats.differential;
+    const outdated = states.filter(({ format }) => hasDifferentials && format === formats.merging);
+    const unconfigured = states.filter(({ unconfigured }) => unconfigured);
+    this.#memberCheck.error = failoverRisk(
+      unconfigured,
+      "add the [repository] section there and run xenon config reload",
+    ) ??
+      failoverRisk(
+        outdated,
+        "upgrade xenon there, or on the primary run: xenon backup differential off",
+      );
+  }
+}
+
+function failoverRisk(members: readonly { readonly id: string }[], fix: string): string | null {
+  const nodes = members.map(({ id }) => id).join(", ");
+  return nodes === "" ? null : `archiving would stop after a failover to ${nodes}: ${fix}`;
+}

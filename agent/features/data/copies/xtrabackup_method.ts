@@ -1,0 +1,229 @@
+/**
+ * The "xtrabackup" method: the donor's agent runs XtraBackup and streams its output over ssh to
+ * this host, where the files are unpacked, checked for completeness and prepared.
+ */
+import {
+  type Copied,
+  type CopyControl,
+  CopyInterrupted,
+  type CopyMethod,
+  type CopyProgress,
+  type CopyRequest,
+  DamagedPages,
+  DonorUnsuitable,
+} from "../../../../backup/physical/copy_method.ts";
+import { EarlyCopy, untilReady } from "../../../../backup/physical/early_copy.ts";
+import { sshTargetProblem } from "../../../../backup/physical/xtrabackup/ssh.ts";
+import { toolVersionProblem } from "../../../../backup/physical/xtrabackup/commands.ts";
+import { parseVersion } from "../../../../mysql/version.ts";
+import { formatEndpoint } from "../../../config/endpoint.ts";
+import type { Clock } from "../../../ports.ts";
+import { callPeer, type CallResult, type Peers } from "../../../transport/rpc/calls.ts";
+import type { Destination, Sent } from "../../../schemas/sender.ts";
+import type { Result } from "../../../schemas/methods.ts";
+import { waitUnless } from "../../../../lib/clock.ts";
+import { createCopyCalls } from "./copy_calls.ts";
+import { callOrThrow } from "../../peer_calls.ts";
+
+/** The host operations that the recipient uses. */
+export interface ReceiverTools {
+  /** The local xtrabackup version; null if it is not installed. */
+  version(): Promise<string | null>;
+  /** Creates the empty target directory. */
+  makeTarget(request: CopyRequest): Promise<void>;
+  /** Kills processes that are still unpacking into the target. */
+  endReceivers(target: string): Promise<void>;
+  /** Verifies that the backup is complete, and returns its position. */
+  verify(target: string): Promise<Copied>;
+  /** Returns `Copied.unverified`. An agent up to 0.6.0 sends no checksums. */
+  compare(
+    target: string,
+    checksums: string | undefined,
+    control: CopyControl,
+  ): Promise<readonly string[]>;
+  /** Applies the redo log and sets the owner of the files. */
+  prepare(request: CopyRequest, signal: AbortSignal): Promise<void>;
+}
+
+export interface XtrabackupOptions {
+  readonly peers: Peers;
+  readonly clock: Clock;
+  readonly tools: ReceiverTools;
+  /** The ssh login that donors use on this host. */
+  readonly destination: Destination;
+  readonly newId: () => string;
+}
+
+const checkMs = 28_000;
+const callMs = 5_000;
+/**
+ * Short, because the rollback waits for it. A donor that misses the call stops when polling ends.
+ */
+const stopMs = 1_000;
+const pollEveryMs = 500;
+/** Longer than an agent restart takes. */
+const unresponsiveMsMax = 20_000;
+
+/** Used by rebuilds and backups. */
+export function createXtrabackupMethod(options: XtrabackupOptions): CopyMethod {
+  const early = new EarlyCopy((asked, control) => copy(options, asked, control));
+  return {
+    name: "xtrabackup",
+    check: (request) => check(options, request),
+    begin: (request, start) => void early.begin(request, start),
+    copy: (request, control) => early.follow(request, control),
+    prepare: async (request, control) => {
+      control.report(`Applying the log with ${request.limits.useMemory} of memory`);
+      await options.tools.prepare(request, control.signal);
+    },
+    abandon: async ({ target }) => {
+      await early.end();
+      await options.tools.endReceivers(target);
+    },
+  };
+}
+
+async function check(
+  { peers, tools, destination }: XtrabackupOptions,
+  { donor }: CopyRequest,
+): Promise<readonly string[]> {
+  const problem = sshTargetProblem(destination);
+  if (problem !== null) return [`donors cannot log in here: ${problem}; correct [backup] ssh-*`];
+
+  const [here, answer] = await Promise.all([
+    tools.version(),
+    callPeer(peers, donor.id, {
+      method: "backup.check",
+      params: { destination },
+      deadlineMs: checkMs,
+    }),
+  ]);
+  const own = here === null
+    ? ["xtrabackup is not in [backup] xtrabackup-bindir of this host: install Percona XtraBackup"]
+    : versionProblems(here, donor.version);
+  if ("failed" in answer) return [...own, `donor ${donor.id}: ${answer.failed.message}`];
+  const { problems, toolVersion, keptData = [] } = answer.ok;
+  const theirs = toolVersion === null ? [] : versionProblems(toolVersion, donor.version);
+  const ofDonor = [...problems, ...theirs].map((problem) => `donor ${donor.id}: ${problem}`);
+  if (keptData.length > 0 && own.length === 0) throw new DonorUnsuitable(ofDonor.join("; "));
+  return [...own, ...ofDonor];
+}
+
+function versionProblems(tool: string, serverVersion: string): readonly string[] {
+  const server = parseVersion(serverVersion);
+  const reason = server.ok ? toolVersionProblem(tool, server.version) : server.reason;
+  return reason === null ? [] : [reason];
+}
+
+async function copy(
+  options: XtrabackupOptions,
+  { request, donorReady }: {
+    readonly request: CopyRequest;
+    readonly donorReady: Promise<void>;
+  },
+  control: CopyControl,
+): Promise<Copied> {
+  await untilReady(donorReady, control.signal);
+  const { peers, tools, destination, newId } = options;
+  const { donor, target, limits } = request;
+  const id = newId();
+  await tools.makeTarget(request);
+  const { parallel, iopsMax: throttle } = limits;
+  const params = { id, destination, target, parallel, throttle };
+  const errorPrefix = `Donor ${donor.id} did not start the transfer: `;
+  await callOrThrow(peers, donor.id, {
+    method: "backup.send",
+    params,
+    deadlineMs: callMs,
+    errorPrefix,
+  });
+  control.report(
+    `${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}; if it is the ` +
+      "primary, writes will wait for XtraBackup's lock near the end",
+  );
+  try {
+    const { checksums } = await follow(options, id, request, control);
+    const copied = await tools.verify(target);
+    return { ...copied, unverified: await tools.compare(target, checksums, control) };
+  } catch (error) {
+    await callPeer(peers, donor.id, { method: "backup.stop", params: { id }, deadlineMs: stopMs });
+    await tools.endReceivers(target);
+    throw error;
+  }
+}
+
+/** Polls the donor until everything is sent. */
+async function follow(
+  { peers, clock }: XtrabackupOptions,
+  id: string,
+  request: CopyRequest,
+  control: CopyControl,
+): Promise<Extract<Sent, { state: "done" }>> {
+  const { donor } = request;
+  let heardAt = clock.now();
+  let session: string | undefined;
+  let statement: string | undefined;
+  while (true) {
+    control.signal.throwIfAborted();
+    const { signal } = control;
+    const call = { method: "backup.sent", params: { id }, deadlineMs: callMs, signal } as const;
+    const answer = await callPeer(peers, donor.id, call);
+    signal.throwIfAborted();
+    const sent = readProgress(answer, donor.id);
+    if (sent !== null) {
+      heardAt = clock.now();
+      if (sent.state === "failed") throw await failureOf(peers, donor.id, sent);
+      control.progress(progressOf(sent, donor.dataBytes));
+      if (sent.state === "done") return sent;
+      if (sent.blocks !== statement) {
+        statement = sent.blocks;
+        control.report(
+          `warning: on ${donor.id}, ${statement} waits for XtraBackup's backup lock until the ` +
+            'copy ends: to let it run now, use "xenon jobs cancel"',
+        );
+      }
+      if (sent.waitsFor !== session) {
+        session = sent.waitsFor;
+        control.report(
+          `Waiting for ${session} on ${donor.id}, which would block XtraBackup's lock`,
+        );
+      }
+    } else if (clock.now() - heardAt > unresponsiveMsMax) {
+      const lost = `the donor's agent ${donor.id} is unreachable or has restarted`;
+      throw new CopyInterrupted(`The transfer failed: ${lost}`, "any");
+    }
+    await waitUnless(signal, clock, pollEveryMs);
+  }
+}
+
+/** A donor with a damaged file checks it again, and then becomes suspect. */
+async function failureOf(
+  peers: Peers,
+  donor: string,
+  { because, retry, damaged }: Extract<Sent, { state: "failed" }>,
+): Promise<Error> {
+  if (damaged !== undefined) {
+    await createCopyCalls(peers).checked(donor, damaged);
+    return new DamagedPages(damaged, `xtrabackup reports that the data of ${donor}`);
+  }
+  return retry === undefined
+    ? new Error(`The transfer failed: ${because}`)
+    : new CopyInterrupted(`The transfer from ${donor} failed: ${because}`, retry);
+}
+
+/**
+ * Null if the donor is unreachable, which may be temporary. A restarted agent refuses the call, and
+ * gets the same time to rejoin the cluster.
+ */
+function readProgress(answer: CallResult<Result<"backup.sent">>, donor: string): Sent | null {
+  if ("ok" in answer) return answer.ok;
+  const { kind, message } = answer.failed;
+  if (kind === "decode") throw new Error(`The transfer failed on donor ${donor}: ${message}`);
+  return null;
+}
+
+function progressOf({ bytes }: Extract<Sent, { bytes: number }>, total: number | null) {
+  // The stream includes redo logs, so it can exceed the measured data size.
+  const bytesTotal = total === null ? null : Math.max(total, bytes);
+  return { bytesDone: bytes, bytesTotal } satisfies CopyProgress;
+}

@@ -1,0 +1,187 @@
+/**
+ * Schedules a replica's comparison of its objects with the primary's, and keeps the result. The
+ * findings are only reported: neither an election nor a switchover depends on them.
+ */
+import { atMost } from "../../../../lib/clock.ts";
+import { messageOf } from "../../../../lib/text.ts";
+import { compareKind, type KindResult, type Pair } from "../../../../mysql/objects/compare.ts";
+import { isReplicated, type Kind, kinds } from "../../../../mysql/objects/kinds.ts";
+import { PasswordComparison } from "../../../../mysql/objects/passwords.ts";
+import { BehindError } from "../../../../mysql/objects/read.ts";
+import type { ObjectReport, Start } from "../../../schemas/objects.ts";
+import {
+  describeObjects,
+  differenceGroups,
+  notCompared,
+  objectWarnings,
+} from "../../../diagnosis/checks/objects.ts";
+import type { Context } from "../../context.ts";
+
+export interface Replica {
+  readonly primary: string;
+  /** Changes with the term and the mysqld process. */
+  readonly epoch: string;
+}
+
+export interface ComparisonOptions extends Pick<Context, "self" | "clock" | "reportFindings"> {
+  /** Null unless this node is a running replica. */
+  readonly replica: () => Replica | null;
+  readonly openPair: (primary: string) => Promise<Pair & { readonly sameSeries: boolean }>;
+}
+
+type Result = KindResult & { readonly failure: string | null };
+
+/** The pause after a kind is at least `ms`, and at least `factor` times as long as it took. */
+const pauses = {
+  equal: { ms: 600_000, factor: 500 },
+  /** No SET sql_log_bin announces a change of these kinds. */
+  notReplicated: { ms: 45_000, factor: 100 },
+  /** After a difference or a failure. */
+  unsettled: { ms: 30_000, factor: 100 },
+  requested: { ms: 0, factor: 10 },
+};
+const pauseMsMax = 3_600_000;
+const quickMs = 1_000;
+/** Keeps the report within the size of a response. */
+const reportCharactersMax = 600_000;
+
+export class ObjectComparison {
+  readonly #options: ComparisonOptions;
+  readonly #results = new Map<Kind, Result>();
+  readonly #lastRuns = new Map<Kind, { readonly endedAt: number; readonly tookMs: number }>();
+  /** A kind has no entry while it is being compared, so that a request made meanwhile is kept. */
+  readonly #dueAt = new Map<Kind, number>();
+  #replica: Replica | null = null;
+  #earlier: NonNullable<ObjectReport["earlier"]> = [];
+  #passwords = new PasswordComparison();
+  #sameSeries = true;
+  #running: Promise<void> | null = null;
+
+  constructor(options: ComparisonOptions) {
+    this.#options = options;
+  }
+
+  /** Compares the kinds that are due. A new primary makes all of them due. Never rejects. */
+  runDue(): Promise<void> {
+    return this.#running ??= this.#run().finally(() => this.#running = null);
+  }
+
+  /** Called for every poll, so that the comparison with a new primary starts at once. */
+  observe(): void {
+    if (this.#options.replica()?.epoch !== this.#replica?.epoch) void this.runDue();
+  }
+
+  /** Returns the result so far if the comparison takes longer than `waitMs`. */
+  async request(start: Start, waitMs: number): Promise<ObjectReport> {
+    for (const kind of kinds) {
+      const isQuick = (this.#lastRuns.get(kind)?.tookMs ?? 0) < quickMs;
+      if (start === "all" || start === "quick" && isQuick) this.#dueAt.set(kind, -Infinity);
+      if (start === "soon") this.#schedule(kind, "requested");
+    }
+    await atMost(waitMs, this.#options.clock, this.runDue());
+    return this.#report();
+  }
+
+  async #run(): Promise<void> {
+    for (let replica = this.#refresh(); replica !== null; replica = this.#refresh()) {
+      const now = this.#options.clock.now();
+      const due = kinds.filter((kind) => (this.#dueAt.get(kind) ?? now) <= now);
+      if (due.length === 0) return;
+      await this.#compare(replica, due);
+    }
+  }
+
+  /** Sets aside results that refer to another primary or server. */
+  #refresh(): Replica | null {
+    const replica = this.#options.replica();
+    if (replica?.epoch !== this.#replica?.epoch) {
+      const primary = this.#replica?.primary ?? "";
+      const found = differenceGroups(this.#report()).filter(({ isNote }) => !isNote)
+        .map((group) => ({
+          primary,
+          kind: group.kind,
+          state: group.state,
+          objects: describeObjects(group),
+        }));
+      this.#earlier = [...this.#earlier, ...found];
+      this.#passwords = new PasswordComparison();
+      this.#results.clear();
+      for (const kind of kinds) this.#schedule(kind, "requested");
+      this.#publish(replica);
+    }
+    return this.#replica = replica;
+  }
+
+  async #compare(replica: Replica, due: readonly Kind[]): Promise<void> {
+    const { clock, openPair } = this.#options;
+    const isCurrent = () => this.#options.replica()?.epoch === replica.epoch;
+    let opening: ReturnType<typeof openPair> | undefined;
+    for (const kind of due) {
+      this.#dueAt.delete(kind);
+      let startedAt = clock.now();
+      const before = this.#results.get(kind) ?? { differences: [], partial: false };
+      let result: Result;
+      try {
+        const pair = await (opening ??= openPair(replica.primary));
+        this.#sameSeries = pair.sameSeries;
+        const compared = kind === "password"
+          ? await this.#passwords.compare(pair, before.differences)
+          : await compareKind(pair, kind, before.differences);
+        result = { ...compared, failure: null };
+      } catch (error) {
+        // Waiting puts no load on the servers.
+        if (error instanceof BehindError) startedAt += error.waitedMs;
+        result = { ...before, failure: messageOf(error) };
+      }
+      if (!isCurrent()) return;
+      this.#results.set(kind, result);
+      this.#lastRuns.set(kind, { endedAt: clock.now(), tookMs: clock.now() - startedAt });
+      this.#schedule(kind, pauseAfter(kind, result));
+      if (result.failure === null) this.#earlier = this.#earlier.filter((one) => one.kind !== kind);
+      if (result.differences.length > before.differences.length) this.#publish(replica);
+    }
+    this.#publish(replica);
+  }
+
+  #publish(compared: Replica | null): void {
+    const { self, replica, reportFindings } = this.#options;
+    const warnings = [...objectWarnings(self, this.#report())];
+    const [unconfirmed] = this.#earlier;
+    if (compared !== null && unconfirmed !== undefined) {
+      const finding = notCompared(`${unconfirmed.objects} differed in an earlier comparison`);
+      warnings.push({ ...finding, fix: 'run "xenon doctor"', countsAt: Infinity });
+    }
+    const isCurrent = () => replica()?.epoch === compared?.epoch;
+    reportFindings("objects", () => warnings.length > 0 && isCurrent() ? warnings : []);
+  }
+
+  /** Never postpones a kind. */
+  #schedule(kind: Kind, pause: keyof typeof pauses): void {
+    const { ms, factor } = pauses[pause];
+    const { endedAt = -Infinity, tookMs = 0 } = this.#lastRuns.get(kind) ?? {};
+    const at = endedAt + Math.min(Math.max(ms, factor * tookMs), pauseMsMax);
+    this.#dueAt.set(kind, Math.min(at, this.#dueAt.get(kind) ?? Infinity));
+  }
+
+  #report(): ObjectReport {
+    let room = reportCharactersMax;
+    const results = [...this.#results].map(([kind, result]) => {
+      // Each kind leaves half of the room to the later ones.
+      let size = 0;
+      const differences = result.differences
+        .filter((difference) => (size += JSON.stringify(difference).length) <= room / 2);
+      room -= JSON.stringify(differences).length;
+      const partial = result.partial || differences.length < result.differences.length;
+      return { ...result, kind, differences, partial };
+    });
+    const primary = this.#replica?.primary ?? null;
+    const running = this.#running !== null;
+    return { primary, running, sameSeries: this.#sameSeries, results, earlier: this.#earlier };
+  }
+}
+
+function pauseAfter(kind: Kind, { failure, differences }: Result): keyof typeof pauses {
+  const differs = differences.some(({ setOnPrimary }) => kind !== "password" || setOnPrimary);
+  if (failure !== null || differs) return "unsettled";
+  return isReplicated(kind) ? "equal" : "notReplicated";
+}

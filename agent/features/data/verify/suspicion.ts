@@ -1,0 +1,247 @@
+/**
+ * Whether this server is suspect: it has replicated with a setting that skips changes, an operator
+ * has skipped a transaction, a verification found a difference, or its donor was suspect. That lasts until it is verified or rebuilt.
+ * A damaged page lasts until a rebuild or a sound copy, because a verification does not read every page.
+ */
+import { messageOf, truncate } from "../../../../lib/text.ts";
+import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
+import type { Finding } from "../../../schemas/checks.ts";
+import { serve } from "../../../transport/rpc/serve.ts";
+import type { RpcMethods } from "../../../schemas/rpc.ts";
+import type { MemberResult, Suspicion } from "../../../schemas/verify.ts";
+import { copyRowsAdvice } from "../../../operations/verify/only_copy.ts";
+import type { Context } from "../../context.ts";
+import { text } from "../../../../mysql/sql/rows.ts";
+import { recordUnlogged, unloggedOf } from "./unlogged_record.ts";
+
+export type SuspicionOptions = Pick<Context, "reportFindings" | "date" | "log" | "store" | "query">;
+
+const skippedByHand = "a skipped transaction";
+const skippedLengthMax = 200;
+
+export class SuspicionTracker {
+  readonly #options: SuspicionOptions;
+  readonly #redo: UncheckedRedo;
+  #serverUuid: string | null = null;
+
+  constructor(options: SuspicionOptions) {
+    this.#options = options;
+    const { date, log, store } = options;
+    const suspect = (serverUuid: string) => {
+      const settings = new Set([...this.current?.settings ?? [], "innodb_log_checksums=OFF"]);
+      return this.#change(serverUuid, { settings: [...settings] });
+    };
+    this.#redo = new UncheckedRedo({
+      date,
+      log,
+      store,
+      query: (sql) => options.query(sql),
+      suspect,
+    });
+  }
+
+  /** The record of a replaced server is kept, because a failed rebuild brings that server back. */
+  get current(): Suspicion | null {
+    const { suspicion = null } = this.#options.store.current.memory;
+    return this.#serverUuid === null || this.#serverUuid === suspicion?.serverUuid
+      ? suspicion
+      : null;
+  }
+
+  /** Evaluates one poll. Null means that MySQL did not respond. */
+  observe(facts: ServerFacts | null): void {
+    if (facts !== null) {
+      this.#serverUuid = facts.serverUuid;
+      Promise.all([this.#recordSettings(facts), this.#redo.observe(facts)]).catch((error) =>
+        this.#options.log.write("error", `Cannot write the state file: ${messageOf(error)}`, {})
+      );
+    }
+    const hasOnlyCopy = unloggedOf(this.#options, this.#serverUuid) !== null;
+    this.#options.reportFindings(
+      "suspicion",
+      this.current === null ? [] : [findingOf(this.current, hasOnlyCopy)],
+    );
+  }
+
+  methods(): RpcMethods {
+    return serve({
+      "verify.record": (result) => this.record(result).then(() => ({})),
+    });
+  }
+
+  async recordPages(damaged: string | null): Promise<void> {
+    const { current } = this;
+    if (damaged !== null && this.#serverUuid !== null) {
+      await this.#change(this.#serverUuid, { damaged });
+    } else if (damaged === null && current?.damaged !== undefined) {
+      const { damaged: _, ...rest } = current;
+      const remains = rest.differs || rest.settings.length > 0 || rest.donor !== undefined;
+      await this.#options.store.remember({ suspicion: remains ? rest : null });
+    }
+    this.observe(null);
+  }
+
+  async record(result: MemberResult): Promise<void> {
+    const { serverUuid, suspectSince, verdict, summary, onlyCopies, equalSince = 0 } = result;
+    const { store, log } = this.#options;
+    if (summary !== null) await store.remember({ verification: summary });
+    if (serverUuid !== (this.#serverUuid ?? serverUuid)) return;
+    if (onlyCopies !== undefined) await recordUnlogged(this.#options, serverUuid, onlyCopies);
+    const unlogged = unloggedOf(this.#options, serverUuid);
+    if (unlogged !== null && unlogged.changedAt < equalSince) {
+      await store.remember({ unlogged: null });
+    }
+    const { current } = this;
+    if (verdict === "differs") {
+      await this.#change(serverUuid, { differs: true, ...result.extraRows && { extraRows: true } });
+    }
+    if (verdict === "verified" && current?.changedAt === suspectSince) {
+      const remains = current.skipping || current.damaged !== undefined;
+      await store.remember({ suspicion: remains ? { ...current, differs: false } : null });
+      if (!remains) log.write("info", "This server is verified and no longer suspect", {});
+    }
+    this.observe(null);
+  }
+
+  /** The entry in `settings` also explains the suspicion to an older agent. */
+  async recordSkip(serverUuid: string, gtids: string): Promise<void> {
+    const settings = [...new Set([...this.current?.settings ?? [], skippedByHand])];
+    await this.#change(serverUuid, { settings, skipped: truncate(gtids, skippedLengthMax) });
+    this.observe(null);
+  }
+
+  /** The server with this UUID has replaced the previous one, and is a copy of a suspect donor. */
+  inherit(serverUuid: string, donor: string): Promise<void> {
+    this.#serverUuid = serverUuid;
+    return this.#change(serverUuid, { donor });
+  }
+
+  async #recordSettings(facts: ServerFacts) {
+    const { serverUuid, replication, skipSettings, filters } = facts;
+    // A restart may forget the GTIDs of what was not logged, and then apply it again.
+    const closed = facts.binlogClosed ? ["a closed binary log"] : [];
+    const active = replication?.applier === "running"
+      ? [...skipSettings.map(({ name }) => name), ...filters, ...closed]
+      : [];
+    const known = this.current ?? { settings: [], skipping: false };
+    const settings = [...new Set([...known.settings, ...active])];
+    const skipping = active.length > 0;
+    if (skipping === known.skipping && settings.length === known.settings.length) return;
+    await this.#change(serverUuid, { settings, skipping });
+  }
+
+  #change(serverUuid: string, change: Partial<Suspicion>): Promise<void> {
+    const { store, date } = this.#options;
+    const before = this.current ?? { changedAt: 0, settings: [], skipping: false, differs: false };
+    const changedAt = Math.max(date(), before.changedAt + 1);
+    return store.remember({ suspicion: { ...before, ...change, serverUuid, changedAt } });
+  }
+}
+
+function findingOf(suspicion: Suspicion, hasOnlyCopy: boolean): Finding {
+  const { skipping, differs, damaged, extraRows } = suspicion;
+  if (damaged !== undefined) {
+    const message =
+      `this server has a damaged InnoDB page in ${damaged}, and crashes if it reads it`;
+    const fix = 'check its disk, switch over if it is the primary, and run "xenon mysql rebuildme"';
+    return {
+      name: "data_suspect",
+      message,
+      fix,
+      command: "xenon mysql rebuildme",
+      countsAt: Infinity,
+    };
+  }
+  const fix = differs
+    ? 'see "xenon cluster verify --last", and save the rows that only this server has; ' +
+      "then rebuild it, or repair it and verify again"
+    : `${skipping ? "remove the setting, then " : ""}run "xenon cluster verify"`;
+  const message = `this server is suspect and is promoted last, because ${causeOf(suspicion)}`;
+  // `unlogged_writes` has the remedy.
+  if (differs && hasOnlyCopy) return { name: "data_suspect", message, countsAt: Infinity };
+  if (differs && extraRows) {
+    const command = "xenon cluster verify --last";
+    const fix = `"${command}" lists rows that no other member has; do not rebuild it unless ` +
+      `they are unwanted, but ${copyRowsAdvice}, and verify again`;
+    return { name: "data_suspect", message, fix, command, countsAt: Infinity };
+  }
+  const command = differs ? "xenon mysql rebuildme" : "xenon cluster verify";
+  return { name: "data_suspect", message, fix, command, countsAt: Infinity };
+}
+
+function causeOf({ differs, settings, donor, skipped }: Suspicion): string {
+  if (differs) return "a verification found differing data";
+  if (settings.length === 0 && donor !== undefined) {
+    return `it was rebuilt from ${donor}, which was suspect`;
+  }
+  const others = settings.filter((one) => skipped === undefined || one !== skippedByHand);
+  const causes = [
+    ...skipped === undefined ? [] : [`skipped ${skipped}`],
+    ...others.length === 0 ? [] : [`run with ${others.join(", ")}`],
+  ];
+  return `it has ${causes.join(" and ")} and may lack changes`;
+}
+
+// Redo log blocks that were written with innodb_log_checksums = OFF outlast its correction. Crash
+// recovery takes the first one after the checkpoint for the end of the log, and drops all later
+// changes, although their GTIDs count as executed. A restart before that checkpoint makes the
+// server suspect.
+
+interface UncheckedRedoOptions extends Pick<Context, "date" | "log" | "query" | "store"> {
+  readonly suspect: (serverUuid: string) => Promise<void>;
+}
+
+const everyMs = 5_000;
+
+class UncheckedRedo {
+  readonly #options: UncheckedRedoOptions;
+  /** The log sequence number after the correction. A restarted agent takes a later one. */
+  #end: number | null = null;
+  #askedAt = -Infinity;
+
+  constructor(options: UncheckedRedoOptions) {
+    this.#options = options;
+  }
+
+  async observe({ variables, startedAt = 0, serverUuid }: ServerFacts): Promise<void> {
+    const { store, date, suspect } = this.#options;
+    const { uncheckedRedo = null } = store.current.memory;
+    const isOff = variables.innodb_log_checksums === "0";
+    if (isOff || uncheckedRedo !== startedAt) {
+      this.#end = null;
+      this.#askedAt = -Infinity;
+    }
+    if (uncheckedRedo !== null && uncheckedRedo !== startedAt) {
+      await Promise.all([suspect(serverUuid), store.remember({ uncheckedRedo: null })]);
+    } else if (isOff) {
+      if (uncheckedRedo === null) await store.remember({ uncheckedRedo: startedAt });
+    } else if (uncheckedRedo !== null && Math.abs(date() - this.#askedAt) >= everyMs) {
+      this.#askedAt = date();
+      await this.#awaitCheckpoint();
+    }
+  }
+
+  async #awaitCheckpoint(): Promise<void> {
+    const { store, log, query } = this.#options;
+    const askedAt = this.#askedAt;
+    const [row = {}] = await query("SHOW ENGINE INNODB STATUS").catch((error) => {
+      log.write("warning", `Cannot read InnoDB's checkpoint: ${messageOf(error)}`, {});
+      return [];
+    });
+    const number = (label: string) =>
+      Number(new RegExp(`^${label} +(\\d+)`, "m").exec(text(row, "Status", ""))?.[1] ?? NaN);
+    const now = number("Log sequence number");
+    const checkpoint = number("Last checkpoint at");
+    if (askedAt !== this.#askedAt || Number.isNaN(now)) return;
+    if (this.#end === null) {
+      const message = "A crash before InnoDB's next checkpoint can lose changes on this server, " +
+        "because innodb_log_checksums was OFF; innodb_max_dirty_pages_pct = 0 hastens it";
+      log.write("warning", message, {});
+    }
+    this.#end ??= now;
+    // Before 8.0 the checkpoint of an idle server stays one record behind.
+    if (!(checkpoint >= this.#end - 9)) return;
+    await store.remember({ uncheckedRedo: null });
+    log.write("info", "Crash recovery no longer needs redo log blocks without checksums", {});
+  }
+}

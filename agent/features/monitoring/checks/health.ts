@@ -1,0 +1,163 @@
+/**
+ * The health warnings of one node: findings that would keep it from acknowledging commits or being
+ * promoted if the primary failed now. Such a node still votes, and is elected if there is no better
+ * one, but does not count for failure tolerance.
+ */
+import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
+import { isApplierHeld, isReceiverHeld } from "../../../../mysql/replication/operator_holds.ts";
+import type { Server } from "../../../ports.ts";
+import { leaderOf } from "../status/snapshot.ts";
+import { checkData } from "../../../diagnosis/checks/data.ts";
+import {
+  describe,
+  type Finding,
+  type Findings,
+  lastChoices,
+  promotionBlocker,
+} from "../../../schemas/checks.ts";
+import { diskFull } from "../../../diagnosis/checks/remedies.ts";
+import { ReplicationChecks } from "../../../diagnosis/checks/replication.ts";
+import { checkForeignChannel, checkServer } from "../../../diagnosis/checks/server.ts";
+import type { Context } from "../../context.ts";
+import { gtidFault, isLeading, type State } from "../../../../raft/model/state.ts";
+import { Durations } from "../../../diagnosis/checks/durations.ts";
+
+export interface HealthOptions extends Pick<Context, "protocol" | "clock" | "log" | "state"> {
+  readonly server: Pick<Server, "scarceDataDirectory">;
+}
+
+/** A replica may briefly lack transactions that were just purged, while they are in transit. */
+const inTransitMs = 3_000;
+/** A new primary removes its old channel within this time. */
+const cleanupMs = 3_000;
+const installMs = 3_000;
+const diskEveryMs = 10_000;
+/** A warning that returns within this time is not logged again. */
+const relogMs = 600_000;
+const loggedMax = 64;
+
+const readOnlyPending: Finding = {
+  name: "read_only_pending",
+  message:
+    "super_read_only takes effect when the applier has finished its current statement, for " +
+    "which a promotion would wait too. Until then the agent closes the sessions that try to write",
+  fix: "wait for that statement",
+  countsAt: Infinity,
+};
+
+export class Health {
+  readonly #options: HealthOptions;
+  #replication = new ReplicationChecks();
+  readonly #durations = new Durations<"installing" | "lacking">();
+  #diskAt = -Infinity;
+  readonly #bySource = new Map<string, Findings>();
+  /** When each message was last true, oldest first. */
+  readonly #logged = new Map<string, number>();
+
+  constructor(options: HealthOptions) {
+    this.#options = options;
+  }
+
+  /** Each message includes its fix. MySQL's own error replaces a comparison with the same result. */
+  get warnings(): readonly Finding[] {
+    const warnings: Finding[] = [];
+    this.#bySource.forEach((findings, source) => {
+      for (const finding of current(findings)) {
+        if (source !== "members" || !this.#serverReports(finding)) warnings.push(withFix(finding));
+      }
+    });
+    return warnings;
+  }
+
+  #serverReports({ name }: Finding): boolean {
+    return current(this.#bySource.get("server") ?? []).some((own) => own.name === name);
+  }
+
+  /** The name that heartbeat replies carry. Those on which the leader acts come first. */
+  get heartbeatWarning(): string | null {
+    const now = this.#options.clock.now();
+    const { warnings } = this;
+    const counted = warnings.filter(({ countsAt = 0 }) => now >= countsAt);
+    const first =
+      counted.find(({ name }) => ["binlog_missing", "receiver_locked_out"].includes(name)) ??
+        promotionBlocker(counted) ?? counted[0] ??
+        warnings.find(({ name }) => lastChoices.has(name));
+    return first?.name ?? null;
+  }
+
+  /** Evaluates one poll of MySQL. Null means that it did not respond, which is reported elsewhere. */
+  evaluate(facts: ServerFacts | null): void {
+    if (facts === null) {
+      this.#replication = new ReplicationChecks();
+      this.found("data", []);
+      return this.found("server", []);
+    }
+    const { protocol, clock } = this.#options;
+    const state = this.#options.state();
+    const now = clock.now();
+    const replicates = state.role === "follower" && state.leader !== null &&
+      state.following !== null && !isHeld(facts);
+    // The agent installs the plugins when the server first needs them.
+    const lacksPlugin = !facts.semiSyncSource.installed || !facts.semiSyncReplica.installed;
+    const data = [...checkData(protocol, state, facts.purged)];
+    const since = this.#durations.update([
+      ...lacksPlugin && state.following?.acknowledge ? ["installing" as const] : [],
+      ...data.length > 0 ? ["lacking" as const] : [],
+    ], now);
+    this.found("server", [
+      ...this.#replication.threads(facts, now, replicates ? leaderOf(protocol, state) : null),
+      ...checkServer(withoutClosedLog(facts, state), now - since("installing") > installMs),
+      ...isLeading(state) && now - state.since > cleanupMs ? checkForeignChannel(facts) : [],
+      ...this.#replication.history(facts, now),
+      ...facts.readOnlyPending ? [readOnlyPending] : [],
+    ]);
+    const recent = state.role === "leader" && now - since("lacking") < inTransitMs;
+    this.found("data", recent ? [] : data);
+    if (now - this.#diskAt >= diskEveryMs) void this.#checkDisk(now);
+  }
+
+  async #checkDisk(now: number): Promise<void> {
+    this.#diskAt = now;
+    // A disk that fails shows in MySQL's own responses.
+    const full = await this.#options.server.scarceDataDirectory().catch(() => null);
+    this.found("disk", full === null ? [] : [{ name: "disk_nearly_full", ...diskFull(full) }]);
+  }
+
+  /** Replaces the earlier findings of this source, and logs the new ones. */
+  found(source: string, findings: Findings): void {
+    this.#bySource.set(source, findings);
+    const { clock, log } = this.#options;
+    for (const { name, message, countsAt } of current(findings).map(withFix)) {
+      const last = this.#logged.get(message) ?? -Infinity;
+      this.#logged.delete(message);
+      this.#logged.set(message, clock.now());
+      if (clock.now() - last < relogMs) continue;
+      const prefix = countsAt === Infinity ? "Health warning" : "The next failover is at risk";
+      log.write("warning", `${prefix}: ${message}`, { trouble: name });
+      const [oldest = ""] = this.#logged.keys();
+      if (this.#logged.size > loggedMax) this.#logged.delete(oldest);
+    }
+  }
+}
+
+function current(findings: Findings): readonly Finding[] {
+  return typeof findings === "function" ? findings() : findings;
+}
+
+/** Moves the fix into the message. */
+function withFix(finding: Finding): Finding {
+  return { ...finding, message: describe(finding), fix: null };
+}
+
+/** A receiver that is stopped because of an operator's hold is not a fault; status shows the hold. */
+function isHeld(facts: ServerFacts): boolean {
+  const { receiver = "stopped", receiverErrorNumber = 0 } = facts.replication ?? {};
+  return isReceiverHeld(facts) ||
+    isApplierHeld(facts) && receiver === "stopped" && receiverErrorNumber === 0;
+}
+
+/** A restart does not repair a former primary, and `only_copy` has its remedy. */
+function withoutClosedLog(facts: ServerFacts, { durable }: State): ServerFacts {
+  const { binlogClosed: _, ...rest } = facts;
+  return gtidFault(durable) === null ? facts : rest;
+}

@@ -1,0 +1,105 @@
+/**
+ * Derives the events about reduced failure tolerance and failing backups from the primary's status.
+ * Every member tracks them, so that a new primary neither repeats one nor omits its end. Only the
+ * primary sends them. Pure.
+ */
+import type { HealthEvent, HealthRecord } from "../../../schemas/health_events.ts";
+import type { NodeStatus } from "../../../schemas/status.ts";
+import type { Planned } from "./webhook_event.ts";
+
+type Condition = HealthRecord["open"][number];
+export type PrimaryStatus = Pick<
+  NodeStatus,
+  "id" | "cluster" | "term" | "tolerance" | "quorum" | "warnings"
+>;
+
+export interface HealthMemory {
+  readonly record: HealthRecord;
+  /** Since when each condition has differed from the record, in monotonic milliseconds. */
+  readonly differsSince: Partial<Record<Condition, number>>;
+}
+
+const lastsMs = 60_000;
+/** A new primary needs a moment to find a fault again. */
+const endedMs = 10_000;
+const eventsMax = 16;
+
+const backupFaults = ["backup_overdue", "repository_unusable", "archive_lagging"];
+
+/** The texts quote no error, because that could contain a secret. */
+const conditions = {
+  tolerance: {
+    types: ["tolerance_reduced", "tolerance_restored"],
+    cause: ({ tolerance, quorum }: PrimaryStatus) =>
+      tolerance.losses < quorum.n - quorum.q ? tolerance.reasons[0]?.name ?? "unknown" : undefined,
+    text: ({ tolerance, quorum }: PrimaryStatus, cause?: string) => {
+      if (cause === undefined) return "The cluster has its full failure tolerance again";
+      const actual = Math.max(0, tolerance.losses);
+      const full = quorum.n - quorum.q;
+      return `The cluster tolerates ${actual} instead of ${full} failures (${cause}): see xenon why`;
+    },
+  },
+  backup: {
+    types: ["backup_failing", "backup_resumed"],
+    cause: ({ warnings }: PrimaryStatus) =>
+      warnings.find(({ name }) => backupFaults.includes(name))?.name,
+    text: (_: PrimaryStatus, cause?: string) =>
+      cause === undefined ? "Backups work again" : `Backups are failing (${cause}): see xenon why`,
+  },
+} as const;
+
+/** Evaluates one status of the primary. The record is the same object unless it must be stored. */
+export function watchHealth(
+  memory: HealthMemory,
+  status: PrimaryStatus,
+  { self, at, date }: { readonly self: string; readonly at: number; readonly date: number },
+): HealthMemory {
+  let { record } = memory;
+  const differsSince: HealthMemory["differsSince"] = {};
+  for (const condition of ["tolerance", "backup"] as const) {
+    const { types, cause, text } = conditions[condition];
+    const name = cause(status);
+    const wasOpen = record.open.includes(condition);
+    if (wasOpen === (name !== undefined)) continue;
+    const since = memory.differsSince[condition] ?? at;
+    if (at - since < (wasOpen ? endedMs : lastsMs)) {
+      differsSince[condition] = since;
+      continue;
+    }
+    const event: HealthEvent = {
+      type: types[wasOpen ? 1 : 0],
+      at: date,
+      cluster: status.cluster ?? "",
+      term: status.term,
+      name: name ?? "ended",
+      text: text(status, name),
+    };
+    record = {
+      open: wasOpen
+        ? record.open.filter((open) => open !== condition)
+        : [...record.open, condition],
+      events: status.id === self ? [...record.events, event].slice(-eventsMax) : record.events,
+    };
+  }
+  return { record, differsSince };
+}
+
+export function plannedHealthEvent(self: string, event: HealthEvent): Planned {
+  const { type, at, cluster, term, name, text } = event;
+  return {
+    dueMs: at,
+    event: {
+      id: `${cluster}-${term}-${type}-${Math.round(at)}`,
+      type,
+      text,
+      node: self,
+      cluster,
+      term,
+      at: new Date(at).toISOString(),
+      leader: self,
+      before: null,
+      cause: { name, sentence: text },
+      writesAway: null,
+    },
+  };
+}

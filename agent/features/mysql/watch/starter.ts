@@ -1,0 +1,168 @@
+/** Starts a server that is not running, unless an operator, a backoff or its disk prevents that. */
+import {
+  noRestarts,
+  noteAnswer,
+  noteStart,
+  type RestartHistory,
+  restartWaitMs,
+} from "../../../../mysql/server/restart.ts";
+import { type AbortCause, abortCause } from "../../../../mysql/server/log_redaction.ts";
+import type { Finding } from "../../../schemas/checks.ts";
+import type { Reason } from "../../../../raft/model/reason.ts";
+import { isManaged } from "../../../../raft/model/state.ts";
+import type { Context } from "../../context.ts";
+import { noProcess, noSpace } from "./poll_failure.ts";
+
+export interface StarterOptions
+  extends Pick<Context, "config" | "store" | "state" | "clock" | "log" | "server" | "jobs"> {
+  /** Whether a release has returned the running server to the operator. */
+  readonly released: () => boolean;
+  /** Why the stopped server must not start yet, or null. See rewind.ts. */
+  readonly startBlocker: (requested: boolean) => Promise<string | null>;
+}
+
+/** How the starter reports why the server is still down. */
+interface StartReports {
+  readonly down: (reason: string | Reason) => void;
+  /** The restart backoff delays the next start. */
+  readonly backoff: () => void;
+}
+
+/**
+ * Delays the restart of a crashed server, so that it does not compete with the failover for CPU.
+ */
+const restartAfterMs = 500;
+/** Covers the first steps of the restart backoff. */
+const dueMs = 5_000;
+
+export class Starter {
+  readonly #options: StarterOptions;
+  readonly #report: StartReports;
+  #restarts: RestartHistory = noRestarts;
+  #restartAt = -Infinity;
+  #starting = false;
+  #aborted: AbortCause | null = null;
+  /** Who started the server; null until it is found or started. */
+  #startedBy: "agent" | "other" | null = null;
+
+  constructor(options: StarterOptions, report: StartReports) {
+    this.#options = options;
+    this.#report = report;
+  }
+
+  /** When the agent started a server that has not responded yet, or null. */
+  get startingSince(): number | null {
+    return this.#starting ? this.#restarts.startedAt : null;
+  }
+
+  /** Whether it restarts MySQL after a crash. An operator's stored choice overrides the configuration. */
+  get enabled(): boolean {
+    const { config, store, state, released } = this.#options;
+    // Outside a cluster, a server is left to the process that started it.
+    if (this.#startedBy === "other" && !isManaged(state().durable)) return false;
+    return store.current.memory.monitor ?? (config.mysql.monitored && !released());
+  }
+
+  /** Whether the server is to be started without a request. */
+  get #wanted(): boolean {
+    return this.enabled && !this.#options.store.current.memory.stopped;
+  }
+
+  /** Whether the server has just exited, and is about to be started. */
+  get due(): boolean {
+    const { clock, jobs } = this.#options;
+    return this.#wanted && jobs().controlReason === null && clock.now() < this.#restartAt + dueMs;
+  }
+
+  /** The cause of the last failed start. It stays during the next attempt, which may fail late. */
+  findings(): readonly Finding[] {
+    if (this.#options.jobs().controlReason !== null) this.#aborted = null;
+    if (this.#aborted === null) return [];
+    const { error, option } = this.#aborted;
+    const command = "xenon mysql start";
+    return [{
+      name: option ? "option_invalid" : "start_failed",
+      message: `the last start of MySQL failed (${error})`,
+      fix: `${remedyFor(this.#aborted)}, and run "${command}"`,
+      command,
+    }];
+  }
+
+  found(): void {
+    this.#startedBy ??= "other";
+  }
+
+  answered(): void {
+    this.#aborted = null;
+    this.#starting = false;
+    this.#restarts = noteAnswer(this.#restarts, this.#options.clock.now());
+  }
+
+  /** The server runs, so an earlier failure no longer explains anything. */
+  refusedLogin(): void {
+    this.#aborted = null;
+  }
+
+  postpone(): void {
+    this.#restartAt = this.#options.clock.now() + restartAfterMs;
+  }
+
+  /** Logs a failed start once. Null if no start was in progress. */
+  failure(): string | null {
+    if (!this.#starting) return null;
+    this.#starting = false;
+    if (this.#options.store.current.memory.stopped) return null;
+    const explained = this.#options.server.whyItDied();
+    this.#aborted = abortCause(explained);
+    const logTail = explained.replaceAll("\n", " | ");
+    this.#options.log.write("warning", `The server exited during startup; ${logTail}`, {});
+    return "it exited during startup: see its error log";
+  }
+
+  /** Returns the reason if a start is due but impossible. An operator's request is always due. */
+  async start(requested: boolean): Promise<string | void> {
+    const { clock, server, log, startBlocker } = this.#options;
+    if (requested) {
+      this.#restarts = noRestarts;
+    } else {
+      if (!this.#wanted || clock.now() < this.#restartAt) return;
+      if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#report.backoff();
+    }
+    if (await server.isPackageUpgrading?.()) {
+      this.postpone();
+      return "its package is being upgraded, and it starts after that";
+    }
+    // The rewind needs space too, for the transactions that it saves.
+    const fullBefore = await noSpace(server);
+    if (fullBefore !== null) return fullBefore;
+    const blocker = await startBlocker(requested);
+    if (blocker !== null) return this.#report.down(blocker);
+    const fullAfter = await noSpace(server);
+    if (fullAfter !== null) return fullAfter;
+    // An operator or a job may have taken control during the checks above.
+    if (!requested && !this.#wanted) return;
+    const { controlReason } = this.#options.jobs();
+    if (controlReason !== null) return controlReason;
+    this.#restarts = noteStart(this.#restarts, clock.now());
+    const why = requested ? "an operator requested it" : "it is not running";
+    log.write("warning", `Starting the server because ${why}`, {});
+    this.#starting = true;
+    this.#startedBy = "agent";
+    try {
+      await server.start();
+      this.#report.down({ name: "server_starting" });
+    } catch (error) {
+      this.#starting = false;
+      this.#aborted = abortCause(server.whyItDied());
+      this.#report.down(noProcess(error));
+      throw error;
+    }
+  }
+}
+
+function remedyFor({ option, isSocketLocked }: AbortCause): string {
+  if (option) return "correct that option in my.cnf";
+  if (!isSocketLocked) return "correct what its error log reports";
+  return "if no other MySQL server uses the same socket, delete the stale lock file beside that socket " +
+    "(such as mysqld.sock.lock)";
+}

@@ -1,0 +1,90 @@
+/** Whether clients of the virtual IP reach this node, or would if it were the primary. */
+import { quoteShell } from "../../../../lib/text.ts";
+import type { ServerView } from "../../../../raft/model/types.ts";
+import type { Finding } from "../../../schemas/checks.ts";
+import type { Context } from "../../context.ts";
+import { type BindingProbes, VipBinding } from "./binding.ts";
+import { LinkLosses } from "./link_losses.ts";
+
+export type LinkState = "up" | "noCarrier" | "down" | "missing";
+
+export interface VipProbes extends BindingProbes {
+  readonly interface: string;
+  link(): LinkState;
+  /** See `VipLease`. */
+  readonly lease: { readonly renewalFailure: string | null; readonly renewalTimedOut: boolean };
+}
+
+type Options = Pick<Context, "clock" | "query" | "reportFindings"> & {
+  readonly protocol: Pick<Context["protocol"], "electionMs">;
+};
+
+export class VipReachability {
+  readonly binding: VipBinding;
+  readonly #options: Options;
+  readonly #probes: VipProbes;
+  readonly #losses: LinkLosses;
+  #downSince: number | null = null;
+  #reported = "";
+
+  constructor(options: Options, probes: VipProbes) {
+    this.#options = options;
+    this.#probes = probes;
+    this.#losses = new LinkLosses(options.protocol.electionMs);
+    this.binding = new VipBinding(options, probes);
+  }
+
+  /** Called for every poll. */
+  observe(view: ServerView): Pick<ServerView, "reachable" | "vipDownSince"> {
+    const { renewalFailure, renewalTimedOut } = this.#probes.lease;
+    const state = this.#probes.link();
+    const isUnstable = this.#losses.observe(state === "up", this.#options.clock.now());
+    const link = isUnstable && state !== "missing" ? "unstable" : state;
+    void this.binding.observe(view);
+    this.#report([
+      linkFinding(link, this.#probes) ?? renewalFinding(renewalFailure),
+      this.binding.finding,
+    ].filter((finding) => finding !== null));
+    // The load that makes a renewal time out would move to the next primary.
+    if (link !== "up" || renewalFailure !== null && !renewalTimedOut) {
+      this.#downSince ??= this.#options.clock.now();
+      return { reachable: false, vipDownSince: this.#downSince };
+    }
+    this.#downSince = null;
+    const { accepts } = this.binding;
+    return accepts === undefined ? {} : { reachable: accepts };
+  }
+
+  #report(findings: readonly Finding[]): void {
+    const text = findings.map(({ message }) => message).join();
+    if (text !== this.#reported) this.#options.reportFindings("vip", findings);
+    this.#reported = text;
+  }
+}
+
+/** The host checks report a missing interface, with the names of the existing ones. */
+function linkFinding(link: LinkState | "unstable", vip: VipProbes): Finding | null {
+  if (link === "up" || link === "missing") return null;
+  const name = "virtual_address";
+  const states = {
+    down: "is down",
+    noCarrier: "has no carrier",
+    unstable: "keeps losing its link",
+  };
+  const message = `the interface ${vip.interface} ${states[link]}, ` +
+    `so clients of ${vip.address} cannot reach this host`;
+  if (link !== "down") return { name, message, fix: "check its cable and switch port" };
+  const command = `ip link set dev ${quoteShell(vip.interface)} up`;
+  return { name, message, fix: `run "${command}"`, command };
+}
+
+function renewalFinding(failure: string | null): Finding | null {
+  const command = "xenon cluster switchover --no-warm";
+  return failure === null ? null : {
+    name: "virtual_address",
+    message: `clients cannot reach this primary. ${failure}`,
+    fix: `correct the cause, or run "${command}"`,
+    command,
+    countsAt: Infinity,
+  };
+}

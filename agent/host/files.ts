@@ -1,0 +1,123 @@
+/**
+ * File access for the agent's state. Every call names its call site, so that a test can make
+ * only that one fail.
+ */
+import { messageOf } from "../../lib/text.ts";
+import { unlessMissing, writeAtomically } from "../../lib/files.ts";
+import { run, succeeded } from "../../lib/process.ts";
+import { within } from "../../lib/real_clock.ts";
+
+/** A slower disk is treated as failed, because the agent cannot persist votes with it. */
+const DISK_MS_MAX = 10_000;
+
+/** The agent's files are small, so a larger file is not one of them. */
+const FILE_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Writes to one path are serialized, because they share a temporary file. */
+const pendingByPath = new Map<string, Promise<void>>();
+
+/** The file's text, or null if it does not exist. */
+export async function read(call: string, path: string): Promise<string | null> {
+  const subject = `Cannot read ${JSON.stringify(path)} for ${call}`;
+  return await accessFile(subject, readText(path));
+}
+
+/** Like `read`, for a file that is too large to hold as a string. */
+export function readBytes(call: string, path: string): Promise<Uint8Array | null> {
+  return accessFile(`Cannot read ${JSON.stringify(path)} for ${call}`, readSmall(path));
+}
+
+/** Replaces a file atomically. Once it resolves, the text survives a power loss. */
+export async function writeDurably(call: string, path: string, text: string): Promise<void> {
+  const subject = `Cannot write ${JSON.stringify(path)} for ${call}`;
+  const before = pendingByPath.get(path) ?? Promise.resolve();
+  const writing = before.catch(ignoreOther).then(() =>
+    writeAtomically(path, text, { temporary: `${path}.new` })
+  );
+  pendingByPath.set(path, writing);
+  // Wait for the write itself, not its timeout: a late write must finish before the next one
+  // starts.
+  writing.catch(ignoreOther).then(() => {
+    if (pendingByPath.get(path) === writing) pendingByPath.delete(path);
+  });
+  try {
+    await withDeadline(writing);
+  } catch (error) {
+    throw failure(subject, error);
+  }
+}
+
+/** The file names in a directory; empty if it does not exist. */
+export async function list(call: string, directory: string): Promise<readonly string[]> {
+  const subject = `Cannot list ${JSON.stringify(directory)} for ${call}`;
+  return await accessFile(subject, readNames(directory)) ?? [];
+}
+
+/** Removes a file. Succeeds if it does not exist. */
+export async function remove(call: string, path: string): Promise<void> {
+  const subject = `Cannot remove ${JSON.stringify(path)} for ${call}`;
+  await accessFile(subject, Deno.remove(path));
+}
+
+/** Null if the file does not exist. */
+function accessFile<T>(subject: string, work: Promise<T>): Promise<T | null> {
+  return unlessMissing(withDeadline(work)).catch((error) => {
+    throw failure(subject, error);
+  });
+}
+
+async function readNames(directory: string): Promise<readonly string[]> {
+  const names: string[] = [];
+  for await (const entry of Deno.readDir(directory)) if (entry.isFile) names.push(entry.name);
+  return names;
+}
+
+async function readText(path: string): Promise<string> {
+  await assertSmall(path);
+  return await Deno.readTextFile(path);
+}
+
+async function readSmall(path: string): Promise<Uint8Array> {
+  await assertSmall(path);
+  return await Deno.readFile(path);
+}
+
+async function assertSmall(path: string): Promise<void> {
+  const { size } = await Deno.stat(path);
+  if (size > FILE_BYTES_MAX) {
+    throw new RangeError(`it has ${size} bytes; the limit is ${FILE_BYTES_MAX}`);
+  }
+}
+
+/** An earlier write's failure was reported to its own caller, and does not block the next write. */
+function ignoreOther(): void {}
+
+function withDeadline<T>(work: Promise<T>): Promise<T> {
+  const late = () => new Error(`the disk did not answer within ${DISK_MS_MAX} ms`);
+  return within(DISK_MS_MAX, work, late);
+}
+
+function failure(subject: string, cause: unknown): Error {
+  return new Error(`${subject}: ${messageOf(cause)}`, { cause });
+}
+
+/** Keeps a byte order mark, so that the rest of the file is written back unchanged. */
+export async function readExactly(path: string): Promise<string> {
+  try {
+    const bytes = await Deno.readFile(path);
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch (error) {
+    const reason = error instanceof TypeError ? "it is not UTF-8; convert it" : messageOf(error);
+    throw new Error(`Cannot read ${path}: ${reason}`);
+  }
+}
+
+const testMs = 10_000;
+
+/**
+ * Asks the kernel. The runtime's `access` compares only mode bits, so it denies root a file owned
+ * by mysql.
+ */
+export async function isWritable(path: string): Promise<boolean> {
+  return succeeded(await run(["test", "-w", path], { deadlineMs: testMs }));
+}

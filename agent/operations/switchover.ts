@@ -1,0 +1,334 @@
+/**
+ * Plans and runs a switchover from any member. The leader reports first what would block it. Until the point of
+ * no return, every failure leaves the old primary writable; see `raft/switchover/transfer.ts`.
+ */
+import { seconds } from "../diagnosis/cluster/changes.ts";
+import type { SuccessorsAnswer } from "../schemas/cluster.ts";
+import type { NodeStatus } from "../schemas/status.ts";
+import { type Cluster, Refusal } from "../transport/rpc/agents.ts";
+import { hasServingPrimary, hasWarning } from "../diagnosis/cluster/conditions.ts";
+import { checkConnectionLimit } from "./connection_limit.ts";
+import {
+  type ClusterView,
+  gatherCluster,
+  roundDeadlineMs,
+  statusesOf,
+} from "../diagnosis/cluster/gather.ts";
+import { askHistory } from "./history.ts";
+import { currentObjectWarnings } from "./objects.ts";
+import { describePolicy, type Line, oneLine, withoutControls } from "../diagnosis/cluster/text.ts";
+import { assessCluster } from "../diagnosis/cluster/verdict.ts";
+import { describe, switchoverBlocker } from "../schemas/checks.ts";
+import { checkReachable } from "../diagnosis/checks/logins.ts";
+import { assessMember } from "../diagnosis/cluster/assessment.ts";
+import { callPeer, isError, isUnreachable } from "../transport/rpc/calls.ts";
+import { plural } from "../../lib/text.ts";
+import { pollUntil } from "../../lib/clock.ts";
+import { fromReleased } from "../schemas/released_keys.ts";
+
+export interface Candidates extends Readonly<SuccessorsAnswer> {
+  readonly leader: string;
+  readonly term: number;
+}
+
+export interface SwitchoverPlan extends Candidates {
+  readonly to: string;
+  /** The cluster accepts no writes, so none are interrupted. */
+  readonly readOnly?: true;
+  readonly warnings: readonly SuccessorWarning[];
+}
+
+/** An agent's clock, or a command's environment. */
+export type Timing = Parameters<typeof pollUntil>[0];
+
+/** How long to wait for the former primary to report the write downtime. */
+const downtimeWaitMs = 2_000;
+const transferWaitMs = 15_000;
+const pollMs = 100;
+const electionPollMs = 500;
+/** The leader has just responded, so a late answer means a busy host. */
+const candidatesMs = 10_000;
+/** How long the leader may take to learn from a heartbeat that a member is eligible again. */
+const heartbeatWaitMs = 3_000;
+
+/** Only the leader knows how far each replica is. */
+export async function askCandidates(cluster: Cluster, gathered: ClusterView): Promise<Candidates> {
+  if (!hasServingPrimary(gathered)) {
+    throw new Refusal(
+      `Cannot switch over without a writable primary. ${assessCluster(gathered).message}`,
+      {
+        next: "run xenon why",
+      },
+    );
+  }
+  const { id: leader, term } = gathered.view;
+  const call = { method: "raft.successors", params: {}, deadlineMs: candidatesMs } as const;
+  const answer = await callPeer(cluster, leader, call);
+  if ("ok" in answer) return { leader, term, ...answer.ok };
+  throw new Refusal(`Cannot ask ${leader} for switchover candidates: ${answer.failed.message}`, {
+    next: isUnreachable(answer.failed)
+      ? "run xenon why, then try again"
+      : "upgrade its agent, or run xenon raft trytoleader on the node to promote",
+  });
+}
+
+interface PlanOptions {
+  /** The leader's first choice by default. */
+  readonly target?: string | undefined;
+  readonly timing: Timing;
+}
+
+/** Asks again while the leader refuses a member for a reason that the member no longer reports. */
+async function askCurrentCandidates(
+  cluster: Cluster,
+  gathered: ClusterView,
+  { target, timing }: PlanOptions,
+): Promise<Candidates> {
+  const statuses = statusesOf(gathered.nodes);
+  const isOutdated = ({ id, refused }: Candidates["successors"][number]) =>
+    id === (target ?? id) &&
+    statuses.some((status) => status.id === id && hasEnded(refused?.reasons[0]?.name, status));
+  const polling = { everyMs: pollMs, limitMs: heartbeatWaitMs };
+  const current = await pollUntil(timing, polling, async () => {
+    const answer = await askCandidates(cluster, gathered);
+    return !answer.successors.some(isOutdated) && answer;
+  });
+  return current ?? await askCandidates(cluster, gathered);
+}
+
+/** The leader knows these reasons from heartbeats, which are older than the member's own status. */
+function hasEnded(reason: string | undefined, status: NodeStatus): boolean {
+  switch (reason) {
+    case "successor_unfit":
+      return status.ineligible === null;
+    case "successor_unconnected":
+      return status.mysql.receiverRunning;
+    case "successor_login_failed":
+      return !hasWarning(status, "agent_login_failed");
+    case "successor_without_clients":
+      return status.clients?.reachable !== false;
+    case "successor_list_outdated":
+    case "successor_silent":
+      return Boolean(status.leader);
+    default:
+      return false;
+  }
+}
+
+/** Changes nothing. */
+export async function planSwitchover(
+  cluster: Cluster,
+  gathered: ClusterView,
+  { target, timing }: PlanOptions,
+): Promise<SwitchoverPlan> {
+  const answer = await askCurrentCandidates(cluster, gathered, { target, timing });
+  const warnings = new Map<string, readonly SuccessorWarning[]>();
+  const successors = await Promise.all(answer.successors.map(async (successor) => {
+    const { id, refused } = successor;
+    const onHost = refused === null && id === (target ?? id)
+      ? await hostWarnings(cluster, successor)
+      : [];
+    const advice = gathered.nodes.filter((node) => node.id === id)
+      .flatMap((node) => assessMember(gathered, node).advice);
+    const all = [
+      ...advice,
+      ...onHost.filter((own) => !advice.some(({ name }) => name === own.name)),
+    ];
+    warnings.set(id, all.map(({ name, message }) => ({ name, message })));
+    // The leader knows only that an applier is slow.
+    const blocker =
+      switchoverBlocker([...all, ...checkReachable(id, statusesOf(gathered.nodes))]) ??
+        all.find(({ name }) => refused && name === "applier_blocked");
+    // A heartbeat has only one of the member's reasons.
+    const { ineligible } = statusesOf(gathered.nodes).find((status) => status.id === id) ?? {};
+    if (blocker === undefined) {
+      if (!ineligible || refused?.reasons[0]?.name !== "successor_unfit") return successor;
+      const message = `${id} cannot become the primary: ${ineligible.message}`;
+      return { ...successor, refused: { ...refused, message } };
+    }
+    return {
+      ...successor,
+      refused: {
+        message: blocker.message,
+        reasons: [...refused?.reasons ?? [], { name: blocker.name }],
+      },
+    };
+  }));
+  const candidates = { ...answer, successors };
+  const to = choose(candidates, target);
+  const [objects, limit] = await Promise.all([
+    currentObjectWarnings(cluster, to),
+    checkConnectionLimit(cluster, { primary: answer.leader, member: to }),
+  ]);
+  const others = warnings.get(to)?.filter(({ name }) => !objects || name !== "objects_differ");
+  return {
+    ...candidates,
+    to,
+    warnings: [
+      ...others ?? [],
+      ...objects ?? [],
+      ...limit === null ? [] : [{ name: "setting_differs", message: limit }],
+      ...unloggedWarnings(gathered),
+      ...eventWarnings(answer),
+    ],
+    ...gathered.view?.readOnly && { readOnly: true },
+  };
+}
+
+export function eventWarnings({ leader, events = [] }: Candidates): readonly SuccessorWarning[] {
+  return events.map(({ name, session }) => ({
+    name: "event_running",
+    message: `it will not continue the event ${withoutControls(name)} that is running in session ` +
+      `${session} on ${leader}, and that the switchover interrupts`,
+  }));
+}
+
+function unloggedWarnings({ view }: ClusterView): readonly SuccessorWarning[] {
+  const name = "unlogged_writes";
+  if (view === null || !hasWarning(view, name)) return [];
+  return [{ name, message: `it may lack the unlogged changes on ${view.id}: see "xenon status"` }];
+}
+
+/** For a dry run: the checks that the target makes when a switchover begins. */
+export async function askTarget(cluster: Cluster, { to }: SwitchoverPlan): Promise<void> {
+  const call = { method: "raft.mayLead", params: {}, deadlineMs: candidatesMs } as const;
+  const answer = await callPeer(cluster, to, call);
+  if ("ok" in answer || !isError(answer.failed, "refused")) return;
+  const next = "fix the cause, or name another node";
+  throw new Refusal(`Cannot switch over to ${to}: ${answer.failed.message}`, { next });
+}
+
+function choose({ leader, successors, busy }: Candidates, to: string | undefined): string {
+  if (to === leader) {
+    const next = "name another node, or none";
+    throw new Refusal(`Nothing was changed: ${leader} is already the primary`, { next });
+  }
+  const details = successors.flatMap(({ id, refused }) =>
+    refused === null || id === to ? [] : [`${id}: ${oneLine(refused.message)}`]
+  );
+  if (busy !== null) {
+    const next = "try again when it has finished";
+    throw new Refusal(`Cannot switch over: on ${leader}, ${oneLine(busy)}`, { details, next });
+  }
+  const eligible = successors.filter(({ refused }) => refused === null).map(({ id }) => id);
+  const best = to ?? eligible[0];
+  if (best !== undefined && eligible.includes(best)) return best;
+  const reason = to === undefined
+    ? "no replica is eligible"
+    : successors.find(({ id }) => id === to)?.refused?.message ??
+      "it is not a voter with a MySQL server";
+  throw new Refusal(
+    `Cannot switch over${to === undefined ? "" : ` to ${to}`}: ${oneLine(reason)}`,
+    {
+      details,
+      next: eligible.length === 0
+        ? "fix the cause, or run xenon why"
+        : `switch over to ${eligible[0]}`,
+    },
+  );
+}
+
+/** The result of a dry run, with one line for each candidate. */
+export function describeSwitchover(
+  { leader, to, successors }: SwitchoverPlan,
+): { readonly message: string; readonly lines: readonly Line[] } {
+  const lines = successors.map(({ id, refused, unapplied, unappliedMs, ...policy }) => {
+    if (refused !== null) {
+      return { node: id, message: `not eligible: ${oneLine(refused.message)}` };
+    }
+    const time = unappliedMs > 0 ? `, about ${seconds(unappliedMs)}` : "";
+    const lag = unapplied === 0
+      ? "caught up"
+      : `${plural(unapplied, "transaction")} to apply first${time}`;
+    const rank = id === to ? "would be promoted" : "also eligible";
+    return { node: id, message: `${rank}: ${lag}${describePolicy(policy)}` };
+  });
+  return {
+    message: `Dry run: ${to} would replace ${leader} as the primary. Nothing was changed.`,
+    lines,
+  };
+}
+
+/** The target asks the leader for the leadership, as in `raft trytoleader`. */
+export async function runSwitchover(
+  cluster: Cluster,
+  plan: SwitchoverPlan,
+  { deadlineMs, timing }: { readonly deadlineMs: number; readonly timing: Timing },
+): Promise<{ readonly message: string; readonly downtimeMs: number | null }> {
+  const { leader, to } = plan;
+  const answer = await callPeer(cluster, to, {
+    method: "raft.tryToLeader",
+    params: {},
+    deadlineMs,
+  });
+  if ("failed" in answer) {
+    if (isUnreachable(answer.failed)) await awaitTransfer(cluster, leader, timing);
+    const now = await awaitPrimary(cluster, timing);
+    if (!hasServingPrimary(now) || now.view.id !== to) {
+      const { message } = assessCluster(now);
+      throw new Refusal(
+        `Switchover from ${leader} to ${to} failed: ${answer.failed.message}. Now: ${message}`,
+        { next: `run xenon status, and try again only if ${leader} is still the primary` },
+      );
+    }
+  }
+  const downtimeMs = await measuredDowntime(cluster, plan, timing);
+  const downtime = downtimeMs === null || plan.readOnly
+    ? ""
+    : ` Write downtime: ${seconds(downtimeMs)}.`;
+  return { message: `Switchover complete: ${to} is the primary.${downtime}`, downtimeMs };
+}
+
+/** An election can outlast the request that started it. */
+async function awaitPrimary(cluster: Cluster, timing: Timing): Promise<ClusterView> {
+  const polling = { everyMs: electionPollMs, limitMs: transferWaitMs };
+  const settled = await pollUntil(timing, polling, async () => {
+    const gathered = await gatherCluster(cluster, roundDeadlineMs);
+    return hasServingPrimary(gathered) && gathered;
+  });
+  return settled ?? await gatherCluster(cluster, roundDeadlineMs);
+}
+
+/** The leader continues a switchover whose target no longer answers. */
+async function awaitTransfer(cluster: Cluster, leader: string, timing: Timing): Promise<void> {
+  const call = { method: "raft.successors", params: {}, deadlineMs: roundDeadlineMs } as const;
+  await pollUntil(timing, { everyMs: pollMs, limitMs: transferWaitMs }, async () => {
+    const answer = await callPeer(cluster, leader, call);
+    return !("ok" in answer) ||
+      answer.ok.successors.every(({ refused }) => refused?.reasons[0]?.name !== "handover_pending");
+  });
+}
+
+/** The former leader records the downtime when it learns that the new primary is writable. */
+async function measuredDowntime(
+  cluster: Cluster,
+  { term }: SwitchoverPlan,
+  timing: Timing,
+): Promise<number | null> {
+  return await pollUntil(timing, { everyMs: pollMs, limitMs: downtimeWaitMs }, async () => {
+    const gathered = await gatherCluster(cluster, roundDeadlineMs);
+    const { changes: [last] } = await askHistory(cluster, gathered, roundDeadlineMs);
+    const downtime = last !== undefined && last.term > term ? last.downtime : null;
+    return downtime?.atMost === false && downtime.ms;
+  });
+}
+
+export interface SuccessorWarning {
+  /** The name of the health warning or doctor finding. */
+  readonly name: string;
+  readonly message: string;
+}
+
+const diagnosticsMs = 5_000;
+
+/** What doctor finds on a candidate's host now. An older agent does not check its host. */
+async function hostWarnings(
+  cluster: Cluster,
+  { id, unapplied }: { readonly id: string; readonly unapplied: number },
+): Promise<readonly SuccessorWarning[]> {
+  const call = { method: "node.checkup", params: {}, deadlineMs: diagnosticsMs } as const;
+  const answer = await callPeer(cluster, id, call);
+  return ("ok" in answer ? answer.ok.findings : []).filter(({ name, severity }) =>
+    severity === "error" || unapplied > 0 && name === "keyless_tables" && severity !== "good"
+  ).map((finding) => ({ name: finding.name, message: oneLine(describe(fromReleased(finding))) }));
+}

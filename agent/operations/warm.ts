@@ -1,0 +1,102 @@
+/** Warms the target of a switchover, and describes cold buffer pools. No failure here prevents a switchover. */
+import { callPeer, isError } from "../transport/rpc/calls.ts";
+import type { Measurement, Progress } from "../schemas/warm.ts";
+import type { Cluster } from "../transport/rpc/agents.ts";
+import { type Gathered, statusesOf } from "../diagnosis/cluster/gather.ts";
+import { oneLine, timeOf } from "../diagnosis/cluster/text.ts";
+
+/** The agent answers when it has finished, or after a second. */
+const call = { params: {}, deadlineMs: 10_000 } as const;
+const measurePollsMax = 10;
+const pollsPerReport = 5;
+/** A smaller share of missing or unmatched pages is not reported. */
+const coldShare = 0.2;
+/** The same after a load, which would otherwise seem complete. */
+const incompleteShare = 0.05;
+/** A server reads this much from disk within seconds. */
+const negligibleBytes = 16 * 2 ** 20;
+
+/** Returns true if it took so long that the cluster may have changed. */
+export async function warmTarget(
+  cluster: Cluster,
+  to: string,
+  { report, signal }: { readonly report: (line: string) => void; readonly signal?: AbortSignal },
+): Promise<boolean> {
+  for (let polls = 0;; polls++) {
+    const progress = await ask(cluster, to, polls === 0 ? "warm.start" : "warm.progress");
+    signal?.throwIfAborted();
+    const { running, measurement, loadedBytes, reason } = progress;
+    if (!running) {
+      const message = describeWarming(to, progress);
+      if (message !== null) report(message);
+      return polls > 0 || reason !== null;
+    }
+    if (polls % pollsPerReport !== 0) continue;
+    const state = measurement === null
+      ? "comparing it with the primary's"
+      : `loaded ${megabytes(loadedBytes)}; the primary uses ${megabytes(measurement.listedBytes)}`;
+    report(`Warming the buffer pool of ${to}: ${reason === null ? state : `waiting, ${reason}`}`);
+  }
+}
+
+/** The warnings of a dry run. */
+export async function measureTarget(cluster: Cluster, to: string) {
+  let progress = await ask(cluster, to, "warm.measure");
+  for (let polls = 0; progress.running && polls < measurePollsMax; polls++) {
+    progress = await ask(cluster, to, "warm.progress");
+  }
+  const reason = progress.reason ?? (progress.running ? "the comparison is still running" : null);
+  const state = progress.measurement === null
+    ? reason && `was not measured: ${oneLine(reason)}`
+    : describeCold(progress.measurement);
+  return state === null ? [] : [{ name: "buffer_pool_cold", message: `its buffer pool ${state}` }];
+}
+
+async function ask(
+  cluster: Cluster,
+  to: string,
+  method: `warm.${"start" | "measure" | "progress"}`,
+): Promise<Progress> {
+  const answer = await callPeer(cluster, to, { ...call, method });
+  if ("ok" in answer) return answer.ok;
+  const reason = isError(answer.failed, "methodNotFound") ? null : answer.failed.message;
+  return { running: false, measurement: null, loadedBytes: 0, reason };
+}
+
+/** Null if nothing was needed. */
+export function describeWarming(id: string, progress: Progress): string | null {
+  const { measurement, loadedBytes, reason } = progress;
+  const pool = `buffer pool of ${id}`;
+  const loaded = megabytes(loadedBytes);
+  if (reason !== null) return `Stopped warming the ${pool} after ${loaded}: ${oneLine(reason)}`;
+  const cold = measurement &&
+    describeCold(measurement, loadedBytes > 0 ? incompleteShare : coldShare);
+  if (loadedBytes === 0) return cold && `The ${pool} ${cold}`;
+  return `Loaded ${loaded} into the ${pool}${cold === null ? "" : `, which ${cold}`}`;
+}
+
+export function coldLines({ nodes }: Pick<Gathered, "nodes">): readonly string[] {
+  return statusesOf(nodes).flatMap(({ id, mysqld: { bufferPool } }) => {
+    const cold = bufferPool && describeCold(bufferPool);
+    return cold ? `The buffer pool of ${id} ${cold} (${timeOf(bufferPool.measuredAt)}).` : [];
+  });
+}
+
+function describeCold(
+  { listedBytes, missingBytes, unmatchedBytes }: Measurement,
+  shareMin = coldShare,
+): string | null {
+  const share = (bytes: number) =>
+    `${Math.round(100 * bytes / listedBytes)}% of the primary's ${megabytes(listedBytes)}`;
+  if (missingBytes + unmatchedBytes <= Math.max(shareMin * listedBytes, negligibleBytes)) {
+    return null;
+  }
+  if (missingBytes > Math.min(unmatchedBytes, coldShare * listedBytes)) {
+    return `is cold: it lacks ${share(missingBytes)}`;
+  }
+  return `may be cold: page numbers differ for ${share(unmatchedBytes)}`;
+}
+
+function megabytes(bytes: number): string {
+  return `${Math.round(bytes / 2 ** 20)} MB`;
+}

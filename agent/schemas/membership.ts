@@ -1,0 +1,58 @@
+/** The schema of the member list, in messages and in the state file. */
+import * as v from "valibot";
+import { sslModes } from "../../mysql/client/transport.ts";
+
+export const idMax = 300;
+export const membersMax = 64;
+/** The number of evicted members over all forced failovers. */
+const formerMax = 1_000;
+
+export const id = v.pipe(v.string(), v.minLength(1), v.maxLength(idMax));
+export const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+
+export const upstreamSchema = v.object({
+  cluster: v.nullable(id),
+  addresses: v.pipe(v.array(id), v.minLength(1), v.maxLength(membersMax)),
+  user: id,
+  transport: v.object({ mode: v.picklist(sslModes), caFile: v.nullable(id) }),
+  sealed: v.pipe(v.string(), v.maxLength(65_536)),
+  own: v.exactOptional(v.pipe(v.array(id), v.maxLength(formerMax), v.readonly())),
+});
+
+const memberSchema = v.object({
+  id,
+  member: id,
+  kind: v.picklist(["voter", "witness", "leaving", "learner", "idle"]),
+  since: v.exactOptional(count),
+});
+const overrideSchema = v.object({
+  term: count,
+  former: v.pipe(v.array(v.object({ id, since: count })), v.maxLength(formerMax)),
+  shut: count,
+});
+export const accessReason = v.pipe(v.string(), v.maxLength(idMax));
+const accessSchema = v.object({
+  version: id,
+  readOnly: v.boolean(),
+  reason: accessReason,
+  upstream: v.exactOptional(upstreamSchema),
+  former: v.exactOptional(upstreamSchema),
+  replacedBy: v.exactOptional(id),
+  diverged: v.exactOptional(accessReason),
+  verified: v.exactOptional(
+    v.object({ result: v.picklist(["equal", "different", "incomplete"]), endedAt: count }),
+  ),
+});
+export const membershipSchema = v.object({
+  cluster: id,
+  term: v.exactOptional(count),
+  epoch: count,
+  members: v.pipe(v.array(memberSchema), v.maxLength(membersMax)),
+  unsettled: v.exactOptional(v.boolean()),
+  newVoter: v.exactOptional(id),
+  vacancy: v.exactOptional(v.literal(true)),
+  override: v.exactOptional(overrideSchema),
+  adoptedPrimary: v.exactOptional(id),
+  ownAccounts: v.exactOptional(v.literal(true)),
+  access: v.exactOptional(accessSchema),
+});

@@ -1,0 +1,349 @@
+/**
+ * Schemas of the Raft messages and of the durable state. Fields that are optional or have a default
+ * are missing from older agents and older state files. The schemas have the released names, which
+ * this file translates to and from those of `raft/`.
+ */
+import * as v from "valibot";
+import type { Envelope } from "../../raft/model/message.ts";
+import { STATE_CHARACTERS_MAX } from "./envelope.ts";
+import { count, id, idMax, membershipSchema, membersMax } from "./membership.ts";
+import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
+import type { Durable } from "../../raft/model/types.ts";
+import { isRecord } from "../../lib/json.ts";
+
+/** A node refuses messages of a later version. */
+const RAFT_VERSION = 1;
+
+/** The released name of each field that `raft/` names differently. */
+const releasedFields = {
+  bootstrap: "founding",
+  caughtUp: "inStep",
+  coordinator: "founder",
+  healthWarning: "trouble",
+  ineligible: "unfit",
+  ineligibleName: "unfitName",
+  position: "held",
+  transfer: "handover",
+  transferGranted: "consented",
+  vipReleased: "released",
+  writable: "opened",
+};
+
+/** The same for the kinds of messages. */
+const releasedKinds = {
+  bootstrapCancel: "foundingRelease",
+  bootstrapReserve: "foundingPromise",
+  bootstrapStart: "foundingGo",
+  bootstrapStore: "foundingStore",
+  inventory: "survey",
+  inventoryReply: "surveyReply",
+  transferGrant: "consent",
+};
+
+const toReleased = new Map(Object.entries({ ...releasedFields, ...releasedKinds }));
+const fromReleased = new Map([...toReleased].map(([name, released]) => [released, name]));
+
+/** The fields that contain more fields to translate. A heartbeat's `base.position` keeps its name. */
+const nested = new Set(["message", "vote", "bootstrap", "founding"]);
+
+function translate(value: unknown, names: ReadonlyMap<string, string>): unknown {
+  if (!isRecord(value)) return value;
+  const translated: Record<string, unknown> = {};
+  for (const key in value) {
+    const field = value[key];
+    if (key === "kind") translated[key] = names.get(String(field)) ?? field;
+    else translated[names.get(key) ?? key] = nested.has(key) ? translate(field, names) : field;
+  }
+  return translated;
+}
+
+const text = v.pipe(v.string(), v.maxLength(RPC_TEXT_CHARACTERS_MAX));
+/** Anything that fits into the state file must be readable again. */
+const stored = v.pipe(v.string(), v.maxLength(STATE_CHARACTERS_MAX));
+const number = v.pipe(v.number(), v.finite());
+const reason = v.nullable(text);
+/** Older agents send only the message text. */
+const reasonName = v.exactOptional(id);
+
+const unapplied = v.optional(count, 0);
+const unappliedMs = v.exactOptional(count);
+const suspect = v.exactOptional(v.boolean());
+const reachable = v.exactOptional(v.boolean());
+const unrouted = v.exactOptional(v.boolean());
+const priority = v.exactOptional(count);
+const zone = v.exactOptional(text);
+const warning = v.optional(v.nullable(id), null);
+const sourceSchema = v.object({ id, host: id, port: count });
+const lastLeaderSchema = v.nullable(v.object({ term: count, id }));
+const leaderships = v.pipe(v.array(v.object({ term: count, id, origin: text })), v.readonly());
+const checked = v.exactOptional(leaderships);
+const bootstrapSchema = v.object({
+  cluster: id,
+  founder: v.optional(id, "an unknown node"),
+  members: v.pipe(v.array(id), v.maxLength(membersMax)),
+});
+const incarnationSchema = v.nullable(v.object({ boot: id, process: id }));
+const forgetsSchema = v.object({ process: v.nullable(stored), host: v.nullable(stored) });
+
+const pauseNumbers = { number: count, reason: v.pipe(v.string(), v.maxLength(idMax)) };
+const pauseNotice = v.exactOptional(v.object({ ...pauseNumbers, leftMs: number }));
+
+const storedDurableSchema = v.object({
+  term: count,
+  votedFor: v.nullable(id),
+  membership: v.nullable(membershipSchema),
+  member: id,
+  promised: stored,
+  committed: v.exactOptional(stored),
+  lastLeader: lastLeaderSchema,
+  checked: v.optional(leaderships, []),
+  resigned: count,
+  resumable: v.exactOptional(v.object({ term: count, attempts: count })),
+  promotingTerm: v.exactOptional(count),
+  disabled: v.boolean(),
+  pause: v.optional(v.nullable(v.object({ ...pauseNumbers, until: number })), null),
+  uncertain: v.nullable(stored),
+  bound: v.exactOptional(stored),
+  rebuilding: v.exactOptional(v.literal(true)),
+  incarnation: incarnationSchema,
+  forgets: v.optional(forgetsSchema, { process: null, host: null }),
+  relayLog: v.optional(v.nullable(v.object({ name: stored, file: count })), null),
+  origin: stored,
+  resetOrigin: v.exactOptional(stored),
+  binlogClosed: v.exactOptional(v.literal(true)),
+  asynchronousTerm: v.exactOptional(count),
+  founding: v.nullable(bootstrapSchema),
+});
+
+/** Reads the state that survives a restart. */
+export const durableSchema = v.pipe(
+  storedDurableSchema,
+  v.transform((durable) => translate(durable, fromReleased) as Durable),
+);
+
+export function encodeDurable(durable: Durable): unknown {
+  return translate(durable, toReleased);
+}
+
+const handoverSchema = v.nullable(v.object({
+  candidate: sourceSchema,
+  repointed: v.pipe(v.array(id), v.maxLength(membersMax)),
+}));
+
+const voteReplySchema = v.object({
+  kind: v.literal("voteReply"),
+  term: count,
+  granted: v.picklist(["yes", "conditional", "no"]),
+  refused: reason,
+  refusedName: reasonName,
+  termOfVoter: count,
+  held: text,
+  membership: v.nullable(membershipSchema),
+  canTakeOver: v.exactOptional(v.boolean()),
+  leaderSilentMs: v.nullable(number),
+});
+
+const messageSchema = v.variant("kind", [
+  v.object({
+    kind: v.literal("heartbeat"),
+    term: count,
+    membership: membershipSchema,
+    source: sourceSchema,
+    sentAt: number,
+    base: v.object({ position: text, origin: text }),
+    loaded: v.optional(text, ""),
+    skip: v.exactOptional(text),
+    committed: v.exactOptional(text),
+    logEnd: reason,
+    opened: v.boolean(),
+    interim: v.exactOptional(v.boolean()),
+    first: v.exactOptional(v.array(id)),
+    forHeld: v.exactOptional(
+      v.object({ spare: v.boolean(), purged: text, counted: v.exactOptional(v.array(id)) }),
+    ),
+    handover: handoverSchema,
+    pause: pauseNotice,
+  }),
+  v.object({
+    kind: v.literal("heartbeatReply"),
+    term: count,
+    sentAt: number,
+    listTerm: v.optional(v.nullable(count), null),
+    epoch: count,
+    unsettled: v.exactOptional(v.boolean()),
+    readOnly: v.exactOptional(v.boolean()),
+    refused: reason,
+    refusedName: reasonName,
+    held: text,
+    errant: v.optional(v.boolean(), false),
+    errantSet: v.exactOptional(text),
+    emptied: v.exactOptional(v.boolean()),
+    unfit: reason,
+    unfitName: reasonName,
+    receivingFrom: reason,
+    inStep: v.boolean(),
+    unapplied,
+    unappliedMs,
+    applyingMs: v.optional(number, 0),
+    serverDown: v.exactOptional(v.boolean()),
+    repointing: v.exactOptional(v.boolean()),
+    canTakeOver: v.exactOptional(v.boolean()),
+    trouble: warning,
+    // An older agent acknowledges whenever it is a voter.
+    acknowledges: v.optional(v.boolean(), true),
+    purged: v.exactOptional(text),
+    source: sourceSchema,
+    priority,
+    suspect,
+    reachable,
+    unrouted,
+    zone,
+    pause: pauseNotice,
+  }),
+  v.object({
+    kind: v.literal("preVote"),
+    term: count,
+    membership: membershipSchema,
+    held: text,
+    errantSet: v.exactOptional(text),
+    checked,
+    unapplied,
+    priority,
+    suspect,
+    reachable,
+    unrouted,
+    zone,
+    pause: pauseNotice,
+  }),
+  v.object({
+    kind: v.literal("preVoteReply"),
+    term: count,
+    refused: reason,
+    refusedName: reasonName,
+    termOfVoter: count,
+    membership: v.optional(v.nullable(membershipSchema), null),
+    committed: v.exactOptional(text),
+    restarted: v.exactOptional(v.boolean()),
+    pause: pauseNotice,
+  }),
+  v.object({
+    kind: v.literal("vote"),
+    suspect,
+    unrouted,
+    term: count,
+    consented: v.optional(v.boolean(), false),
+    membership: membershipSchema,
+    held: text,
+    errant: v.optional(v.boolean(), false),
+    errantSet: v.exactOptional(text),
+    lastLeader: lastLeaderSchema,
+    checked,
+    source: sourceSchema,
+  }),
+  voteReplySchema,
+  v.object({ kind: v.literal("resign"), term: count }),
+  v.object({
+    kind: v.literal("resignReply"),
+    term: count,
+    held: text,
+    unapplied,
+    unappliedMs,
+    priority,
+    suspect,
+    reachable,
+    unrouted,
+    zone,
+    trouble: warning,
+    unfit: reason,
+    unfitName: reasonName,
+  }),
+  v.object({
+    kind: v.literal("consent"),
+    term: count,
+    until: text,
+    vote: v.nullable(voteReplySchema),
+    released: v.boolean(),
+  }),
+  v.object({ kind: v.literal("takeover"), term: count }),
+  v.object({ kind: v.literal("foundingPromise"), founding: bootstrapSchema }),
+  v.object({ kind: v.literal("foundingRelease"), cluster: id }),
+  v.object({
+    kind: v.literal("foundingStore"),
+    membership: membershipSchema,
+    begun: v.optional(v.boolean(), false),
+  }),
+  v.object({ kind: v.literal("foundingGo"), cluster: id, first: id }),
+  v.object({ kind: v.literal("survey") }),
+  v.object({
+    kind: v.literal("surveyReply"),
+    term: count,
+    membership: v.nullable(membershipSchema),
+    leader: v.nullable(id),
+    leaderSilentMs: v.nullable(number),
+    lastLeader: lastLeaderSchema,
+    checked,
+    held: text,
+    errantSet: v.exactOptional(text),
+    required: v.exactOptional(text),
+    promised: text,
+    bound: v.exactOptional(text),
+    committed: v.exactOptional(text),
+    uncertain: v.boolean(),
+    ready: v.boolean(),
+    votes: v.boolean(),
+    crashing: v.exactOptional(v.boolean()),
+    blocked: v.exactOptional(v.boolean()),
+    unfit: reason,
+    unfitName: reasonName,
+  }),
+  v.object({
+    kind: v.literal("override"),
+    membership: membershipSchema,
+    before: v.object({ term: v.exactOptional(count), epoch: count }),
+  }),
+  v.object({
+    kind: v.literal("verdict"),
+    refused: reason,
+    refusedName: reasonName,
+    held: text,
+    member: id,
+    membership: v.nullable(membershipSchema),
+    founding: v.nullable(bootstrapSchema),
+  }),
+]);
+
+const envelopeSchema = v.object({
+  version: count,
+  cluster: v.nullable(id),
+  from: id,
+  member: id,
+  to: id,
+  message: messageSchema,
+});
+
+export type Decoded =
+  | { readonly kind: "decoded"; readonly envelope: Envelope }
+  | { readonly kind: "refused"; readonly reason: string };
+
+export function encodeEnvelope(envelope: Envelope): unknown {
+  return translate({ version: RAFT_VERSION, ...envelope }, toReleased);
+}
+
+export function decodeEnvelope(value: unknown): Decoded {
+  const version = (value as { readonly version?: unknown } | null)?.version;
+  if (typeof version === "number" && version > RAFT_VERSION) {
+    const reason =
+      `The sender uses protocol version ${version}, but this node supports only version ${RAFT_VERSION}`;
+    return { kind: "refused", reason };
+  }
+  const result = v.safeParse(envelopeSchema, value);
+  if (result.success) {
+    // The brands of ids and positions exist only in the types.
+    return { kind: "decoded", envelope: translate(result.output, fromReleased) as Envelope };
+  }
+  const issue = result.issues[0];
+  const path = v.getDotPath(issue) ?? "the message";
+  const wanted = issue.expected ?? "something else";
+  const reason = `Cannot read the message: "${path}" is ${issue.received}, expected ${wanted}`;
+  return { kind: "refused", reason };
+}

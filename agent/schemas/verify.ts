@@ -1,0 +1,214 @@
+/** The request, checkpoint and result of a verification, and the `verify.*` methods. */
+import * as v from "valibot";
+import { differenceKinds } from "../../mysql/verify/compare_table.ts";
+import {
+  lockKinds,
+  snapshotRangesMax,
+  tablesPerBatch,
+} from "../../mysql/verify/compared_server.ts";
+
+const text = v.string();
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const between = (min: number, max: number) => v.pipe(count, v.minValue(min), v.maxValue(max));
+const list = <T extends v.GenericSchema>(item: T) => v.pipe(v.array(item), v.readonly());
+
+export const lagMsMax = 600_000;
+
+const tableName = v.object({ schema: text, name: text });
+const table = v.object({ ...tableName.entries, layout: text });
+const range = v.object({ after: v.nullable(list(text)), through: v.nullable(list(text)) });
+const definition = v.object({ layout: text, portable: text, full: text, series: text });
+const position = v.object({ executed: text, owned: text });
+
+/** A call returns null while it runs, and is repeated with its number. */
+const callEntries = { session: v.pipe(text, v.maxLength(200)), call: count };
+
+function operation<P extends v.ObjectEntries, R extends v.GenericSchema>(request: P, value: R) {
+  return [v.object({ ...callEntries, ...request }), v.nullable(v.object({ value }))] as const;
+}
+
+/** The parameters and the result of each operation of a `ComparedServer`. */
+export const operations = {
+  tables: operation(
+    { after: v.nullable(tableName) },
+    list(v.object({ ...tableName.entries, bytes: v.number(), rows: v.number() })),
+  ),
+  describe: operation(
+    { table: tableName },
+    v.nullable(v.object({
+      engine: text,
+      key: list(v.object({ name: text, type: text, collation: text, nullable: v.boolean() })),
+      definition,
+      perServer: v.exactOptional(v.boolean()),
+    })),
+  ),
+  digests: operation(
+    { tables: v.pipe(v.array(tableName), v.maxLength(tablesPerBatch)) },
+    list(v.nullable(v.object({ definition, rows: count, sum: text }))),
+  ),
+  position: operation({}, position),
+  split: operation({ table, range, rows: between(1, 2 ** 48) }, v.nullable(list(range))),
+  snapshot: operation({ after: text, waitMs: between(1, lagMsMax) }, v.nullable(position)),
+  checksums: operation(
+    { table, ranges: v.pipe(v.array(range), v.maxLength(snapshotRangesMax)) },
+    v.nullable(list(v.object({ rows: count, sum: text }))),
+  ),
+  lock: operation({ table, range, kind: v.picklist(lockKinds) }, v.nullable(v.boolean())),
+  unlock: operation({}, v.boolean()),
+};
+
+export const closeParams = v.object({ session: callEntries.session });
+
+export const requestSchema = v.object({
+  /** `SCHEMA` or `SCHEMA.TABLE`; empty for all. */
+  tables: v.optional(list(text), []),
+  /** The replicas to compare with the primary; empty for all. */
+  nodes: v.optional(list(text), []),
+  /** Compares the members of a standby with its upstream. */
+  upstream: v.exactOptional(v.boolean()),
+  /** Null uses the configuration. */
+  maxLagMs: v.optional(v.nullable(between(1, lagMsMax)), null),
+  /** The number of an unfinished job on this node, whose tables and nodes then apply. */
+  resume: v.optional(v.nullable(count), null),
+});
+
+const differenceSchema = v.object({
+  node: text,
+  table: text,
+  kind: v.picklist([...differenceKinds, "unreadable"]),
+  ranges: list(v.object({ keyRange: text, primaryRows: count, replicaRows: count })),
+});
+
+/** What a verification has found so far. The key ranges are row values. */
+export const reportSchema = v.object({
+  /** The time of the last checkpoint. */
+  savedAt: count,
+  startedAt: v.exactOptional(count),
+  /** The `tables` of the request. */
+  selection: list(text),
+  primary: text,
+  /** The reference is the upstream, instead of the primary. */
+  upstream: v.exactOptional(v.boolean()),
+  /** All members with data, as they were at the start. */
+  members: list(v.object({
+    id: text,
+    serverUuid: text,
+    /** `changedAt` of its suspicion; null if it was not suspect. */
+    suspectSince: v.nullable(count),
+    /** It has replicated with a setting that skips changes. */
+    skipsChanges: v.exactOptional(v.boolean()),
+    /** It had the warning `unlogged_writes`. */
+    unlogged: v.exactOptional(v.boolean()),
+    selected: v.boolean(),
+    /** Why it is not compared, or null. */
+    skipped: v.nullable(text),
+    differingTables: count,
+    uncomparedTables: count,
+  })),
+  tables: count,
+  rows: count,
+  /** Limited in size, unlike the counts of the members. */
+  differences: list(differenceSchema),
+});
+
+export const checkpointSchema = v.object({
+  report: reportSchema,
+  /** The last table that `report` includes. */
+  finished: v.nullable(tableName),
+  /** The table in progress. */
+  current: v.nullable(v.object({
+    table: tableName,
+    cursor: v.nullable(v.object({ layout: text, after: list(text) })),
+    rows: count,
+    differences: list(v.object({
+      replica: text,
+      kind: differenceSchema.entries.kind,
+      range: v.exactOptional(
+        v.object({ ...range.entries, primaryRows: count, replicaRows: count }),
+      ),
+    })),
+  })),
+});
+
+/** The last result, which every member stores. It has no table names or row values. */
+export const summarySchema = v.object({
+  result: v.picklist(["equal", "different", "incomplete"]),
+  endedAt: count,
+  /** Where the job ran, and its number there. */
+  node: text,
+  job: count,
+  /** Only chosen tables or nodes were compared. */
+  partial: v.boolean(),
+  upstream: v.exactOptional(v.boolean()),
+  tables: count,
+  rows: count,
+  differing: list(text),
+  uncompared: list(text),
+});
+
+/** Why a server's data may differ from that of the others, although its GTID set does not. */
+export const suspicionSchema = v.object({
+  /** A rebuilt server has a new UUID. */
+  serverUuid: text,
+  /** Only a verification that started after the last change can clear it. */
+  changedAt: count,
+  /** The settings that skip changes with which it has replicated. */
+  settings: list(text),
+  /** It still replicates with one of them. */
+  skipping: v.boolean(),
+  differs: v.boolean(),
+  /** The suspect member from which it was rebuilt. */
+  donor: v.exactOptional(text),
+  /** The file in which a page checksum was wrong. */
+  damaged: v.exactOptional(text),
+  /** With `differs`: it has rows that no other member has. */
+  extraRows: v.exactOptional(v.boolean()),
+  /** The beginning of the GTID set that an operator skipped last. */
+  skipped: v.exactOptional(text),
+});
+
+/** How far a replica's binary log has been searched for skipped transactions. */
+export const skipSearchSchema = v.object({
+  serverUuid: text,
+  file: text,
+  position: count,
+  /** Identifies the start of the applier that was running then; empty if it was stopped. */
+  applier: text,
+});
+
+/** Changes that only one server has, and that are in no binary log. */
+export const unloggedSchema = v.object({
+  serverUuid: text,
+  /** Only a verification that started later can clear it. */
+  changedAt: count,
+  /** Some of the tables. */
+  tables: list(text),
+});
+
+/** The result of a check of a member's page checksums. */
+export const checkedParams = v.object({ damaged: v.nullable(text) });
+
+export const recordParams = v.object({
+  serverUuid: text,
+  suspectSince: v.nullable(count),
+  verdict: v.picklist(["verified", "differs", "unknown"]),
+  /** Null while the job is running. */
+  summary: v.nullable(summarySchema),
+  /** Some tables in which only this member, the primary, has certain rows. */
+  onlyCopies: v.exactOptional(list(text)),
+  /** This replica has rows that no other member has. */
+  extraRows: v.exactOptional(v.boolean()),
+  /** The start of a complete run that found no difference on any member. */
+  equalSince: v.exactOptional(count),
+});
+
+export const reportParams = v.object({ job: count });
+
+export type VerifyRequest = v.InferOutput<typeof requestSchema>;
+export type VerifyReport = v.InferOutput<typeof reportSchema>;
+export type Checkpoint = v.InferOutput<typeof checkpointSchema>;
+export type VerifySummary = v.InferOutput<typeof summarySchema>;
+export type Suspicion = v.InferOutput<typeof suspicionSchema>;
+export type SkipSearch = v.InferOutput<typeof skipSearchSchema>;
+export type UnloggedRecord = v.InferOutput<typeof unloggedSchema>;
+export type MemberResult = v.InferOutput<typeof recordParams>;

@@ -1,0 +1,231 @@
+/**
+ * The state file: the Raft core's durable state and the agent's own persistent settings. A missing
+ * file means a new node. A damaged file stops the agent and is never replaced.
+ */
+import * as v from "valibot";
+import { journalSchema } from "../schemas/adoption.ts";
+import { decodeState, encodeState } from "./codec.ts";
+import type { Json } from "../../lib/json.ts";
+import { messageOf } from "../../lib/text.ts";
+import type { Files } from "../ports.ts";
+import { type Durable, freshDurable } from "../../raft/model/types.ts";
+import { healthRecordSchema } from "../schemas/health_events.ts";
+import { readerSchema } from "../schemas/readers.ts";
+import { durableSchema, encodeDurable } from "../schemas/raft.ts";
+import { recordSchema } from "../schemas/errant_record.ts";
+import {
+  skipSearchSchema,
+  summarySchema,
+  suspicionSchema,
+  unloggedSchema,
+} from "../schemas/verify.ts";
+import { appliedSchema } from "../schemas/settings.ts";
+
+export interface Stored {
+  readonly durable: Durable;
+  readonly memory: NodeMemory;
+}
+
+const threadState = v.picklist(["running", "stopped", "operator"]);
+const threadsSchema = v.object({
+  server: v.string(),
+  startedAt: v.number(),
+  receiver: threadState,
+  applier: threadState,
+  delaySeconds: v.number(),
+  stopping: v.exactOptional(v.pipe(v.array(v.picklist(["receiver", "applier"])), v.readonly())),
+});
+
+const changeSchema = v.object({ name: v.string(), from: v.string(), to: v.string() });
+
+const memorySchema = v.object({
+  /**
+   * Errant GTIDs, which originated here while this server was not the primary. All comparisons
+   * exclude them.
+   */
+  errant: v.string(),
+  errantRecord: v.optional(recordSchema, {}),
+  /** Whether a crashed server is restarted. Null uses the configuration. */
+  monitor: v.nullable(v.boolean()),
+  // State files of the first release lack the following fields.
+  /** An operator stopped the server: it stays down until "mysql start". */
+  stopped: v.optional(v.boolean(), false),
+  /** Wall-clock time at which "raft disable --for" ends, or null. */
+  disabledUntil: v.optional(v.nullable(v.number()), null),
+  switchover: v.optional(
+    v.nullable(v.object({
+      /** Wall-clock time on the leader. */
+      at: v.number(),
+      /** The target; null lets the leader choose. */
+      to: v.nullable(v.string()),
+      /** False after --no-warm. */
+      warm: v.exactOptional(v.boolean()),
+      /** The term in which it was scheduled. It is dropped when that term ends. */
+      term: v.number(),
+      /** Why it failed at the scheduled time; null before then. */
+      refused: v.nullable(v.string()),
+    })),
+    null,
+  ),
+  /** Whether unneeded binary logs are purged. Null uses the configuration. */
+  purge: v.optional(v.nullable(v.boolean()), null),
+  /** Readers of the binary log outside the cluster. A rewind names them, also after a power loss. */
+  readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
+  /** The standby clusters of this one: what each has executed, and when it said so by the wall clock. */
+  standbys: v.exactOptional(v.pipe(
+    v.array(
+      v.object({
+        cluster: v.string(),
+        serverUuid: v.exactOptional(v.string()),
+        executed: v.string(),
+        seenAt: v.number(),
+      }),
+    ),
+    v.readonly(),
+  )),
+  /** The MySQL account that the agent prefers since its cluster became a standby. */
+  agentAccount: v.exactOptional(v.string()),
+  /** The server process that systemd stopped, if that is why `stopped` is set. See `unit_stop.ts`. */
+  unitStop: v.exactOptional(v.nullable(v.string())),
+  /** Whether that stop was part of a package upgrade. */
+  unitStopByPackage: v.exactOptional(v.boolean()),
+  /** Whether the primary's semi-sync settings are verified and repaired at every poll. */
+  semiSyncCheck: v.optional(v.boolean(), true),
+  /** Null unless an adoption is unfinished. */
+  adoption: v.optional(v.nullable(journalSchema), null),
+  /** How the agent sized the applier, and in which mysqld run. */
+  applier: v.exactOptional(v.object({
+    run: v.string(),
+    changes: v.pipe(v.array(changeSchema), v.readonly()),
+  })),
+  /** What "xenon cluster set" has changed on this server, by name. */
+  variables: v.exactOptional(v.record(v.string(), appliedSchema)),
+  /** The variables that buffer pool warming may have to restore, by name. */
+  temporaryVariables: v.exactOptional(
+    v.record(v.string(), v.object({ from: v.string(), to: v.array(v.string()) })),
+  ),
+  /** The host names of present and former members, so that commands can name one that is down. */
+  hostNames: v.exactOptional(v.record(v.string(), v.string())),
+  /** When each member that has been unreachable for a while last responded. */
+  lastSeen: v.exactOptional(v.record(v.string(), v.string())),
+  healthEvents: v.exactOptional(healthRecordSchema),
+  suspicion: v.exactOptional(v.nullable(suspicionSchema)),
+  skipSearch: v.exactOptional(v.nullable(skipSearchSchema)),
+  /** The errant transactions of other members that the agent has committed here as empty ones. */
+  ownSkips: v.exactOptional(v.string()),
+  unlogged: v.exactOptional(v.nullable(unloggedSchema)),
+  /** From when this primary or former primary must still look for unlogged writes, in seconds. */
+  unloggedSince: v.exactOptional(v.nullable(v.number())),
+  /** When the mysqld started whose crash recovery would read redo log without checksums. */
+  uncheckedRedo: v.exactOptional(v.nullable(v.number())),
+  /** The last result of "xenon cluster verify". */
+  verification: v.exactOptional(summarySchema),
+  /** Who stopped the replication threads; null before the first poll. */
+  threads: v.optional(v.nullable(threadsSchema), null),
+  /** The last "xenon mysql hold", with its end by the wall clock. */
+  hold: v.optional(v.nullable(v.object({ until: v.number(), reason: v.string() })), null),
+});
+
+/** The agent's persistent state outside the Raft core. */
+export type NodeMemory = Readonly<v.InferOutput<typeof memorySchema>>;
+
+/** A switchover that an operator has scheduled. */
+export type ScheduledSwitchover = NonNullable<NodeMemory["switchover"]>;
+
+/** The initial values. */
+export const freshMemory: NodeMemory = v.parse(memorySchema, { errant: "", monitor: null });
+
+const storedSchema = v.object({ durable: durableSchema, memory: memorySchema });
+
+/** The disk is full, read-only or stalled. */
+export class StateWriteError extends Error {}
+
+/** Reads and writes the state file of one node. */
+export class Store {
+  readonly #files: Files;
+  readonly #path: string;
+  #stored: Stored;
+  #merging: Promise<void> | null = null;
+
+  private constructor(files: Files, path: string, stored: Stored) {
+    this.#files = files;
+    this.#path = path;
+    this.#stored = stored;
+  }
+
+  /** Opens the file, or creates it for a new node with `member` as its identity. */
+  static async open(
+    files: Files,
+    path: string,
+    begin: { readonly member: string },
+  ): Promise<Store> {
+    const decoded = decodeState(await files.read("openState", path));
+    switch (decoded.kind) {
+      case "missing": {
+        const stored = { durable: freshDurable(begin.member), memory: freshMemory };
+        const store = new Store(files, path, stored);
+        // Write it at once, so that the node keeps its identity across a restart.
+        await store.#write();
+        return store;
+      }
+      case "intact": {
+        const result = v.safeParse(storedSchema, decoded.payload);
+        if (!result.success) throw unreadable(path, v.summarize(result.issues));
+        return new Store(files, path, result.output as Stored);
+      }
+      case "damaged":
+      case "newer":
+        throw unreadable(path, decoded.reason);
+    }
+  }
+
+  get current(): Stored {
+    return this.#stored;
+  }
+
+  /** Resolves when the state is on disk. */
+  async saveDurable(durable: Durable): Promise<void> {
+    this.#stored = { ...this.#stored, durable };
+    await this.#write();
+  }
+
+  /** Like `saveDurable`, but calls during a slow write share the next one instead of queuing. */
+  saveMerged(durable: Durable): Promise<void> {
+    this.#stored = { ...this.#stored, durable };
+    return this.#merging ??= this.#writeUntilCurrent();
+  }
+
+  /** Updates the given fields. Resolves when they are on disk. */
+  async remember(change: Partial<NodeMemory>): Promise<void> {
+    this.#stored = { ...this.#stored, memory: { ...this.#stored.memory, ...change } };
+    await this.#write();
+  }
+
+  async #writeUntilCurrent(): Promise<void> {
+    try {
+      for (let written = null; written !== this.#stored;) {
+        written = this.#stored;
+        await this.#write();
+      }
+    } finally {
+      this.#merging = null;
+    }
+  }
+
+  async #write(): Promise<void> {
+    const { durable, memory } = this.#stored;
+    const payload = { durable: encodeDurable(durable), memory } as unknown as Json;
+    await this.#files.writeDurably("saveState", this.#path, encodeState(payload)).catch((cause) => {
+      throw new StateWriteError(messageOf(cause), { cause });
+    });
+  }
+}
+
+function unreadable(path: string, reason: string): Error {
+  return new Error(
+    `Cannot use state file "${path}": ${reason}. It holds this node's votes, so it is never ` +
+      "recreated automatically. Do not restore an older copy, which may lack a " +
+      'vote. Remove the node with "xenon cluster remove" on another node, delete the file, start ' +
+      "the agent and add the node again",
+  );
+}

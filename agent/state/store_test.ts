@@ -1,0 +1,91 @@
+/** The state survives a restart, whatever its size. */
+import assert from "node:assert/strict";
+import { encodeState } from "./codec.ts";
+import type { Json } from "../../lib/json.ts";
+import { STATE_CHARACTERS_MAX } from "../schemas/envelope.ts";
+import { freshDurable, type NodeId, type Position } from "../../raft/model/types.ts";
+import type { Files } from "../ports.ts";
+import { Store } from "./store.ts";
+
+const path = "/meta/state.json";
+
+function memoryFiles(): Files {
+  let kept: string | null = null;
+  return {
+    read: () => Promise.resolve(kept),
+    writeDurably: (_call, _path, text) => {
+      kept = text;
+      return Promise.resolve();
+    },
+  };
+}
+
+Deno.test("a promised set of 20,000 intervals is read back after a restart", async () => {
+  const files = memoryFiles();
+  const gaps = Array.from({ length: 20_000 }, (_, n) => `${4e9 + 3 * n}-${4e9 + 3 * n + 1}`);
+  const promised = `11111111-2222-3333-4444-555555555555:${gaps.join(":")}` as Position;
+  const store = await Store.open(files, path, { member: "m" });
+  await store.saveDurable({ ...freshDurable("m"), term: 7, promised });
+  await store.remember({ errant: promised });
+  const again = await Store.open(files, path, { member: "other" });
+  assert.deepEqual(again.current, store.current);
+  assert.equal(again.current.durable.promised, promised);
+});
+
+Deno.test("a state that could not be read back is not written", async () => {
+  const files = memoryFiles();
+  const store = await Store.open(files, path, { member: "m" });
+  const promised = "x".repeat(STATE_CHARACTERS_MAX) as Position;
+  const saved = store.saveDurable({ ...freshDurable("m"), promised });
+  await assert.rejects(saved, /Cannot write a state of \d+ characters; the limit is 4194304/);
+  const again = await Store.open(files, path, { member: "other" });
+  assert.equal(again.current.durable.promised, "");
+});
+
+Deno.test("the error for a damaged state says to add the node again, not to restore the file", async () => {
+  const files: Files = { ...memoryFiles(), read: () => Promise.resolve("{") };
+  await assert.rejects(
+    Store.open(files, path, { member: "m" }),
+    /^Error: Cannot use state file "\/meta\/state\.json": .* Do not restore an older copy.*Remove the node with "xenon cluster remove"/,
+  );
+});
+
+Deno.test("a state file of the first release has no restart risks and no relay log position", async () => {
+  const { forgets: _, relayLog: __, bootstrap: founding, ...first } = freshDurable("m");
+  const payload: unknown = {
+    durable: { ...first, founding },
+    memory: { errant: "", monitor: null },
+  };
+  const text = encodeState(payload as Json);
+  const files: Files = { ...memoryFiles(), read: () => Promise.resolve(text) };
+  const store = await Store.open(files, path, { member: "other" });
+  assert.deepEqual(store.current.durable, freshDurable("m"));
+  const forgets = { process: null, host: "sync_relay_log=10000 loses received transactions" };
+  const relayLog = { name: "/var/lib/mysql/relay", file: 3 };
+  const bootstrap = { cluster: "c", coordinator: "a:1" as NodeId, members: [] };
+  const written = memoryFiles();
+  await (await Store.open(written, path, { member: "m" })).saveDurable({
+    ...freshDurable("m"),
+    forgets,
+    relayLog,
+    bootstrap,
+  });
+  const again = await Store.open(written, path, { member: "other" });
+  assert.deepEqual(again.current.durable.forgets, forgets);
+  assert.deepEqual(again.current.durable.relayLog, relayLog);
+  assert.deepEqual(again.current.durable.bootstrap, bootstrap);
+});
+
+Deno.test("saveMerged() writes only the first and the last of many states", async () => {
+  const files = memoryFiles();
+  let writes = 0;
+  const writeDurably: Files["writeDurably"] = (...args) => {
+    writes++;
+    return files.writeDurably(...args);
+  };
+  const store = await Store.open({ ...files, writeDurably }, path, { member: "m" });
+  writes = 0;
+  await Promise.all([1, 2, 3, 4].map((term) => store.saveMerged({ ...freshDurable("m"), term })));
+  const again = await Store.open(files, path, { member: "other" });
+  assert.deepEqual([writes, again.current.durable.term], [2, 4]);
+});

@@ -1,0 +1,42 @@
+/** What `xenon doctor` reads and writes on this host. */
+import type { Config } from "../../agent/config/config_shape.ts";
+import { installRule } from "../../agent/host/apparmor.ts";
+import { connectAsAgent } from "../../agent/features/mysql/server/database.ts";
+import { readHostFacts } from "../../agent/features/monitoring/checks/read_host_facts.ts";
+import { readNodeReplication } from "../../agent/features/cluster/adoption/replication.ts";
+import { CommandError } from "../exit.ts";
+import type { Doctor } from "../ports.ts";
+import { planFix, planSetup } from "./install/plan.ts";
+import { writeAtomically } from "../../lib/files.ts";
+
+const statementMs = 10_000;
+/** MySQL reads the file as its own user, and ignores it if it is world-writable. */
+const optionMode = 0o644;
+
+export { readVipPrivileges } from "../../agent/features/monitoring/checks/read_host_facts.ts";
+export { checkFiles } from "../../agent/features/process/reload/check_files.ts";
+
+export const doctor: Doctor = {
+  readHost: readHostFacts,
+  replication: readNodeReplication,
+  writeOptions,
+  planFix,
+  planSetup,
+  ...Deno.uid() === 0 && { installAppArmorRule: installRule },
+  execute,
+};
+
+/** Writes atomically, so that a server that starts meanwhile never reads a partial file. */
+async function writeOptions(path: string, text: string): Promise<void> {
+  try {
+    await writeAtomically(path, text, { mode: optionMode });
+  } catch (cause) {
+    throw new CommandError(`Cannot write "${path}"`, { next: "run it as root", cause });
+  }
+}
+
+async function execute(config: Config, statements: readonly string[]): Promise<void> {
+  if (statements.length === 0) return;
+  await using connection = await connectAsAgent(config, {});
+  for (const sql of statements) await connection.query(sql, { deadlineMs: statementMs });
+}

@@ -1,0 +1,78 @@
+/** The first half of a failover: collects what the reachable members have, and decides on a plan. */
+import { agentControl } from "../../agent/config/agent_control.ts";
+import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
+import type { Cluster } from "../../agent/transport/rpc/agents.ts";
+import { mayAcceptWrites } from "../../agent/diagnosis/cluster/conditions.ts";
+import { type ClusterView, roundDeadlineMs } from "../../agent/diagnosis/cluster/gather.ts";
+import { isFailingPromotion } from "../../agent/diagnosis/cluster/outage_advice.ts";
+import { callOrThrow } from "../calls.ts";
+import { gatherAnywhere } from "../gather.ts";
+import {
+  decideFailover,
+  type FailoverDecision,
+  type FailoverGoal,
+  leaderObstacle,
+} from "./plan.ts";
+import { failoverPollMs, type FailoverPorts } from "./ports.ts";
+import { fetchMissing, startServers } from "./survivors.ts";
+
+/** Long, because the agent waits for unreachable members before it responds. */
+const inventoryMs = 10_000;
+
+/** Starts stopped servers and fetches missing transactions, except in a dry run. Evicts nobody. */
+export async function prepareFailover(
+  goal: FailoverGoal & { readonly dryRun: boolean },
+  ports: FailoverPorts,
+): Promise<FailoverDecision> {
+  const { to, dryRun } = goal;
+  const { cluster, notify } = ports;
+  const before = await afterFailingPromotion(to, ports);
+  const obstacle = leaderObstacle(before, to);
+  if (obstacle !== null) return { obstacle };
+  const ask = () => inventoryFrom(cluster, to, before.view !== null && !mayAcceptWrites(before));
+  let inventory = dryRun ? await ask() : await startServers(ask, ports);
+  const fetching = inventory.fetch;
+  if (dryRun && fetching?.suffices) return { plan: { kind: "election", sources: fetching.from } };
+  if (!dryRun && fetching !== undefined) {
+    notify({ kind: "fetching", sources: fetching.from });
+    await fetchMissing(to, ports);
+    const { fetch: _, ...after } = await ask();
+    inventory = after;
+  }
+  const gathered = await gatherAnywhere(cluster, roundDeadlineMs);
+  return decideFailover(goal, { inventory, gathered, neededFetch: fetching !== undefined });
+}
+
+/** The cluster's state, once no other member whose server keeps crashing is being promoted. */
+async function afterFailingPromotion(
+  to: string,
+  { cluster, clock, limitMs }: FailoverPorts,
+): Promise<ClusterView> {
+  const endsAt = clock.now() + limitMs;
+  while (true) {
+    const gathered = await gatherAnywhere(cluster, roundDeadlineMs);
+    const { view } = gathered;
+    const isFailing = view !== null && view.id !== to && isFailingPromotion(view);
+    if (!isFailing || clock.now() >= endsAt) return gathered;
+    await clock.sleep(failoverPollMs);
+  }
+}
+
+/** Only the candidate itself knows which members it can reach. */
+async function inventoryFrom(
+  cluster: Cluster,
+  to: string,
+  isOutage: boolean,
+): Promise<FailoverInventory> {
+  const giveUp = `, or give up its data with ${agentControl().stop} there`;
+  return await callOrThrow(cluster, {
+    node: to,
+    method: "cluster.survey",
+    params: {},
+    deadlineMs: inventoryMs,
+    action: `get a failover plan from ${to}`,
+    next:
+      "check that it is a member and runs this version of xenon, then retry. If the error names " +
+      `another member, correct that one${isOutage ? giveUp : ""}`,
+  });
+}

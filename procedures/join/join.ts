@@ -1,0 +1,146 @@
+/** Makes a configured host a member. Each step does only what is left, so a join can be repeated. */
+import { Refusal } from "../../agent/transport/rpc/agents.ts";
+import { type Gathered, statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
+import { inheritedCommands } from "../../agent/operations/join/grant.ts";
+import { callOrThrow } from "../calls.ts";
+import { waitUntil } from "../gather.ts";
+import { useClusterLogin } from "./configure.ts";
+import { copyData, isEmptyServer, needsCopy, readServers } from "./data.ts";
+import { enableAgent, prepareHost, requireUpgraded } from "./host.ts";
+import {
+  enterCluster,
+  formCluster,
+  gatherMembers,
+  invitedHosts,
+  vacateAddress,
+} from "./membership.ts";
+import type { Joining } from "./ports.ts";
+import { planReplacement } from "./replacement.ts";
+
+export interface JoinResult {
+  readonly node: string;
+  readonly changed: boolean;
+  /** This host and those that started the cluster with it. Empty while it is waiting. */
+  readonly joined: readonly string[];
+  /** The hosts that must be ready before the cluster starts. */
+  readonly waitingFor: readonly string[];
+}
+
+export async function joinCluster(joining: Joining): Promise<JoinResult> {
+  const { progress, cluster: { local } } = joining;
+  let members = await gatherMembers(joining);
+  await planReplacement(joining, members);
+  const isNew = await needsPreparation(joining, members);
+  if (isNew) {
+    await prepare(joining, members);
+    // That may have removed a dead member with this host's address.
+    members = await gatherMembers(joining);
+  }
+  const changes = [isNew, await enableAgent(joining), await copy(joining, members)];
+  // The cluster may have changed during those steps.
+  if (changes.includes(true)) members = await gatherMembers(joining);
+  await planReplacement(joining, members);
+  if (members.view.cluster === null || members.view.term === 0) {
+    const founders = await invitedHosts(joining, progress.state.contacts?.[0] ?? local);
+    await progress.update({ founders: [...founders] });
+    const missing = await formCluster(joining, founders);
+    if (missing.length > 0) {
+      return { node: local, changed: changes.includes(true), joined: [], waitingFor: missing };
+    }
+    changes.push(true);
+    members = await gatherMembers(joining);
+  } else changes.push(await enterCluster(joining, members));
+  changes.push(await finish(joining, members));
+  const joined = [local, ...progress.state.founders ?? []];
+  const isFirstRun = progress.state.contacts !== undefined;
+  changes.push(isFirstRun && await joining.steps.offerVariables(joined));
+  await progress.remove();
+  return { node: local, changed: changes.includes(true), joined, waitingFor: [] };
+}
+
+/** A prepared host may need a copy after all: on request, or because the others have data by now. */
+async function needsPreparation(joining: Joining, { view }: Gathered): Promise<boolean> {
+  const { prepared, copyAfter, copied } = joining.progress.state;
+  if (!prepared) return prepared === false;
+  if (copied || copyAfter !== undefined || view.members.includes(joining.cluster.local)) {
+    return false;
+  }
+  if (joining.request.discardData) return true;
+  return isEmptyServer(await joining.system.readReplication()) &&
+    !(await readServers(joining, [view.id])).every(isEmptyServer);
+}
+
+/** Everything that must be settled before the agent starts. */
+async function prepare(joining: Joining, { nodes, view }: Gathered): Promise<void> {
+  const { request: { discardData }, progress, settings: { values }, clock } = joining;
+  requireUpgraded({ nodes, view });
+  const own = await joining.system.readReplication();
+  const ids = view.cluster === null ? [view.id] : statusesOf(nodes).map(({ id }) => id);
+  const others = await readServers(joining, ids.filter((id) => id !== own.id));
+  const source = others.find(({ id }) => id === (view.cluster === null ? view.id : view.leader));
+  if (!source?.server) {
+    throw new Refusal(`Cannot join: ${source?.error ?? "the cluster has no primary"}`, {
+      next: `run xenon why on ${view.id}, and then repeat xenon join`,
+    });
+  }
+  if (own.server === null && !own.witness) {
+    throw new Refusal(`Cannot read MySQL on this host: ${own.error}`, {
+      next: "run xenon doctor, and then repeat xenon join",
+    });
+  }
+  const copies = needsCopy(own, source, discardData);
+  const commands = inheritedCommands.filter((key) =>
+    !["", "nop"].includes(`${values.get(key) ?? ""}`)
+  );
+  if (commands.length > 0) await joining.confirm({ kind: "run_commands", keys: commands });
+  const takenIds = others.flatMap(({ server }) => server?.serverId ?? []);
+  const replacesLogin = progress.state.login !== undefined && (copies || isEmptyServer(own));
+  await prepareHost(joining, { discardData, takenIds, replacesLogin });
+  if (replacesLogin) await useClusterLogin(joining);
+  await vacateAddress(joining, { nodes, view });
+  await progress.update({ prepared: true, copyAfter: copies ? clock.date() : undefined });
+}
+
+/** Returns whether a copy was due. */
+async function copy(joining: Joining, members: Gathered): Promise<boolean> {
+  const { progress, request, cluster, clock, limits } = joining;
+  const { copyAfter: after } = progress.state;
+  // The operator may have provisioned and added the host in another way.
+  if (after === undefined || members.view.members.includes(cluster.local)) return false;
+  // A rebuild checks the old data, for which a new agent must have polled its server.
+  const { failed } = await waitUntil(cluster, {
+    condition: ({ nodes }) => {
+      const own = statusesOf(nodes).find(({ id }) => id === cluster.local);
+      const ready = own && (own.mysql.state === "ALIVE" || own.backup.state !== "NONE");
+      return ready ? null : own?.message ?? "the agent does not respond";
+    },
+    wanted: "MySQL on this host",
+    limitMs: limits.startMs,
+    deadlineMs: limits.probeMs,
+  }, clock);
+  if (failed !== null) throw failed;
+  await copyData(joining, members, { after, force: request.discardData === true });
+  await progress.update({ copyAfter: undefined, copied: true });
+  return true;
+}
+
+/** Lets only the agents start MySQL, here and on the hosts that started the cluster with this one. */
+async function finish(joining: Joining, { nodes }: Gathered): Promise<boolean> {
+  const { cluster, progress, limits, notify } = joining;
+  const { founders = [] } = progress.state;
+  const present = statusesOf(nodes).map(({ id }) => id).filter((id) => founders.includes(id));
+  let changed = false;
+  for (const node of new Set([cluster.local, ...present])) {
+    const unit = await callOrThrow(cluster, {
+      node,
+      method: "join.finish",
+      params: {},
+      deadlineMs: limits.callMs,
+      action: `change the MySQL unit of ${node}`,
+      next: "this host is a member; run xenon doctor",
+    });
+    if (unit.changed) notify({ kind: "unit_changed", node });
+    changed ||= unit.changed;
+  }
+  return changed;
+}

@@ -1,0 +1,57 @@
+/**
+ * Errant transactions in the protocol. They never count as a node's data and are never replicated:
+ * the leader lists them in its heartbeats, and each replica commits them as empty transactions
+ * before it connects. A diverged node can therefore be elected to pass on acknowledged writes (see
+ * interim.ts), but it never becomes writable.
+ */
+import { readOnlyPolicy } from "../election/priority.ts";
+import type { Reason } from "../model/reason.ts";
+import type { Leader } from "../model/state.ts";
+import { type Config, EMPTY_POSITION, type Position, type ServerView } from "../model/types.ts";
+
+/** What the agent knows about the errant transactions of its server. */
+export interface Errants {
+  /** Executed here and not known to be on the primary. `ServerView.position` excludes them. */
+  readonly set: Position;
+  /** What a replica must have executed before it connects here: `set`, and former errant transactions. */
+  readonly skip: Position;
+  /** Errant transactions that may have changed data, until an operator has verified the data. */
+  readonly diverged: Position;
+  /** A restart emptied a MEMORY table here, and no operator has verified it since. */
+  readonly emptied: boolean;
+}
+
+type View = Pick<ServerView, "errants">;
+
+/**
+ * Every GTID that a node has. Use it to compute what the node lacks: other servers may already have
+ * its errant GTIDs as empty transactions, and replication never delivers those again.
+ */
+export function withErrant(
+  { positions }: Pick<Config, "positions">,
+  position: Position,
+  errant: Position = EMPTY_POSITION,
+): Position {
+  return errant === EMPTY_POSITION ? position : positions.union(position, errant);
+}
+
+/** The message field that accompanies `position`. */
+export function errantField({ errants }: View): { readonly errantSet?: Position } {
+  return errants === undefined || errants.set === EMPTY_POSITION ? {} : { errantSet: errants.set };
+}
+
+/** The `skip` field of a heartbeat or a follow effect. */
+export function skipField(skip: Position = EMPTY_POSITION): { readonly skip?: Position } {
+  return skip === EMPTY_POSITION ? {} : { skip };
+}
+
+/** Why this server must stay read-only; null unless it has diverged. */
+export function divergedBy({ id }: Config, { errants }: View): Reason | null {
+  if (errants === undefined || errants.diverged === EMPTY_POSITION) return null;
+  return { name: "diverged", node: id, transactions: errants.diverged };
+}
+
+/** Why a leader keeps its server read-only. Divergence is evaluated once, at the election. */
+export function readOnlyBy(config: Config, { diverged }: Pick<Leader, "diverged">): Reason | null {
+  return diverged ?? readOnlyPolicy(config);
+}

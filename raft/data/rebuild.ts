@@ -1,0 +1,47 @@
+/**
+ * A rebuilt voter no longer has what it acknowledged, so it is uncertain. The leader's transactions, read
+ * after the old server has stopped, are an upper bound of that. The vote counts fully for a candidate
+ * that has them; see `grantOf`.
+ */
+import { persisting, type Step, stopReplicating } from "../roles/common.ts";
+import type { State } from "../model/state.ts";
+import { confirmedAt } from "../model/timing.ts";
+import type { Config, Durable, Millis, Position, ServerView } from "../model/types.ts";
+import { withoutBound } from "./uncertain.ts";
+
+/**
+ * On the leader: the bound for a server that stopped before `since`. `logged` was read afterwards, and
+ * includes waiting commits. Null until a quorum has confirmed that there was no later leader by then.
+ */
+export function confirmedBound(
+  config: Config,
+  state: State,
+  { logged, since }: { readonly logged: Position; readonly since: Millis },
+): Position | null {
+  if (state.role !== "leader" || state.since > since) return null;
+  // During a promotion, part of the base may still be in the relay log.
+  return confirmedAt(config, state) < since
+    ? null
+    : config.positions.union(state.base.position, logged);
+}
+
+/** Stores the bound. The receiver gets no source until the next server is on record. */
+export function onRebuilding(
+  { positions: { subtract } }: Config,
+  state: State,
+  bound: Position,
+): Step {
+  if (state.role === "leader" || state.durable.membership === null) return [state, []];
+  // No client saw committed what the leader lacks.
+  const promised = subtract(state.durable.promised, subtract(state.durable.promised, bound));
+  const durable: Durable = { ...state.durable, promised, bound, rebuilding: true };
+  const [stopped, effects] = stopReplicating({ ...state, durable });
+  return [stopped, [...effects, persisting(durable)]];
+}
+
+/** From its first answer on, the new or restored server may acknowledge beyond the bound. */
+export function afterRebuild(durable: Durable, { health }: ServerView): Durable {
+  if (!durable.rebuilding || health !== "alive") return durable;
+  const { rebuilding: _, ...rest } = durable;
+  return rest.uncertain === null ? withoutBound(rest) : rest;
+}

@@ -1,0 +1,456 @@
+/**
+ * Types shared by the whole protocol. The core does not depend on MySQL: a GTID set is an opaque
+ * `Position`, and the operations on it are passed in as functions.
+ */
+
+import type { Errants } from "../data/errant.ts";
+import type { Cause } from "./reason.ts";
+import type { Upstream } from "../sites/standby.ts";
+
+/** `host:port` of an agent's RPC endpoint; the identity of a node inside a cluster. */
+export type NodeId = string & { readonly brand: "NodeId" };
+
+/** Monotonic milliseconds of one process. Values of two processes are never compared. */
+export type Millis = number;
+
+/**
+ * A set of transactions (a GTID set). Sets are only partially ordered, so never compare them with
+ * `<`.
+ */
+export type Position = string & { readonly brand: "Position" };
+
+/** The empty set. */
+export const EMPTY_POSITION = "" as Position;
+
+/** Pure operations on positions. */
+export interface Positions {
+  /** Whether every transaction in `part` is also in `whole`. */
+  contains(whole: Position, part: Position): boolean;
+  union(left: Position, right: Position): Position;
+  /** Transactions in `whole` but not in `part`. The result is shown to operators. */
+  subtract(whole: Position, part: Position): Position;
+  /** The highest term marker of `cluster` in the position, or 0. */
+  markerTerm(position: Position, cluster: string): number;
+  /** How often `cluster follow` has replaced the data of `cluster`; see `seed.ts`. */
+  seeds(position: Position, cluster: string): number;
+  /** Removes the transactions of the server `origin` and the cluster's term markers. */
+  withoutOrigin(position: Position, origin: string, cluster: string): Position;
+  /** Keeps only the transactions of the server `origin`. */
+  ofOrigin(position: Position, origin: string): Position;
+}
+
+/**
+ * voter: votes, campaigns and acknowledges. witness: only votes, and has no MySQL. leaving: is
+ * being removed; still votes but no longer acknowledges. learner and idle: only replicate.
+ */
+export type MemberKind = "voter" | "witness" | "leaving" | "learner" | "idle";
+
+export interface Member {
+  readonly id: NodeId;
+  /** A random id from the state file. A node that has lost the file is a different member. */
+  readonly member: string;
+  readonly kind: MemberKind;
+  /** Number of the list that added the member. Omitted for bootstrap members. See `Replica`. */
+  readonly since?: number;
+}
+
+/**
+ * One membership of a node. Each membership has its own replication account, so the credentials of
+ * a removed member do not work again.
+ */
+export interface Replica {
+  readonly id: NodeId;
+  /** 0 for bootstrap members. */
+  readonly since: number;
+}
+
+/** The member list. It is only ever replaced by a newer one (`quorum.ts`). */
+export interface Membership {
+  /** UUID of the cluster; term markers are `CLUSTER:TERM`. */
+  readonly cluster: string;
+  /** The term of the leader that wrote the list. Omitted for the bootstrap list. */
+  readonly term?: number;
+  /** 1 for the bootstrap list; every change adds one. */
+  readonly epoch: number;
+  /** Sorted by id. */
+  readonly members: readonly Member[];
+  /**
+   * The list changes the voters, and its leader has not yet seen enough voters store it. A leader
+   * can still be elected, and commit, under the previous list. Omitted once the list is settled.
+   */
+  readonly unsettled?: boolean;
+  /**
+   * The node that gets its vote from an unsettled list. It does not acknowledge yet, because an
+   * election under the previous list need not include it.
+   */
+  readonly newVoter?: NodeId;
+  /**
+   * One of three voters is leaving or has left, to be replaced. The other two keep k = 1 until there
+   * is a third again.
+   */
+  readonly vacancy?: true;
+  /** The last forced failover. Every later list keeps it. */
+  readonly override?: Override;
+  /** The node whose running primary was adopted, see `adoption.ts`. Every later list keeps it. */
+  readonly adoptedPrimary?: NodeId;
+  /**
+   * The members never shared one replication account, as those of version 0.1.0 did, so an account
+   * with the configured name belongs to the operator. Every later list keeps it.
+   */
+  readonly ownAccounts?: true;
+  /** Omitted until an operator first changes it. Every later list keeps it. */
+  readonly access?: Access;
+}
+
+/** Whether the cluster accepts writes; see `access.ts`. */
+export interface Access {
+  /** Unique for each change, including one that repeats the current state. */
+  readonly version: string;
+  readonly readOnly: boolean;
+  /** The operator's text; may be empty. */
+  readonly reason: string;
+  /** Present on a standby, which is always read-only. */
+  readonly upstream?: Upstream;
+  /** The upstream before a forced promotion, until it is known to be read-only. */
+  readonly former?: Upstream;
+  /** The cluster that has the writes: after its forced promotion, or while it is cloned again. */
+  readonly replacedBy?: string;
+  /** Why the data no longer matches the upstream's history. Only a new seed ends that. */
+  readonly diverged?: string;
+  /** The last result of `cluster verify --upstream` for this data. */
+  readonly verified?: {
+    readonly result: "equal" | "different" | "incomplete";
+    readonly endedAt: number;
+  };
+}
+
+/** A forced failover; see `forced_quorum.ts`. */
+export interface Override {
+  /**
+   * The term of the forced list. Clients may have seen transactions of earlier terms that the
+   * cluster lacks.
+   */
+  readonly term: number;
+  /** The evicted memberships. */
+  readonly former: readonly Replica[];
+  /** How many entries of `former`, from the start, have had their access to the primary revoked. */
+  readonly shut: number;
+}
+
+/** The replication address of a node's MySQL. */
+export interface Source {
+  readonly id: NodeId;
+  readonly host: string;
+  readonly port: number;
+}
+
+/** `host:port` of a server, in the format of `ServerView.receivingFrom`. */
+export function addressOf(source: { readonly host: string; readonly port: number }): string {
+  return `${source.host}:${source.port}`;
+}
+
+/** Settings of one node. Their constraints are checked when the configuration is loaded. */
+export interface Config {
+  readonly id: NodeId;
+  /** The replication address of this node's MySQL. */
+  readonly source: Source;
+  readonly heartbeatMs: Millis;
+  /** The base election timeout; `timing.ts` adds a random spread and any deliberate delay. */
+  readonly electionMs: Millis;
+  /** A leader's lease ends if no quorum has answered for this long. leaseMs < electionMs - fenceMs. */
+  readonly leaseMs: Millis;
+  /** How long after the end of the lease the fence may be postponed; see `fenceDeadline`. */
+  readonly graceMs: Millis;
+  /** Added to the election timeout while only the leader's agent is down; see `onLeaderGone`. */
+  readonly restartMs: Millis;
+  /** The timeout of a heartbeat or a pre-vote. */
+  readonly requestMs: Millis;
+  /** A switchover that takes longer is aborted, and the old leader continues. */
+  readonly transferMs: Millis;
+  /** A switchover is refused if the target needs longer than this to apply its backlog. */
+  readonly lagMsMax: Millis;
+  readonly witness: boolean;
+  /** From 0 to 100; see priority.ts. */
+  readonly priority: number;
+  /** As a voter the node stays read-only, as with priority 0. */
+  readonly superIdle: boolean;
+  /** A virtual IP is configured here. A read-only node may lack it although the others have one. */
+  readonly hasVip: boolean;
+  /** The node's site or availability zone; empty for none. */
+  readonly zone: string;
+  readonly positions: Positions;
+}
+
+/** Identifies one mysqld process. The GTID set of a stopped receiver is valid only within one process. */
+export interface Incarnation {
+  /** Boot id of the host. */
+  readonly boot: string;
+  /** Process id and start time. */
+  readonly process: string;
+}
+
+/** The last poll of the local MySQL, reduced to what the protocol needs. */
+export interface ServerView {
+  /** blocked: commits wait for acknowledgements. hung: the process exists but does not respond. */
+  readonly health: "unknown" | "alive" | "blocked" | "hung" | "dead";
+  /** The server counts as hung because of a timeout, not because it was stopped. */
+  readonly slow?: boolean;
+  /** It counts as hung because it has begun a shutdown. */
+  readonly shuttingDown?: boolean;
+  /** The process that the state file names is working, but has not answered this agent yet. */
+  readonly busy?: boolean;
+  readonly incarnation: Incarnation | null;
+  /**
+   * Executed and received transactions, without known errant ones. Exact only while nothing commits
+   * here.
+   */
+  readonly position: Position;
+  /**
+   * Upper bound of what a held replica has acknowledged or applied. Omitted otherwise. See held.ts.
+   */
+  readonly acknowledged?: Position;
+  /**
+   * There are errant transactions. `position` excludes them, but a replica of this server would get
+   * them.
+   */
+  readonly errant: boolean;
+  /** Omitted if there never were any. */
+  readonly errants?: Errants;
+  /** The server_uuid. */
+  readonly origin: string;
+  /** Executed transactions that are not in the binary log, so no replica can get them from here. */
+  readonly purged: Position;
+  /** super_read_only is off, so at least privileged users can commit. */
+  readonly superWritable: boolean;
+  /** read_only and offline_mode are off too, so every client can commit. */
+  readonly writable: boolean;
+  /** Acknowledgements that every commit waits for, according to the verified semi-sync settings. */
+  readonly waitsFor?: number;
+  /**
+   * Commits that completed without the acknowledgements that they need, and that too few replicas
+   * are known to have. `continues`: restoring the settings has not ended that.
+   */
+  readonly unacknowledged?: { readonly set: Position; readonly continues: boolean };
+  /** This process or the previous one has closed its binary log after an error. */
+  readonly binlogClosed?: boolean;
+  /** A replica outside the cluster acknowledges commits, and an election would not stop it. */
+  readonly unmanagedAcknowledger?: boolean;
+  /** Why this server cannot become the primary now, or null. */
+  readonly ineligible: Cause | null;
+  /** `host:port` of the running receiver's source, or null. */
+  readonly receivingFrom: string | null;
+  /** The same, but also while the receiver connects or after it has failed. */
+  readonly triedSource?: string | null;
+  /**
+   * End of the server's binary log, opaque; null if unknown. Replicas compare their position with
+   * it.
+   */
+  readonly logEnd: string | null;
+  /** A time at or before the reading of `logEnd`. */
+  readonly logEndAt: Millis;
+  /**
+   * The receiver has reached an end of the primary's binary log that was read after it connected.
+   */
+  readonly caughtUp: boolean;
+  /** Number of transactions received but not yet applied. A new leader applies them first. */
+  readonly unapplied: number;
+  /** Estimated time to apply them at the recent rate. */
+  readonly unappliedMs?: Millis;
+  /** The next of them, and when the applier started it; null if there is none. */
+  readonly applying: { readonly transaction: string; readonly since: Millis } | null;
+  /** A replicated transaction is open. That includes a partly received one until its rollback. */
+  readonly inTransaction?: boolean;
+  /**
+   * The name of a health warning that could soon stop this server from acknowledging or leading, or
+   * null. Such a node ranks last among equals, but may still vote and lead.
+   */
+  readonly healthWarning: string | null;
+  /** Its data may differ although its GTID set does not; see interim.ts. */
+  readonly suspect?: boolean;
+  /** Whether clients of the virtual IP would reach it as the primary; absent if that is unknown. */
+  readonly reachable?: boolean;
+  /** Since when the virtual IP has had no link, or could not be renewed. */
+  readonly vipDownSince?: Millis;
+  /** A load balancer checks other members, but not this one. */
+  readonly unrouted?: boolean;
+  /** mysqld has exited repeatedly. Such a server is also suspect. */
+  readonly crashing?: boolean;
+  /**
+   * Transactions received by this mysqld process. The set only grows unless the relay log is
+   * purged.
+   */
+  readonly received: Position;
+  /** The current relay log; null if no source is configured. */
+  readonly relayLog: RelayLog | null;
+  /** Why the server cannot read its relay log, or null. */
+  readonly relayLogLost: string | null;
+  /** Why the start of this process discarded received transactions, or null. */
+  readonly relayLogDiscarded: string | null;
+  /**
+   * Why a restart of mysqld with the current settings would lose received transactions, or null.
+   */
+  readonly processRestartForgets: string | null;
+  /** The same for a host crash. */
+  readonly hostRestartForgets: string | null;
+}
+
+/**
+ * The position of the relay log. A log that does not continue from it may have lost transactions.
+ */
+export interface RelayLog {
+  /** A different name means a different log. */
+  readonly name: string;
+  /** Number of the file being applied. It only grows unless the log is purged. */
+  readonly file: number;
+}
+
+/**
+ * Why a restart of mysqld, or of its host, would lose received transactions; null if it would not.
+ */
+export interface Forgets {
+  readonly process: string | null;
+  readonly host: string | null;
+}
+
+/**
+ * State that must survive a crash. It is persisted before any message that depends on it is sent.
+ */
+export interface Durable {
+  readonly term: number;
+  readonly votedFor: NodeId | null;
+  readonly membership: Membership | null;
+  /** A random id, created with the state file. */
+  readonly member: string;
+  /**
+   * Every transaction that this server may have acknowledged. Shrinks only after a rebuild or
+   * rewind.
+   */
+  readonly promised: Position;
+  /**
+   * The commit record of this node's last leadership, or a record that it lacks; see committed.ts.
+   */
+  readonly committed?: Position;
+  /** The leader that the receiver last followed; null while that is ambiguous. */
+  readonly lastLeader: { readonly term: number; readonly id: NodeId } | null;
+  /**
+   * Recent leaders that were verified to have all of this server's transactions, newest last; see
+   * `diverged.ts`.
+   */
+  readonly checked: readonly Leadership[];
+  /** The last term from which this node resigned. */
+  readonly resigned: number;
+  /**
+   * The term whose promotion this node completed, until a fence begins. `attempts` counts the agent
+   * processes in a row that resumed it and then failed. See resume.ts.
+   */
+  readonly resumable?: { readonly term: number; readonly attempts: number };
+  /**
+   * The last term that this node won, until it becomes the primary. An earlier leader may still have
+   * the virtual IP meanwhile.
+   */
+  readonly promotingTerm?: number;
+  /** Disabled by an operator: the node neither votes nor acknowledges. */
+  readonly disabled: boolean;
+  /** The latest pause or resume command; null before the first. */
+  readonly pause: Pause | null;
+  /** Why received transactions may be missing here; null if the node is certain. */
+  readonly uncertain: string | null;
+  /** Covers every acknowledged transaction that this uncertain node has lost; see rebuild.ts. */
+  readonly bound?: Position;
+  /** No server has answered a poll since `bound` was stored, and none may acknowledge. */
+  readonly rebuilding?: true;
+  readonly incarnation: Incarnation | null;
+  /** The risks of the next restart, from the least safe settings seen in this process or boot. */
+  readonly forgets: Forgets;
+  /** The last seen relay log position. Null while everything received is in `promised`. */
+  readonly relayLog: RelayLog | null;
+  /**
+   * The server_uuid that `promised` refers to. A different one means that the data was replaced.
+   */
+  readonly origin: string;
+  /** The server_uuid of a primary whose GTID set does not describe its data; see gtid_reset.ts. */
+  readonly resetOrigin?: string;
+  /** The cause of `resetOrigin` was a closed binary log instead of a reset. */
+  readonly binlogClosed?: true;
+  /** The term in which this node's commits may not have waited for acknowledgements; see committed.ts. */
+  readonly asynchronousTerm?: number;
+  /** The bootstrap for which this new node is reserved. */
+  readonly bootstrap: Bootstrap | null;
+}
+
+/** The leader of a term, and the server_uuid of its transactions. */
+export interface Leadership {
+  readonly term: number;
+  readonly id: NodeId;
+  readonly origin: string;
+}
+
+/** A period without automatic failover. */
+export interface Pause {
+  /** Increases with each pause or resume command. */
+  readonly number: number;
+  /**
+   * Wall-clock time on this host, so that it survives a restart. A past time means that the pause
+   * has ended.
+   */
+  readonly until: Millis;
+  readonly reason: string;
+}
+
+/** A bootstrap in progress: its cluster UUID, its coordinator and its members. */
+export interface Bootstrap {
+  readonly cluster: string;
+  readonly coordinator: NodeId;
+  readonly members: readonly NodeId[];
+}
+
+/** The state of a node that has never run. `member` must be globally unique. */
+export function freshDurable(member: string): Durable {
+  return {
+    term: 0,
+    votedFor: null,
+    membership: null,
+    member,
+    promised: EMPTY_POSITION,
+    lastLeader: null,
+    checked: [],
+    resigned: 0,
+    disabled: false,
+    pause: null,
+    uncertain: null,
+    incarnation: null,
+    forgets: { process: null, host: null },
+    relayLog: null,
+    origin: "",
+    bootstrap: null,
+  };
+}
+
+/** A heartbeat omits the end of the binary log if it was read longer ago than this. */
+export const LOG_END_MS = 1_000;
+
+/** The view before the first poll. */
+export const UNSEEN_SERVER: ServerView = {
+  health: "unknown",
+  incarnation: null,
+  position: EMPTY_POSITION,
+  errant: false,
+  origin: "",
+  purged: EMPTY_POSITION,
+  superWritable: false,
+  writable: false,
+  ineligible: { name: "server_unseen" },
+  receivingFrom: null,
+  logEnd: null,
+  logEndAt: -Infinity,
+  caughtUp: false,
+  unapplied: 0,
+  applying: null,
+  healthWarning: null,
+  received: EMPTY_POSITION,
+  relayLog: null,
+  relayLogLost: null,
+  relayLogDiscarded: null,
+  processRestartForgets: null,
+  hostRestartForgets: null,
+};

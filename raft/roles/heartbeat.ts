@@ -1,0 +1,304 @@
+/**
+ * A follower's handling of heartbeats: adopt the term and member list, and replicate from the
+ * primary if that is safe.
+ */
+import type { Effect } from "../model/effect.ts";
+import type { Heartbeat } from "../model/message.ts";
+import {
+  type Ballot,
+  type Common,
+  type Follower,
+  gtidFault,
+  isReadOnly,
+  type Unfollowable,
+} from "../model/state.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Millis,
+  type NodeId,
+  type Position,
+} from "../model/types.ts";
+import { isAdoptedTerm } from "../membership/adoption.ts";
+import {
+  persisting,
+  pointAt,
+  startBallot,
+  type Step,
+  stopReplicating,
+  withTerm,
+} from "./common.ts";
+import { withRecordOf } from "../data/committed.ts";
+import { readinessFields } from "../switchover/downtime.ts";
+import { invariant } from "../model/invariant.ts";
+import { lostOwn, markInvalid } from "../data/lost.ts";
+import { ineligibleReason } from "../election/eligibility.ts";
+import { pauseField } from "../maintenance/pause.ts";
+import { applyingMsOf, policyField } from "../election/priority.ts";
+import { isNewer, isSame, lacksAccess, memberOf, wasEvicted } from "../model/quorum.ts";
+import type { Reason } from "../model/reason.ts";
+import { reportedIneligibility, reportedRefusal } from "../model/reason_messages.ts";
+import { checkedBy } from "../data/diverged.ts";
+import { electionTimer } from "../model/timing.ts";
+import { errantField, skipField, withErrant } from "../data/errant.ts";
+
+export interface ReceivedHeartbeat {
+  readonly heartbeat: Heartbeat;
+  readonly from: NodeId;
+  readonly request: number | null;
+  readonly at: Millis;
+}
+
+/** The caller has checked that the heartbeat is not from an earlier term. */
+export function followerHeartbeat(config: Config, state: Follower, heard: ReceivedHeartbeat): Step {
+  const { heartbeat, from, at } = heard;
+  const known = state.leader;
+  invariant(
+    known === null || known.term !== heartbeat.term || known.id === from,
+    `term ${heartbeat.term} has two leaders, ${known?.id} and ${from}`,
+  );
+  const [seed, electionAt] = electionTimer(config, { ...state, defersToLastLeader: false }, at);
+  const adopted = adopt(state.durable, heartbeat);
+  const durable = heartbeat.committed
+    ? withRecordOf(config, adopted, heartbeat.committed)
+    : adopted;
+  const isNew = known === null || known.term !== heartbeat.term;
+  const next: Follower = {
+    ...state,
+    seed,
+    electionAt,
+    durable,
+    leaderHeardAt: at,
+    primaryHeardAt: heartbeat.writable ? at : state.primaryHeardAt,
+    awaitsLeaderUntil: -Infinity,
+    awaitsWinnerUntil: -Infinity,
+    defersToLastLeader: false,
+    campaignsLater: heartbeat.first !== undefined && !heartbeat.first.includes(config.id),
+    suspectInterimAt: heartbeat.writable ? null : state.suspectInterimAt,
+    leader: {
+      id: from,
+      term: heartbeat.term,
+      source: heartbeat.source,
+      base: heartbeat.base,
+      logEnd: heartbeat.logEnd,
+      writable: heartbeat.writable,
+      interim: heartbeat.interim ?? false,
+      transfer: heartbeat.transfer,
+      forHeld: heartbeat.forHeld,
+    },
+    invalid: isNew ? null : state.invalid,
+    why: null,
+  };
+  const written = durable === state.durable ? [] : [persisting(durable)];
+  const [after, effects] = config.witness ? [next, []] : replicate(config, next, heard);
+  return [after, [...written, ...effects, ...heartbeatAnswer(config, after as Follower, heard)]];
+}
+
+/** Adopts the term and member list. Returns the same object if nothing changed. */
+function adopt(durable: Durable, heartbeat: Heartbeat): Durable {
+  let next = withTerm(durable, heartbeat.term);
+  const theirs = heartbeat.membership;
+  const mine = next.membership;
+  const settled = mine?.unsettled === true && !theirs.unsettled && isSame(theirs, mine);
+  const incomplete = mine !== null && lacksAccess(mine, theirs);
+  if (isNewer(theirs, mine) || settled || incomplete) next = { ...next, membership: theirs };
+  return next.bootstrap === null || next.membership === null ? next : { ...next, bootstrap: null };
+}
+
+/** Chooses the replication source. For a new leader, stops the receiver first. */
+function replicate(config: Config, state: Follower, heard: ReceivedHeartbeat): Step {
+  const { heartbeat, from, at } = heard;
+  if (memberOf(state.durable.membership, config.id) === undefined) {
+    const [stopped, effects] = stopReplicating(state);
+    return [{ ...stopped, why: outOfCluster(config, state, heard) }, effects];
+  }
+  if (state.ballot !== null || repointedAlready(config, state, heartbeat)) return [state, []];
+  if (state.durable.lastLeader?.term === heartbeat.term) {
+    // Replication cannot deliver transactions that the server has skipped.
+    return state.invalid === null ? followLeader(config, state, heard) : [state, []];
+  }
+  // Once per term, stop the receiver and check for transactions that the leader lacks.
+  if (state.receiverStopped !== null || pointedAlready(config, state, heard)) {
+    return checkAgainstLeader(config, state, heard);
+  }
+  if (state.server.health !== "alive") {
+    return [{ ...state, why: { name: "server_unavailable" } }, []];
+  }
+  const ballot: Ballot = {
+    op: 0,
+    request: null,
+    asked: { kind: "follow", heartbeat, from },
+    next: null,
+  };
+  return startBallot(config, state, { ballot, at, persist: false });
+}
+
+function outOfCluster(config: Config, state: Follower, heard: ReceivedHeartbeat): Reason {
+  const { heartbeat: { membership, base, loaded }, from } = heard;
+  if (!wasEvicted(membership, config.id)) return { name: "member_removed" };
+  const { health, position } = state.server;
+  const by = { base, loaded, cluster: membership.cluster };
+  const transactions = health === "alive" ? extraTransactions(config, position, by) : null;
+  return { name: "left_out", self: config.id, node: from, transactions };
+}
+
+/**
+ * Whether the receiver already reads from the new primary, after a vote, switchover or adoption.
+ * Stopping it could lose an acknowledgement that the primary waits for, and MySQL never resends
+ * one.
+ */
+function pointedAlready(config: Config, state: Follower, heard: ReceivedHeartbeat): boolean {
+  const { heartbeat, from } = heard;
+  if (state.following?.source.id !== from && !isAdoptedTerm(heartbeat, from)) return false;
+  return unfollowableBy(config, state, { position: state.server.position, ...heard }) === null;
+}
+
+function unfollowableBy(
+  config: Config,
+  state: Follower,
+  by: { readonly position: Position; readonly heartbeat: Heartbeat },
+): Unfollowable | null {
+  const { position, heartbeat } = by;
+  if (gtidFault(state.durable) !== null) return { kind: "extra", set: position };
+  const { base, loaded, membership } = heartbeat;
+  const extra = extraTransactions(config, position, { base, loaded, cluster: membership.cluster });
+  if (extra !== EMPTY_POSITION) return { kind: "extra", set: extra };
+  const { origin, errants } = state.server;
+  const lost = lostOwn(
+    config,
+    { position: withErrant(config, position, errants?.set), origin },
+    base.position,
+  );
+  return lost === EMPTY_POSITION ? null : { kind: "lost", set: lost };
+}
+
+/**
+ * Transactions in `position` that the leader did not have at its election, and has not written or
+ * loaded since.
+ */
+export function extraTransactions(
+  config: Config,
+  position: Position,
+  by: Pick<Heartbeat, "base"> & { readonly cluster: string; readonly loaded?: Position },
+): Position {
+  const { base, cluster, loaded = EMPTY_POSITION } = by;
+  const beyond = config.positions.subtract(position, base.position);
+  const own = config.positions.withoutOrigin(beyond, base.origin, cluster);
+  return config.positions.subtract(own, loaded);
+}
+
+/** Whether this node already replicates from the switchover target, as the leader requested. */
+function repointedAlready(config: Config, state: Follower, heartbeat: Heartbeat): boolean {
+  const transfer = heartbeat.transfer;
+  return transfer !== null && transfer.repointed.includes(config.id) &&
+    state.following?.source.id === transfer.candidate.id;
+}
+
+/**
+ * Checks for transactions that the leader lacks, and for this server's own transactions that only
+ * the leader has. If there are none, records the leader and follows it.
+ */
+export function checkAgainstLeader(
+  config: Config,
+  state: Follower,
+  heard: ReceivedHeartbeat,
+): Step {
+  const { heartbeat, from } = heard;
+  // An errant transaction may have been detected since the receiver was stopped.
+  const errant = state.server.errants?.set ?? EMPTY_POSITION;
+  const position = config.positions.subtract(
+    state.receiverStopped?.position ?? state.server.position,
+    errant,
+  );
+  const invalid = unfollowableBy(config, state, { position, heartbeat });
+  if (invalid?.kind === "extra") {
+    const [stopped, effects] = stopReplicating(state);
+    const why = { name: "leader_lacks", node: from, transactions: invalid.set } as const;
+    return [{ ...stopped, invalid, why }, effects];
+  }
+  if (invalid?.kind === "lost") {
+    return markInvalid(config, state, invalid.set);
+  }
+  const durable = withLeader(config, state, heard);
+  const [next, effects] = followLeader(config, { ...state, durable, invalid: null }, heard);
+  return [next, [persisting(durable), ...effects]];
+}
+
+/** Replicates from the primary or, if the leader requests it, from the switchover target. */
+function followLeader(config: Config, state: Follower, heard: ReceivedHeartbeat): Step {
+  const { heartbeat, from } = heard;
+  const transfer = heartbeat.transfer;
+  if (transfer !== null && transfer.repointed.includes(config.id)) {
+    const durable: Durable = { ...state.durable, lastLeader: null };
+    const to = { source: transfer.candidate, term: heartbeat.term };
+    const [next, effects] = pointAt(config, { ...state, durable }, to);
+    return [next, [persisting(durable), ...effects]];
+  }
+  const to = { source: heartbeat.source, term: heartbeat.term, ...skipField(heartbeat.skip) };
+  const [next, effects] = pointAt(config, state, to);
+  const { lastLeader, checked } = state.durable;
+  // State files of older releases have `lastLeader` but no `checked`.
+  if (lastLeader?.id === from && checked.length > 0) return [next, effects];
+  const durable = withLeader(config, state, heard);
+  return [{ ...next, durable }, [persisting(durable), ...effects]];
+}
+
+function withLeader(
+  config: Config,
+  { durable, server: { position } }: Follower,
+  { heartbeat, from }: ReceivedHeartbeat,
+): Durable {
+  const lastLeader = { term: heartbeat.term, id: from };
+  const leader = { ...lastLeader, origin: heartbeat.base.origin };
+  return { ...durable, lastLeader, checked: checkedBy(config, durable, { leader, position }) };
+}
+
+function heartbeatAnswer(
+  config: Config,
+  state: Follower,
+  heard: ReceivedHeartbeat,
+): readonly Effect[] {
+  if (heard.request === null) return [];
+  return [heartbeatReply(config, state, { ...heard, request: heard.request, refused: null })];
+}
+
+/** The reply to a heartbeat, in any role. */
+export function heartbeatReply(
+  config: Config,
+  state: Common & { readonly invalid?: Unfollowable | null },
+  heard: ReceivedHeartbeat & { readonly request: number; readonly refused: Reason | null },
+): Effect {
+  const { server, durable } = state;
+  return {
+    kind: "reply",
+    request: heard.request,
+    message: {
+      kind: "heartbeatReply",
+      term: durable.term,
+      sentAt: heard.heartbeat.sentAt,
+      listTerm: durable.membership?.term ?? 0,
+      epoch: durable.membership?.epoch ?? 0,
+      ...durable.membership?.unsettled ? { unsettled: true } : {},
+      ...isReadOnly(durable) ? { readOnly: true } : {},
+      ...reportedRefusal(heard.refused),
+      position: server.position,
+      errant: server.errant,
+      ...errantField(server),
+      ...server.errants?.emptied ? { emptied: true } : {},
+      ...reportedIneligibility(ineligibleReason(config, state)),
+      receivingFrom: server.receivingFrom,
+      caughtUp: server.caughtUp,
+      unapplied: server.unapplied,
+      ...(server.unappliedMs === undefined ? {} : { unappliedMs: server.unappliedMs }),
+      applyingMs: applyingMsOf(server, heard.at),
+      ...readinessFields(config, state, heard.heartbeat),
+      healthWarning: server.healthWarning,
+      purged: server.purged,
+      acknowledges: state.following?.acknowledge ?? false,
+      source: config.source,
+      ...policyField(config, server),
+      ...pauseField(state, heard.at),
+    },
+  };
+}

@@ -1,0 +1,492 @@
+/** The leader role: promote the server, renew the lease, and resign in time. */
+import type { Effect } from "../model/effect.ts";
+import type { Event, OperationDone } from "../model/event.ts";
+import type { Heartbeat, HeartbeatReply } from "../model/message.ts";
+import {
+  type Candidate,
+  type Fencing,
+  hasMarker,
+  isLeading,
+  isReadOnly,
+  type Leader,
+  type State,
+} from "../model/state.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  LOG_END_MS,
+  type Membership,
+  type Millis,
+  type NodeId,
+  type ServerView,
+} from "../model/types.ts";
+import { firstField, hasAnswered, loadedBy } from "./peer_status.ts";
+import {
+  commonOf,
+  failureOf,
+  finishRequest,
+  persisting,
+  persistingInBackground,
+  type Step,
+  toAll,
+  verdict,
+} from "./common.ts";
+import { changeProgress, changeWaitCountSet } from "../membership/change.ts";
+import { withCommitted } from "../data/committed.ts";
+import { transferDemoted, transferOnView, transferTick } from "../switchover/transfer.ts";
+import {
+  isStalled,
+  reasonToWait,
+  soonerSuccessor,
+  unconnectedMsMax,
+} from "../switchover/downtime.ts";
+import { heldField } from "../data/held.ts";
+import { interim, suspectInterim, transferFromInterim } from "../switchover/interim.ts";
+import { invariant } from "../model/invariant.ts";
+import { pauseField, sincePause } from "../maintenance/pause.ts";
+import { isNewer, memberOf, otherVoters, quorum, storedBy } from "../model/quorum.ts";
+import type { Reason } from "../model/reason.ts";
+import { reasonMessage } from "../model/reason_messages.ts";
+import { withoutBound, withUnsafeSettings } from "../data/uncertain.ts";
+import { checkedBy } from "../data/diverged.ts";
+import { fenceDeadline, gracePeriodMs, successionMs } from "../model/timing.ts";
+import { checkReplicasConnected } from "../switchover/followable.ts";
+import { divergedBy, readOnlyBy, skipField, withErrant } from "../data/errant.ts";
+import { onReadOnlySet } from "../maintenance/access.ts";
+
+/** Starts the promotion and announces the election result. */
+export function becomeLeader(config: Config, state: Candidate, at: Millis): Step {
+  const membership = state.durable.membership;
+  invariant(
+    membership !== null && state.durable.votedFor === config.id,
+    "a leader voted for itself",
+  );
+  const position = state.receiverStopped?.position ?? EMPTY_POSITION;
+  const op = state.op + 1;
+  const self = { term: state.term, id: config.id, origin: state.server.origin };
+  const durable: Durable = {
+    ...withoutBound(state.durable),
+    lastLeader: { term: state.term, id: config.id },
+    promotingTerm: state.term,
+    checked: checkedBy(config, state.durable, { leader: self, position }),
+    uncertain: null,
+    // Everything received is in `promised`, and a primary receives nothing more.
+    relayLog: null,
+  };
+  const granted = Object.entries(state.votes).filter(([, reply]) => reply.granted !== "no");
+  const own = state.leaderHeardAt === null ? null : at - state.leaderHeardAt;
+  const silences = [own, ...granted.map(([, reply]) => reply.leaderSilentMs)];
+  const diverged = divergedBy(config, state.server) ?? suspectInterim(config, state);
+  const all = withErrant(config, position, state.server.errants?.set);
+  const leader: Leader = {
+    ...commonOf(state),
+    durable,
+    op,
+    receiverStopped: null,
+    following: null,
+    succession: null,
+    // The voters no longer confirm any earlier leader, so later elections can count from now.
+    leaderHeardAt: at,
+    defersToLastLeader: false,
+    ...initialLeaderFields(config, at),
+    stage: "promoting",
+    readOnly: isReadOnly(durable),
+    votes: state.votes,
+    vipReleased: state.vipReleased,
+    promoteOp: op,
+    ...diverged === null ? {} : { diverged },
+    base: { position: all, origin: state.server.origin },
+    acks: Object.fromEntries(granted.map(([id]) => [id, state.askedAt])),
+  };
+  const promotion = {
+    term: state.term,
+    cluster: membership.cluster,
+    k: quorum(membership).k,
+    position,
+    incarnation: state.receiverStopped?.incarnation ?? null,
+    oldLeaderUnreachableMs: shortest(silences),
+    vipReleased: state.vipReleased,
+    sincePauseMs: sincePause(config, state, at),
+    ...readOnlyBy(config, leader) === null ? {} : { staysReadOnly: true } as const,
+    ...leader.readOnly && { readOnly: true } as const,
+  };
+  // The state is needed only for this node's next campaign, so persisting it does not delay the
+  // promotion.
+  return [leader, [
+    { kind: "promote", op, promotion },
+    ...heartbeats(config, leader, at),
+    persisting(durable),
+  ]];
+}
+
+/** The initial fields of every leader. */
+export function initialLeaderFields(config: Config, at: Millis) {
+  return {
+    role: "leader",
+    since: at,
+    heartbeatAt: at + config.heartbeatMs,
+    replies: {},
+    noReplicasSince: null,
+    stalledSince: null,
+    transfer: null,
+    change: null,
+    previous: [],
+    why: null,
+  } as const;
+}
+
+/**
+ * The shortest time since a voter heard the old leader; null if any is unknown. A restarted agent
+ * remembers no leader, and may have been the last to hear it.
+ */
+function shortest(silences: readonly (Millis | null)[]): Millis | null {
+  const known = silences.filter((silence) => silence !== null);
+  return known.length < silences.length ? null : Math.min(...known);
+}
+
+/**
+ * Sends a heartbeat to every member, and to evicted nodes, which may not know of their eviction.
+ */
+export function heartbeats(config: Config, state: Leader, at: Millis): readonly Effect[] {
+  const { members = [], override } = state.durable.membership ?? {};
+  const recipients = [...members, ...override?.former ?? []].map(({ id }) => id);
+  const ids = [...new Set(recipients)].filter((id) => id !== config.id);
+  return ids.length === 0 ? [] : toAll(ids, heartbeat(config, state, at));
+}
+
+/** Builds the current heartbeat. */
+export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat {
+  const { transfer, durable: { membership, term } } = state;
+  invariant(membership !== null, "a leader has a member list");
+  const candidate = transfer === null ? undefined : state.replies[transfer.candidate]?.source;
+  return {
+    kind: "heartbeat",
+    term,
+    membership,
+    source: config.source,
+    sentAt: at,
+    base: state.base,
+    loaded: loadedBy(config, state),
+    ...skipField(state.server.errants?.skip),
+    ...state.server.unacknowledged && { committed: state.durable.committed ?? EMPTY_POSITION },
+    logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
+    writable: isLeading(state),
+    ...state.stage === "interim" ? { interim: true } : {},
+    ...firstField(config, state, at),
+    ...heldField(config, state, at),
+    transfer: transfer === null || candidate === undefined
+      ? null
+      : { candidate, repointed: transfer.repointed },
+    ...pauseField(state, at),
+  };
+}
+
+/**
+ * Why the lack of a quorum ends this leadership, or null. It is checked before every event, because
+ * the process may have been suspended.
+ */
+export function leaseLost(config: Config, state: Leader, at: Millis): Reason | null {
+  if (at < fenceDeadline(config, state)) return null;
+  return { name: "quorum_silent", ms: config.leaseMs + gracePeriodMs(config, state) };
+}
+
+/** Sends heartbeats when due, and handles the timeouts of a switchover. */
+export function leaderTick(config: Config, state: Leader, at: Millis): Step {
+  if (at < state.heartbeatAt) return transferTick(config, state, at);
+  const [waiting, resigning] = awaitServer(config, state, at);
+  if (waiting.role !== "leader") return [waiting, resigning];
+  const next: Leader = { ...waiting, heartbeatAt: at + config.heartbeatMs };
+  const [after, effects] = transferTick(config, next, at);
+  if (after.role !== "leader") return [after, effects];
+  const sends = [...heartbeats(config, after, at), ...effects];
+  // With no other member, no heartbeat reply can advance a membership change.
+  if (after.durable.membership?.members.length !== 1) return [after, sends];
+  const [last, more] = advance(config, after, at);
+  return [last, [...sends, ...more]];
+}
+
+/** Handles a heartbeat reply. The lease is extended from the time the heartbeat was sent. */
+export function heartbeatAnswered(
+  config: Config,
+  state: Leader,
+  heard: {
+    readonly from: NodeId;
+    readonly member: string;
+    readonly reply: HeartbeatReply;
+    readonly at: Millis;
+  },
+): Step {
+  const { from, member, reply, at } = heard;
+  if (reply.term > state.durable.term) {
+    return fenceServer(state, { name: "later_term", node: from, term: reply.term });
+  }
+  if (memberOf(state.durable.membership, from)?.member !== member) return [state, []];
+  if (isNewer(storedBy(reply), state.durable.membership)) return renumberList(config, state, heard);
+  const replies = { ...state.replies, [from]: reply };
+  if (reply.refused !== null) {
+    const { refused: message, refusedName: reason = null } = reply;
+    const why = { name: "heartbeat_refused", node: from, cause: message, reason } as const;
+    return [{ ...state, replies, why }, []];
+  }
+  const acks = { ...state.acks, [from]: Math.max(state.acks[from] ?? -Infinity, reply.sentAt) };
+  // Clear an earlier refusal from this member.
+  const why = isRefusalFrom(state.why, from) ? null : state.why;
+  // A promotion makes progress while a replica catches up.
+  const had = state.replies[from]?.position ?? EMPTY_POSITION;
+  const catchesUp = state.stage === "promoting" && reply.position !== had &&
+    !config.positions.contains(had, state.base.position);
+  const updated = { ...state, replies, acks, why, ...catchesUp && { noReplicasSince: null } };
+  const heardFrom = checkReplicasConnected(config, updated, at);
+  const unconnectedMs = heardFrom.noReplicasSince === null ? 0 : at - heardFrom.noReplicasSince;
+  const overdue = unconnectedMs > 0 && unconnectedMs >= unconnectedMsMax(config, heardFrom, at);
+  if (overdue && !staysLeaderInPause(heardFrom)) {
+    const yielding = state.stage === "promoting" ? { ...heardFrom, yieldedAt: at } : heardFrom;
+    return resign(config, yielding, { at, why: { name: "replicas_unconnected" } });
+  }
+  const [next, effects] = transferOnView(config, heardFrom, at);
+  if (next.role !== "leader") return [next, effects];
+  const [after, more] = advance(config, next, at);
+  return [after, [...effects, ...more]];
+}
+
+/** Advances an interim leader's transfer first, then any membership change. */
+function advance(config: Config, state: Leader, at: Millis): Step {
+  const [transferring, effects] = transferFromInterim(config, state, at);
+  if (transferring.role !== "leader") return [transferring, effects];
+  const [after, more] = changeProgress(config, transferring, at);
+  return [after, [...effects, ...more]];
+}
+
+function isRefusalFrom(why: Reason | null, node: NodeId): boolean {
+  return (why?.name === "heartbeat_refused" || why?.name === "stranger_refused") &&
+    why.node === node;
+}
+
+/**
+ * A member has a list that an earlier leader failed to replicate to enough voters before this
+ * leader was elected under the previous list. No leader was or can be elected under it. Renumbers
+ * the current list above it, so that the member adopts the current list.
+ */
+function renumberList(
+  config: Config,
+  state: Leader,
+  heard: { readonly from: NodeId; readonly reply: HeartbeatReply; readonly at: Millis },
+): Step {
+  const { from, reply, at } = heard;
+  const { membership } = state.durable;
+  if (membership === null) return [state, []];
+  const { term } = state.durable;
+  const epoch = Math.max(membership.epoch, reply.epoch) + 1;
+  const list: Membership = { ...membership, term, epoch, unsettled: true };
+  const durable: Durable = { ...state.durable, membership: list };
+  const next: Leader = { ...state, durable };
+  const message = `${from} stored member list ${reply.epoch}, which no quorum stored: ` +
+    `renumbered the current list to ${list.epoch}`;
+  return [next, [
+    persisting(durable),
+    ...heartbeats(config, next, at),
+    { kind: "log", message },
+  ]];
+}
+
+/** Handles a poll. The leader resigns at once if its server is down, shutting down or restarted. */
+export function leaderServer(
+  config: Config,
+  state: Leader,
+  event: Event & { kind: "server" },
+): Step {
+  const { view, at } = event;
+  if (isStalled(view)) {
+    const stalledSince = state.stalledSince ?? at;
+    return awaitServer(config, { ...state, server: view, stalledSince }, at);
+  }
+  const reason = cannotLead(state, view);
+  if (reason !== null) return resign(config, { ...state, server: view }, { at, why: reason });
+  // A resignation would stop the receivers before they have the last commits.
+  if (view.unacknowledged?.continues) {
+    const seen = { ...state, server: view };
+    const [fencing, effects] = fenceServer(seen, { name: "commits_unacknowledged" });
+    return [fencing, [...effects, ...heartbeats(config, seen, at)]];
+  }
+  const durable = withUnsafeSettings(state.durable, view);
+  const written = durable === state.durable ? [] : [persisting(durable)];
+  const why = state.why?.name === "server_stalled" ? null : state.why;
+  const updated = { ...state, durable, server: view, stalledSince: null, why };
+  // Decided on a fresh poll, because the promotion continues as soon as the applier is done.
+  const node = soonerSuccessor(config, updated, at);
+  if (node !== null) {
+    const why = { name: "successor_sooner", node } as const;
+    return resign(config, { ...updated, yieldedAt: at }, { at, why });
+  }
+  return [{ ...updated, durable: withCommitted(updated, view) }, written];
+}
+
+/** Resigns for a stalled server as soon as a failover is better than waiting. */
+function awaitServer(config: Config, state: Leader, at: Millis): Step {
+  if (state.stalledSince === null) return [state, []];
+  const reason: Reason | null = staysLeaderInPause(state)
+    ? { name: "failovers_paused" }
+    : reasonToWait(config, state, at);
+  if (reason === null) {
+    const why = { name: "server_unavailable", health: "hung", slow: true } as const;
+    return resign(config, state, { at, why });
+  }
+  return [{ ...state, why: { name: "server_stalled", cause: reason } }, []];
+}
+
+function cannotLead(state: Leader, view: ServerView): Reason | null {
+  const { health } = view;
+  if (view.shuttingDown) return { name: "server_unavailable", health, shuttingDown: true };
+  if (health === "dead" || health === "hung") return { name: "server_unavailable", health };
+  const before = state.durable.incarnation;
+  const now = view.incarnation;
+  if (
+    before !== null && now !== null && (before.boot !== now.boot || before.process !== now.process)
+  ) {
+    return { name: "server_restarted" };
+  }
+  // During a pause, an operator may set read_only or offline_mode.
+  const mustBeWritable = isLeading(state) && state.transfer === null && !state.readOnly &&
+    !state.paused;
+  if (mustBeWritable && view.health === "alive" && !view.writable) {
+    return { name: "server_closed" };
+  }
+  if (state.stage === "interim" && view.writable) return { name: "server_open" };
+  return null;
+}
+
+/**
+ * Resigns and starts looking for a successor. The resignation is persisted before it is announced,
+ * so this node never leads the term again.
+ */
+export function resign(
+  config: Config,
+  state: Leader,
+  how: { readonly at: Millis; readonly why: Reason },
+): Step {
+  const { term } = state.durable;
+  const durable: Durable = { ...state.durable, resigned: term };
+  if (staysLeaderInPause(state)) {
+    const [demoting, effects] = fenceServer({ ...state, durable }, how.why);
+    return [demoting, [persisting(durable), ...effects]];
+  }
+  const others = otherVoters(durable.membership, config.id);
+  const unreachable = others.filter((id) => !hasAnswered(config, state, { id, at: how.at }));
+  // An interim leader counts too: it waited until no host had the virtual IP.
+  const writable = hasMarker(state);
+  const decideAt = how.at + successionMs(config);
+  const yielded = how.why.name === "successor_sooner" &&
+    { yielded: { to: how.why.node, vipReleased: state.vipReleased === true } };
+  const succession = { term, replies: {}, decideAt, unreachable, writable, ...yielded };
+  const resigned: Leader = { ...state, durable, succession };
+  const [next, effects] = fenceServer(resigned, how.why);
+  const announcements = toAll(others, { kind: "resign", term });
+  // The fence of a healthy server starts first, while the replicas acknowledge its last commits.
+  const ordered = isOrderly(how.why)
+    ? [...effects, ...announcements]
+    : [...announcements, ...effects];
+  return [next, [persisting(durable), ...ordered]];
+}
+
+/** Whether a leader that resigns for this reason has a healthy server and connected replicas. */
+export function isOrderly({ name }: Pick<Reason, "name">): boolean {
+  return name === "successor_missing" || name === "virtual_ip_unreachable";
+}
+
+/** During a pause no successor is named: the leader is elected again once its server is back. */
+function staysLeaderInPause({ paused, stage, transfer, pendingRequest }: Leader): boolean {
+  return paused && stage === "leading" && transfer === null && pendingRequest?.kind !== "leave";
+}
+
+/** Fences the server. Until that is done, the node grants no vote and follows no leader. */
+export function fenceServer(state: State, why: Reason): Step {
+  const op = state.op + 1;
+  const pending = state.role === "leader" ? pendingRequests(state, why) : [];
+  // The next agent process must finish this fence. A resignation is on disk already, and has that effect.
+  const { resumable, ...rest } = state.durable;
+  const revokes = resumable?.term === rest.term && rest.resigned < rest.term;
+  const written = revokes ? [persistingInBackground(rest)] : [];
+  const next: Fencing = {
+    ...commonOf(state),
+    durable: revokes ? rest : state.durable,
+    op,
+    receiverStopped: null,
+    following: null,
+    role: "fencing",
+    fenceOp: op,
+    pollDeadline: null,
+    vipReleased: false,
+    reason: why,
+    why,
+  };
+  // Do not log a retry for the same reason.
+  const again = state.role === "fencing" && reasonMessage(state.reason) === reasonMessage(why);
+  const logged = { kind: "log", message: `fencing MySQL: ${reasonMessage(why)}` } as const;
+  return [next, [
+    { kind: "fence", op, reason: why },
+    ...(again ? [] : [logged]),
+    ...pending,
+    ...written,
+  ]];
+}
+
+/** Refuses the requests that are waiting for this leader. */
+function pendingRequests(state: Leader, reason: Reason): readonly Effect[] {
+  const refused = { name: "leader_resigned", cause: reason } as const;
+  const effects: Effect[] = [];
+  if (state.transfer?.takeover) {
+    const message = verdict(state, refused);
+    effects.push({ kind: "reply", request: state.transfer.takeover, message });
+  }
+  if (state.change?.request) {
+    effects.push({ kind: "answer", request: state.change.request, refused });
+  }
+  return effects;
+}
+
+/** Handles the result of a promotion, a demotion or a change of the semi-sync wait count. */
+export function leaderOperation(config: Config, state: Leader, event: OperationDone): Step {
+  if (event.op === state.promoteOp && state.stage === "promoting") {
+    if (event.kind === "promoted") return promoted(config, state, event.at);
+    const why = { name: "promotion_failed", cause: failureOf(event) } as const;
+    const [answered, answers] = finishRequest(state, { kind: "campaign", refused: why });
+    const [next, effects] = resign(config, answered, { at: event.at, why });
+    return [next, [...effects, ...answers]];
+  }
+  if (event.op === state.transfer?.demoteOp) return transferDemoted(config, state, event);
+  if (event.op !== state.change?.op) return [state, []];
+  return state.change.access === undefined
+    ? changeWaitCountSet(config, state, event)
+    : onReadOnlySet(config, state, event);
+}
+
+function promoted(config: Config, promoting: Leader, at: Millis): Step {
+  // The marker was acknowledged, so enough replicas are connected, whatever their last replies say.
+  const state: Leader = { ...promoting, noReplicasSince: null };
+  const reason = readOnlyBy(config, state);
+  return reason === null ? becomePrimary(config, state, at) : interim(config, state, at, reason);
+}
+
+function becomePrimary(config: Config, state: Leader, at: Millis): Step {
+  const writable = !state.readOnly;
+  const server = { ...state.server, superWritable: writable, writable };
+  const { promotingTerm: _, ...rest } = state.durable;
+  const durable = { ...rest, resumable: { term: rest.term, attempts: 0 } };
+  const next: Leader = { ...state, stage: "leading", server, durable };
+  const tookMs = Math.round(at - state.since);
+  const access = writable ? "writable" : "read-only";
+  const message = `leading term ${state.durable.term}, ${access} ${tookMs} ms after the election`;
+  const [answered, standAnswers] = finishRequest(next, { kind: "campaign", refused: null });
+  const refused = { name: "elected_again" } as const;
+  const [after, more] = finishRequest(answered, { kind: "disable", refused });
+  const answers = [...standAnswers, ...more];
+  return [after, [
+    ...heartbeats(config, next, at),
+    { kind: "log", message },
+    // During a pause, a restarted agent must resume every promotion that was reported as complete.
+    ...state.paused
+      ? [persisting(durable), ...answers]
+      : [...answers, persistingInBackground(durable)],
+  ]];
+}
