@@ -25,7 +25,7 @@ import { onLeaderResigned, onTransferGrant } from "./roles/follower.ts";
 import { isBootstrapped, onBootstrapMessage } from "./membership/bootstrap.ts";
 import { beginTransfer } from "./switchover/transfer.ts";
 import { followerHeartbeat, heartbeatReply } from "./roles/heartbeat.ts";
-import { fenceServer, heartbeatAnswered } from "./roles/leader.ts";
+import { heartbeatAnswered } from "./roles/leader.ts";
 import { onSuccessorReady } from "./maintenance/operator.ts";
 import { inventory, onForcedQuorum } from "./membership/forced_quorum.ts";
 import { onPauseNotice, pauseField } from "./maintenance/pause.ts";
@@ -36,13 +36,14 @@ import { reportedRefusal } from "./model/reason_messages.ts";
 import { asVoter, isDiverged } from "./data/diverged.ts";
 import { resignAnswered } from "./switchover/succession.ts";
 import { leaseEnd } from "./model/timing.ts";
-import { dataRefusal } from "./election/vote.ts";
 import {
   answerPreVote,
   campaignSoonIfAhead,
   closeEarlierTerms,
   followerVote,
 } from "./roles/voting.ts";
+import { fenceServer } from "./roles/resignation.ts";
+import { dataRefusal } from "./election/term_marker.ts";
 
 type Received = Event & { readonly kind: "received" };
 type Answer = Exclude<Message, Heartbeat | PreVote | Vote | Inventory | OverrideRequest | Request>;

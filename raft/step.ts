@@ -5,14 +5,7 @@
  */
 import type { Event, OperationDone } from "./model/event.ts";
 import { type Follower, isManaged, type State } from "./model/state.ts";
-import {
-  type Config,
-  type Durable,
-  EMPTY_POSITION,
-  type Millis,
-  type ServerView,
-  UNSEEN_SERVER,
-} from "./model/types.ts";
+import { type Config, type Durable, EMPTY_POSITION, type Millis } from "./model/types.ts";
 import { followerTick, onBallotReceiverStopped, onLeaderGone } from "./roles/follower.ts";
 import { candidateTick, onCandidateReceiverStopped, yieldToRival } from "./roles/candidate.ts";
 import { checkState, unreachable } from "./model/invariant.ts";
@@ -29,13 +22,7 @@ import { hasDeletedRelayLog, withoutStaleAcknowledged } from "./data/held.ts";
 import { onFetched } from "./data/fetch.ts";
 import { onBinlogClosed, onGtidReset } from "./data/gtid_reset.ts";
 import { leaveDemoted } from "./switchover/transfer.ts";
-import {
-  fenceServer,
-  leaderOperation,
-  leaderServer,
-  leaderTick,
-  leaseLost,
-} from "./roles/leader.ts";
+import { leaderOperation, leaderServer, leaderTick, leaseLost } from "./roles/leader.ts";
 import { caughtUpWithLeader, missingOf, noticeSkipped } from "./data/lost.ts";
 import { onOperatorRequest, onTransferFailed } from "./maintenance/operator.ts";
 import { expirePause } from "./maintenance/pause.ts";
@@ -58,6 +45,8 @@ import {
 import { successionReady, successionTick } from "./switchover/succession.ts";
 import { afterRebuild, onRebuilding } from "./data/rebuild.ts";
 import { afterSeed } from "./sites/seed.ts";
+import { fenceServer } from "./roles/resignation.ts";
+import { type ServerView, UNSEEN_SERVER } from "./model/server_view.ts";
 
 export { nextDeadline } from "./model/timing.ts";
 

@@ -10,9 +10,9 @@ import type {
   NodeId,
   Override,
   Position,
-  ServerView,
   Source,
 } from "../raft/model/types.ts";
+import type { ServerView } from "../raft/model/server_view.ts";
 
 const standby = {
   readOnly: true,

@@ -34,6 +34,9 @@ const pureLibraries = new Set([
 /** What a pure file may take from node:crypto: hashes and ciphers, and never random numbers. */
 const pureCrypto =
   /^\s*import\s*\{\s*((createHash|createHmac|createSecretKey|hash|createCipheriv|createDecipheriv|hkdfSync|timingSafeEqual),?\s*)+\}\s*from "node:crypto"/m;
+/** What a pure file may take from node:path. `resolve` and `relative` read the working directory. */
+const purePath =
+  /^import \{ ((basename|dirname|isAbsolute|join|normalize),? )+\} from "node:path"/m;
 const switchedOff = /Deno\.test\.(only|ignore)|\b(only|ignore): true/;
 
 const files = listFiles(root);
@@ -65,10 +68,10 @@ for (const [top, order] of Object.entries({ agent: agentDirectories, backup: bac
   });
 }
 
-Deno.test("the files outside raft/ form no import cycle, not even of types", () => {
+Deno.test("the files form no import cycle, not even of types", () => {
   const checked = new Set<string>();
   function visit(path: string, importers: readonly string[]): void {
-    if (checked.has(path) || path.startsWith("raft/")) return;
+    if (checked.has(path)) return;
     const chain = [...importers, path];
     assert.ok(!importers.includes(path), chain.slice(chain.indexOf(path)).join(" imports "));
     for (const target of fileImportsOf(path)) visit(target, chain);
@@ -217,6 +220,7 @@ function isPureImport(path: string, target: string): boolean {
   if (target.endsWith(".json")) return true;
   // Files that are imported as text.
   if (/^packaging\/|\.toml$/.test(target) && !isSource(target)) return true;
+  if (target === "node:path") return purePath.test(texts.get(path) ?? "");
   if (target === "node:crypto") return pureCrypto.test(texts.get(path) ?? "");
   return isSource(target) ? isPure(target) : pureLibraries.has(target);
 }

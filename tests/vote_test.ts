@@ -13,7 +13,8 @@ import {
 import type { Reason, ReasonName } from "../raft/model/reason.ts";
 import { reasonMessage } from "../raft/model/reason_messages.ts";
 import { checkedBy, divergedRefusal } from "../raft/data/diverged.ts";
-import { candidateRefusal, dataRefusal, grantOf, voterRefusal } from "../raft/election/vote.ts";
+import { candidateRefusal, grantOf, voterRefusal } from "../raft/election/vote.ts";
+import { dataRefusal } from "../raft/election/term_marker.ts";
 
 const cluster = "cluster";
 

@@ -6,7 +6,7 @@ import type { Findings } from "../schemas/checks.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isLeading, isReadOnlyPrimary, type State } from "../../raft/model/state.ts";
 import { leaseEnd } from "../../raft/model/timing.ts";
-import type { Durable, NodeId, Position, ServerView } from "../../raft/model/types.ts";
+import type { Durable, NodeId, Position } from "../../raft/model/types.ts";
 import type { Balancers } from "../features/routing/clients/balancers.ts";
 import type { Traffic } from "../features/routing/clients/traffic.ts";
 import { formatEndpoint } from "../config/endpoint.ts";
@@ -28,6 +28,7 @@ import type { RestartSteps, RunningNode, StopOptions } from "../features/context
 import type { Services } from "./build.ts";
 import { shownSettings } from "../config/effective_settings.ts";
 import type { ServerProcess } from "../../mysql/server/server_process.ts";
+import type { ServerView } from "../../raft/model/server_view.ts";
 
 export class Node implements RunningNode {
   readonly #services: Services;

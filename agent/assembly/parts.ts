@@ -4,7 +4,6 @@ import { describeEffect, describeEvent } from "../../raft/describe.ts";
 import type { Event } from "../../raft/model/event.ts";
 import { isManaged, type State } from "../../raft/model/state.ts";
 import { memberOf } from "../../raft/model/quorum.ts";
-import type { ServerView } from "../../raft/model/types.ts";
 import { AdoptionSteps } from "../features/cluster/adoption/steps.ts";
 import { MisdirectedWriters } from "../features/routing/clients/misdirected_writers.ts";
 import { DuplicateAddress } from "../features/routing/vip/duplicate_address.ts";
@@ -55,6 +54,7 @@ import { readApplierSettings } from "../features/mysql/server/variables.ts";
 import { runPublishCommand } from "../features/routing/publish/command.ts";
 import { ClusterAccess } from "../features/cluster/maintenance/access.ts";
 import { Standby } from "../features/cluster/sites/standby.ts";
+import type { ServerView } from "../../raft/model/server_view.ts";
 
 /** Calls from the parts to the node that owns them. */
 export interface NodeCallbacks {

@@ -6,9 +6,9 @@ import * as v from "valibot";
 import { errantClasses, scopes, wider } from "../../mysql/errant/classify.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { formatLine, intersect, ofSource, parse } from "../../mysql/gtid.ts";
-import type { Errants } from "../../raft/data/errant.ts";
 import type { Position } from "../../raft/model/types.ts";
 import { gtidPositions, position } from "./positions.ts";
+import type { Errants } from "../../raft/model/server_view.ts";
 
 const gtids = v.optional(v.string(), "");
 

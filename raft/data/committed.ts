@@ -19,10 +19,10 @@ import {
   type Membership,
   type NodeId,
   type Position,
-  type ServerView,
 } from "../model/types.ts";
 import { otherVoters, quorum } from "../model/quorum.ts";
 import { replaces } from "../sites/seed.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 type PositionConfig = Pick<Config, "positions">;
 

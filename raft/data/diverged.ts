@@ -13,8 +13,8 @@ import {
   type Leadership,
   type Position,
 } from "../model/types.ts";
-import { dataRefusal } from "../election/vote.ts";
 import { withErrant } from "./errant.ts";
+import { dataRefusal } from "../election/term_marker.ts";
 
 type PositionConfig = Pick<Config, "positions">;
 

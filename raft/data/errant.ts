@@ -7,19 +7,8 @@
 import { readOnlyPolicy } from "../election/priority.ts";
 import type { Reason } from "../model/reason.ts";
 import type { Leader } from "../model/state.ts";
-import { type Config, EMPTY_POSITION, type Position, type ServerView } from "../model/types.ts";
-
-/** What the agent knows about the errant transactions of its server. */
-export interface Errants {
-  /** Executed here and not known to be on the primary. `ServerView.position` excludes them. */
-  readonly set: Position;
-  /** What a replica must have executed before it connects here: `set`, and former errant transactions. */
-  readonly skip: Position;
-  /** Errant transactions that may have changed data, until an operator has verified the data. */
-  readonly diverged: Position;
-  /** A restart emptied a MEMORY table here, and no operator has verified it since. */
-  readonly emptied: boolean;
-}
+import { type Config, EMPTY_POSITION, type Position } from "../model/types.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 type View = Pick<ServerView, "errants">;
 

@@ -10,11 +10,11 @@
  */
 import { persisting, type Step } from "../roles/common.ts";
 import type { Event } from "../model/event.ts";
-import { fenceServer, resign } from "../roles/leader.ts";
 import { otherVoters } from "../model/quorum.ts";
 import { sameRun, withoutBound } from "./uncertain.ts";
 import { gtidFault, type State } from "../model/state.ts";
 import type { Config, Durable } from "../model/types.ts";
+import { fenceServer, resign } from "../roles/resignation.ts";
 
 /** Ends the leadership if the poll shows a reset. Null otherwise. */
 export function onGtidReset(

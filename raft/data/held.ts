@@ -11,11 +11,11 @@ import {
   type Millis,
   type NodeId,
   type Position,
-  type ServerView,
 } from "../model/types.ts";
 import { acknowledges, hasAnswered } from "../roles/peer_status.ts";
 import { isNeverWritable } from "../election/priority.ts";
 import { ackers, otherVoters, quorum } from "../model/quorum.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 /**
  * For this many election timeouts after an election, a reachable member counts as connected.

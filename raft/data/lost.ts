@@ -11,10 +11,10 @@ import {
   type Durable,
   EMPTY_POSITION,
   type Position,
-  type ServerView,
 } from "../model/types.ts";
 import { persisting, stopReplicating } from "../roles/common.ts";
 import { withErrant } from "./errant.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 /** Transactions that the server originated and lacks, but the leader has. */
 export function lostOwn(

@@ -6,8 +6,9 @@
 import { persisting, type Step, stopReplicating } from "../roles/common.ts";
 import type { State } from "../model/state.ts";
 import { confirmedAt } from "../model/timing.ts";
-import type { Config, Durable, Millis, Position, ServerView } from "../model/types.ts";
+import type { Config, Durable, Millis, Position } from "../model/types.ts";
 import { withoutBound } from "./uncertain.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 /**
  * On the leader: the bound for a server that stopped before `since`. `logged` was read afterwards, and

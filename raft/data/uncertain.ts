@@ -14,11 +14,11 @@ import {
   type Incarnation,
   type Position,
   type RelayLog,
-  type ServerView,
 } from "../model/types.ts";
 import { persisting, persistingInBackground } from "../roles/common.ts";
 import type { Effect } from "../model/effect.ts";
 import { withErrant } from "./errant.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 /** Updates the durable state from a poll. Returns the same object if nothing changed. */
 export function withProcess(config: Config, durable: Durable, view: ServerView): Durable {

@@ -3,13 +3,14 @@
  * heartbeat reply so that the leader does not switch over to an ineligible node.
  */
 import { type Common, gtidFault, type State, type Unfollowable } from "../model/state.ts";
-import { type Config, type Durable, EMPTY_POSITION, type ServerView } from "../model/types.ts";
+import { type Config, type Durable, EMPTY_POSITION } from "../model/types.ts";
 import { acknowledgedPart, committedLacking } from "../data/committed.ts";
 import { readOnlyPolicy } from "./priority.ts";
 import { memberOf } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { voterRefusal } from "./vote.ts";
 import { divergedBy, withErrant } from "../data/errant.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 /** Exclusions that an operator chose, regardless of the server's data. */
 function excludedByOperator({ witness }: Config, { disabled }: Durable): Reason | null {

@@ -5,7 +5,8 @@
  * whose apply backlog would prolong the write downtime.
  */
 import type { Reason } from "../model/reason.ts";
-import type { Config, Millis, NodeId, ServerView } from "../model/types.ts";
+import type { Config, Millis, NodeId } from "../model/types.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 /** The default, also assumed for older releases. */
 export const PRIORITY_MAX = 100;

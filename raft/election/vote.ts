@@ -1,15 +1,7 @@
 /** The rules for granting a vote. */
 import { divergedRefusal, type ReplicaData } from "../data/diverged.ts";
 import type { Common, Follower, KnownLeader, State } from "../model/state.ts";
-import {
-  addressOf,
-  type Config,
-  type Durable,
-  type Millis,
-  type NodeId,
-  type Position,
-  type ServerView,
-} from "../model/types.ts";
+import { addressOf, type Config, type Durable, type Millis, type NodeId } from "../model/types.ts";
 import {
   canVote,
   isNewer,
@@ -19,28 +11,7 @@ import {
   wasEvicted,
 } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
-import { replaces } from "../sites/seed.ts";
-
-/**
- * The term marker rule: the higher marker wins, and with equal markers the candidate must have
- * everything that the voter may have acknowledged. Requiring a superset alone could deadlock. The
- * marker breaks the tie safely, because only an elected leader can have written it.
- */
-export function dataRefusal(
-  config: Pick<Config, "positions">,
-  cluster: string,
-  sets: { readonly candidate: Position; readonly promised: Position },
-): Reason | null {
-  const { positions } = config;
-  const theirs = positions.markerTerm(sets.candidate, cluster);
-  const mine = positions.markerTerm(sets.promised, cluster);
-  if (theirs > mine) return null;
-  if (theirs < mine) return { name: "candidate_outdated", term: mine, candidateTerm: theirs };
-  if (positions.contains(sets.candidate, sets.promised)) return null;
-  if (replaces(config, cluster, { seeded: sets.candidate, former: sets.promised })) return null;
-  const transactions = positions.subtract(sets.promised, sets.candidate);
-  return { name: "candidate_lacks", transactions };
-}
+import type { ServerView } from "../model/server_view.ts";
 
 /** Why this node cannot vote at all, or null. */
 export function voterRefusal(config: Config, durable: Durable): Reason | null {

@@ -6,14 +6,12 @@
  * after it is stored, so that no later leader is read-only again.
  */
 import type { OperationDone, OperatorRequest } from "../model/event.ts";
-import { isReadOnly, type Leader, type LeaderChange } from "../model/state.ts";
+import { isReadOnly, type Leader } from "../model/state.ts";
 import type { Config } from "../model/types.ts";
-import { storeList, tooFewToStore } from "../membership/change.ts";
+import { setReadOnly, storeList, tooFewToStore } from "../membership/change.ts";
 import { failureOf, type Step } from "../roles/common.ts";
-import { resign } from "../roles/leader.ts";
 import type { Reason } from "../model/reason.ts";
-
-type AccessChange = Pick<LeaderChange, "target" | "request" | "access">;
+import { resign } from "../roles/resignation.ts";
 
 /** The request is answered when the list is stored and the server has been changed. */
 export function setAccess(
@@ -38,15 +36,6 @@ function pendingOperation({ stage, transfer, change }: Leader): Reason | null {
   if (stage !== "leading") return { name: "promotion_pending" };
   if (transfer !== null) return { name: "handover_pending", node: transfer.candidate };
   return change === null ? null : { name: "change_pending", node: change.target };
-}
-
-/** Starts the operation on the server. */
-export function setReadOnly(state: Leader, change: AccessChange, readOnly: boolean): Step {
-  const op = state.op + 1;
-  const stage = readOnly ? "stoppingWrites" : "startingWrites";
-  return [{ ...state, op, change: { ...change, stage, op } }, [
-    { kind: "setReadOnly", op, readOnly },
-  ]];
 }
 
 /** Handles the result of `setReadOnly`. */

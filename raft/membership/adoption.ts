@@ -6,11 +6,11 @@
 import type { Heartbeat } from "../model/message.ts";
 import type { Follower, Leader } from "../model/state.ts";
 import type { Config, Durable, Membership, Millis, NodeId } from "../model/types.ts";
-import { commonOf, persisting, type Step } from "../roles/common.ts";
-import { heartbeats, initialLeaderFields } from "../roles/leader.ts";
+import { commonOf, initialLeaderFields, persisting, type Step } from "../roles/common.ts";
 import { otherVoters } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { checkedBy } from "../data/diverged.ts";
+import { heartbeats } from "../roles/leader_heartbeat.ts";
 
 /** The term that an adopted primary leads. The primary commits this term's marker beforehand. */
 export const ADOPTED_TERM = 1;

@@ -28,7 +28,6 @@ import {
   isNeverPrimary,
 } from "../roles/peer_status.ts";
 import { failureOf, persisting, type Step, toAll } from "../roles/common.ts";
-import { heartbeat, heartbeats } from "../roles/leader.ts";
 import {
   ackers,
   canVote,
@@ -44,7 +43,7 @@ import {
 import { reasonMessage } from "../model/reason_messages.ts";
 import { readOnlyPolicy } from "../election/priority.ts";
 import type { Reason } from "../model/reason.ts";
-import { setReadOnly } from "../maintenance/access.ts";
+import { heartbeat, heartbeats } from "../roles/leader_heartbeat.ts";
 
 /**
  * Adds or removes a member. The request is answered when enough voters have stored the first new
@@ -502,4 +501,15 @@ export function tooFewToStore(
     return { name: "voters_silent", needed: k + 1, voters: n, nodes: unreachable };
   }
   return null;
+}
+
+type AccessChange = Pick<LeaderChange, "target" | "request" | "access">;
+
+/** Starts the operation that stops or allows writes; see `raft/maintenance/access.ts`. */
+export function setReadOnly(state: Leader, change: AccessChange, readOnly: boolean): Step {
+  const op = state.op + 1;
+  const stage = readOnly ? "stoppingWrites" : "startingWrites";
+  return [{ ...state, op, change: { ...change, stage, op } }, [
+    { kind: "setReadOnly", op, readOnly },
+  ]];
 }

@@ -23,7 +23,6 @@ import {
 } from "../model/types.ts";
 import { persisting, type Step, verdict, withTerm } from "../roles/common.ts";
 import { committedLacking } from "../data/committed.ts";
-import { fenceServer } from "../roles/leader.ts";
 import {
   isNewer,
   memberOf,
@@ -41,7 +40,9 @@ import type { Reason, ReasonName } from "../model/reason.ts";
 import { reportedIneligibility } from "../model/reason_messages.ts";
 import { electionTimer } from "../model/timing.ts";
 import { divergedPart, divergedRefusal } from "../data/diverged.ts";
-import { dataRefusal, liveLeader, voterRefusal } from "../election/vote.ts";
+import { liveLeader, voterRefusal } from "../election/vote.ts";
+import { fenceServer } from "../roles/resignation.ts";
+import { dataRefusal } from "../election/term_marker.ts";
 
 /** This node's state, for the assessment of a forced failover. */
 export function inventory(config: Config, state: State, at: Millis): InventoryReply {

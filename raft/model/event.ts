@@ -1,6 +1,7 @@
 /** Inputs of the Raft core. Every event carries the monotonic time at which it happened. */
 import type { Envelope, PauseNotice } from "./message.ts";
-import type { Access, Incarnation, Millis, NodeId, Position, ServerView } from "./types.ts";
+import type { Access, Incarnation, Millis, NodeId, Position } from "./types.ts";
+import type { ServerView } from "./server_view.ts";
 
 export type Event =
   | { readonly kind: "tick"; readonly at: Millis }

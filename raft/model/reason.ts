@@ -2,8 +2,7 @@
  * Reasons for a refusal, a resignation or a wait, as data. Reason names appear in JSON output and
  * never change their meaning. The messages are for operators and may change; no code parses them.
  */
-import type { State } from "./state.ts";
-import type { MemberKind, Millis, NodeId, Position, ServerView } from "./types.ts";
+import type { MemberKind, Millis, NodeId, Position, Role, ServerHealth } from "./types.ts";
 
 /** A structured reason, or a message from MySQL or another node. */
 export type Cause = Reason | string;
@@ -95,7 +94,7 @@ export interface Facts {
   // The agent and its server.
   agent_started: { readonly witness: boolean };
   server_unavailable: {
-    readonly health?: ServerView["health"];
+    readonly health?: ServerHealth;
     readonly slow?: true;
     readonly shuttingDown?: true;
   };
@@ -156,8 +155,8 @@ export interface Facts {
   heartbeat_refused: Node & Reported;
   stranger_refused: Node & WithCause;
   other_cluster: { readonly cluster: string; readonly theirs: string | null };
-  not_leading: { readonly role: State["role"] };
-  busy: { readonly role: State["role"] };
+  not_leading: { readonly role: Role };
+  busy: { readonly role: Role };
   not_following: Node & { readonly term?: number };
   consent_outdated: Term & { readonly consentTerm: number };
   cluster_joined: { readonly cluster: string };

@@ -4,7 +4,8 @@
  */
 import { counted } from "./quorum.ts";
 import { type Cause, type Facts, fixedMessages, type Reason, type ReasonName } from "./reason.ts";
-import type { MemberKind, Millis, ServerView } from "./types.ts";
+import type { MemberKind, Millis } from "./types.ts";
+import type { ServerView } from "./server_view.ts";
 
 /** Formats a reason. */
 export function reasonMessage(cause: Cause): string {

@@ -20,9 +20,9 @@ import type {
   Millis,
   NodeId,
   Position,
-  ServerView,
   Source,
 } from "./types.ts";
+import type { ServerView } from "./server_view.ts";
 
 export type State = Follower | Candidate | Leader | Fencing;
 

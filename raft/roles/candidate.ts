@@ -34,10 +34,11 @@ import { policyField } from "../election/priority.ts";
 import { isNewer, memberOf, otherVoters, quorum, votesNeeded } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { electionTimer, retryTimer, staggerMs } from "../model/timing.ts";
-import { dataRefusal, grantOf, isElected } from "../election/vote.ts";
+import { grantOf, isElected } from "../election/vote.ts";
 import { isReceiverStopped } from "../data/uncertain.ts";
 import { errantField, withErrant } from "../data/errant.ts";
 import { lastChoiceFields } from "../switchover/interim.ts";
+import { dataRefusal } from "../election/term_marker.ts";
 
 export interface Campaign {
   readonly at: Millis;

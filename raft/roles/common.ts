@@ -215,3 +215,19 @@ export function startBallot(
   const [seed, electionAt] = electionTimer(config, state, opening.at);
   return [{ ...stopping, seed, electionAt, ballot } as Follower, [...before, ...effects]];
 }
+
+/** The initial fields of every leader. */
+export function initialLeaderFields(config: Config, at: Millis) {
+  return {
+    role: "leader",
+    since: at,
+    heartbeatAt: at + config.heartbeatMs,
+    replies: {},
+    noReplicasSince: null,
+    stalledSince: null,
+    transfer: null,
+    change: null,
+    previous: [],
+    why: null,
+  } as const;
+}

@@ -1,36 +1,23 @@
 /** The leader role: promote the server, renew the lease, and resign in time. */
-import type { Effect } from "../model/effect.ts";
 import type { Event, OperationDone } from "../model/event.ts";
-import type { Heartbeat, HeartbeatReply } from "../model/message.ts";
-import {
-  type Candidate,
-  type Fencing,
-  hasMarker,
-  isLeading,
-  isReadOnly,
-  type Leader,
-  type State,
-} from "../model/state.ts";
+import type { HeartbeatReply } from "../model/message.ts";
+import { type Candidate, isLeading, isReadOnly, type Leader } from "../model/state.ts";
 import {
   type Config,
   type Durable,
   EMPTY_POSITION,
-  LOG_END_MS,
   type Membership,
   type Millis,
   type NodeId,
-  type ServerView,
 } from "../model/types.ts";
-import { firstField, hasAnswered, loadedBy } from "./peer_status.ts";
 import {
   commonOf,
   failureOf,
   finishRequest,
+  initialLeaderFields,
   persisting,
   persistingInBackground,
   type Step,
-  toAll,
-  verdict,
 } from "./common.ts";
 import { changeProgress, changeWaitCountSet } from "../membership/change.ts";
 import { withCommitted } from "../data/committed.ts";
@@ -41,19 +28,20 @@ import {
   soonerSuccessor,
   unconnectedMsMax,
 } from "../switchover/downtime.ts";
-import { heldField } from "../data/held.ts";
 import { interim, suspectInterim, transferFromInterim } from "../switchover/interim.ts";
 import { invariant } from "../model/invariant.ts";
-import { pauseField, sincePause } from "../maintenance/pause.ts";
-import { isNewer, memberOf, otherVoters, quorum, storedBy } from "../model/quorum.ts";
+import { sincePause } from "../maintenance/pause.ts";
+import { isNewer, memberOf, quorum, storedBy } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
-import { reasonMessage } from "../model/reason_messages.ts";
 import { withoutBound, withUnsafeSettings } from "../data/uncertain.ts";
 import { checkedBy } from "../data/diverged.ts";
-import { fenceDeadline, gracePeriodMs, successionMs } from "../model/timing.ts";
+import { fenceDeadline, gracePeriodMs } from "../model/timing.ts";
 import { checkReplicasConnected } from "../switchover/followable.ts";
-import { divergedBy, readOnlyBy, skipField, withErrant } from "../data/errant.ts";
+import { divergedBy, readOnlyBy, withErrant } from "../data/errant.ts";
 import { onReadOnlySet } from "../maintenance/access.ts";
+import { heartbeats } from "./leader_heartbeat.ts";
+import { fenceServer, resign, staysLeaderInPause } from "./resignation.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 /** Starts the promotion and announces the election result. */
 export function becomeLeader(config: Config, state: Candidate, at: Millis): Step {
@@ -120,22 +108,6 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   ]];
 }
 
-/** The initial fields of every leader. */
-export function initialLeaderFields(config: Config, at: Millis) {
-  return {
-    role: "leader",
-    since: at,
-    heartbeatAt: at + config.heartbeatMs,
-    replies: {},
-    noReplicasSince: null,
-    stalledSince: null,
-    transfer: null,
-    change: null,
-    previous: [],
-    why: null,
-  } as const;
-}
-
 /**
  * The shortest time since a voter heard the old leader; null if any is unknown. A restarted agent
  * remembers no leader, and may have been the last to hear it.
@@ -143,43 +115,6 @@ export function initialLeaderFields(config: Config, at: Millis) {
 function shortest(silences: readonly (Millis | null)[]): Millis | null {
   const known = silences.filter((silence) => silence !== null);
   return known.length < silences.length ? null : Math.min(...known);
-}
-
-/**
- * Sends a heartbeat to every member, and to evicted nodes, which may not know of their eviction.
- */
-export function heartbeats(config: Config, state: Leader, at: Millis): readonly Effect[] {
-  const { members = [], override } = state.durable.membership ?? {};
-  const recipients = [...members, ...override?.former ?? []].map(({ id }) => id);
-  const ids = [...new Set(recipients)].filter((id) => id !== config.id);
-  return ids.length === 0 ? [] : toAll(ids, heartbeat(config, state, at));
-}
-
-/** Builds the current heartbeat. */
-export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat {
-  const { transfer, durable: { membership, term } } = state;
-  invariant(membership !== null, "a leader has a member list");
-  const candidate = transfer === null ? undefined : state.replies[transfer.candidate]?.source;
-  return {
-    kind: "heartbeat",
-    term,
-    membership,
-    source: config.source,
-    sentAt: at,
-    base: state.base,
-    loaded: loadedBy(config, state),
-    ...skipField(state.server.errants?.skip),
-    ...state.server.unacknowledged && { committed: state.durable.committed ?? EMPTY_POSITION },
-    logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
-    writable: isLeading(state),
-    ...state.stage === "interim" ? { interim: true } : {},
-    ...firstField(config, state, at),
-    ...heldField(config, state, at),
-    transfer: transfer === null || candidate === undefined
-      ? null
-      : { candidate, repointed: transfer.repointed },
-    ...pauseField(state, at),
-  };
 }
 
 /**
@@ -354,95 +289,6 @@ function cannotLead(state: Leader, view: ServerView): Reason | null {
   }
   if (state.stage === "interim" && view.writable) return { name: "server_open" };
   return null;
-}
-
-/**
- * Resigns and starts looking for a successor. The resignation is persisted before it is announced,
- * so this node never leads the term again.
- */
-export function resign(
-  config: Config,
-  state: Leader,
-  how: { readonly at: Millis; readonly why: Reason },
-): Step {
-  const { term } = state.durable;
-  const durable: Durable = { ...state.durable, resigned: term };
-  if (staysLeaderInPause(state)) {
-    const [demoting, effects] = fenceServer({ ...state, durable }, how.why);
-    return [demoting, [persisting(durable), ...effects]];
-  }
-  const others = otherVoters(durable.membership, config.id);
-  const unreachable = others.filter((id) => !hasAnswered(config, state, { id, at: how.at }));
-  // An interim leader counts too: it waited until no host had the virtual IP.
-  const writable = hasMarker(state);
-  const decideAt = how.at + successionMs(config);
-  const yielded = how.why.name === "successor_sooner" &&
-    { yielded: { to: how.why.node, vipReleased: state.vipReleased === true } };
-  const succession = { term, replies: {}, decideAt, unreachable, writable, ...yielded };
-  const resigned: Leader = { ...state, durable, succession };
-  const [next, effects] = fenceServer(resigned, how.why);
-  const announcements = toAll(others, { kind: "resign", term });
-  // The fence of a healthy server starts first, while the replicas acknowledge its last commits.
-  const ordered = isOrderly(how.why)
-    ? [...effects, ...announcements]
-    : [...announcements, ...effects];
-  return [next, [persisting(durable), ...ordered]];
-}
-
-/** Whether a leader that resigns for this reason has a healthy server and connected replicas. */
-export function isOrderly({ name }: Pick<Reason, "name">): boolean {
-  return name === "successor_missing" || name === "virtual_ip_unreachable";
-}
-
-/** During a pause no successor is named: the leader is elected again once its server is back. */
-function staysLeaderInPause({ paused, stage, transfer, pendingRequest }: Leader): boolean {
-  return paused && stage === "leading" && transfer === null && pendingRequest?.kind !== "leave";
-}
-
-/** Fences the server. Until that is done, the node grants no vote and follows no leader. */
-export function fenceServer(state: State, why: Reason): Step {
-  const op = state.op + 1;
-  const pending = state.role === "leader" ? pendingRequests(state, why) : [];
-  // The next agent process must finish this fence. A resignation is on disk already, and has that effect.
-  const { resumable, ...rest } = state.durable;
-  const revokes = resumable?.term === rest.term && rest.resigned < rest.term;
-  const written = revokes ? [persistingInBackground(rest)] : [];
-  const next: Fencing = {
-    ...commonOf(state),
-    durable: revokes ? rest : state.durable,
-    op,
-    receiverStopped: null,
-    following: null,
-    role: "fencing",
-    fenceOp: op,
-    pollDeadline: null,
-    vipReleased: false,
-    reason: why,
-    why,
-  };
-  // Do not log a retry for the same reason.
-  const again = state.role === "fencing" && reasonMessage(state.reason) === reasonMessage(why);
-  const logged = { kind: "log", message: `fencing MySQL: ${reasonMessage(why)}` } as const;
-  return [next, [
-    { kind: "fence", op, reason: why },
-    ...(again ? [] : [logged]),
-    ...pending,
-    ...written,
-  ]];
-}
-
-/** Refuses the requests that are waiting for this leader. */
-function pendingRequests(state: Leader, reason: Reason): readonly Effect[] {
-  const refused = { name: "leader_resigned", cause: reason } as const;
-  const effects: Effect[] = [];
-  if (state.transfer?.takeover) {
-    const message = verdict(state, refused);
-    effects.push({ kind: "reply", request: state.transfer.takeover, message });
-  }
-  if (state.change?.request) {
-    effects.push({ kind: "answer", request: state.change.request, refused });
-  }
-  return effects;
 }
 
 /** Handles the result of a promotion, a demotion or a change of the semi-sync wait count. */

@@ -5,12 +5,20 @@
  */
 import type { Event } from "../model/event.ts";
 import { type Fencing, isReadOnly, type Leader, type State } from "../model/state.ts";
-import type { Config, Durable, Millis, NodeId, ServerView } from "../model/types.ts";
-import { commonOf, persisting, persistingInBackground, type Step } from "./common.ts";
-import { fenceServer, heartbeats, initialLeaderFields } from "./leader.ts";
+import type { Config, Durable, Millis, NodeId } from "../model/types.ts";
+import {
+  commonOf,
+  initialLeaderFields,
+  persisting,
+  persistingInBackground,
+  type Step,
+} from "./common.ts";
 import { readOnlyPolicy } from "../election/priority.ts";
 import { sameRun } from "../data/uncertain.ts";
 import { quorum } from "../model/quorum.ts";
+import { heartbeats } from "./leader_heartbeat.ts";
+import { fenceServer } from "./resignation.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 /** If no poll succeeds within this time, the server is fenced as after a normal start. */
 const firstPollMs = 5_000;

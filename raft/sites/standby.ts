@@ -6,27 +6,15 @@
  * another cluster therefore applies only what that cluster's leader reports as committed.
  */
 import { isLeading, type State } from "../model/state.ts";
-import { type Config, type Durable, EMPTY_POSITION, type Position } from "../model/types.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Position,
+  type Upstream,
+} from "../model/types.ts";
 
 type PositionConfig = Pick<Config, "positions">;
-
-/** The source of a standby. */
-export interface Upstream {
-  /** The UUID of a xenon cluster; null for a plain MySQL server. */
-  readonly cluster: string | null;
-  /** `host:port` of the cluster's agents, or of the one server. */
-  readonly addresses: readonly string[];
-  /** The replication account. */
-  readonly user: string;
-  readonly transport: {
-    readonly mode: "DISABLED" | "PREFERRED" | "REQUIRED" | "VERIFY_CA" | "VERIFY_IDENTITY";
-    readonly caFile: string | null;
-  };
-  /** The credentials, encrypted with the cluster secret. */
-  readonly sealed: string;
-  /** The UUIDs of this cluster's own transactions, which the upstream need not have. */
-  readonly own?: readonly string[];
-}
 
 /** Null unless the cluster is a standby. */
 export function upstreamOf({ membership }: Pick<Durable, "membership">): Upstream | null {

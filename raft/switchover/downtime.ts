@@ -4,13 +4,7 @@
  */
 import type { Heartbeat, HeartbeatReply } from "../model/message.ts";
 import type { Leader } from "../model/state.ts";
-import {
-  addressOf,
-  type Config,
-  type Millis,
-  type NodeId,
-  type ServerView,
-} from "../model/types.ts";
+import { addressOf, type Config, type Millis, type NodeId } from "../model/types.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
 import { connected, hasAnswered } from "../roles/peer_status.ts";
 import {
@@ -22,6 +16,7 @@ import {
 import { ackers, othersCanElect, otherVoters, quorum, votesNeeded } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { staggerMs } from "../model/timing.ts";
+import type { ServerView } from "../model/server_view.ts";
 
 type Member = Parameters<typeof ineligibleReason>[1];
 type Peer = HeartbeatReply & { readonly id: NodeId };

@@ -14,8 +14,8 @@ import {
 import { couldFinishInstead, mayHaveStalledReplicas } from "./downtime.ts";
 import { connected, hasAnswered, replicates, unreplicableSet } from "../roles/peer_status.ts";
 import { ackers, memberOf, otherVoters, quorum, votesNeeded } from "../model/quorum.ts";
-import { dataRefusal } from "../election/vote.ts";
 import { replaces } from "../sites/seed.ts";
+import { dataRefusal } from "../election/term_marker.ts";
 
 /** A replica that could not follow a possible primary. */
 export interface Gap {

@@ -8,7 +8,6 @@ import type { Candidate, Follower, Leader } from "../model/state.ts";
 import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "../model/types.ts";
 import { finishRequest, type Step } from "../roles/common.ts";
 import { beginTransfer, bySuitability, successorsOf, transferRefusal } from "./transfer.ts";
-import { heartbeats, resign } from "../roles/leader.ts";
 import { hasAnswered, isNeverPrimary } from "../roles/peer_status.ts";
 import { divergedBy, readOnlyBy, withErrant } from "../data/errant.ts";
 import { otherVoters } from "../model/quorum.ts";
@@ -17,6 +16,8 @@ import { reasonMessage } from "../model/reason_messages.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
 import type { Vote, VoteReply } from "../model/message.ts";
 import { compareSuspicion, lagClass, type Policy, readOnlyPolicy } from "../election/priority.ts";
+import { heartbeats } from "../roles/leader_heartbeat.ts";
+import { resign } from "../roles/resignation.ts";
 
 /**
  * The term marker is acknowledged, so other servers have all of this server's data. It stays

@@ -12,8 +12,8 @@ import {
   isNeverWritable,
   type Preference,
 } from "../election/priority.ts";
-import { dataRefusal } from "../election/vote.ts";
 import { isVipReleased, successionDeadline } from "../model/timing.ts";
+import { dataRefusal } from "../election/term_marker.ts";
 
 /** Handles a voter's reply to the resignation. */
 export function resignAnswered(

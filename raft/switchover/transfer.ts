@@ -33,7 +33,6 @@ import {
   verdict,
 } from "../roles/common.ts";
 import { extraTransactions } from "../roles/heartbeat.ts";
-import { heartbeats, resign } from "../roles/leader.ts";
 import { ackers, isSame, memberOf, quorum, storedBy } from "../model/quorum.ts";
 import {
   comparePreference,
@@ -45,6 +44,8 @@ import {
 import type { Cause, Reason } from "../model/reason.ts";
 import { reasonMessage } from "../model/reason_messages.ts";
 import { upstreamOf } from "../sites/standby.ts";
+import { heartbeats } from "../roles/leader_heartbeat.ts";
+import { resign } from "../roles/resignation.ts";
 
 /** Starts a switchover to `candidate`, or refuses. `takeover` is the request to answer. */
 export function beginTransfer(

@@ -2,11 +2,12 @@
  * Errant transactions in the model: how they arise, and an agent's record of them (see
  * agent/features/data/errant/).
  */
-import type { Position, ServerView } from "../../raft/model/types.ts";
+import type { Position } from "../../raft/model/types.ts";
 import type { SimAgent } from "./agent.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
 import { errantOrigin, type Transaction, type TransactionSet } from "./transactions.ts";
+import type { ServerView } from "../../raft/model/server_view.ts";
 
 /** The durable record of one node. Each transaction is named by its origin. */
 export class ErrantRecord {

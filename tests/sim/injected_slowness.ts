@@ -1,12 +1,12 @@
 /** Injected bugs in the rules for slow servers and hosts. */
 import type { HeartbeatReply } from "../../raft/model/message.ts";
-import type { ServerView } from "../../raft/model/types.ts";
 import type { CheckerName } from "./checkers.ts";
 import type { Core } from "./core.ts";
 import type { Flaws } from "./flaws.ts";
 import type { InjectedBug } from "./injected.ts";
 import { onMessage, withEvents, withState } from "./injected_core.ts";
 import { profiles } from "./profiles.ts";
+import type { ServerView } from "../../raft/model/server_view.ts";
 
 type Row = readonly [name: string, profile: keyof typeof profiles, core: Core];
 

@@ -92,23 +92,33 @@ const bugByFile = {
   quorum: "an election is won with one vote less than a majority",
   rebuild: "the bound of a rebuilt voter is empty",
   release: "the quorum of a release counts members instead of voters",
+  resignation: "a stalled leader resigns during a pause",
   resume: "an unfinished promotion is resumed",
   seed: "voters demand the transactions that a seed discarded",
   site_promotion: "a site that follows a third one accepts a demotion",
   standby: "a standby applies what the upstream has not committed",
   step: "the grace period never ends",
   succession: "a transfer grant always says that the virtual IP is free",
+  term_marker: "term markers are ignored",
   timing: "the lease is longer than the election timeout",
   transfer: "a node does not report its errant transactions",
   uncertain: "a renamed relay log counts as the old one",
-  vote: "term markers are ignored",
+  vote: "an uncertain voter grants freely",
   voting: "messages are sent before the state is on disk",
 };
 
 const withoutRules = {
-  types: ["effect", "event", "message", "reason", "state", "types"],
+  types: ["effect", "event", "message", "reason", "server_view", "state", "types"],
   texts: ["describe", "reason_messages"],
-  helpers: ["dispatch", "election", "invariant", "peer_status", "priority", "prng"],
+  helpers: [
+    "dispatch",
+    "election",
+    "invariant",
+    "leader_heartbeat",
+    "peer_status",
+    "priority",
+    "prng",
+  ],
 };
 
 Deno.test("every file of raft/ with rules has an injected bug", () => {

@@ -1,5 +1,6 @@
 /** The file names and position of the relay log. `FakeServer.relay` holds its content. */
-import type { Position, ServerView } from "../../raft/model/types.ts";
+import type { Position } from "../../raft/model/types.ts";
+import type { ServerView } from "../../raft/model/server_view.ts";
 
 export class RelayLog {
   #name = 1;

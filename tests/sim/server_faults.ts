@@ -1,5 +1,5 @@
 /** The conditions that injected faults put a simulated server in. */
-import type { ServerView } from "../../raft/model/types.ts";
+import type { ServerView } from "../../raft/model/server_view.ts";
 
 export class ServerFaults {
   /** The applier is busy with one transaction, or with the rollback of a partly received one. */

@@ -1,11 +1,11 @@
 /** A simulated agent's poll of its server. */
-import type { ServerView } from "../../raft/model/types.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { semiSyncTimeoutMs } from "../../mysql/plans/primary_settings.ts";
 import { followerFacts, followerWith } from "../fakes/mysql_server.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { Flaws } from "./flaws.ts";
 import { incarnationOf, reportedPosition } from "./procedures.ts";
+import type { ServerView } from "../../raft/model/server_view.ts";
 
 export const mysqlPort = 3306;
 

@@ -4,12 +4,7 @@
  */
 import type { Following } from "../../raft/model/effect.ts";
 import type { Reason } from "../../raft/model/reason.ts";
-import {
-  EMPTY_POSITION,
-  type Position,
-  type ServerView,
-  UNSEEN_SERVER,
-} from "../../raft/model/types.ts";
+import { EMPTY_POSITION, type Position } from "../../raft/model/types.ts";
 import {
   accountOf,
   follow,
@@ -28,6 +23,7 @@ import { followerFacts } from "../fakes/mysql_server.ts";
 import { Detector } from "./detector.ts";
 import { busyMs } from "./kills.ts";
 import type { Work } from "./work.ts";
+import { type ServerView, UNSEEN_SERVER } from "../../raft/model/server_view.ts";
 
 const quietMs = 500;
 const blockedMs = 200;

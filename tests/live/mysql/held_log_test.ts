@@ -4,7 +4,6 @@ import { waitFor } from "../../../sandbox/wait.ts";
 import type { Database } from "../../../agent/ports.ts";
 import { createClock, pause } from "../../../lib/real_clock.ts";
 import { Watch } from "../../../agent/features/mysql/watch/watch.ts";
-import type { ServerView } from "../../../raft/model/types.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import { checkProcess } from "../../../mysql/server/server.ts";
@@ -13,6 +12,7 @@ import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 import { reasonMessage } from "../../../raft/model/reason_messages.ts";
 import { fakeConfig, fakeStore, memberState, noJobs } from "../../fakes/context.ts";
+import type { ServerView } from "../../../raft/model/server_view.ts";
 
 const slow = { deadlineMs: 120_000 } as const;
 const hungMs = 500;

@@ -8,9 +8,10 @@ import { formatLine, parse, subtract, union } from "../../../../mysql/gtid.ts";
 import { truncate } from "../../../../lib/text.ts";
 import { quorum } from "../../../../raft/model/quorum.ts";
 import { isLeading } from "../../../../raft/model/state.ts";
-import { EMPTY_POSITION, type Position, type ServerView } from "../../../../raft/model/types.ts";
+import { EMPTY_POSITION, type Position } from "../../../../raft/model/types.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
 import type { Context } from "../../context.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 /** The reconciler restores changed settings in far less time and fewer polls. */
 const correctionMs = 1_000;

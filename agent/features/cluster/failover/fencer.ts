@@ -10,14 +10,15 @@ import { quorum } from "../../../../raft/model/quorum.ts";
 import type { Reason } from "../../../../raft/model/reason.ts";
 import { formatDuration } from "../../../../raft/model/reason_messages.ts";
 import { isReadOnly } from "../../../../raft/model/state.ts";
-import type { Incarnation, ServerView } from "../../../../raft/model/types.ts";
+import type { Incarnation } from "../../../../raft/model/types.ts";
 import { sameRun } from "../../../../raft/data/uncertain.ts";
 import type { Store } from "../../../state/store.ts";
 import { incarnationOf } from "../../mysql/watch/view.ts";
 import type { Watch } from "../../mysql/watch/watch.ts";
 import type { Context } from "../../context.ts";
 import type { ServerProcess } from "../../../../mysql/server/server_process.ts";
-import { isOrderly } from "../../../../raft/roles/leader.ts";
+import { isOrderly } from "../../../../raft/roles/resignation.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 export interface FencerOptions extends Pick<Context, "config" | "clock" | "log"> {
   readonly store: { readonly current: Pick<Store["current"], "durable"> };

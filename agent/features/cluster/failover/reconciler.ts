@@ -16,7 +16,7 @@ import { isHeld, isHeldName, relayLogReplacement } from "../../../../raft/data/h
 import { format } from "../../../../mysql/gtid.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
 import { mayDiscardRelayLog } from "../../../../raft/data/uncertain.ts";
-import type { Position, ServerView } from "../../../../raft/model/types.ts";
+import type { Position } from "../../../../raft/model/types.ts";
 import { CommitCheck } from "./commit_check.ts";
 import { CommittedRecord } from "./committed_record.ts";
 import type { ApplierSizing } from "./applier_sizing.ts";
@@ -25,6 +25,7 @@ import type { Interpreter } from "./interpreter.ts";
 import { SourceMonitor } from "./source_monitor.ts";
 import type { ErrantReconciler } from "../../data/errant/reconciler.ts";
 import type { Context } from "../../context.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 /** The interval between no-op commits, and the timeout of each. */
 const noopCommitMs = 2_000;

@@ -5,8 +5,8 @@ import { FakeClock, settle } from "../../../../tests/fakes/clock.ts";
 import { dependsOnReconnecting, Reconciler, type ReconcilerOptions } from "./reconciler.ts";
 import { DatabaseError } from "../../../../mysql/client/client_error.ts";
 import { purposeUuid } from "../../../../mysql/sql/empty_transaction.ts";
-import { UNSEEN_SERVER } from "../../../../raft/model/types.ts";
 import { fakeStore, memberState } from "../../../../tests/fakes/context.ts";
+import { UNSEEN_SERVER } from "../../../../raft/model/server_view.ts";
 
 const lookMs = 200;
 const members = ["a", "b", "c"].map((id) => ({ id, kind: "voter" }));

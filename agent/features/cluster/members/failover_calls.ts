@@ -27,13 +27,7 @@ import { position } from "../../../schemas/positions.ts";
 import { quorum } from "../../../../raft/model/quorum.ts";
 import { chain, type Reason } from "../../../../raft/model/reason.ts";
 import { reasonMessage } from "../../../../raft/model/reason_messages.ts";
-import type {
-  Durable,
-  Membership,
-  NodeId,
-  Position,
-  ServerView,
-} from "../../../../raft/model/types.ts";
+import type { Durable, Membership, NodeId, Position } from "../../../../raft/model/types.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { Exchanges } from "../failover/exchanges.ts";
 import { RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
@@ -44,6 +38,7 @@ import { serve } from "../../../transport/rpc/serve.ts";
 import type { Params } from "../../../schemas/methods.ts";
 import type { Context } from "../../context.ts";
 import { pollUntil } from "../../../../lib/clock.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 export interface FailoverOptions
   extends Pick<Context, "protocol" | "log" | "peers" | "clock" | "state" | "facts" | "database"> {

@@ -4,13 +4,7 @@ import * as v from "valibot";
 import type { InventoryReply, Message } from "../../../../raft/model/message.ts";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { followerWith } from "../../../../tests/fakes/mysql_server.ts";
-import {
-  type Config,
-  type Membership,
-  type NodeId,
-  type Position,
-  UNSEEN_SERVER,
-} from "../../../../raft/model/types.ts";
+import type { Config, Membership, NodeId, Position } from "../../../../raft/model/types.ts";
 import type { CallResult } from "../../../transport/rpc/calls.ts";
 import { gtidPositions } from "../../../schemas/positions.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../../schemas/raft.ts";
@@ -19,6 +13,7 @@ import { memberState } from "../../../../tests/fakes/context.ts";
 import type { Database } from "../../../ports.ts";
 import { FailoverCalls } from "./failover_calls.ts";
 import { failoverInventorySchema } from "../../../schemas/cluster.ts";
+import { UNSEEN_SERVER } from "../../../../raft/model/server_view.ts";
 
 const a = "a:1";
 const b = "b:1";

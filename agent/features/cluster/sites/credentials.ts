@@ -3,10 +3,10 @@
  * too, and are encrypted there with the cluster secret.
  */
 import * as v from "valibot";
-import type { Upstream } from "../../../../raft/sites/standby.ts";
 import type { LoadedSecrets } from "../../../credentials/secrets.ts";
 import { secretsSchema, type UpstreamSecrets } from "../../../schemas/standby.ts";
 import { seal, SEAL_NONCE_BYTES, unseal } from "../../../transport/rpc/sealing.ts";
+import type { Upstream } from "../../../../raft/model/types.ts";
 
 const method = "upstream credentials";
 

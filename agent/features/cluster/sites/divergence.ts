@@ -8,7 +8,7 @@ import { plus } from "../../../schemas/errant_record.ts";
 import type { AgentContext } from "../../context.ts";
 import { readMs, type SourceServer } from "./source.ts";
 import { quoteShell } from "../../../../lib/text.ts";
-import type { Upstream } from "../../../../raft/sites/standby.ts";
+import type { Upstream } from "../../../../raft/model/types.ts";
 
 export const onlyCopy =
   "may have the only copy of rows whose GTIDs the upstream has lost or reused";

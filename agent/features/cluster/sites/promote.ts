@@ -15,7 +15,6 @@ import { flag, type Query, text } from "../../../../mysql/sql/rows.ts";
 import { readVersion } from "../../../../mysql/version.ts";
 import { demotionOf } from "../../../../raft/sites/site_promotion.ts";
 import { formatDuration } from "../../../../raft/model/reason_messages.ts";
-import type { Upstream } from "../../../../raft/sites/standby.ts";
 import { hashToken, tokenPrefix } from "../../../schemas/auth.ts";
 import { minus, plus } from "../../../schemas/errant_record.ts";
 import type { Params, Result } from "../../../schemas/methods.ts";
@@ -35,6 +34,7 @@ import { missingObjects } from "./missing_objects.ts";
 import { readWriters } from "./source_writers.ts";
 import { describeVerification } from "./verify_upstream.ts";
 import { isOfOrigins, ownOrigins } from "./own_data.ts";
+import type { Upstream } from "../../../../raft/model/types.ts";
 
 type Promoted = Result<"site.promote">;
 

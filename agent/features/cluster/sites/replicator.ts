@@ -16,12 +16,7 @@ import {
 } from "../../../../mysql/plans/plan_upstream.ts";
 import { SourceTls } from "../../../../mysql/replication/source_tls.ts";
 import { quoteApplierError } from "../../../../mysql/row_values.ts";
-import {
-  applyLimit,
-  lostUpstream,
-  permanentlyLost,
-  type Upstream,
-} from "../../../../raft/sites/standby.ts";
+import { applyLimit, lostUpstream, permanentlyLost } from "../../../../raft/sites/standby.ts";
 import { type Endpoint, formatEndpoint, parseEndpoint } from "../../../config/endpoint.ts";
 import { callEach, type Peers } from "../../../transport/rpc/calls.ts";
 import { intersection, minus, plus } from "../../../schemas/errant_record.ts";
@@ -34,6 +29,7 @@ import { ReplicaLag } from "../../monitoring/status/lag.ts";
 import { count, formatLine, parse } from "../../../../mysql/gtid.ts";
 import { describeDivergence, findReused, type History, readHistory, reseed } from "./divergence.ts";
 import { isOfOrigins, ownOrigins } from "./own_data.ts";
+import type { Upstream } from "../../../../raft/model/types.ts";
 
 export interface ReplicatorOptions extends
   Pick<

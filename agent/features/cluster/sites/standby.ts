@@ -6,7 +6,7 @@ import { agentAccount } from "../../../../mysql/accounts/agent_account.ts";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import type { AppliedTransaction } from "../../../../mysql/operations/upstream.ts";
 import { WorkQueue } from "../../../../mysql/operations/work_queue.ts";
-import { activeUpstream, type Upstream, upstreamOf } from "../../../../raft/sites/standby.ts";
+import { activeUpstream, upstreamOf } from "../../../../raft/sites/standby.ts";
 import { isLeading } from "../../../../raft/model/state.ts";
 import { formatEndpoint } from "../../../config/endpoint.ts";
 import { minus } from "../../../schemas/errant_record.ts";
@@ -28,6 +28,7 @@ import {
 } from "../../../../mysql/replication/relay_log_guard.ts";
 import { idMax } from "../../../schemas/membership.ts";
 import type { DataNotes } from "./own_data.ts";
+import type { Upstream } from "../../../../raft/model/types.ts";
 
 export interface StandbyOptions extends Context {
   readonly access: Pick<ClusterAccess, "set">;

@@ -9,7 +9,6 @@ import {
 } from "../../../../mysql/facts/facts.ts";
 import { messageOf, truncate } from "../../../../lib/text.ts";
 import { memberOf } from "../../../../raft/model/quorum.ts";
-import type { ServerView } from "../../../../raft/model/types.ts";
 import * as record from "../../../schemas/errant_record.ts";
 import type { Context } from "../../context.ts";
 import type { Finding } from "../../../schemas/checks.ts";
@@ -21,6 +20,7 @@ import {
   minus,
   unclassified,
 } from "../../../schemas/errant_record.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 export type TrackerOptions = Pick<
   Context,

@@ -11,12 +11,7 @@ import {
   type Leader,
   type State,
 } from "../../../../raft/model/state.ts";
-import {
-  type Config,
-  LOG_END_MS,
-  type Millis,
-  type Position,
-} from "../../../../raft/model/types.ts";
+import type { Config, Millis, Position } from "../../../../raft/model/types.ts";
 import {
   type CampaignCause,
   type HistoryStep,
@@ -31,6 +26,7 @@ import {
 import { leaseEnd } from "../../../../raft/model/timing.ts";
 import { addressLifeMs, confirmedAt } from "../../routing/vip/vip.ts";
 import { blockedMs } from "../../mysql/watch/view.ts";
+import { LOG_END_MS } from "../../../../raft/model/server_view.ts";
 
 /** A primary is polled more often than this, so a shorter time without service is no stall. */
 const stallMsMin = 500;

@@ -4,7 +4,8 @@
  * agent has observed by its monotonic clock.
  */
 import { count, parse } from "../../../../mysql/gtid.ts";
-import type { Millis, ServerView } from "../../../../raft/model/types.ts";
+import type { Millis } from "../../../../raft/model/types.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 interface Sample {
   readonly at: Millis;

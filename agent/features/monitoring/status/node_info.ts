@@ -3,7 +3,7 @@ import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { needRestart, whyIneligible } from "../../../../mysql/eligibility.ts";
 import { readOnlyPolicy } from "../../../../raft/election/priority.ts";
 import { serverStateMessage } from "../../../../raft/model/reason_messages.ts";
-import type { Config, Durable, ServerView } from "../../../../raft/model/types.ts";
+import type { Config, Durable } from "../../../../raft/model/types.ts";
 import {
   type ConfigFingerprint,
   type NodeInfo,
@@ -12,6 +12,7 @@ import {
 import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "../../../config/endpoint.ts";
 import { callPeer, type Peers } from "../../../transport/rpc/calls.ts";
 import { positionFromFacts } from "../../mysql/watch/view.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 /** The state of the local MySQL. */
 interface LocalServer {

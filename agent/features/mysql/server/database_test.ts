@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import type { Upstream } from "../../../../raft/sites/standby.ts";
-import { type Access, freshDurable } from "../../../../raft/model/types.ts";
+import { type Access, freshDurable, type Upstream } from "../../../../raft/model/types.ts";
 import { freshMemory, type Stored } from "../../../state/store.ts";
 import { preferredUserOf } from "./database.ts";
 

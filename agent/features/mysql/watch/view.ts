@@ -14,17 +14,12 @@ import { whyIneligible } from "../../../../mysql/eligibility.ts";
 import { delaySecondsOf, describeHolds } from "../../../../mysql/replication/operator_holds.ts";
 import type { Cause, Reason } from "../../../../raft/model/reason.ts";
 import { reasonMessage } from "../../../../raft/model/reason_messages.ts";
-import {
-  type Incarnation,
-  LOG_END_MS,
-  type Position,
-  type RelayLog,
-  type ServerView,
-} from "../../../../raft/model/types.ts";
+import type { Incarnation, Position, RelayLog } from "../../../../raft/model/types.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
 import type { Unhealthy } from "./poll_failure.ts";
 import { semiSyncTimeoutMs } from "../../../../mysql/plans/primary_settings.ts";
 import type { ServerProcess } from "../../../../mysql/server/server_process.ts";
+import { LOG_END_MS, type ServerView } from "../../../../raft/model/server_view.ts";
 
 /** The Raft core's identifier for a mysqld process. */
 export function incarnationOf(identity: ServerProcess | null): Incarnation | null {

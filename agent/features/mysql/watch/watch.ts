@@ -11,7 +11,6 @@ import {
   isStarting,
   reasonMessage,
 } from "../../../../raft/model/reason_messages.ts";
-import { type ServerView, UNSEEN_SERVER } from "../../../../raft/model/types.ts";
 import { sameRun } from "../../../../raft/data/uncertain.ts";
 import { killReason } from "../../../../mysql/server/kill_decision.ts";
 import { Starter, type StarterOptions } from "./starter.ts";
@@ -41,6 +40,7 @@ import {
 import { isLeading, isManaged } from "../../../../raft/model/state.ts";
 import type { Context } from "../../context.ts";
 import type { ServerProcess } from "../../../../mysql/server/server_process.ts";
+import { type ServerView, UNSEEN_SERVER } from "../../../../raft/model/server_view.ts";
 
 /** How often to check that a running server's data files still exist. */
 const dataEveryMs = 1_000;

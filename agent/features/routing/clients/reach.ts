@@ -5,7 +5,7 @@
 import { readOnlyPolicy } from "../../../../raft/election/priority.ts";
 import { memberOf } from "../../../../raft/model/quorum.ts";
 import { isLeading } from "../../../../raft/model/state.ts";
-import type { NodeId, ServerView } from "../../../../raft/model/types.ts";
+import type { NodeId } from "../../../../raft/model/types.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
 import { unknownToBalancers } from "../../../diagnosis/checks/balancers.ts";
 import type { Context } from "../../context.ts";
@@ -13,6 +13,7 @@ import { askToLead } from "../../peer_calls.ts";
 import { type VipProbes, VipReachability } from "../vip/reachability.ts";
 import { SwitchoverRule } from "../vip/switchover_rule.ts";
 import { Balancers, type BalancersOptions } from "./balancers.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 type Options =
   & Pick<Context, "protocol" | "clock" | "log" | "peers" | "state" | "query">

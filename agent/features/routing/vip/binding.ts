@@ -1,6 +1,5 @@
 /** Whether MySQL, or a proxy in its place, accepts connections at the virtual IP on this host. */
 import { readListenAddress } from "../../../../mysql/client/listen_address.ts";
-import type { ServerView } from "../../../../raft/model/types.ts";
 import { sameRun } from "../../../../raft/data/uncertain.ts";
 import { type Endpoint, isIpv6 } from "../../../config/endpoint.ts";
 import { sameAddress } from "../../../config/ip_address.ts";
@@ -8,6 +7,7 @@ import type { Finding, Result } from "../../../schemas/checks.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
 import { unboundVirtualIp } from "../../../diagnosis/checks/remedies.ts";
 import type { Context } from "../../context.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 export interface BindingProbes {
   readonly address: string;

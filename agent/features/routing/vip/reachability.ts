@@ -1,10 +1,10 @@
 /** Whether clients of the virtual IP reach this node, or would if it were the primary. */
 import { quoteShell } from "../../../../lib/text.ts";
-import type { ServerView } from "../../../../raft/model/types.ts";
 import type { Finding } from "../../../schemas/checks.ts";
 import type { Context } from "../../context.ts";
 import { type BindingProbes, VipBinding } from "./binding.ts";
 import { LinkLosses } from "./link_losses.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 export type LinkState = "up" | "noCarrier" | "down" | "missing";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { ServerView } from "../../../../raft/model/types.ts";
 import { FakeClock } from "../../../../tests/fakes/clock.ts";
 import { type VipProbes, VipReachability } from "./reachability.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
 
 const vip = "10.0.0.100";
 const protocol = { electionMs: 3_000 };
