@@ -15,6 +15,7 @@ import { exitCodes, failure, type Outcome, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
 import { routineKinds } from "../agent/operations/routine_jobs.ts";
+import { formatBytes } from "../lib/units.ts";
 
 /** The agent writes the job's journal before it responds. */
 const submitMs = 10_000;
@@ -217,15 +218,4 @@ export function progressLine({ progress }: Pick<JobSummary, "progress">): string
   const estimating = bytesTotal === null ? "" : ", estimating the time left";
   const left = etaSeconds === null ? estimating : `, ${formatSeconds(etaSeconds)} left`;
   return `${formatBytes(bytesDone)}${share}${rate}${left}`;
-}
-
-export function formatBytes(bytes: number): string {
-  const units = ["B", "kB", "MB", "GB", "TB"];
-  let value = bytes;
-  let unit = 0;
-  while (value >= 1_000 && unit < units.length - 1) {
-    value /= 1_000;
-    unit++;
-  }
-  return `${value >= 100 || unit === 0 ? Math.round(value) : value.toFixed(1)} ${units[unit]}`;
 }

@@ -68,7 +68,7 @@ Deno.test("submitJob() shows every line once, and the progress between them", as
   const job = { kind: "rebuild", request: { from: null } };
   const outcome = await submitJob(cluster, job, context);
   assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), lines);
-  assert.equal(screen.shown[2], "~500 MB of 2.0 GB (25%), 100 MB/s, 15 s left");
+  assert.equal(screen.shown[2], "~477 MB of 1.9 GB (25%), 95.4 MB/s, 15 s left");
   assert.deepEqual(outcome, { code: 0, stdout: "", stderr: "" });
   assert.deepEqual(asked[0]?.params, { kind: "rebuild", wish: job.request });
 });
@@ -134,7 +134,7 @@ Deno.test("followJob() detaches on Ctrl-C and shows how to reattach", async () =
 
 Deno.test("progressLine() omits unknown values", () => {
   const progress = { bytesDone: 1_500, bytesTotal: null, bytesPerSecond: 0, etaSeconds: null };
-  assert.equal(progressLine({ ...running, progress }), "1.5 kB processed");
+  assert.equal(progressLine({ ...running, progress }), "1.5 KB processed");
   assert.equal(progressLine({ ...running, progress: null }), null);
   assert.equal(progressLine({ progress: { ...progress, bytesDone: 0 } }), null);
 });
@@ -142,7 +142,7 @@ Deno.test("progressLine() omits unknown values", () => {
 Deno.test("progressLine() shows that the remaining time is still being estimated", () => {
   const progress = { bytesDone: 1_500, bytesTotal: 3_000, bytesPerSecond: 9, etaSeconds: null };
   const line = progressLine({ ...running, progress });
-  assert.equal(line, "1.5 kB of 3.0 kB (50%), 9 B/s, estimating the time left");
+  assert.equal(line, "1.5 KB of 2.9 KB (50%), 9 B/s, estimating the time left");
 });
 
 Deno.test("a wrong secret gets its own remedy, whatever the agent's message", async () => {

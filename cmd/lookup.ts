@@ -2,6 +2,7 @@
  * Finds the config file. In order: `--config`, XENON_CONFIG, the path in a file named config.path,
  * the default location, and the config of the agent that runs on this host.
  */
+import { dirname } from "node:path";
 import { CommandError } from "./exit.ts";
 import type { CommandContext, Environment, FoundConfig, RunningAgent } from "./ports.ts";
 import type { Config } from "../agent/config/config_shape.ts";
@@ -58,7 +59,7 @@ export function newConfigPath({ config, env }: CommandContext): string {
 
 /** Exists while `xenon join` is unfinished. */
 export function joinProgressPath(configPath: string): string {
-  return resolvePath(directoryOf(configPath), "join.json");
+  return resolvePath(dirname(configPath), "join.json");
 }
 
 export interface Lookup {
@@ -101,7 +102,7 @@ async function lookInFiles(env: Environment, flag: string | undefined): Promise<
     const found = await readNamed(env, resolvePath(env.workingDirectory, named), by);
     return { found, tried: [] };
   }
-  const directories = [env.workingDirectory, directoryOf(env.executable)];
+  const directories = [env.workingDirectory, env.executable && dirname(env.executable)];
   const pointers = directories.filter((directory) => directory !== "").map((directory) =>
     resolvePath(directory, pointerName)
   );
@@ -119,7 +120,7 @@ async function lookInFiles(env: Environment, flag: string | undefined): Promise<
     }
     const found = await readNamed(
       env,
-      resolvePath(directoryOf(pointer), target),
+      resolvePath(dirname(pointer), target),
       `"${pointer}"`,
     );
     return { found, tried };
@@ -135,7 +136,7 @@ async function readPointer(env: Environment, pointer: string): Promise<string | 
   try {
     return (await read(env, pointer))?.trim();
   } catch (error) {
-    const cause = await env.readText(directoryOf(pointer)).catch((cause: unknown) => cause);
+    const cause = await env.readText(dirname(pointer)).catch((cause: unknown) => cause);
     if (cause instanceof Error && cause.name === "PermissionDenied") return undefined;
     throw error;
   }
@@ -183,14 +184,9 @@ async function read(env: Environment, path: string): Promise<string | undefined>
   }
 }
 
+/** Unlike `resolve`, it keeps "..", which may follow a symbolic link. */
 export function resolvePath(directory: string, path: string): string {
   return path.startsWith("/") ? path : `${directory.replace(/\/+$/, "")}/${path}`;
-}
-
-function directoryOf(path: string): string {
-  const slash = path.lastIndexOf("/");
-  if (slash < 0) return "";
-  return slash === 0 ? "/" : path.slice(0, slash);
 }
 
 /** The error for an invalid config. Pass `details` unless the problems were already printed. */

@@ -32,8 +32,3 @@ export function splitList(text: string): readonly string[] {
 export function truncate(text: string, length: number): string {
   return text.length > length ? `${text.slice(0, length)}...` : text;
 }
-
-/** The path up to its last slash. Unlike `dirname`, it is "" for the root, so "/name" can follow. */
-export function directoryPart(path: string): string {
-  return path.slice(0, path.lastIndexOf("/"));
-}

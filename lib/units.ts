@@ -70,3 +70,10 @@ export function formatQuantity(value: number, unit: Unit): string {
     suffixes[unit.kind].find(([, size]) => total % size === 0) ?? [];
   return `${total / size}${spellings.split(" ")[0]}`;
 }
+
+/** A measured size, such as "1.5 GB". Its units are powers of 1024, like those of the settings. */
+export function formatBytes(bytes: number): string {
+  const [spellings = "B", size = 1] = suffixes.size.find(([, size]) => bytes >= size) ?? [];
+  const value = bytes / size;
+  return `${value.toFixed(value >= 100 || size === 1 ? 0 : 1)} ${spellings.split(" ")[0]}`;
+}

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { formatQuantity, parseQuantity, units } from "./units.ts";
+import { formatBytes, formatQuantity, parseQuantity, units } from "./units.ts";
 
 Deno.test("parseQuantity() converts common spellings to the unit", () => {
   const durations = {
@@ -40,4 +40,10 @@ Deno.test("formatQuantity() uses the largest exact suffix, and parses back", () 
       assert.equal(parseQuantity(formatQuantity(value, unit), unit), value);
     }
   }
+});
+
+Deno.test("a measured size has the units of the settings", () => {
+  const sizes = [0, 1023, 1536, 200 * 2 ** 20, 2 ** 51].map(formatBytes);
+  assert.deepEqual(sizes, ["0 B", "1023 B", "1.5 KB", "200 MB", "2048 TB"]);
+  assert.equal(parseQuantity(formatBytes(1.5 * 2 ** 30), units.megabytes), 1536);
 });

@@ -26,6 +26,7 @@ const pureLibraries = new Set([
   "commander",
   "@commander-js/extra-typings",
   "node:assert/strict",
+  "node:path",
   "node:util",
   "node:buffer",
   "node:zlib",
@@ -34,9 +35,6 @@ const pureLibraries = new Set([
 /** What a pure file may take from node:crypto: hashes and ciphers, and never random numbers. */
 const pureCrypto =
   /^\s*import\s*\{\s*((createHash|createHmac|createSecretKey|hash|createCipheriv|createDecipheriv|hkdfSync|timingSafeEqual),?\s*)+\}\s*from "node:crypto"/m;
-/** What a pure file may take from node:path. `resolve` and `relative` read the working directory. */
-const purePath =
-  /^import \{ ((basename|dirname|isAbsolute|join|normalize),? )+\} from "node:path"/m;
 const switchedOff = /Deno\.test\.(only|ignore)|\b(only|ignore): true/;
 
 const files = listFiles(root);
@@ -220,7 +218,6 @@ function isPureImport(path: string, target: string): boolean {
   if (target.endsWith(".json")) return true;
   // Files that are imported as text.
   if (/^packaging\/|\.toml$/.test(target) && !isSource(target)) return true;
-  if (target === "node:path") return purePath.test(texts.get(path) ?? "");
   if (target === "node:crypto") return pureCrypto.test(texts.get(path) ?? "");
   return isSource(target) ? isPure(target) : pureLibraries.has(target);
 }

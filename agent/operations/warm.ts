@@ -4,6 +4,7 @@ import type { Measurement, Progress } from "../schemas/warm.ts";
 import type { Cluster } from "../transport/rpc/agents.ts";
 import { type Gathered, statusesOf } from "../diagnosis/cluster/gather.ts";
 import { oneLine, timeOf } from "../diagnosis/cluster/text.ts";
+import { formatBytes } from "../../lib/units.ts";
 
 /** The agent answers when it has finished, or after a second. */
 const call = { params: {}, deadlineMs: 10_000 } as const;
@@ -34,7 +35,9 @@ export async function warmTarget(
     if (polls % pollsPerReport !== 0) continue;
     const state = measurement === null
       ? "comparing it with the primary's"
-      : `loaded ${megabytes(loadedBytes)}; the primary uses ${megabytes(measurement.listedBytes)}`;
+      : `loaded ${formatBytes(loadedBytes)}; the primary uses ${
+        formatBytes(measurement.listedBytes)
+      }`;
     report(`Warming the buffer pool of ${to}: ${reason === null ? state : `waiting, ${reason}`}`);
   }
 }
@@ -67,7 +70,7 @@ async function ask(
 export function describeWarming(id: string, progress: Progress): string | null {
   const { measurement, loadedBytes, reason } = progress;
   const pool = `buffer pool of ${id}`;
-  const loaded = megabytes(loadedBytes);
+  const loaded = formatBytes(loadedBytes);
   if (reason !== null) return `Stopped warming the ${pool} after ${loaded}: ${oneLine(reason)}`;
   const cold = measurement &&
     describeCold(measurement, loadedBytes > 0 ? incompleteShare : coldShare);
@@ -87,7 +90,7 @@ function describeCold(
   shareMin = coldShare,
 ): string | null {
   const share = (bytes: number) =>
-    `${Math.round(100 * bytes / listedBytes)}% of the primary's ${megabytes(listedBytes)}`;
+    `${Math.round(100 * bytes / listedBytes)}% of the primary's ${formatBytes(listedBytes)}`;
   if (missingBytes + unmatchedBytes <= Math.max(shareMin * listedBytes, negligibleBytes)) {
     return null;
   }
@@ -95,8 +98,4 @@ function describeCold(
     return `is cold: it lacks ${share(missingBytes)}`;
   }
   return `may be cold: page numbers differ for ${share(unmatchedBytes)}`;
-}
-
-function megabytes(bytes: number): string {
-  return `${Math.round(bytes / 2 ** 20)} MB`;
 }

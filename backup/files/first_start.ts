@@ -3,6 +3,7 @@
  * gets a new server_uuid, is read-only and does not replicate, even if systemd starts it instead of
  * the agent.
  */
+import { basename } from "node:path";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { has } from "../../mysql/capabilities.ts";
 import type { LogLocation, ServerVariables } from "../../mysql/server/server_variables.ts";
@@ -68,7 +69,7 @@ async function adoptBinaryLog(
     await directories.rename(`${target}/${base}${number}`, `${target}/${log.base}${number}`);
   }
   const index = numbers.map((number) => `${log.directory}/${log.base}${number}\n`).join("");
-  await directories.write(`${target}${log.index.slice(log.index.lastIndexOf("/"))}`, index, owner);
+  await directories.write(`${target}/${basename(log.index)}`, index, owner);
 }
 
 /** An entry as SET PERSIST writes it. The server ignores entries without a user or a timestamp. */

@@ -6,6 +6,7 @@
  * enough, and it contains server files.
  */
 import * as v from "valibot";
+import { basename, dirname } from "node:path";
 import type { LogLocation, ServerDirectories } from "../../mysql/server/server_variables.ts";
 import type { Directories } from "./directories.ts";
 
@@ -47,9 +48,8 @@ function logLocations(
   log: LogLocation | null,
 ): readonly DataLocation[] {
   if (log === null) return [];
-  const slash = log.index.lastIndexOf("/");
-  const indexDirectory = log.index.slice(0, slash);
-  const indexName = log.index.slice(slash + 1);
+  const indexDirectory = dirname(log.index);
+  const indexName = basename(log.index);
   const numbered = `${quoted(log.base)}\\.\\d{6,}`;
   if (indexDirectory === log.directory) {
     return [{ role, directory: log.directory, names: [numbered, quoted(indexName)] }];

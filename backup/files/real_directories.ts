@@ -2,12 +2,13 @@
  * `Directories` on the real file system. Old data is renamed, never copied. Only trees inside a
  * job's own directory are removed. No shell or glob pattern is used.
  */
+import { dirname } from "node:path";
 import { lchown } from "node:fs/promises";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { freeBytes } from "../../mysql/server/server_directories.ts";
 import { ownPrefix } from "./locations.ts";
 import type { Directories, Owner } from "./directories.ts";
-import { directoryPart, messageOf } from "../../lib/text.ts";
+import { messageOf } from "../../lib/text.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import { directoryMode, fileMode, syncDirectory } from "./trees.ts";
 
@@ -108,7 +109,7 @@ export const realDirectories: Directories = {
   async freeBytes(directory) {
     let existing = directory;
     while (await unlessMissing(Deno.stat(existing)) === null) {
-      existing = directoryPart(existing) || "/";
+      existing = dirname(existing);
     }
     return await freeBytes(existing);
   },

@@ -3,10 +3,10 @@
  * donor, so the old ones must be moved aside before it begins. Old files that the donor does not have must go
  * too: InnoDB refuses to start if it finds a tablespace ID twice.
  */
+import { dirname } from "node:path";
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
 import { type DataLocation, isWithin, realPathOf } from "./locations.ts";
 import type { Directories } from "./directories.ts";
-import { directoryPart } from "../../lib/text.ts";
 
 const tablespaceFile = ".*\\.ib[du]";
 
@@ -28,7 +28,7 @@ export async function tablespaceLocations(
   }
   const problems: string[] = [];
   for (const file of donorFiles) {
-    const directory = await realPathOf(directories, directoryPart(file));
+    const directory = await realPathOf(directories, dirname(file));
     if (!isWithin(directory, data) && realRoots.some((root) => isWithin(directory, root))) {
       found.add(directory);
     } else {

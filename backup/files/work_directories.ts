@@ -3,9 +3,9 @@
  * data is renamed, never copied, so it must stay on its file system: each location has its own
  * holding directory.
  */
+import { dirname } from "node:path";
 import { belongs, type DataLocation, ownPrefix, separateLocations } from "./locations.ts";
 import type { Directories } from "./directories.ts";
-import { directoryPart } from "../../lib/text.ts";
 
 export interface JobDirectories {
   /** The holding directory for the old data. */
@@ -69,7 +69,7 @@ export async function mountPointProblem(
 
 /** The device of a directory or, if it does not exist yet, of its nearest ancestor. */
 export async function deviceFor(directories: Directories, path: string): Promise<number | null> {
-  const device = await directories.device(path || "/");
-  if (device !== null || path === "") return device;
-  return await deviceFor(directories, directoryPart(path));
+  const device = await directories.device(path);
+  if (device !== null || path === dirname(path)) return device;
+  return await deviceFor(directories, dirname(path));
 }

@@ -52,6 +52,7 @@ import { messageOf, plural } from "../../lib/text.ts";
 import { tableFinder } from "../physical/table_files.ts";
 import { compareTables } from "../physical/table_list.ts";
 import { gtidsOfCopy, missingFrom } from "../job/started_copy.ts";
+import { formatBytes } from "../../lib/units.ts";
 
 /** Allows for logs and temporary files. */
 const spaceFactor = 1.1;
@@ -116,8 +117,8 @@ async function make(options: BackupOptions, backup: Backup, task: JobTask): Prom
     const { files, bytes } = await writeManifest(backup.part, facts, task);
     await finish(options, backup);
     task.report("Wrote the manifest with all checksums");
-    const megabytes = Math.round(bytes / 1_048_576);
-    return `${backup.request.to}/${backup.name} holds ${plural(files, "file")}, ${megabytes} MB`;
+    const directory = `${backup.request.to}/${backup.name}`;
+    return `${directory} holds ${plural(files, "file")}, ${formatBytes(bytes)}`;
   } catch (error) {
     // On agent shutdown, the restarted agent cleans up.
     if (!task.agentIsStopping()) await options.directories.removeTree(backup.part);

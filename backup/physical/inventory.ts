@@ -4,12 +4,12 @@
  * copy, because DDL can run in between.
  */
 import * as v from "valibot";
+import { dirname } from "node:path";
 import { type EngineTable, outsideInnodb } from "../../mysql/facts/engines.ts";
 import { type Query, type Row, text } from "../../mysql/sql/rows.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { parseVersion, type Version } from "../../mysql/version.ts";
 import { grantToSeeAllTables } from "./grants.ts";
-import { directoryPart } from "../../lib/text.ts";
 
 /** Length limit of each list that is sent to another agent. One entry is enough to refuse a copy. */
 export const entriesMax = 500;
@@ -98,7 +98,7 @@ export function dictionaryQueries(version: Version, { complete = false } = {}): 
 export function inventoryOf(entries: readonly string[]): Inventory {
   const rows = entries.map((entry) => v.parse(v.array(v.string()), JSON.parse(entry)));
   const of = (kind: string) => rows.filter(([first]) => first === kind).map((row) => row.slice(1));
-  const files = of("file").map(([path = ""]) => [directoryPart(path), path] as const);
+  const files = of("file").map(([path = ""]) => [dirname(path), path] as const);
   return {
     ...plainInventory,
     tables: of("table").map(([schema = "", name = "", engine = ""]) => ({ schema, name, engine })),

@@ -2,7 +2,7 @@
  * Saves transactions from a running server's binary logs before its data is replaced: as SQL if
  * mysqlbinlog is available, otherwise as the binary log files that contain them.
  */
-import { basename } from "node:path";
+import { basename, dirname } from "node:path";
 import {
   contains,
   count,
@@ -19,7 +19,7 @@ import { run, succeeded } from "../../lib/process.ts";
 import { rowsOf, text } from "../../mysql/sql/rows.ts";
 import { makeDirectory, syncDirectory } from "../files/trees.ts";
 import type { SavedTransactions } from "../job/ports.ts";
-import { directoryPart, plural } from "../../lib/text.ts";
+import { plural } from "../../lib/text.ts";
 import { linesOf } from "../../lib/lines.ts";
 import { readPreviousGtids } from "../../mysql/binary_log/previous_gtids.ts";
 
@@ -60,7 +60,7 @@ export async function saveTransactions(wanted: SaveOptions): Promise<SavedTransa
   });
   // The server's data may be deleted only after this is on disk.
   await syncDirectory(directory, { deep: true });
-  await syncDirectory(directoryPart(directory), { deep: false });
+  await syncDirectory(dirname(directory), { deep: false });
   const whole = sql === null && names.length > 0
     ? " (complete binary logs, because no suitable mysqlbinlog is installed)"
     : "";
@@ -76,7 +76,7 @@ async function filesWith(
   { gtids, executed }: { readonly gtids: GtidSet; readonly executed: GtidSet },
 ): Promise<readonly string[]> {
   const base = await selectValue(connection, "SELECT @@GLOBAL.log_bin_basename AS value");
-  const directory = directoryPart(base);
+  const directory = dirname(base);
   const logs = rowsOf(await connection.query("SHOW BINARY LOGS", { deadlineMs: statementMs }));
   const names = logs.map((row) => text(row, "Log_name")).reverse().slice(0, filesMax);
   const paths: string[] = [];

@@ -5,6 +5,7 @@ import type { ClusterState, LocalNode } from "../job/ports.ts";
 import type { Directories } from "../files/directories.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import { problemOf } from "../physical/donor.ts";
+import { formatBytes } from "../../lib/units.ts";
 
 /** Extra disk space for temporary files and for writes during the copy. */
 const spareBytes = 512 * 1024 * 1024;
@@ -26,10 +27,9 @@ export async function spaceProblems(
   const old = await directories.usedBytes(data.directory, await entriesOf(directories, data));
   const fitsAlone = free + old >= needed;
   if (fitsAlone && discard) return [];
-  const megabytes = (bytes: number) => `${Math.ceil(bytes / 1_048_576)} MB`;
   return [
-    `The data of ${id} needs ${megabytes(needed)}, but "${data.directory}" has only ` +
-    `${megabytes(free)} free beside ${megabytes(old)} of old data: free up disk space` +
+    `The data of ${id} needs ${formatBytes(needed)}, but "${data.directory}" has only ` +
+    `${formatBytes(free)} free beside ${formatBytes(old)} of old data: free up disk space` +
     (fitsAlone ? ', or delete the old data first with "xenon mysql rebuildme --discard-old"' : ""),
   ];
 }

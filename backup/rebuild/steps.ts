@@ -30,6 +30,7 @@ import { compareTables } from "../physical/table_list.ts";
 import { stallTimer } from "../../lib/clock.ts";
 import { messageOf, plural } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
+import { formatBytes } from "../../lib/units.ts";
 
 /** Timeout without progress for replication to start, and again for catching up. */
 const followMsMax = 600_000;
@@ -481,12 +482,8 @@ async function finish(run: Run, checkpoint: RebuildCheckpoint): Promise<string> 
   return "completed OK!";
 }
 
-/** "2.1 GB in 12.0 s, 179.2 MB/s". */
+/** "2.1 GB in 12.0 s, 179 MB/s". */
 function describeTransfer(bytes: number, ms: number): string {
   const seconds = Math.max(0.001, ms / 1_000);
-  const megabytes = bytes / 1_048_576;
-  const amount = megabytes >= 1_024
-    ? `${(megabytes / 1_024).toFixed(1)} GB`
-    : `${Math.round(megabytes)} MB`;
-  return `${amount} in ${seconds.toFixed(1)} s, ${(megabytes / seconds).toFixed(1)} MB/s`;
+  return `${formatBytes(bytes)} in ${seconds.toFixed(1)} s, ${formatBytes(bytes / seconds)}/s`;
 }

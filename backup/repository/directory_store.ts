@@ -1,8 +1,8 @@
 /** A repository in a directory, normally a network file system that every member mounts. */
+import { dirname } from "node:path";
 import { isOutOfSpace } from "../../lib/errno.ts";
 import { syncPath, unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { type Bytes, markerKey, type PutOptions, type Store, type StoredObject } from "./store.ts";
-import { directoryPart } from "../../lib/text.ts";
 import { mapAhead } from "./streams.ts";
 
 /** On a network file system, each may take a round trip. */
@@ -31,7 +31,7 @@ export class DirectoryStore implements Store {
       ? await unlessMissing(Deno.stat(`${this.#root}/catalog`))
       : null;
     try {
-      await makeDirectory(directoryPart(path));
+      await makeDirectory(dirname(path));
       await writeAtomically(path, content, { replace: !ifAbsent, ...owner && { owner } });
       return true;
     } catch (error) {
@@ -66,13 +66,13 @@ export class DirectoryStore implements Store {
     const path = `${this.#root}/${key}`;
     await unlessMissing(Deno.remove(path));
     // Succeeds only for the last object of a directory.
-    if (key.includes("/")) await Deno.remove(directoryPart(path)).catch(() => {});
+    if (key.includes("/")) await Deno.remove(dirname(path)).catch(() => {});
   }
 }
 
 async function makeDirectory(path: string): Promise<void> {
   if (await unlessMissing(Deno.stat(path)) !== null) return;
-  await makeDirectory(directoryPart(path));
+  await makeDirectory(dirname(path));
   await Deno.mkdir(path, { recursive: true, mode: 0o700 });
-  await syncPath(directoryPart(path));
+  await syncPath(dirname(path));
 }

@@ -13,6 +13,7 @@ import { batchBytesMax } from "./relay_writer.ts";
 import { reservedBytes } from "./replay.ts";
 import { readState, type RestoreState, workName } from "./restore_state.ts";
 import { allTables, describeSelection, describeTarget } from "./target.ts";
+import { formatBytes } from "../../lib/units.ts";
 
 /** The MySQL installation of this host. */
 export interface RestoreHost {
@@ -119,7 +120,6 @@ export async function checkHost(
   // A new restore removes what a failed download has left.
   const reusable = state === null ? await realDirectories.usedBytes(directory, [workName]) : 0;
   const free = await realDirectories.freeBytes(directory) + reusable;
-  const megabytes = (bytes: number) => `${Math.ceil(bytes / 2 ** 20)} MB`;
   const version = whyNotRestorable(backup, (await versionOf(host.mysqld)).text);
   const problems = [
     version === null ? null : `${version}, in any directory, and name it with --mysqld`,
@@ -130,7 +130,9 @@ export async function checkHost(
       ]
       : [],
     state === null && free < requiredBytes(plan)
-      ? `${directory} has ${megabytes(free)} free and the restore needs up to ${megabytes(needed)}`
+      ? `${directory} has ${formatBytes(free)} free and the restore needs up to ${
+        formatBytes(needed)
+      }`
       : null,
   ].filter((problem) => problem !== null);
   if (problems.length > 0) throw new Error(`Cannot restore: ${problems.join("; ")}`);

@@ -28,7 +28,6 @@ import { messageOf, plural } from "../../lib/text.ts";
 import { formatLine } from "../../mysql/gtid.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
-import { formatBytes } from "../jobs.ts";
 import type { Output } from "../output/formats.ts";
 import { markerKey, retrievalAdvice } from "../../backup/repository/store.ts";
 import type { CommandContext, Screen } from "../ports.ts";
@@ -39,6 +38,7 @@ import { type FindOptions, type RepositoryFlags, settingsFor } from "./repositor
 import { optionalConfig } from "../lookup.ts";
 import { applierErrorsOf } from "../../backup/restore/ranges.ts";
 import { joinLines, withoutControls } from "../../agent/diagnosis/cluster/text.ts";
+import { formatBytes } from "../../lib/units.ts";
 
 export { differential } from "./differential.ts";
 export { setup } from "./setup.ts";

@@ -1,4 +1,5 @@
 /** The process that a command runs in, its files, and how it starts xenon again. */
+import { dirname } from "node:path";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { processControl, setAgentControl, unitControl } from "../../agent/config/agent_control.ts";
@@ -77,9 +78,8 @@ export async function writePrivate(
   text: string,
   { replace }: { readonly replace: boolean },
 ): Promise<void> {
-  const directory = path.replace(/[^/]*$/, "") || "./";
   try {
-    await Deno.mkdir(directory, { recursive: true, mode: directoryMode });
+    await Deno.mkdir(dirname(path), { recursive: true, mode: directoryMode });
     await writeAtomically(path, text, { replace });
   } catch (error) {
     throw failureOf(path, error);

@@ -1,5 +1,5 @@
 /** Stores a password or key beside the configuration. */
-import { directoryPart } from "../../lib/text.ts";
+import { dirname } from "node:path";
 import type { CommandContext } from "../ports.ts";
 
 /** An existing file may be the only copy of a key, so other content gets another name. */
@@ -9,7 +9,7 @@ export async function placeBeside(
   { name, text }: { readonly name: string; readonly text: string },
 ) {
   for (let number = 1;; number++) {
-    const path = `${directoryPart(configPath)}/${name}${number === 1 ? "" : `.${number}`}`;
+    const path = `${dirname(configPath)}/${name}${number === 1 ? "" : `.${number}`}`;
     const present = await env.readText(path);
     if (present !== undefined && present !== text) continue;
     // The same text is written again, because the file's mode may be open.

@@ -1,7 +1,7 @@
 /** What `xenon restore --datadir` leaves beside the configuration for `xenon init`. It holds no secret. */
 import * as v from "valibot";
+import { dirname } from "node:path";
 import { parseJson } from "../../lib/json.ts";
-import { directoryPart } from "../../lib/text.ts";
 import { CommandError } from "../exit.ts";
 import type { Environment } from "../ports.ts";
 
@@ -16,7 +16,7 @@ const restoredSchema = v.object({
 export type Restored = Readonly<v.InferOutput<typeof restoredSchema>>;
 
 export function restoredPath(configPath: string): string {
-  return `${directoryPart(configPath)}/restored.json`;
+  return `${dirname(configPath)}/restored.json`;
 }
 
 export async function readRestored(env: Environment, configPath: string): Promise<Restored | null> {

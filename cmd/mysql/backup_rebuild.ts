@@ -1,4 +1,5 @@
 /** The commands of `xenon mysql` that copy data. They run as jobs of the agent, and survive a lost terminal. */
+import { resolve } from "node:path";
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { askJobs } from "../../procedures/calls.ts";
 import { askLocal } from "../../procedures/gather.ts";
@@ -29,7 +30,7 @@ export const copyCommands = [
         .option("--from <node>", "Node to back up (default: the best replica)", parseNode)
         .addOption(methodOption()),
     async run(context, { to, from = null, method }) {
-      const request = { to: absolutePath(to, context.env.workingDirectory), from, method };
+      const request = { to: resolve(context.env.workingDirectory, to), from, method };
       return await submitJob(await openCluster(context), { kind: "backup", request }, context);
     },
   }),
@@ -67,7 +68,7 @@ export const copyCommands = [
       )
         .option("--force", "Restore even if the backup lacks rows or has a damaged page"),
     async run(context, { from, force = false }) {
-      const request = { from: absolutePath(from, context.env.workingDirectory), force };
+      const request = { from: resolve(context.env.workingDirectory, from), force };
       return await submitJob(await openCluster(context), { kind: "restore", request }, context);
     },
   }),
@@ -100,16 +101,6 @@ export const copyCommands = [
     },
   }),
 ];
-
-/** The agent needs an absolute path, because it has a different working directory. */
-function absolutePath(path: string, workingDirectory: string): string {
-  const parts: string[] = [];
-  for (const part of (path.startsWith("/") ? path : `${workingDirectory}/${path}`).split("/")) {
-    if (part === "..") parts.pop();
-    else if (part !== "" && part !== ".") parts.push(part);
-  }
-  return `/${parts.join("/")}`;
-}
 
 /** Guards against running the command on the wrong host, or on an only copy. Scripts are not asked. */
 async function confirmRebuild(

@@ -37,7 +37,7 @@ import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
 import { CommandError, type Outcome, printLines, success } from "../exit.ts";
 import { readRestored } from "../init/restored.ts";
-import { formatBytes, progressLine } from "../jobs.ts";
+import { progressLine } from "../jobs.ts";
 import { newConfigPath, optionalConfig } from "../lookup.ts";
 import type { CommandContext, Environment, Screen } from "../ports.ts";
 import { onSignals, stopSignals } from "../host/terminal.ts";
@@ -47,6 +47,7 @@ import { copyToPrimary } from "./copy.ts";
 import { datadirLines } from "./next_steps.ts";
 import type { RestoreOptions } from "./options.ts";
 import { prepareInit } from "./prepare_init.ts";
+import { formatBytes } from "../../lib/units.ts";
 
 const defaultWorkDirectory = "/var/lib/xenon-work";
 /** The leader learns of a commit by polling. */

@@ -1,4 +1,5 @@
 /** Detects a relay log that is corrupt, missing or was reset. */
+import { basename } from "node:path";
 import { applierHasFailed, type ReplicationFacts, type ServerFacts } from "../facts/facts.ts";
 import { contains, parse } from "../gtid.ts";
 
@@ -12,7 +13,7 @@ const unreadable: readonly number[] = [1594, 1872, 13117, 13121, 13124];
 export function relayLogLost({ relayLogBase, replication }: ServerFacts): string | null {
   if (replication === null) return null;
   if (replication.relayLogSpace === 0) {
-    const log = nameOf(relayLogBase);
+    const log = basename(relayLogBase);
     return `its relay log ${log} does not contain ${replication.relayLogFile}, which it was reading`;
   }
   return isTorn(replication)
@@ -40,8 +41,4 @@ export function relayLogFile({ replication }: ServerFacts): number | null {
   if (replication === null) return null;
   const { relayLogFile: file } = replication;
   return Number(file.slice(file.lastIndexOf(".") + 1)) || 0;
-}
-
-function nameOf(base: string): string {
-  return base.slice(base.lastIndexOf("/") + 1);
 }

@@ -1,6 +1,7 @@
 /**
  * Queries and repairs for errant transactions on the local server. They bypass the change queue.
  */
+import { dirname } from "node:path";
 import { magic } from "../binary_log/events.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
@@ -14,7 +15,6 @@ import type { LogPosition } from "../facts/facts.ts";
 import { TableChecksums } from "./table_checksums.ts";
 import { ownedOf } from "../facts/poll.ts";
 import type { Statement } from "../plans/plan.ts";
-import { directoryPart } from "../../lib/text.ts";
 
 export interface ErrantServerParts {
   readonly sessions: Sessions;
@@ -83,7 +83,7 @@ export class ErrantServer {
    */
   async times(found: readonly FoundTransaction[]): Promise<readonly (string | null)[]> {
     const base = text(await this.#row("SELECT @@GLOBAL.log_bin_basename AS base"), "base");
-    const directory = directoryPart(base);
+    const directory = dirname(base);
     return await Promise.all(
       found.map((position) => eventTime(directory, position).catch(() => null)),
     );

@@ -3,6 +3,7 @@
  * containers share the same one. The working directory does: only one server can use a data
  * directory.
  */
+import { basename } from "node:path";
 
 /** A mysqld process. */
 export interface Candidate {
@@ -102,7 +103,7 @@ function usesOurDirectory({ directory, named, bound }: Candidate): boolean {
  * processes, such as a debugger with mysqld among its arguments.
  */
 export function serverArguments(argumentList: readonly string[]): readonly string[] | null {
-  const names = argumentList.map((argument) => argument.slice(argument.lastIndexOf("/") + 1));
+  const names = argumentList.map((argument) => basename(argument));
   const isServer = (name: string | undefined) => name === "mysqld" || name === "mariadbd";
   const [first = ""] = names;
   let at = 0;

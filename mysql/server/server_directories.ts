@@ -1,6 +1,7 @@
 /**
  * The server's directories: creates those that a start needs, and checks their data and free space.
  */
+import { dirname } from "node:path";
 import { makeOpenDirectory, mayExist, unlessMissingSync } from "../../lib/files.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { statfs } from "node:fs/promises";
@@ -15,9 +16,9 @@ import type { DiskSpace } from "../plans/plan_purge.ts";
  */
 export function makeDirectories(paths: ServerPaths & { readonly errorLog: string }): void {
   const { dataDirectory, pidFile, socket, errorLog } = paths;
-  const owner = ownerOf(dataDirectory) ?? ownerOf(parentOf(errorLog));
+  const owner = ownerOf(dataDirectory) ?? ownerOf(dirname(errorLog));
   for (const path of [pidFile, socket, errorLog]) {
-    if (path !== null && parentOf(path) !== dataDirectory) makeDirectory(parentOf(path), owner);
+    if (path !== null && dirname(path) !== dataDirectory) makeDirectory(dirname(path), owner);
   }
   makeLog(errorLog, owner);
 }
@@ -68,10 +69,6 @@ function chown(path: string, owner: Owner | null): void {
 function ownerOf(directory: string): Owner | null {
   const { uid = null, gid = null } = unlessMissingSync(() => Deno.statSync(directory)) ?? {};
   return uid === null || gid === null ? null : { uid, gid };
-}
-
-function parentOf(path: string): string {
-  return path.replace(/\/[^/]*$/, "") || "/";
 }
 
 /** The data dictionary: a file since 8.0, a directory before. */

@@ -2,6 +2,7 @@
  * A server's variables, and the directories that they define. They come from the running server, or
  * from `mysqld --verbose --help`, which reads the option files.
  */
+import { basename, dirname } from "node:path";
 
 /** Values by name, written with underscores as SHOW VARIABLES does. */
 export type ServerVariables = ReadonlyMap<string, string>;
@@ -73,14 +74,14 @@ function logLocation(
   // A running server reports log_bin as ON or OFF, whereas an option file gives a name.
   if (log.base === "" || /^(on|off|0|1|true|false)$/i.test(log.base)) return null;
   const path = resolve(data, log.base);
-  const [directory, name] = splitPath(path);
-  const base = name.replace(/\.[^.]*$/, "");
+  const directory = dirname(path);
+  const base = basename(path).replace(/\.[^.]*$/, "");
   // `mysqld --help` prints the default index without its directory, which is that of the log.
   if (log.index === "" || log.index === `${base}.index`) {
     return { directory, base, index: `${directory}/${base}.index` };
   }
   const index = resolve(data, log.index);
-  return { directory, base, index: splitPath(index)[1].includes(".") ? index : `${index}.index` };
+  return { directory, base, index: basename(index).includes(".") ? index : `${index}.index` };
 }
 
 /** Every directory in which a full disk stops commits, the data directory first. */
@@ -114,11 +115,6 @@ function resolve(data: string, path: string): string {
   const bare = trimmed(path).replace(/^(\.\/)+/, "");
   if (bare === "" || bare === ".") return data;
   return bare.startsWith("/") ? bare : `${data}/${bare}`;
-}
-
-function splitPath(path: string): readonly [string, string] {
-  const slash = path.lastIndexOf("/");
-  return [path.slice(0, slash) || "/", path.slice(slash + 1)];
 }
 
 function trimmed(path: string): string {

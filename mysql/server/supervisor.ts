@@ -2,6 +2,7 @@
  * Recognizes a program that would start mysqld again after a crash, before the agent can rewind it.
  * systemd's own restarts are in `server_service.ts`. The caller supplies the processes and files.
  */
+import { basename } from "node:path";
 import { type ConfigFiles, monitService, supervisordStarts } from "./supervisor_config.ts";
 
 export interface HostProcess {
@@ -145,12 +146,12 @@ type Command = Pick<HostProcess, "arguments">;
 function programOf(running: Command): string {
   const executable = executableOf(running);
   if (!interpreter.test(executable) || isInline(running)) return executable;
-  return fileName(scriptOf(running) ?? executable);
+  return basename(scriptOf(running) ?? executable);
 }
 
 /** A login shell has a leading dash, and some programs append their state. */
 function executableOf({ arguments: [first = ""] }: Command): string {
-  return fileName(first.replace(/^-|:? [^]*$/g, ""));
+  return basename(first.replace(/^-|:? [^]*$/g, ""));
 }
 
 function scriptOf(running: Command): string | undefined {
@@ -166,8 +167,4 @@ function isInline(running: Command): boolean {
 
 function isShell(running: Command): boolean {
   return shell.test(executableOf(running));
-}
-
-function fileName(path: string): string {
-  return path.slice(path.lastIndexOf("/") + 1);
 }

@@ -1,5 +1,5 @@
 /** Reads from the configuration of monit and supervisord whether they start a server. */
-import { directoryPart } from "../../lib/text.ts";
+import { basename, dirname } from "node:path";
 import type { OptionFiles } from "./option_files.ts";
 
 export type ConfigFiles = OptionFiles;
@@ -68,18 +68,14 @@ function readConfig(
   const patterns = [...main.matchAll(include)].flatMap(([, list = ""]) =>
     list.match(/[^\s"']+/g) ?? []
   );
-  const included = patterns.flatMap((pattern) =>
-    expand(below(directoryPart(path), pattern), files)
-  );
+  const included = patterns.flatMap((pattern) => expand(below(dirname(path), pattern), files));
   return [main, ...included.map(read)].join("\n");
 }
 
 /** Expands asterisks in the last component. */
 function expand(pattern: string, files: ConfigFiles): readonly string[] {
-  const directory = directoryPart(pattern);
-  const literals = pattern.slice(directory.length + 1).split("*").map((part) =>
-    RegExp.escape(part)
-  );
+  const directory = dirname(pattern);
+  const literals = basename(pattern).split("*").map((part) => RegExp.escape(part));
   const wanted = new RegExp(`^${literals.join(".*")}$`);
   return files.names(directory).filter((name) => wanted.test(name)).map((name) =>
     `${directory}/${name}`

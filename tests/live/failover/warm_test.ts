@@ -79,7 +79,7 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
   await test.step("an idle replica is kept warm", () => keptWarm(other));
 
   await test.step("a switchover warms a cold target, and not a warm one", async () => {
-    assert.match(await switchTo(replica), /Loaded \d+ MB/);
+    assert.match(await switchTo(replica), /Loaded [\d.]+ MB/);
     await assertWarm(replica);
     await cluster.waitHealthy();
     assert.doesNotMatch(await switchTo(primary), /Loaded|Stopped/);
@@ -95,7 +95,7 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
   await test.step("cluster restart warms its target", async () => {
     await cacheRows((await cluster.waitHealthy()).sandbox, hot);
     const result = await primary.xenon(["cluster", "restart", "--yes"]);
-    assert.match(outputOf(result) + result.stderrTail, /Loaded \d+ MB/);
+    assert.match(outputOf(result) + result.stderrTail, /Loaded [\d.]+ MB/);
     await assertWarm(await cluster.waitHealthy());
   });
   await cluster.assertNothingLost();
@@ -141,7 +141,7 @@ async function keptWarm(node: ClusterNode): Promise<void> {
   const { length } = node.log();
   await node.sql("SET GLOBAL innodb_io_capacity = 2000");
   await configure(node, "interval", "1s");
-  await waitFor(() => /Loaded \d+ MB/.test(node.log().slice(length)), () => node.logTail());
+  await waitFor(() => /Loaded [\d.]+ MB/.test(node.log().slice(length)), () => node.logTail());
   await configure(node, "interval", "5m");
   await assertWarm(node);
   const warm = async (method: "warm.start" | "warm.progress") => Object(await node.call(method));

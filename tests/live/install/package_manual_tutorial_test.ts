@@ -22,7 +22,7 @@ const varying = [
   /[\da-f-]{36}:\d+/g,
   /\bdb\d\b|\b10\.0\.0\.\d\b/g,
   /(?<=term |job )\d+|^\d+(?= {2})/g,
-  /\b[\d.]+ (?:min \d+ s|ms|s|min|kB|MB)\b/g,
+  /\b[\d.]+ (?:min \d+ s|ms|s|min|KB|MB)\b/g,
   /caught up|lag unknown|behind|, seen +ago|at most/g,
   // A switchover omits this if the measurement is late.
   /(?<=primary\.) Write downtime:.*/g,

@@ -1,4 +1,5 @@
 /** Other programs that fail MySQL over or move its virtual IP, recognized by their command lines. */
+import { basename } from "node:path";
 import type { OtherManager } from "../../../schemas/replication.ts";
 
 export interface RunningProcess {
@@ -66,10 +67,10 @@ export function findManagers(
 ): readonly OtherManager[] {
   const commands = processes.toSorted((a, b) => a.pid - b.pid).map((running) => {
     const words = running.arguments.filter((word) => word !== "");
-    const start = words.findIndex((word) => !interpreters.test(baseName(word)) && word[0] !== "-");
+    const start = words.findIndex((word) => !interpreters.test(basename(word)) && word[0] !== "-");
     return {
       pid: running.pid,
-      program: baseName(words[start] ?? ""),
+      program: basename(words[start] ?? ""),
       rest: words.slice(start + 1),
     };
   });
@@ -78,8 +79,4 @@ export function findManagers(
     return command === undefined ? [] : [{ name, pid: command.pid, advice }];
   });
   return [...found, ...server?.groupReplication ? [groupReplication] : []];
-}
-
-function baseName(path: string): string {
-  return path.slice(path.lastIndexOf("/") + 1);
 }

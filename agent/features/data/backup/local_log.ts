@@ -1,4 +1,5 @@
 /** Reads what the archiver needs from the local server: its binary log files and its settings. */
+import { basename, dirname } from "node:path";
 import type { LocalLog } from "../../../../backup/archive/archiver.ts";
 import {
   type ObservedSettings,
@@ -60,13 +61,13 @@ export function localLogReader(context: AgentContext): () => Promise<LocalLog> {
     }
     const server = await readSettings(known.incarnation, executed);
     // The files are listed last, so they hold everything that was executed.
-    const directory = known.base.replace(/[^/]*$/, "");
+    const directory = dirname(known.base);
     try {
       const entries = (await Deno.readTextFile(known.index)).split("\n").filter(
         Boolean,
       );
       return {
-        paths: entries.map((entry) => `${directory}${entry.split("/").at(-1)}`),
+        paths: entries.map((entry) => `${directory}/${basename(entry)}`),
         executed,
         executedAt,
         purged,

@@ -45,6 +45,7 @@ import { createCopyCalls } from "../copies/copy_calls.ts";
 import { pagesNotChecked } from "../rebuild/rebuild_host.ts";
 import { backupOptions } from "./local_jobs.ts";
 import { connect } from "./local_log.ts";
+import { formatBytes } from "../../../../lib/units.ts";
 
 interface JobContext extends AgentContext {
   readonly leaderStatus: () => Promise<BackupStatus | null>;
@@ -100,9 +101,7 @@ async function backUp(context: JobContext): Promise<string> {
       const takenBy = context.config.server.id;
       const serverUuid = facts.source === takenBy ? String(own?.uuid) : undefined;
       const bytes = await upload(context, settings, { path, facts, server, takenBy, serverUuid });
-      return bytes === null
-        ? exists
-        : `Stored the backup ${params.name} (${Math.ceil(bytes / 1e6)} MB)`;
+      return bytes === null ? exists : `Stored the backup ${params.name} (${formatBytes(bytes)})`;
     });
   } finally {
     if (!task.agentIsStopping()) await realDirectories.removeTree(staging);

@@ -1,4 +1,5 @@
 /** The operations of a rebuild on the local server: its process, SQL, variables and logs. */
+import { dirname } from "node:path";
 import { killReason } from "../../../../mysql/server/kill_decision.ts";
 import { fixedNames } from "../../../../backup/physical/fixed_settings.ts";
 import { saveTransactions } from "../../../../backup/rebuild/saved_transactions.ts";
@@ -182,7 +183,7 @@ async function dialectHere(connection: Connection) {
 /** Looks next to mysqld and in the package locations. */
 async function binlogTools({ mysqld, basedir }: RebuildToolsOptions): Promise<readonly string[]> {
   const real = await Deno.realPath(mysqld);
-  const directories = [real, mysqld].map((path) => path.slice(0, path.lastIndexOf("/")));
+  const directories = [real, mysqld].map((path) => dirname(path));
   return [...new Set([...directories, `${basedir.replace(/\/$/, "")}/bin`, "/usr/bin"])]
     .map((directory) => `${directory}/mysqlbinlog`);
 }

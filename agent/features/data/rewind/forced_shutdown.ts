@@ -2,6 +2,7 @@
  * Detects a shutdown that happened while commits were waiting for acknowledgements. MySQL reports
  * those commits to clients as successful, and the only trace is a warning in the error log.
  */
+import { basename, dirname } from "node:path";
 import type { ServerVariables } from "../../../../mysql/server/server_variables.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { linesOf } from "../../../../lib/lines.ts";
@@ -124,11 +125,10 @@ async function wholeRun(path: string): Promise<string> {
 
 /** The newest rotated file, such as "error.log.1", "error.log.1.gz" or "error.log-20261223". */
 async function rotated(path: string): Promise<string | null> {
-  const cut = path.lastIndexOf("/");
-  const directory = path.slice(0, cut);
-  const name = path.slice(cut + 1);
+  const directory = dirname(path);
+  const name = basename(path);
   let newest = { path: "", at: -Infinity };
-  for (const entry of Deno.readDirSync(directory === "" ? "/" : directory)) {
+  for (const entry of Deno.readDirSync(directory)) {
     if (!/^[.-]\d/.test(entry.name.slice(name.length)) || !entry.name.startsWith(name)) continue;
     const at = Deno.statSync(`${directory}/${entry.name}`).mtime?.getTime() ?? 0;
     if (at > newest.at) newest = { path: `${directory}/${entry.name}`, at };

@@ -1,4 +1,5 @@
 /** Collects the facts about this host for the checks in `agent/diagnosis/checks/`. Changes nothing. */
+import { dirname } from "node:path";
 import { isServerBehindNat } from "../../../host/own_route.ts";
 import { toolVersionIn } from "../../../../backup/physical/xtrabackup/sending.ts";
 import { run, succeeded, wasExhausted } from "../../../../lib/process.ts";
@@ -301,7 +302,7 @@ async function closedDirectories(
 ): Promise<HostFacts["unwritableDirectories"]> {
   const directories = [
     { key: "raft.meta-datadir", path: raft.stateDirectory },
-    ...log.file === null ? [] : [{ key: "log.file", path: parentOf(log.file) }],
+    ...log.file === null ? [] : [{ key: "log.file", path: dirname(log.file) }],
   ];
   const closed = await Promise.all(directories.map(({ path }) => isUnwritable(path)));
   return directories.filter((_, index) => closed[index]);
@@ -311,11 +312,7 @@ async function closedDirectories(
 async function isUnwritable(path: string): Promise<boolean> {
   return path === "/" || await mayExist(path)
     ? !await isWritable(path)
-    : await isUnwritable(parentOf(path));
-}
-
-function parentOf(path: string): string {
-  return path.replace(/\/[^/]*\/?$/, "") || "/";
+    : await isUnwritable(dirname(path));
 }
 
 // Runs the checks of a rewind against the running server's files, for `xenon doctor`. Changes nothing.

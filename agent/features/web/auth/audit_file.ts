@@ -1,4 +1,5 @@
 /** An append-only file for the audit log. When it is full, it replaces its predecessor PATH.1. */
+import { dirname } from "node:path";
 import type { AuditFile } from "./audit_log.ts";
 import { readBytes } from "../../../host/files.ts";
 
@@ -21,7 +22,7 @@ export function openAuditFile(path: string, bytesMax: number): AuditFile {
       for (let done = 0; done < bytes.length;) done += await file.write(bytes.subarray(done));
       await file.syncData();
       if (!isNew) return;
-      using directory = await Deno.open(path.replace(/[^/]*$/, ""));
+      using directory = await Deno.open(dirname(path));
       await directory.sync();
     },
     async readNewestFirst() {
