@@ -1,5 +1,5 @@
 /** Runs `xenon jobs`, and follows the jobs that other commands submit. */
-import { callPeer, isUnreachable } from "../agent/transport/rpc/calls.ts";
+import { isUnreachable } from "../agent/transport/rpc/calls.ts";
 import { encodeSubmitParams, type JobPage, type JobSummary } from "../agent/schemas/jobs.ts";
 import { encodeKeys } from "../agent/schemas/released_keys.ts";
 import { askJobs, callError, jobsAdvice } from "../procedures/calls.ts";
@@ -16,12 +16,12 @@ import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
 import { routineKinds } from "../agent/operations/routine_jobs.ts";
 import { formatBytes } from "../lib/units.ts";
+import { readJobToEnd } from "../agent/operations/job_pages.ts";
 
 /** The agent writes the job's journal before it responds. */
 const submitMs = 10_000;
-const pollMs = 250;
 /** Long enough to ride out a restart of the agent. */
-const unreachableMsMax = 30_000;
+const outageMsMax = 30_000;
 
 const numberMax = 1_000_000_000;
 
@@ -131,27 +131,30 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
   using screen = await services.openScreen();
   const names = following.names ?? await readMemberNames(cluster);
   let { number } = following;
-  let from = 0;
-  let lastResponseAt = env.now();
-  for (;;) {
-    const page = await readPage(cluster, { number, from, deadlineMs });
-    if (page !== null) {
-      lastResponseAt = env.now();
-      number = page.job.number;
-      if (page.from > from && !quiet) {
-        screen.line(`(${page.from - from} earlier lines are no longer available)`);
-      }
-      for (const line of quiet ? [] : linesToShow(page)) screen.line(names.inText(line));
-      from = page.from + page.lines.length;
-      if (page.job.state !== "running") return outcomeOf(page.job, names);
-      if (!quiet) screen.progress(progressLine(page.job));
-    } else if (env.now() - lastResponseAt > unreachableMsMax) {
-      const reason = `no response for ${unreachableMsMax / 1_000} s`;
-      throw callError(cluster.local, { kind: "unreachable", message: reason });
-    }
-    if (screen.detached) return detachedFrom(number);
-    await screen.wait(pollMs);
-    if (screen.detached) return detachedFrom(number);
+  const detached = new Error("Detached");
+  try {
+    const followed = { node: cluster.local, number, deadlineMs, outageMsMax };
+    const result = await readJobToEnd(cluster, followed, {
+      now: () => env.now(),
+      async sleep(ms) {
+        if (!screen.detached) await screen.wait(ms);
+        if (screen.detached) throw detached;
+      },
+      onPage(page, dropped) {
+        number = page.job.number;
+        if (quiet) return;
+        if (dropped > 0) screen.line(`(${dropped} earlier lines are no longer available)`);
+        for (const line of linesToShow(page)) screen.line(names.inText(line));
+        if (page.job.state === "running") screen.progress(progressLine(page.job));
+      },
+    });
+    if ("ok" in result) return outcomeOf(result.ok, names);
+    const message = `no response for ${outageMsMax / 1_000} s`;
+    const failed = isUnreachable(result.failed) ? { ...result.failed, message } : result.failed;
+    throw callError(cluster.local, failed, { next: jobsAdvice });
+  } catch (error) {
+    if (error !== detached) throw error;
+    return detachedFrom(number);
   }
 }
 
@@ -159,23 +162,6 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
 function linesToShow({ job, lines }: JobPage): readonly string[] {
   const repeated = ["failed", "canceled"].includes(job.state) && lines.at(-1) === job.message;
   return repeated ? lines.slice(0, -1) : lines;
-}
-
-/** Null while the agent is unreachable. After a restart, the agent resumes the job. */
-async function readPage(
-  cluster: Cluster,
-  at: { readonly number: number | null; readonly from: number; readonly deadlineMs: number },
-): Promise<JobPage | null> {
-  const { number, from, deadlineMs } = at;
-  const answer = await callPeer(cluster, cluster.local, {
-    method: "jobs.read",
-    params: { number, from },
-    deadlineMs,
-  });
-  if ("failed" in answer && !isUnreachable(answer.failed)) {
-    throw callError(cluster.local, answer.failed, { next: jobsAdvice });
-  }
-  return "failed" in answer ? null : answer.ok;
 }
 
 function outcomeOf(job: JobSummary, names: MemberNames): Outcome {

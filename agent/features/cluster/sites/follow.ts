@@ -42,6 +42,7 @@ import { findReused, onlyCopy } from "./divergence.ts";
 import { missingObjects } from "./missing_objects.ts";
 import { dataNotes, ownOrigins } from "./own_data.ts";
 import { filterProblems } from "./source_writers.ts";
+import { readJobToEnd, requireDone } from "../../../operations/job_pages.ts";
 
 /**
  * The checkpoints once the primary has the data, by a copy or without one. Before, it is null or that
@@ -57,6 +58,7 @@ const reason = "cluster follow is copying the data";
 const pauseMarker = "cluster follow is copying the data";
 const ownMax = 200;
 const pollMs = 250;
+const agentRestartMs = 30_000;
 const retryMs = 5_000;
 
 export class FollowJob {
@@ -324,15 +326,21 @@ export class FollowJob {
       const params = encodeSubmitParams("rebuild", { from: self, force: true });
       const { number } = await call(peers, id, { method: "jobs.submit", params });
       this.#task.report(`Rebuilding ${id} (its job ${number})`);
-      await this.#waitFor(async () => {
-        const { job } = await call(peers, id, { method: "jobs.read", params: { number, from: 0 } });
-        if (job.progress !== null) this.#task.progress(job.progress);
-        if (job.state === "failed" || job.state === "canceled") {
-          throw new Error(`${id}: ${job.message}`);
-        }
-        return job.state === "done";
+      await this.#awaitRebuild(id, number).catch((cause) => {
+        throw new Error(`${id}: ${messageOf(cause)}`, { cause });
       });
     }
+  }
+
+  async #awaitRebuild(node: string, number: number): Promise<void> {
+    const { peers, clock } = this.#context;
+    const followed = { node, number, deadlineMs: readMs, outageMsMax: agentRestartMs };
+    const result = await readJobToEnd(peers, followed, {
+      now: () => clock.now(),
+      sleep: (ms) => waitUnless(this.#task.signal, clock, ms),
+      onPage: ({ job }) => job.progress && this.#task.progress(job.progress),
+    });
+    requireDone(result);
   }
 
   async #follow(seeded: boolean): Promise<void> {

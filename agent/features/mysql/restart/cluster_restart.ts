@@ -41,6 +41,7 @@ import { clientObstacles } from "../../../operations/upgrade_checks.ts";
 import { assessCluster } from "../../../diagnosis/cluster/verdict.ts";
 import { warmTarget } from "../../../operations/warm.ts";
 import type { Context } from "../../context.ts";
+import { readJobToEnd, requireDone } from "../../../operations/job_pages.ts";
 
 /** The restart of the local server, as a job of its own or within a cluster restart. */
 export interface ServerRestartTask extends Pick<JobTask, "number" | "signal" | "report"> {
@@ -288,20 +289,15 @@ class ClusterRestart {
     report: (line: string) => void,
   ): Promise<string> {
     const { cluster, clock } = this.#options;
-    for (let from = 0, answeredAt = clock.now();; await wait(clock, pollMs)) {
-      const call = { method: "jobs.read", params: { number, from } } as const;
-      const answer = await callPeer(cluster, node, { ...call, deadlineMs: restartCallMs });
-      if ("failed" in answer) {
-        if (clock.now() - answeredAt < faultMsMax) continue;
-        throw new Error(answer.failed.message);
-      }
-      const { job, lines } = answer.ok;
-      from = answer.ok.from + lines.length;
-      answeredAt = clock.now();
-      for (const line of job.state === "running" ? lines : lines.slice(0, -1)) report(line);
-      if (job.state === "done") return job.message;
-      if (job.state !== "running") throw new Error(job.message);
-    }
+    const followed = { node, number, deadlineMs: restartCallMs, outageMsMax: faultMsMax };
+    const result = await readJobToEnd(cluster, followed, {
+      now: () => clock.now(),
+      sleep: (ms) => wait(clock, ms),
+      onPage({ job, lines }) {
+        for (const line of job.state === "running" ? lines : lines.slice(0, -1)) report(line);
+      },
+    });
+    return requireDone(result);
   }
 
   /** Repeats `attempt` with a new view of the cluster for as long as it returns a delay. */
