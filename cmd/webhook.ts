@@ -15,12 +15,13 @@ import {
   readDeadlineMs,
 } from "./calls/connect.ts";
 import { command, group } from "./command.ts";
-import { checkConfiguration } from "./config/configure.ts";
 import { CommandError, type Outcome, success, withFailure } from "./exit.ts";
 import { findConfig, optionalConfig } from "./lookup.ts";
 import type { Output } from "./output/formats.ts";
 import { render } from "./output/output.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
+import { checkConfiguration } from "../procedures/configure.ts";
+import { configurationPorts } from "./config/configure.ts";
 
 interface WebhookTest {
   readonly id: string;
@@ -90,11 +91,11 @@ async function setup(
   const key = await env.readText(secretFile ?? usual) ??
     `whsec_${Uint8Array.fromHex(newSecret()).toBase64()}\n`;
   const ca = caFile && await env.readText(caFile);
-  const write = await checkConfiguration(context, cluster, {
+  const ports = configurationPorts(context, cluster, { yes: yes || off });
+  const write = await checkConfiguration(ports, {
     // This host is first, so that a repetition finds the key.
     ids: [...new Set([cluster.local, ...members])],
     retry: "xenon webhook setup",
-    yes: yes || off,
     settings: { "webhooks.urls": urls },
     files: off ? {} : { "webhooks.secret-file": key, ...ca && { "webhooks.ca-file": ca } },
   });

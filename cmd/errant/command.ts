@@ -9,12 +9,15 @@ import { collectTopology } from "../../agent/diagnosis/cluster/topology.ts";
 import { outputOption, parseNode, parseNodes } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { command, group } from "../command.ts";
-import { CommandError } from "../exit.ts";
+import { CommandError, printLines } from "../exit.ts";
 import { submitJob } from "../jobs.ts";
 import type { Output } from "../output/formats.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
-import { accept } from "./accept.ts";
-import { ask, askReport, errantOutput, type NodeReport } from "./report.ts";
+import { errantOutput, type NodeReport } from "./report.ts";
+import { ask, askReport } from "../../procedures/errant/calls.ts";
+import { accept, type AcceptanceEvent } from "../../procedures/errant/accept.ts";
+import { plural } from "../../lib/text.ts";
+import { tableLabel } from "../../mysql/verify/table.ts";
 
 const withText = "Outside a cluster: agents to compare with, such as the source's";
 
@@ -61,7 +64,9 @@ export const errantCommand = group({
       async run(context, { force = false }, [node]) {
         const { cluster, gathered, replica } = await findReplica(context, "accept", node);
         const primary = gathered.view.role === "LEADER" ? gathered.view : null;
-        return await accept({ cluster, env: context.env, replica, primary, force });
+        const { env } = context;
+        const notify = (event: AcceptanceEvent) => env.report(describeProgress(event));
+        return printLines(await accept({ cluster, clock: env, notify, replica, primary, force }));
       },
     }),
     command({
@@ -220,4 +225,10 @@ async function collectObserved(
     notes.push("no replica was examined: specify the replicas' agents with --with");
   }
   return { reports, notes };
+}
+
+function describeProgress(event: AcceptanceEvent): string {
+  return event.kind === "comparing"
+    ? `Comparing ${tableLabel(event.table)}`
+    : `${plural(event.remaining, "transaction")} left to commit`;
 }

@@ -1,40 +1,10 @@
-/** Reads the agents' reports of errant transactions, and formats them. */
+/** Formats the agents' reports of errant transactions. */
 import type { Report as ErrantReport } from "../../agent/schemas/errant.ts";
 import { intersection, minus } from "../../agent/schemas/errant_record.ts";
-import type { MethodCall, MethodName, Result } from "../../agent/schemas/methods.ts";
-import { callOrThrow } from "../../procedures/calls.ts";
 import { plural, truncate } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { hasControl } from "../../mysql/sql/quote.ts";
 import type { Output } from "../output/formats.ts";
-import type { Cluster } from "../ports.ts";
-
-/** An agent answers every call within 30 s. */
-const deadlineMs = 35_000;
-
-/** Throws if the agent is unreachable, rejects the call, or is too old to know the method. */
-export async function ask<M extends MethodName>(
-  cluster: Cluster,
-  node: string,
-  { action, ...call }: MethodCall<M> & { readonly action: string },
-): Promise<Result<M>> {
-  const next =
-    "check with xenon cluster status that it is healthy and runs this version, then retry";
-  return await callOrThrow(cluster, {
-    ...call,
-    node,
-    deadlineMs,
-    action: `${action} on ${node}`,
-    next,
-  });
-}
-
-/** A node's report of its errant transactions, or the details of `gtids` from its binary log. */
-export function askReport(cluster: Cluster, node: string, gtids?: string): Promise<ErrantReport> {
-  const params = gtids === undefined ? {} : { gtids };
-  const action = "read the errant transactions";
-  return ask(cluster, node, { method: "errant.report", params, action });
-}
 
 export interface NodeReport {
   readonly node: string;

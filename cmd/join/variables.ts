@@ -2,9 +2,10 @@
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { connectionLimitWarning, limitVariable } from "../../agent/operations/connection_limit.ts";
 import { formatVariables, resultVariables } from "../../mysql/sql/cluster_variables.ts";
-import { readClusterVariables, setVariables } from "../cluster/set.ts";
 import { requireConfirmation } from "../confirm.ts";
 import type { CommandContext } from "../ports.ts";
+import { readClusterVariables, setVariables } from "../../procedures/variables.ts";
+import { variablePorts } from "../cluster/set.ts";
 
 /**
  * Offers the primary's values of the variables that change results, and returns whether it changed
@@ -16,7 +17,8 @@ export async function offerVariables(
 ): Promise<boolean> {
   let warning = "Cannot compare the MySQL variables with the primary's: run xenon doctor";
   try {
-    const current = await readClusterVariables(context, [limitVariable]);
+    const ports = await variablePorts(context);
+    const current = await readClusterVariables(ports, [limitVariable]);
     const { names } = current;
     for (const member of current.members.filter(({ id }) => joined.includes(id))) {
       const limit = connectionLimitWarning(current.primary, member);
@@ -42,7 +44,7 @@ export async function offerVariables(
       const question = "Set the primary's values on all members?";
       await requireConfirmation(context, { question, withoutTerminal: "refuse", next: "" });
     }
-    await setVariables(context, current, { set });
+    await setVariables(ports, current, { set });
     context.env.report("Set the primary's values for the cluster: xenon cluster set lists them");
     return true;
   } catch (error) {

@@ -1,12 +1,11 @@
 /** Writes the CA and the certificates, for `xenon tls` and `xenon init`. */
 import { tlsFileNames } from "../../agent/schemas/tls.ts";
-import { callEachMember } from "../../procedures/calls.ts";
-import { gather } from "../../procedures/gather.ts";
 import { messageOf } from "../../lib/text.ts";
 import { changeDeadlineMs } from "../calls/connect.ts";
 import { CommandError } from "../exit.ts";
 import { findConfig } from "../lookup.ts";
 import type { CommandContext, Setup } from "../ports.ts";
+import { distributeCa } from "../../procedures/tls.ts";
 
 export const AUTHORITY_DAYS = 3_650;
 
@@ -88,19 +87,9 @@ export async function shareCa(
     });
   }
   const cluster = await services.openCluster(found);
-  const { nodes } = await gather(cluster, changeDeadlineMs(context));
-  const reached = nodes.filter((node) => "ok" in node).map(({ id }) => id);
-  const step = {
-    call: { method: "tls.storeCa", params: ca, deadlineMs: changeDeadlineMs(context) },
-    failure: "Cannot store the CA",
-    retry: "xenon tls share",
-  } as const;
-  // This host is first, so that a repeated command finds a new CA here.
-  await callEachMember(cluster, [cluster.local], step);
-  await callEachMember(cluster, reached.filter((id) => id !== cluster.local), step);
-  const missed = nodes.filter((node) => "failed" in node).map(({ id }) => id).join(", ");
+  const { reached, missed } = await distributeCa(cluster, ca, changeDeadlineMs(context));
   return `The CA and its key are on ${reached.join(", ")}` +
-    (missed && `. If ${missed} returns, run xenon tls share`);
+    (missed.length === 0 ? "" : `. If ${missed.join(", ")} returns, run xenon tls share`);
 }
 
 export interface TlsSetup {

@@ -4,7 +4,6 @@ import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { isIpv4, isIpv6 } from "../../agent/config/endpoint.ts";
 import { callEach } from "../../agent/transport/rpc/calls.ts";
 import { TLS_DIRECTORY, type TlsMode } from "../../agent/schemas/tls.ts";
-import { callEachMember } from "../../procedures/calls.ts";
 import { nodesOf } from "../../procedures/gather.ts";
 import { units } from "../../lib/units.ts";
 import { quantityBetween, withOutput } from "../arguments.ts";
@@ -20,6 +19,7 @@ import {
   writeAuthority,
   writeCertificate,
 } from "./certificates.ts";
+import { setTlsMode } from "../../procedures/tls.ts";
 
 const days = quantityBetween(1, 36_500, units.days);
 
@@ -120,29 +120,15 @@ function parseNames(list: string): readonly string[] {
   });
 }
 
-/** Nodes in "prefer" mode can talk to nodes in either other mode, so all pass through it. */
 async function changeMode(target: TlsMode, context: CommandContext): Promise<Outcome> {
   const cluster = await openCluster(context);
   const ids = await nodesOf(cluster, "all", readDeadlineMs(context));
-  const action = target === "off" ? "disable" : "enable";
-  const steps = [["prefer", false], ["prefer", true], [target, false], [target, true]] as const;
-  const deadlineMs = changeDeadlineMs(context);
-  const modes = await callEach(cluster, ids, { method: "tls.status", params: {}, deadlineMs });
-  // Turning TLS off on one node needs all others in "prefer" or "off", which the skipped nodes are.
-  const pending = modes.filter((answer) => "failed" in answer || answer.ok.mode !== target).map((
-    { id },
-  ) => id);
-  for (const [mode, write] of steps) {
-    // Opened for each step, because this host's own configuration changes too.
-    await callEachMember(await openCluster(context), pending, {
-      call: { method: "tls.setMode", params: { mode, write }, deadlineMs },
-      failure: `Cannot set tls.mode to "${mode}"`,
-      retry: `xenon tls ${action}`,
-    });
-    if (write) {
-      context.env.report(`tls.mode is "${mode}" on ${pending.join(", ") || "no further node"}`);
-    }
-  }
+  await setTlsMode({ ids, mode: target }, {
+    connect: () => openCluster(context),
+    deadlineMs: changeDeadlineMs(context),
+    notify: ({ ids, mode }) =>
+      context.env.report(`tls.mode is "${mode}" on ${ids.join(", ") || "no further node"}`),
+  });
   const state = target === "off" ? "TLS is off" : "Mutual TLS is required";
   return success(`${state} on ${ids.join(", ")}\n`);
 }

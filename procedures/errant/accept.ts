@@ -8,13 +8,17 @@ import { plural } from "../../lib/text.ts";
 import { count, parse } from "../../mysql/gtid.ts";
 import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
-import { CommandError, type Outcome, printLines, success } from "../exit.ts";
-import type { Cluster, Environment } from "../ports.ts";
-import { ask, askReport } from "./report.ts";
+import { ask, askReport } from "./calls.ts";
+import { type Cluster, Refusal } from "../../agent/transport/rpc/agents.ts";
+import type { Observer, ProcedureClock } from "../ports.ts";
 
-export interface Acceptance {
+export type AcceptanceEvent =
+  | { readonly kind: "committing"; readonly remaining: number }
+  | { readonly kind: "comparing"; readonly table: TableName };
+
+export interface Acceptance extends Observer<AcceptanceEvent> {
   readonly cluster: Cluster;
-  readonly env: Environment;
+  readonly clock: ProcedureClock;
   readonly replica: NodeStatus;
   /** Null while the cluster has no primary. */
   readonly primary: NodeStatus | null;
@@ -24,18 +28,19 @@ export interface Acceptance {
 type Pair = Acceptance & { readonly primary: NodeStatus };
 
 const catchUpMs = 50_000;
+
 /** How long the GTIDs may stay owned by commits that wait for a semi-sync acknowledgement. */
 const stalledMs = 10_000;
 
-/** Exits with 0 only if the replica is eligible afterwards. Safe to repeat. */
-export async function accept(request: Acceptance): Promise<Outcome> {
+/** Returns what was done, and throws unless the replica is eligible afterwards. Safe to repeat. */
+export async function accept(request: Acceptance): Promise<readonly string[]> {
   const { cluster, replica: { id }, primary, force } = request;
   const report = await askReport(cluster, id);
-  if (report.classes.length === 0) return success(`${id} has no errant transactions\n`);
+  if (report.classes.length === 0) return [`${id} has no errant transactions`];
   const pair = primary === null || primary.id === id ? null : { ...request, primary };
   const comparable = pair?.primary.warnings.every(({ name }) => name !== "diverged") ?? false;
   if (!comparable && !force) {
-    throw new CommandError(`Cannot verify ${id}, because there is no primary to compare it with`, {
+    throw new Refusal(`Cannot verify ${id}, because there is no primary to compare it with`, {
       next:
         `wait for a failover, or accept its data as it is with xenon errant accept ${id} --force`,
     });
@@ -52,33 +57,34 @@ export async function accept(request: Acceptance): Promise<Outcome> {
   const clear = { method: "errant.clear", params, action: "store the result" } as const;
   if (report.unverified !== "") await ask(cluster, id, clear);
   if ((await askReport(cluster, id)).diverged) {
-    throw new CommandError(`${id} has new errant transactions`, {
+    throw new Refusal(`${id} has new errant transactions`, {
       details: lines,
       next: `stop what writes to it, and see xenon errant show ${id}`,
     });
   }
-  return printLines([...lines, `${id} may become primary`]);
+  return [...lines, `${id} may become primary`];
 }
 
-async function commitAll({ cluster, env, replica, primary }: Pair, all: string): Promise<string[]> {
+async function commitAll(pair: Pair, all: string): Promise<string[]> {
+  const { cluster, clock, replica, primary, notify } = pair;
   const action = "commit empty transactions";
   let gtids = all;
-  let movedAt = env.now();
-  let toldAt = env.now();
+  let movedAt = clock.now();
+  let toldAt = clock.now();
   while (gtids !== "") {
     const params = { gtids, node: replica.id, automatic: false };
     const call = { method: "errant.commit", params, action } as const;
     const left = minus(gtids, (await ask(cluster, primary.id, call)).executed);
-    if (left !== minus(gtids)) movedAt = env.now();
-    else if (env.now() - movedAt < stalledMs) await env.sleep(200);
+    if (left !== minus(gtids)) movedAt = clock.now();
+    else if (clock.now() - movedAt < stalledMs) await clock.sleep(200);
     else {
-      throw new CommandError(`Cannot ${action} on ${primary.id}: its commits are waiting`, {
+      throw new Refusal(`Cannot ${action} on ${primary.id}: its commits are waiting`, {
         next: "run xenon why, then retry",
       });
     }
-    if (env.now() - toldAt > stalledMs) {
-      env.report(`${plural(count(parse(left)), "transaction")} left to commit`);
-      toldAt = env.now();
+    if (clock.now() - toldAt > stalledMs) {
+      notify({ kind: "committing", remaining: Number(count(parse(left))) });
+      toldAt = clock.now();
     }
     gtids = left;
   }
@@ -91,7 +97,7 @@ async function verify(pair: Pair, report: ErrantReport, done: readonly string[])
   const others = `rebuild it with xenon errant rebuild ${id}, or keep its data with --force`;
   if (report.scope === "none") {
     const reason = "a statement changed something other than tables, which checksums do not show";
-    throw new CommandError(`${id} stays ineligible: ${reason}`, { details: done, next: others });
+    throw new Refusal(`${id} stays ineligible: ${reason}`, { details: done, next: others });
   }
   const tables = await tablesOf(pair, report);
   const upgraded = pair.primary.suspect !== undefined && pair.replica.suspect !== undefined;
@@ -100,7 +106,7 @@ async function verify(pair: Pair, report: ErrantReport, done: readonly string[])
     const names = report.scope === "all" ? "" : `: ${tables.map(tableLabel).join(", ")}`;
     return `Checksums match the primary's for ${plural(tables.length, "table")}${names}`;
   }
-  throw new CommandError(`${id} stays ineligible: empty transactions do not repair its data`, {
+  throw new Refusal(`${id} stays ineligible: empty transactions do not repair its data`, {
     details: [...done, ...differing],
     next: `repair these tables and repeat the command, ${others}`,
   });
@@ -118,17 +124,17 @@ async function tablesOf(pair: Pair, report: ErrantReport): Promise<readonly Tabl
 
 /** One line for each table that differs or could not be compared. */
 async function compare(pair: Pair, tables: readonly TableName[]): Promise<string[]> {
-  const { cluster, env } = pair;
-  const session = `${cluster.local} errant ${env.date()}`;
+  const { cluster, clock } = pair;
+  const session = `${cluster.local} errant ${clock.date()}`;
   await using primary = remoteServer(cluster, pair.primary.id, { session });
   await using replica = remoteServer(cluster, pair.replica.id, { session });
   const comparison: Comparison = {
     primary: primary.server,
     replicas: [replica],
     maxLagMs: catchUpMs,
-    now: () => env.now(),
+    now: () => clock.now(),
     onLag(id) {
-      throw new CommandError(`${id} did not catch up within ${catchUpMs / 1_000} s`, {
+      throw new Refusal(`${id} did not catch up within ${catchUpMs / 1_000} s`, {
         next: "see its lag in xenon cluster status, then retry",
       });
     },
@@ -136,7 +142,7 @@ async function compare(pair: Pair, tables: readonly TableName[]): Promise<string
   const lines: string[] = [];
   for (const table of tables) {
     for await (const { first, cursor, differences: [found] } of compareTable(comparison, table)) {
-      if (first && cursor !== null) env.report(`Comparing ${tableLabel(table)}`);
+      if (first && cursor !== null) pair.notify({ kind: "comparing", table });
       if (found === undefined) continue;
       lines.push(`${tableLabel(table)}: ${differenceLabels[found.kind]}`);
       break;
@@ -147,9 +153,9 @@ async function compare(pair: Pair, tables: readonly TableName[]): Promise<string
 
 /** During an upgrade. An older agent can only read whole tables, so a write counts as a difference. */
 async function compareWithOlder(pair: Pair, tables: readonly TableName[]): Promise<string[]> {
-  const { cluster, env, primary, replica } = pair;
+  const { cluster, clock, primary, replica } = pair;
   const checksum = async (node: string, table: TableName, after: string) => {
-    const params = { table, after, lock: false, id: JSON.stringify([table, env.date()]) };
+    const params = { table, after, lock: false, id: JSON.stringify([table, clock.date()]) };
     const action = `read the checksum of ${tableLabel(table)}`;
     for (;;) {
       const result = await ask(cluster, node, { method: "errant.checksum", params, action });

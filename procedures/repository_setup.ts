@@ -1,0 +1,117 @@
+/** Gives all members with MySQL a backup repository. A new key is stored first, so it can be repeated. */
+import type { Input } from "../agent/schemas/methods.ts";
+import { Refusal } from "../agent/transport/rpc/agents.ts";
+import { callEach, callPeer } from "../agent/transport/rpc/calls.ts";
+import { pollUntil } from "../lib/clock.ts";
+import { checkConfiguration, type ConfigurationPorts, requireAll } from "./configure.ts";
+import { gather } from "./gather.ts";
+import type { ProcedureClock } from "./ports.ts";
+
+const retry = "xenon backup setup";
+
+export interface SetupPorts extends ConfigurationPorts {
+  readonly clock: ProcedureClock;
+  /** The deadline of a status call. */
+  readonly queryMs: number;
+  /** How long a member may take to open the repository. */
+  readonly waitMs: number;
+  /** Writes the encryption key on this host, unless it is there. */
+  readonly storeKey: () => Promise<void>;
+  /** Deletes the marker file of a repository in a directory. */
+  readonly removeMarker: () => Promise<void>;
+}
+
+type AccessTest = Input<"backup.test"> & { readonly ids: readonly string[] };
+
+export interface RepositorySetup extends Pick<AccessTest, "location" | "files"> {
+  /** The configuration names another repository, or none. */
+  readonly isNew: boolean;
+}
+
+/** Changes no configuration unless all members reach the same repository. Returns those members. */
+export async function configureRepository(
+  ports: SetupPorts,
+  { isNew, ...request }: RepositorySetup,
+): Promise<readonly string[]> {
+  const ids = await serversOf(ports);
+  const values = { settings: byKey(request.location), files: byKey(request.files) };
+  const write = await checkConfiguration(ports, { ids, retry, ...values });
+  const existing = await testAccess(ports, { ...request, ids, create: false });
+  await ports.storeKey();
+  // A repository in use that has disappeared, as by an unmount, is not created again.
+  const create = isNew && existing.every(({ repository }) => repository === null);
+  await requireShared(ports, { ...request, ids, create }).catch(async (error) => {
+    // Below a mount point, it would hide a later unmount.
+    if (create && request.location.url.startsWith("/")) await ports.removeMarker();
+    throw error;
+  });
+  await write();
+  return ids;
+}
+
+/** The primary is last, because it then starts a backup on a replica. */
+async function serversOf({ cluster, queryMs }: SetupPorts): Promise<readonly string[]> {
+  const { view: { members, witness, leader } } = await gather(cluster, queryMs);
+  const ids = [...members.filter((id) => id !== witness && id !== leader), leader];
+  if (leader !== "" && ids.includes(cluster.local)) return ids;
+  throw new Refusal("This needs a member with MySQL, in a cluster that has a primary", {
+    next: "see xenon status",
+  });
+}
+
+/** `s3Region` becomes `repository.s3-region`. */
+function byKey<T>(fields: Readonly<Record<string, T | undefined>>): Record<string, T> {
+  return Object.fromEntries(
+    Object.entries(fields).flatMap(([field, value]) =>
+      value === undefined
+        ? []
+        : [[`repository.${field.replace(/[A-Z]/g, "-$&").toLowerCase()}`, value]]
+    ),
+  );
+}
+
+async function testAccess({ cluster, waitMs }: SetupPorts, { ids, ...params }: AccessTest) {
+  const call = { method: "backup.test", params, deadlineMs: waitMs } as const;
+  return requireAll(await callEach(cluster, ids, call), retry);
+}
+
+async function requireShared(ports: SetupPorts, test: AccessTest): Promise<void> {
+  const [own] = await testAccess(ports, { ...test, ids: [ports.cluster.local] });
+  const others = (await testAccess(ports, { ...test, create: false })).filter(({ repository }) =>
+    repository === null || repository !== (own?.repository ?? repository)
+  );
+  if (others.length === 0) return;
+  const ids = others.map(({ id }) => id).join(", ");
+  throw new Refusal(`The repository is missing from ${test.location.url} on ${ids}`, {
+    next: `mount the same directory on every member, and repeat ${retry} on this host`,
+  });
+}
+
+type FirstBackup = { readonly existing: string } | { readonly node: string; readonly job: number };
+
+/** The primary's agent also starts one by itself, once it has opened the repository. */
+export async function startFirstBackup(ports: SetupPorts): Promise<FirstBackup> {
+  const { cluster, clock, deadlineMs, queryMs, waitMs } = ports;
+  const call = { params: {}, deadlineMs };
+  let reason = "the primary has not opened the repository";
+  const first = await pollUntil<FirstBackup>(clock, { everyMs: 500, limitMs: waitMs }, async () => {
+    const leader = (await gather(cluster, queryMs)).view.leader || cluster.local;
+    const status = await callPeer(cluster, leader, { ...call, method: "backup.status" });
+    const { overview, running, error } = "ok" in status && status.ok.repository || {};
+    reason = error ?? reason;
+    if (!overview) return null;
+    const last = overview.backups.findLast(({ history, damaged }) =>
+      history === overview.history.number && !damaged
+    );
+    if (last !== undefined) return { existing: last.name };
+    if (running?.kind === "backup") return running;
+    const started = await callPeer(cluster, cluster.local, { ...call, method: "backup.start" });
+    if ("ok" in started) return started.ok;
+    reason = started.failed.message;
+    return null;
+  });
+  if (first !== null) return first;
+  throw new Refusal(`The first backup has not started: ${reason}`, {
+    next: `see xenon backup list, and repeat ${retry}`,
+  });
+}
