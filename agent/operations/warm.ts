@@ -33,11 +33,10 @@ export async function warmTarget(
       return polls > 0 || reason !== null;
     }
     if (polls % pollsPerReport !== 0) continue;
+    const loaded = formatBytes(loadedBytes);
     const state = measurement === null
       ? "comparing it with the primary's"
-      : `loaded ${formatBytes(loadedBytes)}; the primary uses ${
-        formatBytes(measurement.listedBytes)
-      }`;
+      : `loaded ${loaded}; the primary uses ${formatBytes(measurement.listedBytes)}`;
     report(`Warming the buffer pool of ${to}: ${reason === null ? state : `waiting, ${reason}`}`);
   }
 }

@@ -130,9 +130,8 @@ export async function checkHost(
       ]
       : [],
     state === null && free < requiredBytes(plan)
-      ? `${directory} has ${formatBytes(free)} free and the restore needs up to ${
-        formatBytes(needed)
-      }`
+      ? `${directory} has ${formatBytes(free)} free ` +
+        `and the restore needs up to ${formatBytes(needed)}`
       : null,
   ].filter((problem) => problem !== null);
   if (problems.length > 0) throw new Error(`Cannot restore: ${problems.join("; ")}`);
