@@ -21,6 +21,7 @@ import { beforeChanges, SyntheticBackups } from "./synthetic_backups.ts";
 
 const seed = Number(Deno.env.get("XENON_SEED") ?? 1);
 const rounds = Number(Deno.env.get("XENON_BACKUPS") ?? 20);
+const intervalDays = [1, 1, 2, 5];
 const policy = { keepCount: 1, keepDays: 4, keepMonths: 1 };
 const killed = "The process was killed";
 /** Their order depends on how "/" and other alphabets are sorted. */
@@ -56,11 +57,13 @@ Deno.test(
 );
 
 async function run(random: Random, location?: Location): Promise<void> {
-  using scene = await SyntheticBackups.start(location);
+  // A restore regards commit times in the future as a clock jump.
+  const startAt = Date.now() - (rounds * Math.max(...intervalDays) + 1) * dayMs;
+  using scene = await SyntheticBackups.start(location, startAt);
   const { takenAt: firstAt } = await scene.backUp();
   const kinds = new Set<unknown>();
   for (let round = 0; round < rounds; round++) {
-    scene.primary.now += random.pick([1, 1, 2, 5]) * dayMs;
+    scene.primary.now += random.pick(intervalDays) * dayMs;
     for (let left = random.below(12); left > 0; left--) changeFile(scene, random);
     await mayBeKilled(scene, random, (repository) => scene.backUp({}, repository));
     await mayBeKilled(scene, random, (repository) => scene.maintain(policy, repository));

@@ -37,8 +37,9 @@ export class SyntheticBackups implements Disposable {
   }
 
   /** A new, encrypted repository after its first maintenance. The default is a directory. */
-  static async start(location?: Location): Promise<SyntheticBackups> {
+  static async start(location?: Location, at = Date.now()): Promise<SyntheticBackups> {
     const scene = new SyntheticBackups(location);
+    scene.primary.now = at;
     await shell(`cd ${scene.directory}; mkdir repository; age-keygen -o key`, "");
     scene.files.set("shop/orders", scene.content(80 * hashedBytes));
     await scene.primary.addPieces(await Repository.open(scene.settings, { create: true }), 1);
