@@ -1,7 +1,8 @@
 /**
  * Project lint rules: short functions, few parameters, no default exports, no `any`, no compressed
- * expressions, no parsing of xenon's own messages, and no clock, randomness, timer, disk or network in
- * a pure file. `deno lint` shows them in the editor. tests/tidy_test.ts runs them again so that no file can opt out.
+ * expressions, no parsing of xenon's own messages, no prose in the patterns of live tests, and no
+ * clock, randomness, timer, disk or network in a pure file. `deno lint` shows them in the editor.
+ * tests/tidy_test.ts runs them again, so that only a pattern can opt out, and only with a reason.
  */
 import { isPure } from "./tidy_lists.ts";
 
@@ -49,6 +50,33 @@ const messageReaders = [
   "ui/format.ts",
 ];
 
+/** The files in tests/live/ that are exempt from `no-prose-pattern`. */
+const withProsePatterns = /^(remedies|monitoring|install\/apparmor|recovery\/(undo|find_rows))/;
+/** Four words in a row. SQL keywords, options and names with an underscore are not words. */
+const prose = /(?<![\w-])[A-Za-z][a-z']*(?:[,:;]? [a-z][a-z']*(?![\w-])){3}/;
+/** Commands, and the messages of other programs. */
+const notProse = new RegExp(
+  [
+    "xenon [a-z]+",
+    "Access denied for user",
+    "No space left on device",
+    "Row size too large",
+    "Waiting for [a-z ]+ lock",
+    "does not match certificate",
+  ].join("|"),
+  "g",
+);
+/** Functions that search for their string arguments. */
+const searches = new Set([
+  "RegExp",
+  "endsWith",
+  "includes",
+  "indexOf",
+  "naming",
+  "split",
+  "startsWith",
+]);
+
 type FunctionNode =
   | Deno.lint.FunctionDeclaration
   | Deno.lint.FunctionExpression
@@ -62,6 +90,7 @@ const plugin: Deno.lint.Plugin = {
     "no-any": { create: noAny },
     "pure": { create: pure },
     "no-decision-on-message": { create: noDecisionOnMessage },
+    "no-prose-pattern": { create: noProsePattern },
     "no-private-keyword": { create: noPrivateKeyword },
     "no-packed-declaration": { create: noPackedDeclaration },
     "no-conditional-chain": { create: noConditionalChain },
@@ -211,6 +240,42 @@ function noDecisionOnMessage(context: Deno.lint.RuleContext): Deno.lint.LintVisi
       }
     },
   };
+}
+
+/** A reworded message must not fail a test that takes minutes, and that the gate may not run. */
+function noProsePattern(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
+  const path = context.filename.split("tests/live/")[1];
+  if (path === undefined || withProsePatterns.test(path)) return {};
+  function check(node: Deno.lint.Node): void {
+    const text = context.sourceCode.getText(node).replace(/\$\{.*?\}/g, "value").replaceAll(
+      "\\s+",
+      " ",
+    );
+    if (prose.test(text.replace(notProse, "_"))) {
+      context.report({ node, message: "Pattern matches prose, assert on a name or a field" });
+    }
+  }
+  return {
+    Literal(node) {
+      if (context.sourceCode.getText(node).startsWith("/") || isExpectedText(node)) check(node);
+    },
+    TemplateLiteral(node) {
+      if (isExpectedText(node)) check(node);
+    },
+  };
+}
+
+/** Whether a string is searched for, or is part of the expected value of an assertion. */
+function isExpectedText(node: Deno.lint.Node): boolean {
+  if (!("parent" in node)) return false;
+  const parent = node.parent as Deno.lint.Node;
+  if (/^(Property|(Array|Binary|Object)Expression)$/.test(parent.type)) {
+    return isExpectedText(parent);
+  }
+  if (parent.type !== "CallExpression" && parent.type !== "NewExpression") return false;
+  const name = lastName(parent.callee);
+  return searches.has(name) ||
+    (/^(equal|deepEqual|rejects|throws)$/.test(name) && parent.arguments[1] === node);
 }
 
 function isMessage(node: Deno.lint.Node | undefined): boolean {

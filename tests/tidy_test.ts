@@ -147,11 +147,35 @@ Deno.test("functions are short, exports are named, no value is any, pure files s
     const text = texts.get(path) ?? "";
     return Deno.lint.runPlugin(plugin, `${root}${path}`, text)
       .filter((finding) => !(path === "tests/lint_plugin.ts" && finding.id.includes("default")))
-      .map((finding) => {
-        const line = text.slice(0, finding.range[0]).split("\n").length;
-        return `${path}:${line} ${finding.message}`;
+      .flatMap(({ id, range, message }) => {
+        const lines = text.slice(0, range[0]).split("\n");
+        const isExplained = id === "xenon/no-prose-pattern" && lines.at(-2)?.includes(`${id} -- `);
+        return isExplained ? [] : `${path}:${lines.length} ${message}`;
       });
   }));
+});
+
+Deno.test("prose in a pattern of a live test is found", () => {
+  const prose = [
+    "assert.match(output, /is not a member/)",
+    "assert.match(output, /is\\s+not\\s+a\\s+member/)",
+    "new RegExp(`${node.id} has errant transactions`)",
+    'log.includes("the clock has jumped")',
+    'assert.deepEqual(lines, ["there is no leader"])',
+  ];
+  const stable = [
+    "assert.match(output, /run xenon backup differential off/)",
+    "assert.match(output, /FLUSH TABLES WITH READ LOCK/)",
+    "assert.match(output, /Access denied for user/)",
+    'assert.equal(rows, 1, "the row is lost")',
+    'test.step("a replica is rebuilt", step)',
+  ];
+  const foundIn = (path: string) =>
+    [...prose, ...stable].filter((code) =>
+      Deno.lint.runPlugin(plugin, root + path, code).length > 0
+    );
+  assert.deepEqual(foundIn("tests/live/a/a_test.ts"), prose);
+  assert.deepEqual(foundIn("cmd/a_test.ts"), []);
 });
 
 Deno.test("code that branches on a message text is found", () => {

@@ -193,7 +193,7 @@ Deno.test("after the agent takes over the new server, a cancel keeps both new an
   };
   await assert.rejects(
     rebuildServer(stuck, task, rebuildRequest),
-    /the old data is kept in .*\.xenon-old-7/,
+    /not rolled back, because the new server .*; the old data is kept in .*\.xenon-old-7/,
   );
   assert.equal(node.data, "new");
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/ibdata1"), "old");

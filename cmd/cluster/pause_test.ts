@@ -15,6 +15,7 @@ const now = Date.parse("2026-12-23T01:00:00Z");
 
 interface Place {
   readonly pause?: NodeStatus["pause"];
+  readonly cooldown?: NodeStatus["cooldown"];
   readonly leaderless?: boolean;
   /** An agent that runs an earlier version. */
   readonly old?: string;
@@ -22,13 +23,13 @@ interface Place {
 }
 
 async function xenon(words: readonly string[], place: Place = {}) {
-  const { pause = null, leaderless = false, old, silent = [] } = place;
+  const { pause = null, cooldown = null, leaderless = false, old, silent = [] } = place;
   const up = (id: string): FakeNode => {
     const { pause: _pause, ...status } = statusOf(
       id,
       leaderless ? { leader: "", role: "FOLLOWER" } : {},
     );
-    return { kind: "up", status: id === old ? status : { ...status, pause } };
+    return { kind: "up", status: id === old ? status : { ...status, pause, cooldown } };
   };
   const nodes = guideNodes.filter((id) => !silent.includes(id)).map((id) => [id, up(id)]);
   const fake = createFakeCluster(Object.fromEntries(nodes));
@@ -109,6 +110,12 @@ Deno.test("cluster resume ends a pause even without a leader", async () => {
   assert.deepEqual([code, said.map(({ params }) => params["forMs"])], [0, [0, 0]]);
   assert.match(stdout, /^The pause has ended: automatic failover is on\n/);
   assert.equal((await xenon(["cluster", "resume"])).stdout, "Failovers were not paused\n");
+});
+
+Deno.test("cluster resume says that it has ended a cooldown", async () => {
+  const cooldown = { leftMs: 60_000, until: "", patienceMs: 30_000, message: "" };
+  const { stdout } = await xenon(["cluster", "resume"], { cooldown });
+  assert.equal(stdout, "The cooldown has ended: a slow primary is replaced as usual\n");
 });
 
 Deno.test("status and why report a pause first", async () => {

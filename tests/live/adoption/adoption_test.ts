@@ -5,6 +5,7 @@ import { waitFor } from "../../../sandbox/wait.ts";
 import { add, assertAdopted, assertFailover, refusalOf, settingsOf } from "./adoption_checks.ts";
 import { ExistingTopology, replicationOf } from "../support/existing_topology.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
+import { naming } from "../support/reports.ts";
 
 const limit = { deadlineMs: 30_000 };
 
@@ -34,7 +35,7 @@ Deno.test("a running topology is observed, and adopted without a client error", 
     const printed = outputOf(await add(topology, "--dry-run"));
     assert.ok(printed.startsWith(`${primary.id}  primary, writable`), printed);
     assert.match(printed, new RegExp(`${db1.id}: set super_read_only, turn semi-sync on`));
-    assert.match(printed, new RegExp(`${primary.id} would stay the primary`));
+    assert.equal((await primary.status())?.cluster, null);
     assert.deepEqual(await settings(), before);
   });
 
@@ -49,7 +50,7 @@ Deno.test("a running topology is observed, and adopted without a client error", 
     await lock.query("SELECT * FROM shop.items WHERE id = 1 LOCK IN SHARE MODE", limit);
     await primary.sql("UPDATE shop.items SET name = 'late' WHERE id = 1");
     const refusal = refusalOf(await add(topology, "--timeout", "10"));
-    assert.match(refusal, new RegExp(`${db1.id}: a running statement or a lock`));
+    assert.match(refusal, new RegExp(`${db1.id}: .*\\block\\b`));
     await lock.query("COMMIT", limit);
     assert.equal((await replicationOf(primary)).semiSyncSource?.enabled, false);
   });
@@ -59,7 +60,7 @@ Deno.test("a running topology is observed, and adopted without a client error", 
     const repl = await primary.sql(account);
     await using reader = await topology.connect(db1);
     await delay(db3, 3);
-    assert.match(outputOf(await add(topology)), /is still the primary/);
+    assert.match(outputOf(await add(topology)), /"xenon cluster verify"/);
     await assertAdopted(topology, writer);
     assert.equal((await reader.query("SELECT 1", limit)).length, 1);
     assert.deepEqual(await primary.sql(account), repl);
@@ -88,8 +89,8 @@ Deno.test("errant rows stay on their replica, and a replica joins under writes",
 
   await t.step("the replica with the largest GTID set does not become the primary", async () => {
     const printed = await db3.xenonOk("cluster", "add", `${db1.id},${primary.id}`);
-    assert.match(printed, new RegExp(`Warning: ${db1.id} has errant transactions`));
-    assert.match(printed, /Warning: the unmanaged replica/);
+    assert.match(printed, naming(`Warning: ${db1.id}`, "xenon errant list"));
+    assert.match(printed, /Warning: .*unmanaged.*\(account \S+\)/);
     await waitFor(async () => (await db1.status())?.leader === primary.id, "db1 follows");
     assert.equal((await db1.status())?.role, "FOLLOWER");
   });

@@ -5,6 +5,7 @@ import { waitFor } from "../../../sandbox/wait.ts";
 import { add, assertAdopted, assertFailover, refusalOf } from "./adoption_checks.ts";
 import { ExistingTopology, replicationOf } from "../support/existing_topology.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
+import { naming } from "../support/reports.ts";
 
 const channelOf = async (node: ClusterNode) => (await replicationOf(node)).channels[0];
 
@@ -93,8 +94,8 @@ Deno.test("a primary without log_replica_updates and a stopped applier are adopt
   await topology.startAgents();
   await using writer = await topology.startWriter();
   const printed = outputOf(await add(topology));
-  assert.match(printed, new RegExp(`replication is stopped on ${db1.id}`));
-  assert.match(printed, new RegExp(`${primary.id} needs a restart later`));
+  assert.match(printed, naming("Warning: ", "stopped", db1.id));
+  assert.match(printed, naming(`Warning: ${primary.id}`, "xenon mysql restart"));
   await assertAdopted(topology, writer);
   assert.equal((await channelOf(db1))?.applier, "stopped");
   await db1.sql("START REPLICA SQL_THREAD");
@@ -132,7 +133,7 @@ Deno.test("an adoption that fails leaves the old replication working, and can be
 
   await t.step("two writable servers with different writes are refused", async () => {
     await db1.sql("SET GLOBAL read_only = OFF", "FLUSH TABLES");
-    assert.match(refusalOf(await add(topology)), /both writable and their data differs/);
+    assert.match(refusalOf(await add(topology)), /SET GLOBAL super_read_only = ON.*--primary NODE/);
     await db1.sql("SET GLOBAL super_read_only = ON");
   });
 
@@ -160,7 +161,7 @@ Deno.test("without a writable server, the former primary is elected and errant r
   await db1.sql("DELETE FROM shop.items WHERE id <= 100");
   await primary.sql("SET GLOBAL read_only = ON");
   await topology.startAgents();
-  assert.match(outputOf(await add(topology)), new RegExp(`${db1.id} has errant transactions`));
+  assert.match(outputOf(await add(topology)), naming(`Warning: ${db1.id}`, "xenon errant list"));
   assert.equal(await cluster.waitForPrimary(), primary);
   await assertSameData([primary, db3]);
   assert.equal((await primary.sql("SELECT id FROM shop.items")).length, 1_000);

@@ -68,7 +68,7 @@ async function upgrade({ cluster }: AgedCluster, from: string, to: string): Prom
     const [, option = ""] = /'legacy'@'%'.* add (.*) to my\.cnf/.exec(warnings.join()) ??
       assert.fail(warnings.join());
     const stopped = await primary.xenon(command, long);
-    assert.match(stopped.stderrTail, /authentication plugin of the account 'legacy'/);
+    assert.match(stopped.stderrTail, /plugin.*'legacy'/);
     assert.deepEqual(stopped.stdoutTail.match(/\d of 3/g), ["1 of 3"]);
     assert.equal(await cluster.primary(), primary);
     for (const node of cluster.nodes) node.configureServer(option);

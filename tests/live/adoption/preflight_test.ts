@@ -8,6 +8,7 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { describeResult, type ProcessResult } from "../../../lib/process.ts";
+import { naming } from "../support/reports.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";
 
@@ -27,29 +28,23 @@ await testWithHosts(
 
     await test.step("one auto.cnf and one server_id on two hosts", async () => {
       const said = refusal(await add(ids));
-      assert.match(said, new RegExp(`${first.id} and ${copy.id} both have server_uuid ${uuid}`));
+      assert.match(said, naming(first.id, copy.id, `server_uuid ${uuid}`));
       const file = `${copy.sandbox.dataDirectory}/auto.cnf`;
-      assert.ok(
-        said.includes(`stop MySQL on ${copy.id}, delete ${file} and start MySQL again`),
-        said,
-      );
-      assert.match(
-        said,
-        new RegExp(`${first.id} and ${copy.id} both have server_id 1: set a unique`),
-      );
+      assert.match(said, naming(copy.id, file));
+      assert.match(said, naming(first.id, copy.id, "server_id 1:", "my.cnf"));
       copy.configureServer("server_id=3");
       Deno.removeSync(file);
       await restart(copy);
     });
     await test.step("the package's bind-address admits only local connections", async () => {
       const said = refusal(await add(ids));
-      const who = `${first.id} and ${copy.id} cannot log in to MySQL on ${packaged.id}`;
-      assert.ok(said.includes(`${who}: connect ECONNREFUSED ${packaged.host.address}:3306`), said);
+      const error = `${packaged.id}: connect ECONNREFUSED ${packaged.host.address}:3306`;
+      assert.match(said, naming(first.id, copy.id, error));
       const line = 'change "bind-address = 127.0.0.1" to "bind-address = *"';
-      assert.ok(said.includes(`${line} in ${packaged.sandbox.myCnfPath} on ${packaged.id}`), said);
+      assert.match(said, naming(line, packaged.sandbox.myCnfPath, packaged.id));
     });
     await test.step("a cluster of one node is not created by accident", async () => {
-      assert.match(refusal(await add(first.id)), /would become a new cluster of its own.*--alone/);
+      assert.match(refusal(await add(first.id)), /add --alone/);
     });
     await test.step("nothing was changed, and nothing is left behind", async () => {
       for (const node of cluster.nodes) {

@@ -150,10 +150,10 @@ Deno.test(skippable(interrupted, whyNotNow), async () => {
   await existing.stopAgents(nodes, "SIGKILL");
   await existing.startAgents();
   const add = await primary.xenon(["cluster", "add", existing.db(1).id]);
-  assert.match(add.stderrTail, /release is not finished/);
+  assert.match(add.stderrTail, /repeat "xenon cluster release"/);
 
   const resume = await existing.db(3).xenon(["cluster", "resume"]);
-  assert.match(resume.stderrTail, /has left the cluster/);
+  assert.match(resume.stderrTail, /next: .*xenon cluster release/);
 
   await existing.db(3).xenonOk("cluster", "release");
   await assertRoles(existing, "repl");

@@ -12,6 +12,7 @@ import { refusalOf, waitMs } from "./adoption_checks.ts";
 import { startApplication } from "../support/existing_topology.ts";
 import { hostInterface } from "../../lab/hosts/network.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
+import { naming } from "../support/reports.ts";
 
 /** Longer than the lease of the address during a pause. */
 const leasesMs = 12_000;
@@ -39,7 +40,10 @@ async function adopt(cluster: NamespaceCluster): Promise<void> {
   await primary.sql(...workloadSchema(cluster.account));
   await ip(db1, "add", ...vip);
   await cluster.startAgents();
-  assert.match(refusalOf(await add()), new RegExp(`${cluster.vip} is on ${db1.id}`));
+  assert.match(
+    refusalOf(await add()),
+    naming(`${cluster.vip}`, db1.id, primary.id, "[vip] address"),
+  );
   await ip(db1, "del", ...vip);
   await ip(primary, "add", ...vip);
   await using writer = await startApplication(cluster, cluster.vipEndpoint);
@@ -77,7 +81,7 @@ async function release(cluster: NamespaceCluster): Promise<void> {
 
   assert.match(
     await former.xenonOk("cluster", "release"),
-    /keep the virtual IP[^]*until the host reboots/,
+    naming(`${cluster.vip}/24`, hostInterface),
   );
   for (const signal of ["SIGKILL", "SIGTERM"] as const) {
     await primary.startAgent();

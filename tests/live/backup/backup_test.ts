@@ -20,6 +20,8 @@ import { parted } from "../../lab/hosts/network_faults.ts";
 import { assertSafe } from "../../../sandbox/safety.ts";
 import { copyWriteEveryMs, thoroughStep } from "../support/thorough.ts";
 import { assertNothingTold } from "../support/secret_scan.ts";
+import { naming } from "../support/reports.ts";
+import { assertRolledBack } from "../rebuild/rebuild_jobs.ts";
 
 const jobMs = 180_000;
 /** The command line of Percona XtraBackup or its stand-in. */
@@ -85,7 +87,8 @@ const steps: Readonly<Record<string, (copies: SshSetup) => Promise<void>>> = {
     await sending(cluster, joiner);
     await joiner.stopAgent("SIGKILL");
     await joiner.startAgent();
-    assert.match((await rebuild).stderrTail, /rolled back to the old data/);
+    assert.ok(!succeeded(await rebuild));
+    await assertRolledBack(joiner);
     await quiet(cluster);
     await cluster.waitHealthy();
   },
@@ -96,7 +99,8 @@ const steps: Readonly<Record<string, (copies: SshSetup) => Promise<void>>> = {
     await cluster.network.fault(parted([joiner.host.name], [donor.host.name]));
     const result = await rebuild;
     await cluster.network.heal();
-    assert.match(result.stderrTail, /rolled back to the old data, nothing was lost/);
+    assert.ok(!succeeded(result));
+    await assertRolledBack(joiner);
     await quiet(cluster);
     await cluster.waitHealthy();
   },
@@ -117,7 +121,7 @@ const steps: Readonly<Record<string, (copies: SshSetup) => Promise<void>>> = {
       assert.ok(succeeded(copied), describeResult(copied));
       Deno.writeTextFileSync(`${damaged}/data/ibdata1`, "x", { append: true });
       const found = await node.xenon(["mysql", "restore", "--from", damaged]);
-      assert.match(found.stderrTail, /is damaged, at least 1 file differs: ibdata1/);
+      assert.match(found.stderrTail, naming(damaged, "1 file", ": ibdata1"));
       await node.xenonOk("mysql", "restore", "--from", backupsOf(cluster));
       await leader.xenonOk("cluster", "add", node.id);
       await cluster.waitHealthy();

@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { commandLineOf } from "../support/command_lines.ts";
+import { assertRolledBack } from "../rebuild/rebuild_jobs.ts";
 
 const statementMs = 5_000;
 const preparing = /(^xtrabackup|xtrabackup\/main).* --prepare/;
@@ -56,7 +57,8 @@ export async function cancelHeld(joiner: NamespaceNode, hold: Hold): Promise<voi
     void held;
     await joiner.xenonOk("jobs", "cancel");
   }
-  assert.match((await rebuild).stderrTail, /rolled back to the old data, nothing was lost/);
+  assert.deepEqual((await rebuild).ended, { how: "exit", code: 1 });
+  await assertRolledBack(joiner);
   await waitFor(async () => {
     return (await joiner.status())?.mysql.serverUuid === before;
   }, "the old server is back");

@@ -99,7 +99,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
         "CREATE TABLE shop.late (n INT) ENGINE=MyISAM",
         "INSERT INTO shop.late VALUES (1)",
       ).finally(resume);
-      assert.match(refusal(await running), /The copy is incomplete: .*shop\.late \(MyISAM\)/);
+      assert.match(refusal(await running), /incomplete: .*shop\.late \(MyISAM\)/);
       await cluster.waitHealthy();
       await assertSameData([primary, replica]);
       await primary.sql("DROP TABLE shop.late");
@@ -143,7 +143,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     );
     const words = [...rebuild, "--from", primary.id, "--method=clone", "--dry-run"];
     const said = refusal(await replica.xenon(words));
-    const grant = /cannot see all tables.*?"(GRANT .*?)"/.exec(said)?.[1] ?? said;
+    const grant = /"(GRANT .*?)"/.exec(said)?.[1] ?? said;
     const login = { user: "dba", password: "", socketPath: primary.sandbox.socket };
     const dba = () => Connection.connect({ ...login, connectMs: defaultDeadlineMs });
     await runStatements(dba(), ...local, grant);
@@ -160,7 +160,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     await using fresh = await emptyHost(cluster);
     const restore = ["mysql", "restore", "--from", backups];
     const said = refusal(await fresh.node.xenon(restore));
-    assert.match(said, /is incomplete: it has no rows of shop\.old \(MyISAM\)\. Use --force/);
+    assert.match(said, /shop\.old \(MyISAM\).*--force/);
     assert.deepEqual(namesIn(fresh.node.sandbox.dataDirectory).filter((n) => n.includes("ib")), []);
     const forced = outputOf(await fresh.node.xenon([...restore, "--force"]));
     assert.match(forced, /warning: incomplete backup: .*shop\.old/);

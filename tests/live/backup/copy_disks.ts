@@ -4,6 +4,7 @@ import { statfsSync } from "node:fs";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { must, unmount } from "../../lab/hosts/cleanup.ts";
+import { assertRolledBack } from "../rebuild/rebuild_jobs.ts";
 
 const jobMs = 180_000;
 const fillMs = 60_000;
@@ -77,10 +78,8 @@ async function fillDuringRebuild(node: NamespaceNode, { donor, sending }: Fillin
   await resize((blocks - bfree) * bsize + spareBytes);
   const filler = `${node.sandbox.dataDirectory}/.xenon-filler`;
   await run(["dd", "if=/dev/zero", `of=${filler}`, "bs=1M", "status=none"], { deadlineMs: fillMs });
-  assert.match(
-    (await rebuild).stderrTail,
-    /the disk of .* is full.*rolled back to the old data/,
-  );
+  assert.match((await rebuild).stderrTail, /disk .* full/);
+  await assertRolledBack(node);
   await resize(blocks * bsize);
 }
 

@@ -7,6 +7,8 @@ import { type ProcessResult, succeeded } from "../../../lib/process.ts";
 import type { Connection } from "../../../mysql/client/client.ts";
 import { commandLineOf } from "../support/command_lines.ts";
 import { canClone, type SshSetup } from "../support/ssh_setup.ts";
+import { naming } from "../support/reports.ts";
+import { assertRolledBack } from "../rebuild/rebuild_jobs.ts";
 import { refusal } from "./copy_steps.ts";
 import { createTables, damage } from "./damaged_page.ts";
 
@@ -41,6 +43,7 @@ export const donorSteps = withGlobalLock({
     const rebuild = replica.xenon(rebuildme).finally(undo);
     assert.ok((await toolOptions(donor)).includes(`tmpdir="${cluster.directory}"`));
     const said = outputOf(await rebuild);
+    // deno-lint-ignore xenon/no-prose-pattern -- a check that passes leaves only this line
     assert.match(said, /^Verified: the copy has every schema and table of /m);
     await assertSameShop(cluster);
   },
@@ -51,8 +54,9 @@ export const donorSteps = withGlobalLock({
     using _partial = copies.addOption("--databases=mysql sys performance_schema xenon_demo");
     assert.match(
       refusal(await replica.xenon(rebuildme)),
-      /The copy (is a partial backup|lacks (table shop\.plain|file shop\/plain\.ibd) of ).*rolled back to the old data/,
+      /(partial|shop[./]plain).*\[backup\] xtrabackup-bindir/,
     );
+    await assertRolledBack(replica);
     await assertSameShop(copies.cluster);
   },
   "the lock waits for a long query without blocking writes, and DDL repeats the copy": async (
@@ -64,7 +68,7 @@ export const donorSteps = withGlobalLock({
     await primary.sql("CREATE TABLE shop.brief (id INT PRIMARY KEY)");
     await using query = await startQuery(primary, report);
     const rebuild = replica.xenon([...rebuildme, "--from", primary.id]);
-    const waits = () => timesLogged(replica, `Waiting for session ${query.id} (root@`);
+    const waits = () => waitsFor(replica, query);
     await waitFor(() => waits() === 1, () => replica.logTail());
     await primary.sql("INSERT INTO xenon_demo.probes VALUES ()");
     await primary.sql("ALTER TABLE shop.plain ADD INDEX (body)");
@@ -97,7 +101,7 @@ export const donorSteps = withGlobalLock({
       !(await donor.host.pids()).some((pid) => commandLineOf(pid).includes("--backup"))
     );
     await donor.startAgent();
-    assert.match(outputOf(await rebuild), new RegExp(`has restarted: trying ${donor.id}`));
+    assert.match(outputOf(await rebuild), naming("restarted", `trying ${donor.id}`));
     await assertSameShop(cluster);
     assert.doesNotMatch(donor.log(), /An operator stopped/);
   },
@@ -132,8 +136,7 @@ export const donorSteps = withGlobalLock({
     damage(`${donor.sandbox.dataDirectory}/shop/plain.ibd`);
     const said = outputOf(await replica.xenon(rebuildme));
     await donor.waitForStatus((status) => JSON.stringify(status).includes("shop/plain.ibd"));
-    const named = `${donor.id} has a damaged InnoDB page in shop/plain.ibd: trying ${primary.id}`;
-    assert.ok(said.includes(named), said);
+    assert.match(said, naming(donor.id, "shop/plain.ibd", `trying ${primary.id}`));
     await donor.xenonOk(...rebuildme);
     await assertSameShop(cluster);
   },
@@ -150,7 +153,7 @@ export const rarerDonorSteps = withGlobalLock({
     );
     await using query = await startQuery(primary, report);
     const rebuild = replica.xenon([...rebuildme, "--from", primary.id]);
-    await waitFor(() => timesLogged(replica, `Waiting for session ${query.id} (root@`) > 0);
+    await waitFor(() => waitsFor(replica, query) > 0);
     await primary.sql("TRUNCATE shop.emptied", `KILL ${query.id}`);
     const said = outputOf(await rebuild);
     if (!canClone) assert.match(said, /shop\/emptied was truncated .*: repeating the copy/);
@@ -161,14 +164,15 @@ export const rarerDonorSteps = withGlobalLock({
     await using lock = await donor.root();
     await lock.query("LOCK TABLES shop.plain READ", limits);
     const said = outputOf(await replica.xenon(rebuildme));
-    assert.match(said, new RegExp(`waited 60 s for session ${lock.id} .*: trying ${primary.id}`));
+    assert.match(said, naming("60 s", `session ${lock.id} `, `trying ${primary.id}`));
     await assertSameShop(cluster);
   },
   "a lock that blocks the primary's writes is given up": async (copies) => {
     const { primary, replica } = await rolesWithShop(copies.cluster);
     using _slow = copies.addOption("--debug-sleep-before-unlock=600000");
     const said = refusal(await replica.xenon([...rebuildme, "--from", primary.id]));
-    assert.match(said, /blocked writes for 10 s .*rolled back to the old data/);
+    assert.match(said, / 10 s .*"xenon cluster read-only"/);
+    await assertRolledBack(replica);
     assert.equal(await copies.cluster.waitHealthy(), primary);
   },
   "a crash of the donor's server ends its transfer at once": async (copies) => {
@@ -185,11 +189,11 @@ export const rarerDonorSteps = withGlobalLock({
     const { replica, other: donor } = await rolesWithShop(cluster);
     await using query = await startQuery(donor, report);
     const rebuild = replica.xenon(rebuildme);
-    await waitFor(() => timesLogged(replica, `Waiting for session ${query.id} (root@`) > 0);
+    await waitFor(() => waitsFor(replica, query) > 0);
     const ssh = (await donor.host.pids()).find((pid) => /^ssh /.test(commandLineOf(pid)));
     assert.ok(ssh !== undefined);
     Deno.kill(ssh, "SIGKILL");
-    assert.match(refusal(await rebuild), /failed: ssh on the donor was terminated by SIGKILL/);
+    assert.match(refusal(await rebuild), /failed: ssh .*donor.* SIGKILL/);
     await donor.sql(`KILL ${query.id}`);
     await assertSameShop(cluster);
   },
@@ -215,7 +219,7 @@ async function assertSameShop(cluster: SshSetup["cluster"]): Promise<void> {
 
 /** Returns after the job's last check of its donor, which the transfer may precede. */
 async function startCopy(node: ClusterNode, words: readonly string[]) {
-  const copies = () => timesLogged(node, "Copying data from");
+  const copies = () => timesLogged(node, /Copying data/);
   const before = copies();
   const rebuild = node.xenon(words);
   await waitFor(() => copies() > before, () => node.logTail());
@@ -246,12 +250,17 @@ function outputOf(result: ProcessResult): string {
   return result.stdoutTail;
 }
 
-function timesLogged(node: ClusterNode, text: string): number {
-  return node.log().split(text).length - 1;
+function timesLogged(node: ClusterNode, pattern: RegExp): number {
+  return node.log().split(pattern).length - 1;
+}
+
+/** How often a rebuild has reported that it waits for this session. */
+function waitsFor(node: ClusterNode, { id }: { readonly id: number }): number {
+  return timesLogged(node, naming("Waiting", `session ${id} (root@`));
 }
 
 function receiverStarts(node: ClusterNode): number {
-  return timesLogged(node, "Started the replication receiver");
+  return timesLogged(node, /Started .*\(IO thread\)/);
 }
 
 async function replicaWord(node: ClusterNode): Promise<string> {

@@ -6,6 +6,7 @@ import { waitFor } from "../../../sandbox/wait.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { canClone, SshSetup, whyNoCopies } from "../support/ssh_setup.ts";
+import { assertRolledBack } from "../rebuild/rebuild_jobs.ts";
 import { namesIn, refusal } from "./copy_steps.ts";
 
 interface Scene {
@@ -16,6 +17,7 @@ interface Scene {
 }
 
 const rebuildme = ["mysql", "rebuildme", "--method=xtrabackup"];
+// deno-lint-ignore xenon/no-prose-pattern -- a check that passes leaves only this line
 const verified = /^Verified: the copied tables outside InnoDB have the donor's rows/m;
 const limits = { deadlineMs: 120_000 };
 
@@ -72,7 +74,7 @@ const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     assert.deepEqual(namesIn(backups), []);
     const error = refusal(await replica.xenon(rebuildme));
     assert.match(error, named);
-    assert.match(error, /rolled back to the old data/);
+    await assertRolledBack(replica);
   },
   async "with MyISAM, an ALTER repeats the copy, and written tables are compared under the lock"(
     { copies, primary, replica, donor },

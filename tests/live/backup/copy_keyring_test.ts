@@ -37,7 +37,7 @@ Deno.test("temporary servers leave the keyring of the real server alone", async 
   });
   await test.step("a backup of encrypted data is refused before it begins", async () => {
     const said = refusal(await replica.xenon(backup));
-    assert.match(said, /nothing was changed: clone: encrypted data \(xenon_demo\.secret\)/);
+    assert.match(said, /clone: .*\(xenon_demo\.secret\).*keyring/);
   });
   await test.step("a rebuilt replica reads them, also after a key rotation and a restart", async () => {
     await replica.xenonOk("mysql", "rebuildme");

@@ -7,7 +7,7 @@ import { testWithHosts } from "../support/hosts.ts";
 import { beforeFirstStart, emptyHost, namesIn, refusal } from "./copy_steps.ts";
 import { holdCopyBelow } from "../rebuild/held_copy.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { patienceMs } from "../rebuild/rebuild_jobs.ts";
+import { assertRolledBack, patienceMs } from "../rebuild/rebuild_jobs.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
 
 /** The data directory is a link, and every kind of log is elsewhere: the binary log behind a link in it. */
@@ -118,7 +118,7 @@ async function externalTablespaces(
 
   const backup = ["mysql", "backup", "--to", backups, ...from];
   const said = refusal(await replica.xenon(backup));
-  assert.match(said, /nothing was changed: clone: tablespaces outside .*\/xenon_demo\/far/);
+  assert.match(said, /clone: tablespaces .*\/xenon_demo\/far/);
   const moveIn = (name: string) =>
     unlogged(
       ...[...said.matchAll(/"(ALTER TABLE .*?)"/g)].slice(0, 2).map(([, one = ""]) =>
@@ -142,7 +142,8 @@ async function failAfterCopy(
   const running = begin();
   const resume = await holdCopyBelow(node.sandbox.dataDirectory, patienceMs);
   await donor.sql("CREATE TABLE xenon_demo.late (n INT) ENGINE=MyISAM").finally(resume);
-  assert.match(refusal(await running), /incomplete: .*rolled back to the old data/);
+  assert.match(refusal(await running), /xenon_demo\.late \(MyISAM\)/);
+  await assertRolledBack(node);
   await donor.sql("DROP TABLE xenon_demo.late");
 }
 

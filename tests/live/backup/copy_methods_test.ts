@@ -36,7 +36,7 @@ await testWithHosts(
 
     await test.step("a MEMORY table is refused by both methods", async () => {
       const said = refusal(await replica.xenon(["mysql", "rebuildme"]));
-      assert.match(said, /xtrabackup: the rows of shop\.t_MEMORY \(MEMORY\) are not copied/);
+      assert.match(said, /xtrabackup: [^(]*shop\.t_MEMORY \(MEMORY\).*ENGINE=InnoDB/);
       assert.doesNotMatch(said, /mysql\.columns_priv/);
       await primary.sql("ALTER TABLE shop.t_MEMORY ENGINE=InnoDB");
       // The position of the stand-in lacks these three. Applied twice, they would add rows.

@@ -203,7 +203,7 @@ const refusals: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = 
   "an unknown host key is refused": async (fixture) => {
     fixture.keys.forget();
     const { reason } = await fixture.send(fixture.target("unknown-key"));
-    assert.match(reason ?? "", /host key of .* is not known here: run "ssh-keyscan /);
+    assert.match(reason ?? "", /: run "ssh-keyscan /);
   },
   "a changed host key is refused as such": async (fixture) => {
     const other = new Sshd(fixture.joiner, `${fixture.directory.path}/other`);
@@ -220,13 +220,13 @@ const refusals: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = 
     const { reason } = await fixture.send(fixture.target("wrong-login"), {
       identity: keys.identity,
     });
-    assert.match(reason ?? "", /rejected the donor's ssh keys: run "ssh-copy-id -i /);
+    assert.match(reason ?? "", /"ssh-copy-id -i /);
   },
   "a missing sshd is reported": async (fixture) => {
     await fixture.sshd.stop();
     const { reason } = await fixture.send(fixture.target("no-sshd"));
     await fixture.sshd.start(fixture.keys);
-    assert.match(reason ?? "", /no sshd listens at /);
+    assert.match(reason ?? "", /sshd.*\[backup\] ssh-port/);
   },
 };
 
@@ -328,7 +328,7 @@ const faults: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
       throttle: slow,
       limits: { onBytes: once(() => killTool(fixture)) },
     });
-    assert.match(reason ?? "", /xtrabackup was terminated by SIGKILL/);
+    assert.match(reason ?? "", /xtrabackup [^:]*SIGKILL/);
   },
   "output without the final line is a failure, regardless of the exit code": async (fixture) => {
     const tool = `${fixture.toolDirectory}/xtrabackup`;
@@ -337,7 +337,7 @@ const faults: Readonly<Record<string, (fixture: Fixture) => Promise<void>>> = {
     Deno.writeTextFileSync(tool, `#!/bin/sh\n${filter}; exit $code\n`, { mode: 0o755 });
     const { reason } = await fixture.send(fixture.target("no-marker"));
     Deno.renameSync(`${tool}.real`, tool);
-    assert.match(reason ?? "", /xtrabackup did not finish: its last line is not "completed OK!"/);
+    assert.match(reason ?? "", /xtrabackup .*"completed OK!"/);
   },
 };
 

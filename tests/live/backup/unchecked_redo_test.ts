@@ -49,14 +49,15 @@ Deno.test("a server that had innodb_log_checksums = OFF is no donor before its c
     "CREATE TABLE shop.t (n INT PRIMARY KEY, body MEDIUMTEXT) SELECT 1 AS n",
   );
   for (const words of [rebuild, ["mysql", "backup", "--to", `${cluster.directory}/backups`]]) {
-    assert.match(refusal(await replica.xenon(words)), /cannot be the donor: .*dirty_pages_pct = 0/);
+    assert.match(refusal(await replica.xenon(words)), /donor: .*dirty_pages_pct = 0/);
   }
 
   await primary.sql("SET GLOBAL innodb_max_dirty_pages_pct = 0");
   // Under writes, the checkpoint stays at least 2 MB behind.
   await cluster.waitFor(async () => {
     await primary.sql("UPDATE shop.t SET body = REPEAT(UUID(), 5000)");
-    return /no longer needs redo/.test(primary.log());
+    const status = await primary.status();
+    return status !== null && !status.backup.uncheckedRedo;
   });
   await replica.xenonOk(...rebuild);
   await cluster.waitHealthy();

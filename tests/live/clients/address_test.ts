@@ -15,6 +15,7 @@ import { must } from "../../lab/hosts/cleanup.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { whyNotRealRoot } from "../../programs.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
+import { naming } from "../support/reports.ts";
 
 /** Long enough for a renewal on a busy machine. */
 const leaseMs = 3_000;
@@ -219,7 +220,7 @@ for (const family of ["four", "six"] as const) {
     const hardware = await hardwareOf(two);
     await assert.rejects(holder.take({ vipReleased: false }), (error: Error) => {
       return error.message.toLowerCase().includes(
-        `another host has it (mac address ${hardware}):`,
+        `(mac address ${hardware})`,
       );
     });
     assert.ok(!await one.has(address));
@@ -273,7 +274,7 @@ await testWithHosts(
     await must(["ip", "-n", two.namespace, "addr", "add", "10.214.0.2/24", "dev", hostInterface]);
     await using holder = new Holder(one, address);
     await must(["ip", "-n", two.namespace, "addr", "add", `${address}/24`, "dev", hostInterface]);
-    await assert.rejects(holder.take({ vipReleased: false }), /another host has it/);
+    await assert.rejects(holder.take({ vipReleased: false }), /\(MAC address .*vip\.address/);
     await must(["ip", "-n", two.namespace, "addr", "del", `${address}/24`, "dev", hostInterface]);
     await holder.take({ vipReleased: false });
     assert.ok(await reaches(two, address));
@@ -402,7 +403,7 @@ await testWithHosts("a delayed renewal does not bring the address back", async (
   gate.resolve();
   await waitFor(() => holder.warnings.length > 0, "the late command is undone");
   await waitFor(async () => !await host.has(address), "it is gone");
-  assert.match(holder.warnings.join("\n"), /its renewal came too late/);
+  assert.match(holder.warnings.join("\n"), naming("Removing", address, "renewal"));
   await pause(200);
   assert.ok(!await host.has(address));
 });

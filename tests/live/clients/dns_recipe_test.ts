@@ -73,8 +73,8 @@ Deno.test({
       const next: [number, string] = [20, "10.0.0.1"];
       await fails(/Unknown option --tll/, [...db, "--tll", "5"], next);
       await fails(/--key is missing/, db.slice(0, -2), next);
-      await fails(/full name in the zone/, [...db, "--name", "db"], next);
-      await fails(/not a host name/, [...db, "--address", "1.1.1.1 x"], next);
+      await fails(/--name .* db\./, [...db, "--name", "db"], next);
+      await fails(/"1\.1\.1\.1 x"/, [...db, "--address", "1.1.1.1 x"], next);
       writeKey(`${dns.directory}/wrong.key`);
       await fails(/NOTAUTH|BADSIG/, dns.recipe("db", `${dns.directory}/wrong.key`), next);
       await dns.stop();

@@ -6,6 +6,7 @@ import { must } from "../../lab/hosts/cleanup.ts";
 import { hostInterface } from "../../lab/hosts/network.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { testWithHosts } from "../support/hosts.ts";
+import { naming } from "../support/reports.ts";
 import { says } from "./reach_steps.ts";
 
 /** The agent cannot read the address from this text, as it could not from a script. */
@@ -33,7 +34,7 @@ await testWithHosts("the status names the host that has kept a hook's address", 
   const duplicate = ({ troubles }: ReleasedStatus) =>
     troubles.find(({ name }) => name === "virtual_address_duplicate")?.sentence;
   const sentence = duplicate(await primary.waitForStatus(duplicate)) ?? "";
-  assert.ok(sentence.includes(`${address} is also on ${former.id},`), sentence);
+  assert.match(sentence, naming(address, former.id));
   for (const node of cluster.nodes.filter((node) => node !== former)) {
     const [, advice = ""] = await says(node, ["status"], /VIRTUAL IP TOO.*"(ip addr del [^"]+)"/);
     assert.ok(sentence.includes(advice));

@@ -11,8 +11,9 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { whyMissing } from "../../programs.ts";
 import { restartServer } from "../remedies/steps.ts";
 import { testWithHosts } from "../support/hosts.ts";
+import { reportOf, waitForEvent, waitForReport } from "../support/reports.ts";
 import { connect, limit, startHaproxy } from "./client_steps.ts";
-import { changesOn, crashWithOneAhead, says } from "./reach_steps.ts";
+import { crashWithOneAhead, says } from "./reach_steps.ts";
 
 interface Stage {
   readonly cluster: NamespaceCluster;
@@ -48,14 +49,18 @@ async function setCarrier(node: NamespaceNode, present: boolean): Promise<void> 
 
 async function flaps({ cluster }: Stage): Promise<void> {
   const primary = await cluster.waitHealthy();
-  await says(primary, ["why"], /all nodes are healthy/);
+  await waitForReport(primary, "why", ({ advice }) => advice.length === 0);
   for (let count = 0; count < 3; count++) {
     await primary.host.setClientCarrier(false);
     await delay(2_000);
     await setCarrier(primary, true);
   }
-  await says(primary, ["history", "disturbances"], /could not reach the virtual IP/);
-  assert.equal((await changesOn(primary)).length, 1);
+  await waitForReport(
+    primary,
+    "history",
+    ({ disturbances }) => disturbances.some(({ kind }) => kind === "virtual_ip"),
+  );
+  assert.equal((await reportOf(primary, "history")).changes.length, 1);
 }
 
 async function keepsFlapping({ cluster }: Stage): Promise<void> {
@@ -79,8 +84,12 @@ async function losesCarrier({ cluster, workload }: Stage): Promise<void> {
   assert.equal(await cluster.waitForPrimary({ except: primary }), other);
   const movedMs = Math.round(performance.now() - lostAt);
   await workload.waitForWrites();
-  await says(other, ["history"], /because clients could not reach it/);
-  const reportedMs = (await changesOn(other))[0]?.writesAway?.ms ?? 0;
+  await waitForReport(
+    other,
+    "history",
+    ({ changes: [last] }) => last?.before === primary.id && last.cause.automatic,
+  );
+  const reportedMs = (await reportOf(other, "history")).changes[0]?.writesAway?.ms ?? 0;
   assert.ok(reportedMs >= standardTiming.electionMs && Math.abs(reportedMs - movedMs) < 2_000);
   await says(other, ["why"], /eth1 has no carrier/);
   for (const node of [primary, replica]) await setCarrier(node, true);
@@ -92,13 +101,13 @@ async function stays({ cluster, workload }: Stage): Promise<void> {
   await primary.xenonOk("cluster", "pause", "--for", "10m");
   await setCarrier(primary, false);
   await delay(observedMs);
-  await says(replica, ["status"], /VIRTUAL IP IS DOWN.*not switch over during the pause/);
+  await says(replica, ["status"], /VIRTUAL IP IS DOWN.*pause.*xenon (cluster )?switchover/);
   for (const node of [replica, other]) await setCarrier(node, false);
   await primary.waitForStatus(({ margin }) => margin.reasons.length === 3);
   await primary.xenonOk("cluster", "resume");
   await delay(observedMs);
   await says(replica, ["why"], /VIRTUAL IP IS DOWN.*no successor either(?!.*writes continue)/);
-  await says(replica, ["history"], /Clients cannot reach the primary/);
+  await waitForEvent(replica, "virtual_address");
   await Promise.all([replica, other].map((node) => setCarrier(node, true)));
   await setCarrier(primary, true);
   await workload.waitForWrites();
@@ -133,7 +142,7 @@ async function unbound({ cluster, workload }: Stage): Promise<void> {
   await replica.waitForStatus(({ clients }) => clients?.reachable === false);
   await cluster.waitHealthy();
   const switchover = ["switchover", "--to", replica.id, "--no-warm", "--yes"];
-  assert.match((await replica.xenon(switchover)).stderrTail, /clients could not reach/);
+  assert.match((await replica.xenon(switchover)).stderrTail, /virtual IP.*bind_address/);
   await crashWithOneAhead(cluster, replica);
   await workload.waitForWrites();
   {

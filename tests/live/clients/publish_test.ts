@@ -14,6 +14,7 @@ import { Connection } from "../../../mysql/client/client.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { DnsServer, whyNoDns } from "../support/dns_server.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
+import { reportOf } from "../support/reports.ts";
 
 const deadlineMs = 60_000;
 const [publicPort = 0, ...bindPorts] = findFreePorts(4);
@@ -47,9 +48,14 @@ Deno.test({
           "performance_schema.replication_connection_configuration";
         assert.equal((await root.query(sql, { deadlineMs }))[0]?.source, address);
       }
-      const { stdoutTail } = await leader.xenon(["doctor", "-o", "json"]);
-      assert.match(stdoutTail, /server_unreachable|agent_port/);
-      assert.doesNotMatch(stdoutTail, /other nodes connect to port|another program listens/);
+      const { findings, checks } = await reportOf(leader, "doctor");
+      assert.ok(checks.some(({ name }) => name === "server_unreachable" || name === "agent_port"));
+      assert.deepEqual(
+        findings.filter(({ name, severity, about }) =>
+          name === "agent_port" && severity === "error" || about === "mysql.port"
+        ),
+        [],
+      );
     });
 
     await test.step("the name follows a failover", async () => {

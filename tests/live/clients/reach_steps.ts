@@ -1,10 +1,9 @@
 /** Steps for the tests of members that clients cannot reach. */
 import assert from "node:assert/strict";
-import type { Released } from "../../../agent/schemas/released_keys.ts";
-import type { Change } from "../../../agent/diagnosis/cluster/changes.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
+import { reportOf, waitForReport } from "../support/reports.ts";
 
 /** Waits until the command prints this, whatever its line breaks and exit code. */
 export async function says(node: NamespaceNode, command: readonly string[], expected: RegExp) {
@@ -13,10 +12,6 @@ export async function says(node: NamespaceNode, command: readonly string[], expe
     output = (await node.xenon(command)).stdoutTail;
     return expected.exec(output.replace(/\s+/g, " "));
   }, () => `${expected} is not in ${output}`);
-}
-
-export async function changesOn(node: NamespaceNode): Promise<readonly Released<Change>[]> {
-  return JSON.parse(await node.xenonOk("history", "-o", "json")).changes;
 }
 
 /**
@@ -41,7 +36,12 @@ export async function crashWithOneAhead(
   await primary.signalServer("SIGKILL");
   assert.equal(await cluster.waitForPrimary({ except: primary }), other);
   await cluster.network.heal();
-  await says(other, ["why"], new RegExp(`Cause: ${ahead.id} switched over to ${other.id} because`));
-  const [, interim] = await changesOn(other);
+  await waitForReport(
+    other,
+    "history",
+    ({ changes: [last] }) =>
+      last?.before === ahead.id && last.leader === other.id && last.cause.automatic,
+  );
+  const [, interim] = (await reportOf(other, "history")).changes;
   assert.deepEqual([interim?.leader, interim?.opened], [ahead.id, false]);
 }

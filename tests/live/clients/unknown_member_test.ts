@@ -9,6 +9,7 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { whyMissing } from "../../programs.ts";
 import { restartAgent } from "../remedies/steps.ts";
 import { testWithHosts } from "../support/hosts.ts";
+import { naming, waitForEvent, waitForReport } from "../support/reports.ts";
 import {
   haproxyOnClient,
   haproxyUserFlags,
@@ -26,7 +27,7 @@ await testWithHosts("a member that HAProxy does not know is the last choice", as
   await using proxy = await haproxyOnClient(cluster);
   const { primary, replica, other } = await cluster.roles();
   const workload = cluster.startWorkload({ endpoint: `${proxy.target.host}:3306`, everyMs: 100 });
-  const warning = new RegExp(`load balancer on ${proxy.target.host} checks other members but not`);
+  const warning = naming(proxy.target.host, "xenon config haproxy");
 
   await test.step("restarts and a monitoring probe cause no warning", async () => {
     proxy.reload();
@@ -59,10 +60,10 @@ await testWithHosts("a member that HAProxy does not know is the last choice", as
     await cluster.waitHealthy();
     await added.xenonOk("switchover", "--to", added.id, "--no-warm", "--yes");
     await says(added, ["status"], /A LOAD BALANCER DOES NOT KNOW IT/);
-    await says(added, ["history"], /cannot reach the primary through the load balancer/);
+    await waitForEvent(added, "load_balancer_missing", naming(proxy.target.host));
     proxy.reload(await added.xenonOk("config", "haproxy", ...haproxyUserFlags()));
     await reaches(proxy.target, [await serverIdOf(added)]);
-    await says(added, ["why"], /all nodes are healthy/);
+    await waitForReport(added, "why", ({ advice }) => advice.length === 0);
   });
   await test.step("the plain check of a handwritten configuration is recognized", async () => {
     await using _plain = startHaproxy(

@@ -4,6 +4,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { describeResult, type ProcessResult } from "../../../lib/process.ts";
+import { naming } from "../support/reports.ts";
 
 Deno.test("an agent refuses to start", async (test) => {
   await using cluster = await startCluster({ size: 0 });
@@ -31,12 +32,11 @@ async function configErrors(cluster: Cluster): Promise<void> {
   const problems = problemsOf(result, node.configPath);
   assert.match(
     lineOf(node, "witnes ", problems),
-    /raft\.witnes: Unknown key, did you mean witness/,
+    /raft\.witnes: .*\bwitness\b/,
   );
   assert.match(lineOf(node, "host = 5", problems), /mysql\.host: Expected .*, found 5$/);
-  assert.match(lineOf(node, "[replicaton]", problems), /Unknown section, did you mean replication/);
+  assert.match(lineOf(node, "[replicaton]", problems), /replicaton.*\breplication\b/);
   assert.equal(problems.length, 3, result.stderrTail);
-  assert.match(result.stderrTail, /xenon: Cannot use the config ".*": it has 3 problems; next: /);
   assert.throws(() => node.state(), Deno.errors.NotFound);
 }
 
@@ -48,7 +48,7 @@ async function conflict(cluster: Cluster): Promise<void> {
   const problems = problemsOf(await node.xenon(["agent"]), node.configPath);
   assert.match(
     lineOf(node, "election-timeout", problems),
-    /raft\.election-timeout: Two heartbeats must fit into the lease, .*or raise election-timeout/,
+    /raft\.election-timeout: .*heartbeat-timeout.*election-timeout to \d+/,
   );
 }
 
@@ -61,7 +61,7 @@ async function damagedState(cluster: Cluster): Promise<void> {
     Deno.writeTextFileSync(node.statePath, damaged);
     const result = await node.xenon(["agent"]);
     assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
-    assert.ok(result.stderrTail.includes(`Cannot use state file "${node.statePath}"`));
+    assert.ok(result.stderrTail.includes(`"${node.statePath}"`));
     assert.match(result.stderrTail, /cluster remove/);
     assert.equal(node.state(), damaged);
   }
@@ -81,7 +81,7 @@ async function sharing(cluster: Cluster): Promise<void> {
   const before = first.state();
   const directory = await sameDirectory.xenon(["agent"]);
   assert.deepEqual(directory.ended, { how: "exit", code: 1 });
-  assert.match(directory.stderrTail, /An agent is already running here \(pid \d+\)/);
+  assert.match(directory.stderrTail, naming("(pid ", `"${first.stateDirectory}"`));
   const port = await samePort.xenon(["agent"]);
   assert.deepEqual(port.ended, { how: "exit", code: 1 });
   assert.match(port.stderrTail, new RegExp(`Cannot listen on .*${first.id}`));
@@ -98,7 +98,7 @@ async function readableSecrets(cluster: Cluster): Promise<void> {
   assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
   for (const name of names) {
     const path = `${cluster.directory}/${name}`;
-    assert.ok(result.stderrTail.includes(`"${path}": others can read it (mode 0644)`));
+    assert.match(result.stderrTail, naming(`"${path}"`, "0644"));
     assert.ok(result.stderrTail.includes(`chmod 600 ${path}`), result.stderrTail);
   }
   assert.ok(!result.stderrTail.includes(cluster.secrets.secret));
@@ -108,7 +108,7 @@ async function readableSecrets(cluster: Cluster): Promise<void> {
 function problemsOf(result: ProcessResult, configPath: string): readonly string[] {
   assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
   const lines = result.stderrTail.trimEnd().split("\n");
-  assert.match(lines.at(-1) ?? "", /^xenon: Cannot use the config /);
+  assert.match(lines.at(-1) ?? "", naming(`"${configPath}"`, "next: ", "xenon config example"));
   const problems = lines.slice(0, -1);
   for (const line of problems) assert.ok(line.startsWith(`${configPath}:`), line);
   return problems;

@@ -5,6 +5,7 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
+import { waitForWarning } from "../support/reports.ts";
 import {
   guardSteps,
   logins,
@@ -44,7 +45,7 @@ Deno.test("cluster set", async (t) => {
     await primary.xenonOk("config", "set", "mysql.applier-workers", "8", "--yes");
     assert.match(
       await replica.xenonOk("cluster", "status"),
-      /agent needs a restart on .*applier-workers/,
+      /restart.*\(mysql\.applier-workers\)/,
     );
   });
   await cluster.assertNothingLost();
@@ -79,7 +80,7 @@ async function invalidValues(cluster: Cluster): Promise<void> {
     "thread_cache_size=99999999": /can't be set/,
     "innodb_buffer_pool_size=900T": /of the memory/,
     "max_user_connections=1": /at least/,
-    "innodb_page_size=4096": /only in each host's option file/,
+    "innodb_page_size=4096": /innodb_page_size .*option file/,
     "innodb_read_io_threads=999": /does not accept/,
     "innodb_buffer_pool_size=large": /does not accept/,
     "sha256_password_proxy_users=7": /does not accept sha256_password_proxy_users=7: ER_WRONG/,
@@ -157,7 +158,7 @@ async function staticValues(cluster: Cluster): Promise<void> {
     : `${directory}/conf.d/zz-xenon.cnf`;
   Deno.writeTextFileSync(file, Deno.readTextFileSync(file).replace(/\b57\b/, "57x"));
   await replica.signalServer("SIGKILL");
-  await replica.waitForStatus(({ sentence }) => sentence.includes("did not start with"));
+  await waitForWarning(replica, "variable_not_set", /start.* innodb_read_io_threads=57/);
   assert.deepEqual(await valuesOf("innodb_read_io_threads", [replica]), ["3"]);
   await set(primary, "--reset", "innodb_read_io_threads");
   await primary.waitForStatus(({ mysqld }) => !mysqld.pendingRestart);

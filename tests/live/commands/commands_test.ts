@@ -6,6 +6,7 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { type ProcessResult, run as runProgram } from "../../../lib/process.ts";
 import { stackPrograms } from "../../../cmd/host/stacks.ts";
+import { naming } from "../support/reports.ts";
 import { reportsWithoutSecrets } from "./report_steps.ts";
 
 const program = new URL("../../../dist/xenon", import.meta.url).pathname;
@@ -86,7 +87,6 @@ async function showsCluster(cluster: Cluster, leader: ClusterNode): Promise<void
 async function showsLog(cluster: Cluster, leader: ClusterNode): Promise<void> {
   const log = await run(leader, "cluster log --start-datetime 1h");
   assert.equal(log.code, 0);
-  assert.match(log.stderr, /^xenon: Timestamps come from each host's clock/);
   for (const { id } of cluster.nodes) {
     assert.match(log.stdout, new RegExp(`^${id} \\d{4}-.*\\[INFO\\]`, "m"));
   }
@@ -112,7 +112,7 @@ async function showsHost(cluster: Cluster, leader: ClusterNode): Promise<void> {
   const stacks = await run(follower, "perf quickstack");
   // The installed tool depends on the machine, and gdb may time out on a busy one.
   if (stacks.code === 0) {
-    assert.match(stacks.stderr, /^xenon: stack traces of process \d+ captured by \w/);
+    assert.match(stacks.stderr, /^xenon: .*process \d+ /);
   } else if (!await hasStackProgram()) assert.match(stacks.stderr, /: none of .* is installed/);
   else {assert.match(
       stacks.stderr,
@@ -170,11 +170,8 @@ async function showsProblems(cluster: Cluster, leader: ClusterNode): Promise<voi
     if (line !== "cluster log") assert.match(stdout, /UNKNOW/, line);
   }
   const status = await run(leader, "cluster status --timeout 1");
-  assert.match(
-    status.stdout,
-    new RegExp(`${frozen.id}: no status: .*did not answer within 1000`),
-  );
-  assert.match(status.stdout, new RegExp(`${dead.id}: no status: .*no agent runs there`));
+  assert.match(status.stdout, naming(`${frozen.id}: no status`, "1000 ms"));
+  assert.match(status.stdout, naming(`${dead.id}: no status`, "refused"));
 
   // Without a quorum, the leader fences its server and steps down.
   await waitFor(async () => (await leader.status())?.role !== "LEADER");
@@ -201,7 +198,7 @@ async function showsProblems(cluster: Cluster, leader: ClusterNode): Promise<voi
   for (const line of [...own, "cluster add 127.0.0.1:9", "cluster remove 127.0.0.1:9"]) {
     const { code, stdout, stderr } = await run(dead, `${line} --timeout 1`);
     assert.deepEqual([code, stdout], [1, ""], line);
-    assert.match(stderr, /^xenon: Cannot reach the agent at ".*; next: start it with/, line);
+    assert.match(stderr, naming(`"${dead.id}"`, "refused", "next: start"), line);
   }
   frozen.signalAgent("SIGCONT");
   await dead.startAgent();

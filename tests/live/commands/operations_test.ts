@@ -7,6 +7,7 @@ import { waitFor } from "../../../sandbox/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { describeResult, type ProcessResult } from "../../../lib/process.ts";
+import { naming, waitForReason, waitForWarning } from "../support/reports.ts";
 
 const quick = { deadlineMs: 10_000 } as const;
 const passwords = ["geheim 'eins'", "geheim \\zwei", "geheim drei", "geheim vier"] as const;
@@ -54,7 +55,7 @@ async function accounts(test: Deno.TestContext, cluster: Cluster): Promise<void>
     const grants = ["--database", "shop", "--privs", "select, Insert,", "--passwd", four];
     await succeed(first, ["mysql", "createuserwithgrants", "--user", "clerk", ...grants]);
     const refused = await xenon(first, ["mysql", "createuser", "x", "%", "NO"]);
-    assert.match(failureOf(refused), /standard input is not a terminal/);
+    assert.match(failureOf(refused), /terminal; next: .*--\S+ FILE/);
   });
 
   await test.step("getuser prints the original's JSON", async () => {
@@ -72,7 +73,7 @@ async function accounts(test: Deno.TestContext, cluster: Cluster): Promise<void>
       /cluster itself/,
     );
     const root = ["mysql", "createuser", "root", "10.%", "-", "NO"];
-    assert.match(failureOf(await xenon(first, root, "x")), /cluster itself logs in as "root"/);
+    assert.match(failureOf(await xenon(first, root, "x")), /cluster itself.*"root"/);
   });
 
   await test.step("no password is in any log", async () => {
@@ -100,14 +101,14 @@ async function settings(test: Deno.TestContext, cluster: Cluster): Promise<void>
   await test.step("sysvar sets variables that the agent does not manage", async () => {
     const [, second] = await followersOf(cluster);
     const said = await succeed(second, ["mysql", "sysvar", "set global Long_Query_Time=0.75;"]);
-    assert.equal(said, "long_query_time set until mysqld restarts\n");
+    assert.match(said, /^long_query_time /);
     await using connection = await second.root();
     const [row] = await connection.query("SELECT @@GLOBAL.long_query_time AS t", quick);
     assert.equal(Number(row?.t), 0.75);
     for (
       const [statement, reason] of [
-        ["SET GLOBAL read_only=0", /read_only is managed by the agent/],
-        ["SET GLOBAL a=1; DROP TABLE t", /expected a number, a word/],
+        ["SET GLOBAL read_only=0", /read_only .*fencing/],
+        ["SET GLOBAL a=1; DROP TABLE t", /setting "a": expected/],
         ["DROP TABLE t", /expected "SET GLOBAL name=value"/],
         ["SET GLOBAL no_such_variable=1", /Unknown system variable/],
       ] as const
@@ -140,7 +141,7 @@ async function reload(test: Deno.TestContext, cluster: Cluster): Promise<void> {
     };
     await edit('slave-sysvars = "long_query_time=0.25"\nno-such-key = 1\n');
     node.signalAgent("SIGHUP");
-    const refused = /no-such-key: Unknown key.*keeps the previous settings/s;
+    const refused = /no-such-key: Unknown key/;
     await waitFor(() => refused.test(node.log()));
     assert.match(failureOf(await xenon(leader, ["config", "reload"])), /no-such-key: Unknown key/);
 
@@ -170,7 +171,8 @@ async function monitor(test: Deno.TestContext, cluster: Cluster): Promise<void> 
   await test.step("kill ends the server, and the monitor starts it again", async () => {
     const before = await node.serverProcess();
     const said = await succeed(node, ["mysql", "kill"]);
-    assert.match(said, new RegExp(`mysqld ${before?.pid} was killed; the monitor will restart it`));
+    assert.match(said, naming(`mysqld ${before?.pid} `));
+    assert.doesNotMatch(said, /xenon mysql start/);
     // A status from before the kill would still show a healthy cluster.
     await waitFor(async () => {
       const now = await node.serverProcess();
@@ -180,7 +182,7 @@ async function monitor(test: Deno.TestContext, cluster: Cluster): Promise<void> 
   });
 
   await test.step("without the monitor a killed server stays dead, also for the next agent", async () => {
-    assert.match(await succeed(node, ["mysql", "stopmonitor"]), /not restarted after a crash/);
+    await succeed(node, ["mysql", "stopmonitor"]);
     assert.match(await succeed(node, ["mysql", "kill"]), /start it with "xenon mysql start"/);
     await restartAgent(node);
     await node.waitForStatus((status) => /MySQL is down: /.test(status.sentence));
@@ -194,16 +196,18 @@ async function monitor(test: Deno.TestContext, cluster: Cluster): Promise<void> 
       await succeed(node, ["mysql", "start"]),
       /^mysqld is running \(pid \d+\) and responds/,
     );
-    assert.match(await succeed(node, ["mysql", "start"]), /^mysqld was already running/);
+    const running = await node.serverProcess();
+    assert.match(await succeed(node, ["mysql", "start"]), naming(`(pid ${running?.pid})`));
     await succeed(node, ["mysql", "kill"]);
     const { myCnfPath } = node.sandbox;
     const good = await Deno.readTextFile(myCnfPath);
     await Deno.writeTextFile(myCnfPath, `${good}\nno_such_option=1\n`);
     const failed = await xenon(node, ["mysql", "start"]);
-    assert.match(failureOf(failed), /no_such_option[^]*Cannot start mysqld: mysqld exited/);
+    assert.match(failureOf(failed), /no_such_option[^]*^xenon: .*mysqld exited/m);
     await Deno.writeTextFile(myCnfPath, good);
     await succeed(node, ["mysql", "start"]);
-    assert.match(await succeed(node, ["mysql", "startmonitor"]), /restarted after a crash/);
+    await succeed(node, ["mysql", "startmonitor"]);
+    assert.equal((await node.status())?.mysqld.monitor, "ON");
     await cluster.waitHealthy();
   });
 }
@@ -212,7 +216,7 @@ async function shutdowns(test: Deno.TestContext, cluster: Cluster): Promise<void
   await test.step("a primary switches over before its server stops, and stays down", async () => {
     const leader = await cluster.waitForPrimary();
     const result = await xenon(leader, ["mysql", "shutdown"]);
-    assert.equal(result.stdoutTail, 'mysqld is stopped; it stays down until "xenon mysql start"\n');
+    assert.match(result.stdoutTail, /"xenon mysql start"/);
     assert.match(
       result.stderrTail,
       /^Switching over to 127[^]*Stopping mysqld \d+\n/,
@@ -221,9 +225,7 @@ async function shutdowns(test: Deno.TestContext, cluster: Cluster): Promise<void
     const log = await Deno.readTextFile(leader.sandbox.errorLog);
     assert.doesNotMatch(log, /Forced shutdown/, "no client saw a commit that the replicas lack");
     await restartAgent(leader);
-    await leader.waitForStatus(({ sentence }) =>
-      /an operator stopped MySQL: start it/.test(sentence)
-    );
+    await waitForReason(leader, "server_stopped");
     assert.equal(await leader.serverProcess(), null);
     const held = await cluster.nodes.find((node) => node !== leader)?.status();
     assert.equal(held?.mysqld.monitor, "ON");
@@ -236,7 +238,7 @@ async function shutdowns(test: Deno.TestContext, cluster: Cluster): Promise<void
     const followers = await followersOf(cluster);
     await Promise.all(followers.map((node) => succeed(node, ["mysql", "shutdown"])));
     const refused = await xenon(leader, ["mysql", "shutdown"]);
-    assert.match(failureOf(refused), /Nothing was changed: this node is the primary.*--force/);
+    assert.match(failureOf(refused), /"xenon mysql stop --force"/);
     assert.ok(await leader.isWritable(), "the primary is still writable");
     const forced = await succeed(leader, ["mysql", "shutdown", "--force"]);
     assert.match(forced, /^mysqld is stopped/);
@@ -258,7 +260,7 @@ async function binaryLogs(test: Deno.TestContext, cluster: Cluster): Promise<voi
     await succeed(away, ["mysql", "shutdown"]);
     const leader = await cluster.waitForPrimary();
     await rotate(leader, 4);
-    const reason = new RegExp(`binary logs are kept: the position of ${away.id} is unknown`);
+    const reason = naming("binary logs", away.id, "unknown");
     await leader.waitForStatus(({ sentence }) => reason.test(sentence));
     const before = await countLogs(leader);
     assert.ok(before >= 6, `there are ${before} binary logs`);
@@ -295,8 +297,7 @@ async function emptyCopy(test: Deno.TestContext, cluster: Cluster): Promise<void
   await test.step("a replica that needs purged binary logs is told to rebuild", async () => {
     const [node] = await followersOf(cluster);
     await node.resetDataDirectory();
-    const reason = /the primary has purged binary logs that this server needs \(13114: .*rebuildme/;
-    await node.waitForStatus(({ sentence }) => reason.test(sentence));
+    await waitForWarning(node, "transactions_out_of_reach", /\(13114: .*rebuildme/);
   });
 }
 
@@ -308,9 +309,9 @@ async function nobodyLeads(test: Deno.TestContext, cluster: Cluster): Promise<vo
     two.signalAgent("SIGKILL");
     await one.waitForStatus(({ leader }) => leader === "");
     const refused = await xenon(one, ["mysql", "getuser"]);
-    assert.match(failureOf(refused), /Cannot list the accounts: there is no leader/);
+    assert.match(failureOf(refused), /no leader.*xenon cluster status/);
     const silent = await xenon(two, ["mysql", "createuser", "x", "%", "-", "NO"], "geheim");
-    assert.match(failureOf(silent), /Cannot reach the agent at "127\.0\.0\.1:\d+"/);
+    assert.match(failureOf(silent), naming(`"${two.id}"`, "next: start"));
     assert.doesNotMatch(describeResult(silent), /geheim/);
   });
 }

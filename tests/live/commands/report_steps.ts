@@ -5,6 +5,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import { run } from "../../../lib/process.ts";
 import { listFiles } from "../../tidy_lists.ts";
 import { editConfig } from "../remedies/steps.ts";
+import { naming } from "../support/reports.ts";
 
 /** Stops the appliers, and leaves only one member running. */
 export async function reportsWithoutSecrets(cluster: Cluster): Promise<void> {
@@ -46,7 +47,7 @@ export async function reportsWithoutSecrets(cluster: Cluster): Promise<void> {
   assert.match(whole[serverLog]!, /ready for connections[^]*on table shop\.t/);
   assert.match(whole["why.txt"]!, /1062/);
   for (const { id } of cluster.nodes) {
-    assert.ok(whole["agents-log"]!.includes(`started as node ${id}`));
+    assert.match(whole["agents-log"]!, naming("started", `node ${id}`));
     assert.ok(whole["versions.txt"]!.includes(id));
   }
   const again = await other.xenon(["report", `${cluster.directory}/whole.tar.gz`]);
@@ -55,6 +56,6 @@ export async function reportsWithoutSecrets(cluster: Cluster): Promise<void> {
   await Promise.all([primary.kill(), other.kill()]);
   const partial = await report("partial", 3);
   assert.match(partial[serverLog]!, /on table shop\.t/);
-  assert.ok(partial["agents-log"]!.includes(`started as node ${replica.id}`));
+  assert.match(partial["agents-log"]!, naming("started", `node ${replica.id}`));
   assert.equal(partial["missing.txt"]!.trim().split("\n").length, 2);
 }

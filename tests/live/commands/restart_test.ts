@@ -44,7 +44,7 @@ async function refusals(cluster: Cluster): Promise<void> {
   const before = await processes(cluster);
   const mistakes = {
     "max_conections=9": /max_conections is unknown.*change it to max_connections in \S+my.cnf:\d+/,
-    "innodb_buffer_pool_size=1X": /innodb_buffer_pool_size has an invalid value/,
+    "innodb_buffer_pool_size=1X": /innodb_buffer_pool_size .*invalid.* \S+my.cnf/,
     "[mysqld": /Wrong group definition/,
   };
   for (const [line, message] of Object.entries(mistakes)) {
@@ -67,7 +67,10 @@ async function refusals(cluster: Cluster): Promise<void> {
   assert.match(await xenon(primary, "cluster restart", 1), /replication is held.*--skip/);
   await xenon(replica, "mysql release");
   await cluster.waitHealthy();
-  assert.match(await xenon(primary, "cluster restart --pending"), /No member needs a restart/);
+  const { restart, done } = JSON.parse(
+    await primary.xenonOk("cluster", "restart", "--pending", "-o", "json"),
+  );
+  assert.deepEqual([restart, done], [[], true]);
   assert.deepEqual(await processes(cluster), before);
 }
 
@@ -75,7 +78,8 @@ async function failedStart(cluster: Cluster): Promise<void> {
   for (const node of cluster.nodes) node.configureServer("back_log=321");
   const [first, second, primary] = await plannedOrder(cluster);
   const { term } = await primary.waitForStatus(Boolean);
-  assert.match(await xenon(first, "cluster status"), /needs a restart on .*option files changed/);
+  assert.match(await xenon(first, "cluster status"), /xenon cluster restart --pending/);
+  await first.waitForStatus(({ mysqld }) => mysqld.pendingRestart?.includes("options"));
   const undo = second.configureServer("default_time_zone=Nowhere");
   assert.match(await xenon(first, "cluster restart", 1), /primary and writable[^]*exited during/);
   const restarted = await first.serverProcess();
@@ -121,7 +125,7 @@ async function interruptedUpgrade(cluster: Cluster): Promise<void> {
   await command;
   assert.match(await xenon(primary, "cluster restart", 1), /is running job/);
   assert.match(await xenon(primary, "mysql restart --force", 1), /is running job/);
-  assert.match(await xenon(first, "mysql start", 1), /a job is restarting MySQL/);
+  assert.match(await xenon(first, "mysql start", 1), /"xenon jobs follow"/);
   for (const [node, agent] of [[first, first], [second, second], [primary, second]] as const) {
     await cluster.waitFor(() => existsSync(runs(node)));
     assert.equal(await node.serverProcess(), null);

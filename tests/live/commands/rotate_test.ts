@@ -21,6 +21,7 @@ import {
   untilRepository,
 } from "../recovery/repository_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
+import { naming } from "../support/reports.ts";
 import { withoutErrors } from "./without_errors.ts";
 
 const accounts = ["admin", "replication"] as const;
@@ -91,7 +92,7 @@ async function withDelay(cluster: Cluster): Promise<void> {
     : ["SLAVE SQL_THREAD", "MASTER TO MASTER_DELAY"];
   await replica.sql(`STOP ${thread}`, `CHANGE ${change} = 3600`, `START ${thread}`);
   for (const account of ["admin", ...accounts]) {
-    assert.match(await primary.xenonOk("mysql", "rotate", account), /has the old one until/);
+    assert.match(await primary.xenonOk("mysql", "rotate", account), naming(replica.id));
   }
   assert.equal(passwordsOf(replica, "admin").length, 3);
   await replica.stopAgent("SIGKILL");

@@ -5,6 +5,7 @@ import { findMysqld } from "../../lab/checkout.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { has } from "../../../mysql/capabilities.ts";
+import { naming, waitForWarning } from "../support/reports.ts";
 
 const limit = { deadlineMs: 60_000 };
 export const set = (node: ClusterNode, ...words: string[]) =>
@@ -113,7 +114,7 @@ async function applier(cluster: Cluster): Promise<void> {
   })();
   await assert.rejects(
     set(primary, "innodb_default_row_format=compact", "net_retry_count=11"),
-    /nothing was changed[^]*the applier stopped with error/,
+    /nothing was changed[^]*applier.* error \d+/,
   ).finally(() => creating = false);
   await creation;
   await cluster.waitHealthy();
@@ -154,9 +155,7 @@ async function restart(cluster: Cluster): Promise<void> {
   assert.ok(waiting !== undefined && more.length === 0, Deno.inspect(states));
   // A crash applies the value too.
   await waiting.signalServer("SIGKILL");
-  await waiting.waitForStatus(({ troubles }) =>
-    troubles.some(({ sentence }) => sentence.includes(`was unusable with ${name}`))
-  );
+  await waitForWarning(waiting, "variable_not_set", naming("unusable", name));
   await cluster.waitHealthy();
   await set(primary, "--reset", name);
   assert.match(await primary.xenonOk("cluster", "restart", "--pending", "--yes"), /No member/);

@@ -4,6 +4,8 @@ import { readMeter } from "../../../bench/process_use.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import type { Steps } from "../remedies/steps.ts";
+import { findReason } from "../support/reports.ts";
+import type { ReasonName } from "../../../raft/model/reason.ts";
 
 const digest = "SHA2(REPEAT(id, 2000000), 512)";
 const alterMs = 30_000;
@@ -30,7 +32,7 @@ export const backlogSteps: Steps = {
       }
     };
 
-    await Promise.all([stall(primary, /would wait for the applier/), pause(4_000)]);
+    await Promise.all([stall(primary, "successor_backlog"), pause(4_000)]);
     await primary.signalServer("SIGCONT");
     assert.deepEqual(await pidsOf([primary, ...replicas]), pids);
     await assertWritesDuringAlter("stall");
@@ -47,13 +49,13 @@ export const backlogSteps: Steps = {
     const workload = cluster.startWorkload({ everyMs: 50 });
     await workload.waitForWrites();
     await primary.xenonOk("cluster", "pause");
-    await stall(primary, /stalled MySQL, because failovers are paused/);
+    await stall(primary, "failovers_paused");
     const { stdoutTail } = await primary.xenon(["why"]);
     assert.match(stdoutTail, /is stalled[^]*xenon mysql kill/);
     await primary.xenonOk("mysql", "kill");
     await workload.waitForWrites();
     assert.equal(await cluster.waitHealthy(), primary);
-    await stall(primary, /failovers are paused/);
+    await stall(primary, "failovers_paused");
     await primary.xenonOk("cluster", "resume");
     await cluster.waitForPrimary({ except: primary });
     await workload.waitForWrites();
@@ -62,9 +64,11 @@ export const backlogSteps: Steps = {
   },
 };
 
-async function stall(primary: ClusterNode, reason: RegExp): Promise<void> {
+async function stall(primary: ClusterNode, cause: ReasonName): Promise<void> {
   await primary.signalServer("SIGSTOP");
-  await primary.waitForStatus(({ sentence }) => reason.test(sentence));
+  await primary.waitForStatus((status) =>
+    findReason(status, "server_stalled") && findReason(status, cause)
+  );
 }
 
 /** Adds rows for about `alterMs` of CPU time in hashing, and then a column with those hashes. */

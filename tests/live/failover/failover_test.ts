@@ -9,6 +9,7 @@ import { tableName } from "../../../sandbox/workload.ts";
 import { switchOverTo } from "../support/switchover.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { skippable } from "../../programs.ts";
+import { naming } from "../support/reports.ts";
 
 const statementMs = 10_000;
 
@@ -88,7 +89,7 @@ async function losesWrite(cluster: Cluster): Promise<void> {
     deadlineMs: statementMs,
     values: [cluster.ledger.acknowledged[0]?.integer ?? null],
   });
-  const lost = { name: "SafetyError", message: /^1 acknowledged writes are lost/ };
+  const lost = { name: "SafetyError", message: naming(`${leader.id} lacks 1,`) };
   await assert.rejects(cluster.assertNothingLost(), lost);
 }
 
@@ -184,14 +185,14 @@ async function refusesLarge(cluster: Cluster): Promise<void> {
   await using watcher = await candidate.root();
   const held = async () => (await watcher.query(appliedForLong, limits))[0] ?? null;
   await waitFor(held, "the applier waits for the lock");
-  await refused(/has been applying one large transaction for \d+ s/);
+  await refused(/applying .* \d+ s\b/);
   await lock.query("UNLOCK TABLES", limits);
 
   await client.query("SET SESSION cte_max_recursion_depth = 30000", limits);
   await client.query("BEGIN", limits);
   const rows = "WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 25000)";
   await client.query(`INSERT INTO large.one ${rows} SELECT n FROM r`, limits);
-  await refused(/has changed 25000 rows and is still open.* KILL \d+/);
+  await refused(/ 25000 rows .* KILL \d+/);
   await client.query("ROLLBACK", limits);
   await client.query("DROP DATABASE large", limits);
 }

@@ -7,6 +7,7 @@ import { waitFor } from "../../../sandbox/wait.ts";
 import { tableName } from "../../../sandbox/workload.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
+import { naming } from "../support/reports.ts";
 import { damagedPage } from "./takeover_steps.ts";
 
 /** Written and acknowledged before the two are lost, and received by one of them only. */
@@ -55,7 +56,7 @@ async function lose({ led, burned, last }: Cast): Promise<void> {
 
   const refused = await last.xenon(["cluster", "failover", "--to", last.id]);
   assert.ok(!succeeded(refused), describeResult(refused));
-  assert.match(refused.stderrTail, new RegExp(`${led.id}: was the last primary \\(term 1\\b`));
+  assert.match(refused.stderrTail, new RegExp(`${led.id}: .*\\(term 1\\b`));
   assert.match(refused.stderrTail, /next: .*--allow-data-loss$/m);
   const why = await last.xenon(["why"]);
   assert.match(
@@ -74,7 +75,7 @@ async function goOn({ burned, led, last }: Cast): Promise<void> {
   assert.ok(succeeded(done), describeResult(done));
   assert.match(
     done.stdoutTail,
-    new RegExp(`^Forced failover complete: ${last.id} is the primary without .*n=1, q=1, k=0`),
+    naming(last.id, "(n=1, q=1, k=0)"),
   );
   await last.sql(`INSERT INTO ${tableName} VALUES (${lostNumber + 1})`);
   const status = await last.status();
@@ -95,10 +96,7 @@ async function returned({ cluster, led, last }: Cast): Promise<void> {
     const [reason] = seen?.reasons ?? [];
     return reason?.name === "left_out" && reason.transactions !== null ? seen : null;
   });
-  assert.match(
-    status.sentence,
-    /^Not a member: .*only this server has .*xenon mysql rebuildme --from=/,
-  );
+  assert.match(status.sentence, naming(`xenon mysql rebuildme --from=${last.id}`));
   assert.equal(status.mysql.option, "READONLY");
   const rows = await led.sql(`SELECT number FROM ${tableName} WHERE number = ${lostNumber}`);
   assertSafe(rows.length === 1, "an acknowledged write was rewound");
@@ -107,7 +105,7 @@ async function returned({ cluster, led, last }: Cast): Promise<void> {
 
 async function takenBack({ cluster, led, burned, last }: Cast): Promise<void> {
   const refused = await last.xenon(["cluster", "add", led.id]);
-  assert.match(refused.stderrTail, /transactions that this cluster lacks/);
+  assert.match(refused.stderrTail, /[\da-f-]{36}:\d+.*"xenon mysql rebuildme"/);
   const long = { deadlineMs: 240_000 };
   const words = ["mysql", "rebuildme", `--from=${last.id}`, "--force"];
   const rebuilt = await led.xenon(words, long);

@@ -21,6 +21,7 @@ import {
   untilStatus,
   write,
 } from "../replication/replica_steps.ts";
+import { findReason, naming, waitForReason } from "../support/reports.ts";
 
 const statementMs = 10_000;
 const rowCount = 10;
@@ -58,7 +59,7 @@ async function failedElection(cluster: Cluster): Promise<void> {
   );
   await Promise.all([primary.startAgent(), replica.startAgent()]);
   await primary.waitForStatus(({ reasons }) => reasons[0]?.name === "voted");
-  await replica.waitForStatus(({ sentence }) => sentence.includes("needs the votes of all voters"));
+  await waitForReason(replica, "votes_conditional");
   await primary.stopAgent("SIGKILL");
   Deno.writeTextFileSync(primary.configPath, config);
   await primary.startAgent();
@@ -95,7 +96,7 @@ async function lostRelayLog(cluster: Cluster): Promise<void> {
   const outcome = await waitFor(async () => {
     const status = await other.status();
     if (status?.role === "LEADER") return "won";
-    return status?.sentence.includes("needs the votes of all voters") ? "lost" : null;
+    return findReason(status, "votes_conditional") ? "lost" : null;
   });
   assert.equal(outcome, "lost", await cluster.describe());
 
@@ -111,10 +112,9 @@ async function lostRelayLog(cluster: Cluster): Promise<void> {
   assert.ok(follower !== undefined);
   await using hands = await follower.root();
   await resetWithUnapplied(hands, next);
-  await cluster.waitFor(async () => {
-    const status = await follower.status();
-    return status?.sentence.includes("uncertain: its relay log was purged");
-  });
+  await follower.waitForStatus((status) =>
+    String(findReason(status, "transactions_uncertain")?.because).includes("RESET REPLICA")
+  );
   await follower.xenonOk("mysql", "release");
   await cluster.waitHealthy();
   await cluster.waitFor(async () => await countRows(follower) === rowCount + 1);
@@ -169,15 +169,13 @@ async function onlyCopy(cluster: Cluster): Promise<void> {
   await Promise.all([b, c].map((node) => node.startAgent()));
   await cluster.waitForPrimary();
   await a.startAgent();
-  await untilStatus(
-    cluster,
-    a,
-    new RegExp(`only this server has ${lost}, which clients saw committed`),
+  await a.waitForStatus((status) =>
+    findReason(status, "acknowledged_only_here")?.transactions === lost
   );
   const why = await a.xenon(["why"]);
   assert.doesNotMatch(`${(await a.status())?.sentence} ${why.stdoutTail}`, /rebuildme/);
   const rebuild = await a.xenon(["mysql", "rebuildme"]);
-  assert.match(rebuild.stdoutTail + rebuild.stderrTail, /would remove the only copy/);
+  assert.match(rebuild.stdoutTail + rebuild.stderrTail, naming("only copy", lost));
   assertSafe(await countRows(a) === rows, "acknowledged rows were lost");
 
   await a.xenonOk("mysql", "rebuildme", "--force");
@@ -191,7 +189,7 @@ async function forcedLoss(cluster: Cluster): Promise<void> {
   await a.startAgent();
   await untilStatus(cluster, a, /an operator stopped MySQL/);
   await Promise.all([b, c].map((node) => node.startAgent()));
-  await untilStatus(cluster, c, new RegExp(`lacks ${lost}, which the former primary committed`));
+  await c.waitForStatus((status) => findReason(status, "committed_missing")?.transactions === lost);
   await a.kill();
   const words = ["cluster", "failover", "--to", c.id];
   assert.match((await c.xenon(words)).stderrTail, new RegExp(`lacks ${lost}`));

@@ -44,7 +44,8 @@ export async function frozenDisk(test: Deno.TestContext, cluster: NamespaceClust
     const leader = await cluster.waitHealthy();
     await leader.signalServer("SIGKILL");
     const next = await cluster.waitForPrimary({ except: leader });
-    assert.match(await report(next, ["cluster", "resume"]), /^The cooldown has ended/);
+    await next.waitForStatus(({ cooldown }) => cooldown);
+    await next.xenonOk("cluster", "resume");
     assert.equal((await next.status())?.cooldown, null);
   });
 }

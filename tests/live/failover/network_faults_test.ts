@@ -9,6 +9,7 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { advised } from "../remedies/steps.ts";
 import { testWithHosts } from "../support/hosts.ts";
+import { waitForFence } from "../support/reports.ts";
 
 const receiverState =
   "SELECT SERVICE_STATE AS state FROM performance_schema.replication_connection_status";
@@ -31,7 +32,7 @@ async function closedPort(test: Deno.TestContext, cluster: NamespaceCluster): Pr
     await closePort(closed);
     for (const flags of [["--dry-run"], ["--yes"]]) {
       const switchover = other.xenonOk("cluster", "switchover", "--to", closed.id, ...flags);
-      await assert.rejects(switchover, /cannot\s+log\s+in\s+to\s+MySQL[^]*firewall/);
+      await assert.rejects(switchover, /MySQL[^]*firewall/);
     }
     assert.doesNotMatch(primary.log(), /fencing MySQL/);
     assert.equal(await cluster.waitForPrimary(), primary);
@@ -48,7 +49,7 @@ async function closedPort(test: Deno.TestContext, cluster: NamespaceCluster): Pr
     await primary.losePower();
     await cluster.network.heal();
     assert.equal(await cluster.waitForPrimary({ except: primary }), other);
-    await closed.waitForLog(/fencing MySQL: too few voters can replicate/);
+    await waitForFence(closed, "replicas_unconnected");
     await workload.waitForWrites();
     await primary.returnPower();
   });
@@ -61,6 +62,7 @@ async function closedPort(test: Deno.TestContext, cluster: NamespaceCluster): Pr
     await advised(cluster, closed, "server_unreachable");
     const refused = await other.xenon(["cluster", "switchover", "--to", closed.id, "--dry-run"]);
     assert.ok(!succeeded(refused));
+    // deno-lint-ignore xenon/no-prose-pattern -- the command prints this check without its name
     assert.match(refused.stderrTail, /cannot log in to MySQL/);
     assert.ok(!succeeded(await closed.xenon(["raft", "trytoleader"])));
     assert.equal(await cluster.waitForPrimary(), other);

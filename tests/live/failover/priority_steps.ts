@@ -6,6 +6,7 @@ import { tableName } from "../../../sandbox/workload.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
 import { assertSafe } from "../../../sandbox/safety.ts";
 import { reconfigure } from "../remedies/steps.ts";
+import { reportOf } from "../support/reports.ts";
 
 const quick = { deadlineMs: 20_000 } as const;
 const writes = 40;
@@ -55,8 +56,12 @@ export async function priorityZero(test: Deno.TestContext, cluster: Cluster): Pr
     await leader.agentGone();
     await leader.startAgent();
     await cluster.waitHealthy();
-    const { stdoutTail } = await other.xenon(["history"]);
-    assert.match(stdoutTail, new RegExp(`${closed.id} switched over to ${other.id}`));
+    const { changes } = await reportOf(other, "history");
+    assert.partialDeepStrictEqual(changes, [{
+      before: closed.id,
+      leader: other.id,
+      cause: { name: "handed_over" },
+    }]);
     assertSafe(await rowsOf(leader) === writes, "acknowledged writes are lost");
   });
   await reconfigure(closed, (config) => config.replace("\npriority = 0", ""));

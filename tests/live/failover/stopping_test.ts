@@ -31,6 +31,7 @@ for (const [how, stopIt] of Object.entries(stops)) {
     await using watcher = await node.client();
     const following = node.database.follow(request, await node.facts());
     const sql = "SELECT 1 FROM information_schema.PROCESSLIST WHERE INFO LIKE 'START %'";
+    // deno-lint-ignore xenon/no-prose-pattern -- statements are recorded only by their description
     const started = () => node.costs.some((one) => one.startsWith("start receiver and applier"));
     const underWay = async () => (await watcher.query(sql, { deadlineMs: patienceMs })).length > 0;
     // No pause, because the statement takes only milliseconds.

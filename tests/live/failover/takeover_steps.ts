@@ -7,6 +7,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { assertSafe, assertSameData, tableChecksums } from "../../../sandbox/safety.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
+import { naming, waitForEvent } from "../support/reports.ts";
 
 type Checksums = ReadonlyMap<string, string>;
 
@@ -88,7 +89,7 @@ export async function failedApplier(test: Deno.TestContext, cluster: Cluster): P
     // Writes return only after it has fetched and applied these 120 MB.
     assert.equal(await cluster.waitForPrimary(), b);
     await assertHas(b, expected);
-    await b.waitForLog(new RegExp(`Fetched .* from the logs of ${c.id}`));
+    await waitForEvent(b, "transactions_fetched", naming(c.id));
     await a.startAgent();
     await a.waitForStatus(({ mysql, unfit }) => mysql.receiverRunning && unfit === null);
     await b.sql("DELETE FROM shop.t WHERE n >= 20");
@@ -112,7 +113,8 @@ export async function failedApplier(test: Deno.TestContext, cluster: Cluster): P
     assert.match(await a.xenonOk(...command, "--dry-run"), /would fetch .* without data loss/);
     const wrong = await a.xenon(["cluster", "failover", "--to", c.id, "--allow-data-loss"]);
     assert.match(wrong.stderrTail, new RegExp(`next: .*xenon ${command.join(" ")}$`, "m"));
-    assert.match(await a.xenonOk(...command), /No data was lost/);
+    assert.ok(!command.includes("--allow-data-loss"));
+    await a.xenonOk(...command);
     await assertHas(await cluster.waitForPrimary(), expected);
     await a.xenonOk("cluster", "resume");
   });
@@ -123,7 +125,7 @@ export async function failedApplier(test: Deno.TestContext, cluster: Cluster): P
     const expected = await tableChecksums(c);
     assert.match(await force(c, await advised(cluster, c, /forced_failover/)), /Given up: \w/);
     await assertHas(await cluster.waitForPrimary(), expected);
-    await c.waitForLog(/their relay log is saved in/);
+    await c.waitForLog(naming("relay log", "saved", " /"));
   });
 }
 

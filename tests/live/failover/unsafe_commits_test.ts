@@ -8,6 +8,7 @@ import { succeeded } from "../../../lib/process.ts";
 import { lastOf, parse } from "../../../mysql/gtid.ts";
 import { runSteps, type Steps } from "../remedies/steps.ts";
 import { testWithSeries } from "../support/series.ts";
+import { waitForFence } from "../support/reports.ts";
 import { shutdownSteps } from "./shutdown_steps.ts";
 
 const steps: Steps = {
@@ -82,7 +83,7 @@ const steps: Steps = {
     const next = await cluster.waitForPrimary({ except: primary });
     const rows = await next.sql("SELECT id FROM shop.t WHERE n = 7");
     assertSafe(rows.length >= acknowledged, `${rows.length} of ${acknowledged} rows are left`);
-    await primary.waitForLog(/fencing MySQL: MySQL kept completing commits without ack/);
+    await waitForFence(primary, "commits_unacknowledged");
     await write();
   },
 
@@ -101,7 +102,10 @@ const steps: Steps = {
   async "the primary closes its binary log"({ cluster, primary, advised }) {
     await whileSuspended(primary, () => writeUnlogged(primary, 2_000_000));
     await cluster.waitForPrimary({ except: primary });
-    assert.match((await advised(primary, "only_copy")).message, /closed its binary log/);
+    await advised(primary, "only_copy");
+    await primary.waitForStatus(({ unfit }) =>
+      unfit?.reasons.some(({ name }) => name === "binlog_closed")
+    );
     await primary.stopAgent("SIGKILL");
     await primary.startAgent();
     await rebuildKeepingRow(cluster, primary, 2_000_000);
@@ -120,6 +124,7 @@ const steps: Steps = {
 
   async "a replica closes its binary log"({ cluster, replica, advised, follow, write }) {
     await whileSuspended(replica, () => closeBinaryLog(replica));
+    // deno-lint-ignore xenon/no-prose-pattern -- the causes of server_unfit have no names
     assert.match((await advised(replica, "server_unfit")).message, /closed its binary log/);
     await write();
     assertSafe(!succeeded(await replica.xenon(["raft", "trytoleader"])), "it was promoted");
@@ -150,7 +155,7 @@ await testWithSeries(
       return /\d{7}$/.test(String(status?.File));
     });
     await cluster.waitForPrimary({ except: primary });
-    await primary.waitForLog(/fencing MySQL: MySQL kept completing commits without ack/);
+    await waitForFence(primary, "commits_unacknowledged");
     await workload.waitForWrites();
     await cluster.waitHealthy();
     await cluster.assertNothingLost();

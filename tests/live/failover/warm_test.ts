@@ -45,7 +45,7 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
 
   await test.step("a dry run and the status report a cold target", async () => {
     assert.equal((await replica.status())?.mysqld.bufferPool, undefined);
-    assert.match(await switchTo(replica, "--dry-run"), /buffer pool is cold/);
+    assert.match(await switchTo(replica, "--dry-run"), /is cold: .*\d+%/);
     assert.match(await primary.xenonOk("status"), /buffer pool of \S+ is cold/);
   });
 
@@ -89,6 +89,7 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
     await Promise.all([cluster.stopWorkloads(), evict(other), cluster.waitHealthy()]);
     assert.doesNotMatch(await switchTo(other, "--no-warm"), /buffer pool/);
     await Promise.all([configure(primary, "timeout", "1ms"), cluster.waitHealthy()]);
+    // deno-lint-ignore xenon/no-prose-pattern -- only the output says why the warming ended
     assert.match(await switchTo(primary), /time limit was reached.*Switchover complete/s);
   });
 

@@ -20,10 +20,12 @@ async function failedCompile(baseBinary: string): Promise<string> {
 }
 
 Deno.test("make compile explains how to continue without Deno's base binary", async () => {
+  // deno-lint-ignore xenon/no-prose-pattern -- both failures have the same exit code and advice
   assert.match(await failedCompile("/nonexistent/denort"), /^compile: deno compile failed/m);
 });
 
 Deno.test("make compile rejects an executable that does not run xenon", async () => {
   // deno compile accepts the full runtime as its base, but the result ignores the embedded program.
+  // deno-lint-ignore xenon/no-prose-pattern -- both failures have the same exit code and advice
   assert.match(await failedCompile(Deno.execPath()), /^compile: .* does not run xenon/m);
 });

@@ -55,7 +55,7 @@ export async function recoverCluster(site: Site, operator: Operator): Promise<vo
 export async function setUpBackups({ hosts, members }: Site, operator: Operator): Promise<void> {
   await hosts.host(1).refuses("runuser -u nobody xenon join", /with sudo/);
   await hosts.host(1).refuses("runuser -u nobody xenon init", /with sudo/);
-  await hosts.host(1).refuses("xenon backup setup /var/backups", /mount the same directory/);
+  await hosts.host(1).refuses("xenon backup setup /var/backups", /\/var\/backups.*next: mount /);
   await hosts.host(1).must("test ! -e /var/backups/repository.json");
   await operator.follow("backup.md", "Set up a repository", members.slice(1));
   await hosts.host(1).must("test -s /etc/xenon/backup.key.unused-*");

@@ -50,7 +50,7 @@ await testWithHosts("typical hosts survive faults of the primary", async (test) 
   await using cluster = await startCluster({ hosts: "packaged" });
   const [first] = cluster.nodes as [PackagedNode];
   // The package's unit restarts mysqld. The fixture keeps that because it is the harder case.
-  await first.waitForLog(/systemd starts mysql automatically .*Restart=no/);
+  await first.waitForLog(/systemd.*mysql.*Restart=no/);
   await test.step("init keeps the neighbor cache during a carrier loss, also after a boot", async () => {
     const [{ host, system }] = cluster.nodes as [PackagedNode];
     const sysctl = (...args: string[]) => must(host.command(["sysctl", ...args]));

@@ -25,7 +25,7 @@ Deno.test({
     await assert.rejects(play([db1, db2], "--limit=db2"), /on all of xenon_hosts/);
     const mistake = '--extra-vars={"xenon_join_options": ["--witnes"]}';
     await assert.rejects(play([db1, db2], mistake), /unknown option '--witnes'/i);
-    await assert.rejects(play([db2, db1]), /Other hosts are configured/);
+    await assert.rejects(play([db2, db1]), /"assertion": "xenon_issuer\.configured/);
     await play([db1, db2]);
     const primary = await db1.must("mysql -Ne 'SELECT @@read_only'") === "0" ? db1 : db2;
     await primary.must(

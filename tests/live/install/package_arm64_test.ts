@@ -57,7 +57,7 @@ Deno.test(skippable("the ARM64 build runs under qemu-user", whyNot()), async (te
     async fn() {
       const env = { XENON_HOME: `${path}/cache` };
       const result = await run([`${root}dist/xenon-arm64`, "version"], { deadlineMs: stepMs, env });
-      assert.match(result.stderrTail, /is for aarch64, but this host is x86_64/);
+      assert.match(result.stderrTail, /^xenon: .*aarch64.*x86_64/);
     },
   });
 

@@ -1,6 +1,7 @@
 /** `xenon join` beyond the manual's examples: mistakes, interruptions and lost files. */
 import assert from "node:assert/strict";
 import { skippable } from "../../programs.ts";
+import { naming } from "../support/reports.ts";
 import { type DebianHost, DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
 
 type Hosts = readonly [DebianHost, DebianHost, DebianHost];
@@ -38,17 +39,20 @@ async function inviteAndJoin([first, second, third]: Hosts, vip: string): Promis
     xenon invite ${first.address}:1 --for 1s >&2
     systemctl restart xenon`);
   const [forSecond, forThird] = tokens.split("\n");
-  await third.refuses(`echo ${forSecond} | xenon join`, /The token is for/);
+  await third.refuses(
+    `echo ${forSecond} | xenon join`,
+    naming(second.address, third.address, "xenon invite"),
+  );
 
   await second.must(`mysql -e "SET sql_log_bin = 0; CREATE DATABASE other"`);
-  await second.refuses(`echo ${forSecond} | xenon join`, /has data that did not come from/);
+  await second.refuses(`echo ${forSecond} | xenon join`, /next: .*xenon join --discard-data/);
   await second.must("mysql other -e 'DO 1'; test $(systemctl is-active xenon) = inactive");
   await second.refuses(
     `echo ${forSecond} | xenon join --config again/xenon.toml`,
     /already been used/,
   );
   assert.match(await first.must("xenon audit -o json --timeout 60"), /already been used/);
-  assert.match(await second.must("xenon join --discard-data"), /The cluster starts when/);
+  assert.match(await second.must("xenon join --discard-data"), /xenon init --invite/);
 
   await third.must(`echo ${forThird} | xenon join >output 2>&1 &
     until grep -q 'Stopped MySQL' output; do kill -0 $! || { cat output >&2; exit 1; }; sleep 0.2; done
@@ -67,7 +71,10 @@ async function repeat([first, second, third]: Hosts): Promise<void> {
   const init = `xenon init --invite ${second.address},${third.address}`;
   assert.deepEqual(await json(first, init), { changed: false, tokens: [] });
   assert.equal((await json(second, "xenon join")).changed, false);
-  await second.refuses(`xenon join --replace ${third.address}`, /its agent is running/);
+  await second.refuses(
+    `xenon join --replace ${third.address}`,
+    /next: .*--replace.*xenon cluster remove/,
+  );
 
   for (const host of [first, second]) await host.must("rm /etc/xenon/tls/ca.key");
   await second.must("systemctl disable xenon");
@@ -89,7 +96,7 @@ async function replace([first, second, third]: Hosts): Promise<void> {
   const keyless = await second.must(`xenon invite ${third.address}`);
   await third.refuses(`echo ${keyless} | xenon join`, /has no certificate/);
   const token = await second.must(`xenon invite ${third.address} --new-ca`);
-  await third.refuses(`echo ${token} | xenon join`, /already has a member at/);
+  await third.refuses(`echo ${token} | xenon join`, /next: .*xenon join --replace/);
   for (const result of [/is a member$/, /nothing was changed/]) {
     assert.match(await third.must(`xenon join --replace ${third.address}`), result);
   }

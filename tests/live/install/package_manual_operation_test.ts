@@ -48,7 +48,9 @@ async function changeVariable({ members }: Site, operator: Operator): Promise<vo
 async function changeAgentKey({ hosts, members }: Site, operator: Operator): Promise<void> {
   await operator.type(hosts.host(1), "xenon config set mysql.applier-workers 8 --cluster");
   const isPending = async () =>
-    /agent needs a restart/.test((await hosts.host(1).run("xenon status")).stdoutTail);
+    /mysql\.applier-workers.*systemctl\s+restart\s+xenon/s.test(
+      (await hosts.host(1).run("xenon status")).stdoutTail,
+    );
   await waitFor(isPending);
   for (const host of await primaryLast(members)) {
     await operator.type(host, "systemctl restart xenon");

@@ -27,6 +27,7 @@ const varying = [
   // A switchover omits this if the measurement is late.
   /(?<=primary\.) Write downtime:.*/g,
   // `why` lists the members by address, so any line can be the primary's.
+  // deno-lint-ignore xenon/no-prose-pattern -- this test compares the wording with the tutorial's
   /takes over within seconds|writes continue/g,
   // Columns are padded.
   / /g,
@@ -58,7 +59,7 @@ async function run(command: string, hosts: DebianHosts, operator: Operator): Pro
   // The tutorial tells the reader to repeat a search that comes too early.
   return await waitFor(async () => {
     const screen = await operator.enter(line, members);
-    return !screen.includes("No archived transaction matches") && screen;
+    return (!line.includes("xenon backup find") || screen.includes("--before")) && screen;
   }, "the mistake was not archived");
 }
 

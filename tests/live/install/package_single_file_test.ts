@@ -57,7 +57,7 @@ async function refuse(hosts: DebianHosts): Promise<void> {
   await host.must(`rm ${unit}; systemctl daemon-reload`);
 
   await host.must("mount --bind -o noexec /var/cache /var/cache");
-  await host.refuses(`XENON_HOME=/root/cache ${init}`, /would not start under systemd/);
+  await host.refuses(`XENON_HOME=/root/cache ${init}`, /Environment=.*systemctl edit xenon/);
   await host.must(`umount /var/cache
     systemd-run --unit=other python3 -m http.server --bind ${host.address} 8801
     until ss -ltn | grep -q :8801; do sleep 0.1; done`);

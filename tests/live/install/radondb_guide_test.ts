@@ -112,7 +112,7 @@ class GuideHost {
   /** The first start fails, and prints commands for the first host and for each other one. */
   async createSecret(first: GuideHost): Promise<void> {
     const { stderrTail } = await this.run(`xenon -c ${xenon}/xenon.json`);
-    const part = stderrTail.split("On each other host")[this === first ? 0 : 1];
+    const part = stderrTail.split(/(?<=\/dev\/urandom.*)\n/)[this === first ? 0 : 1];
     const commands = part?.match(/(?<=^\$ ).*/gm) ?? assert.fail(stderrTail);
     await this.sh(commands.join("\n").replaceAll(/HOST/g, first.system.host.address));
   }

@@ -9,6 +9,7 @@ import { versionOf } from "../../../mysql/server/server.ts";
 import { install, ownProgram } from "../support/own_program.ts";
 import { testWithSeries } from "../support/series.ts";
 import { whyNotNow } from "../support/thorough.ts";
+import { naming } from "../support/reports.ts";
 
 const quick = { deadlineMs: 30_000 };
 /** The first start of a newer server rewrites its dictionary. */
@@ -79,7 +80,7 @@ async function upgradeByHand(cluster: Cluster, program: string): Promise<void> {
   await upgradeOne(first, program);
   await says(first, "newer_than_others");
   const early = await first.xenon(["raft", "trytoleader"]);
-  assert.match(early.stderrTail, new RegExp(`older servers would replicate.*upgrade ${second.id}`));
+  assert.match(early.stderrTail, naming(`upgrade ${second.id}`));
   await upgradeOne(second, program);
   await says(first, null);
   // Otherwise writes would be blocked until they have caught up.

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import manifest from "../../../package.json" with { type: "json" };
 import { isThere, skippable, whyNoNamespaces } from "../../programs.ts";
+import { naming } from "../support/reports.ts";
 
 const built = new URL("../../../dist/xenon", import.meta.url).pathname;
 /** Only ends a start that hangs. */
@@ -104,7 +105,7 @@ Deno.test("a damaged file refuses to start and leaves nothing behind", async () 
     await Deno.writeFile(damaged, bytes.subarray(0, bytes.length - 1_000_000), { mode: 0o755 });
     const ended = await start(damaged, ["version"], { XENON_HOME: `${directory}/cache` });
     assert.equal(ended.code, 126);
-    assert.match(ended.stderr, /^xenon: Cannot unpack .*: the file is damaged/);
+    assert.match(ended.stderr, naming("unpack", `"${damaged}"`, `"${directory}/cache"`));
     assert.deepEqual(names(`${directory}/cache`), []);
   });
 });
@@ -180,6 +181,6 @@ Deno.test({
       Deno.chmodSync(`${directory}/xenon-0`, 0o777);
       const refused = await version();
       assert.equal(refused.code, 126);
-      assert.match(refused.stderr, /"\/var\/cache\/xenon-0" because another user can write to it/);
+      assert.match(refused.stderr, /"\/var\/cache\/xenon-0" .*user.*XENON_HOME/);
     }),
 });

@@ -14,6 +14,7 @@ import { furnish, unpackedBeside } from "../../lab/hosts/packaged_host.ts";
 import { assertSafe } from "../../../sandbox/safety.ts";
 import { SystemdHost, whyNoSystemd } from "./systemd_host.ts";
 import { skippable } from "../../programs.ts";
+import type { Diagnostics } from "../../../agent/schemas/checks.ts";
 
 const built = new URL("../../../dist/xenon.deb", import.meta.url).pathname;
 
@@ -122,12 +123,17 @@ async function fixHost(host: SystemdHost): Promise<void> {
 }
 
 async function fixUnits(host: SystemdHost): Promise<void> {
-  const findings = async ({ xenon }: Member) =>
-    (await host.run(`${xenon} doctor --here`)).stdoutTail;
-  assert.match(await findings(second), /db2.service on the primary does not switch over first/);
+  const unitsWithoutHook = async ({ xenon }: Member) => {
+    const { stdoutTail } = await host.run(`${xenon} doctor --here -o json`);
+    const { findings }: Diagnostics = JSON.parse(stdoutTail);
+    return findings.filter(({ name }) => name === "unit_stop").map(
+      ({ about }) => about,
+    );
+  };
+  assert.match((await unitsWithoutHook(second)).join(), /db2\.service/);
   for (const { xenon } of members.slice(1)) await host.run(`${xenon} doctor --here --fix --yes`);
   for (const member of [first, second]) {
-    assert.doesNotMatch(await findings(member), /does not switch over/);
+    assert.deepEqual(await unitsWithoutHook(member), []);
   }
   await host.must(
     `${first.xenon} cluster add ${members.map(({ id }) => id).join(",")} --wait --timeout 100`,

@@ -71,13 +71,13 @@ class Machine {
   /** Runs the command that `cluster leave` advises. */
   async stop(option = ""): Promise<void> {
     const advice = await this.refusal(`xenon ${option} cluster leave --yes`);
-    await this.ok(/stop the agent with (.*), which/.exec(advice)?.[1] ?? assert.fail(advice));
+    await this.ok(/next: .*? with (.*), which/.exec(advice)?.[1] ?? assert.fail(advice));
   }
 
   /** Runs the commands for the first host that a failed start prints. */
   async followAdvice(config: string): Promise<void> {
     const advice = await this.refusal(`xenon -c ${config}`, { directory: "first" });
-    const commands = advice.split("On each other host")[0]?.match(/(?<=^\$ ).*/gm);
+    const commands = advice.split(/(?<=\/dev\/urandom.*)\n/)[0]?.match(/(?<=^\$ ).*/gm);
     assert.doesNotMatch(advice, /sudo|systemctl/);
     await this.ok(commands?.join("\n") ?? assert.fail(advice));
   }

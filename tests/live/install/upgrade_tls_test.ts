@@ -87,7 +87,7 @@ async function refuses(command: string[], on: ClusterNode, older: ClusterNode): 
   const result = await run([...program, "--config", on.configPath, ...command], {
     deadlineMs: 120_000,
   });
-  const refusal = new RegExp(`${older.id}( does not support|: its agent is of an older release)`);
+  const refusal = new RegExp(`${older.id}.*\\bupgrade\\b`);
   assert.throws(() => outputOf(result), refusal);
 }
 

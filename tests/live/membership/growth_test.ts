@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { describeResult } from "../../../lib/process.ts";
+import { naming } from "../support/reports.ts";
+import { fixedMessages } from "../../../raft/model/reason.ts";
 import { isRefused } from "./removed_member.ts";
 
 const statementMs = 10_000;
@@ -28,7 +30,7 @@ Deno.test("two nodes grow to three and shrink again without blocking a write", a
   const added = await second.xenon(["cluster", "add", third.id]);
   assert.match(
     added.stdoutTail,
-    new RegExp(`^${third.id} joined as learner`),
+    new RegExp(`^${third.id} .*learner`),
     describeResult(added),
   );
   await leader.waitForStatus((status) => status.voters.length === 3);
@@ -48,7 +50,7 @@ Deno.test("two nodes grow to three and shrink again without blocking a write", a
 
   const again = await second.xenon(["cluster", "remove", third.id]);
   assert.deepEqual(again.ended, { how: "exit", code: 1 });
-  assert.match(again.stderrTail, /is not a member/);
+  assert.match(again.stderrTail, naming(fixedMessages.member_unknown));
   await loseSecond(leader, second, third);
 });
 

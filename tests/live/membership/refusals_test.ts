@@ -8,6 +8,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { describeResult } from "../../../lib/process.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { naming } from "../support/reports.ts";
 
 Deno.test("cluster add refuses", async (test) => {
   await using cluster = await startCluster({ size: 0 });
@@ -41,16 +42,15 @@ async function servers(
   await test.step("diverged data: both GTID sets are named", async () => {
     const [own, other] = await Promise.all([executed(founder), executed(diverged)]);
     await refused(asked, [diverged], [
-      /Nothing was changed: the data differs: /,
-      new RegExp(`only ${founder.id} has ${own}`),
-      new RegExp(`only ${diverged.id} has ${other}`),
+      naming(`${founder.id} has ${own}`),
+      naming(`${diverged.id} has ${other}`),
     ]);
   });
   await test.step("gtid_mode=OFF", async () => {
     await refused(asked, [gtidOff], [
       new RegExp(`${gtidOff.id}: gtid_mode is OFF and must be ON: set gtid_mode=ON in my\\.cnf`),
       /enforce_gtid_consistency is OFF/,
-      /--enable-gtid" does it without a restart/,
+      /"xenon cluster add --enable-gtid"/,
     ]);
   });
   await test.step("no binary log", async () => {
@@ -68,7 +68,7 @@ async function servers(
   await test.step("unknown variables are named before and after the bootstrap", async () => {
     const checked = await founder.xenon(["config", "check"]);
     assert.match(checked.stdoutTail, /no variable sync_binlogg, did you mean sync_binlog\?/);
-    assert.match(checked.stdoutTail, /mysql\.slave-sysvars: this server has no variable no_such/);
+    assert.match(checked.stdoutTail, /mysql\.slave-sysvars: .* no_such/);
     await fresh.waitForStatus((status) => status.mysql.receiverRunning === true);
     await founder.waitForLog(
       /"WARNING","sentence":"Cannot set sync_binlogg: .*Unknown system variable/,
@@ -113,22 +113,16 @@ async function agents(
   const asked = { founder, fresh };
 
   await test.step("a different secret", async () => {
-    await refused(asked, [stranger], [
-      new RegExp(
-        `${stranger.id} did not prove that it knows the cluster secret: its rpc\\.secret-file`,
-      ),
-    ]);
+    await refused(asked, [stranger], [naming(stranger.id, "rpc.secret-file")]);
   });
   await test.step("a name that is not the agent's own", async () => {
     const own = renamed.id.replace("127.0.0.1", "localhost");
-    await refused(asked, [renamed], [
-      new RegExp(`${renamed.id} is named ${own}: use its server\\.endpoint`),
-    ]);
+    await refused(asked, [renamed], [naming(renamed.id, own, "server.endpoint")]);
   });
   await test.step("a host that accepts and never answers", async () => {
     using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
     const frozen = `127.0.0.1:${(listener.addr as Deno.NetAddr).port}`;
-    await refused(asked, [frozen], [new RegExp(`Node ${frozen} did not answer within 5000 ms`)]);
+    await refused(asked, [frozen], [naming(frozen, "5000 ms")]);
   });
   await test.step("a host where no agent runs", async () => {
     await refused(asked, ["127.0.0.1:1"], [/Node 127\.0\.0\.1:1 refused the connection/]);
@@ -150,19 +144,14 @@ async function foreignMember(asked: Asked, foreign: ClusterNode): Promise<void> 
   const alone = await foreign.xenon(["cluster", "add", foreign.id, "--alone"]);
   assert.match(alone.stdoutTail, /^Bootstrapped cluster /, describeResult(alone));
   const { cluster: uuid } = await foreign.waitForStatus((status) => status.role === "LEADER");
-  await refused(asked, [foreign.id], [
-    new RegExp(`${foreign.id} already belongs to cluster ${uuid}`),
-  ]);
+  await refused(asked, [foreign.id], [naming(foreign.id, `${uuid}`, "xenon cluster add")]);
 }
 
 async function staysForeign(founder: ClusterNode, foreign: ClusterNode): Promise<void> {
   const { cluster: uuid } = await foreign.waitForStatus(Boolean);
   const before = await founder.status();
   const result = await founder.xenon(["cluster", "add", foreign.id]);
-  assert.match(
-    result.stderrTail,
-    new RegExp(`${foreign.id} belongs to another cluster: .*${uuid}`),
-  );
+  assert.match(result.stderrTail, naming(foreign.id, `${uuid}`, "xenon cluster leave"));
   const after = await founder.status();
   assert.deepEqual([after?.epoch, after?.members], [before?.epoch, before?.members]);
   assert.equal((await foreign.status())?.cluster, uuid);
@@ -171,7 +160,7 @@ async function staysForeign(founder: ClusterNode, foreign: ClusterNode): Promise
 /** Leaves a cluster that was created by mistake. */
 async function leavesItsCluster(node: ClusterNode): Promise<void> {
   const leave = () => node.xenon(["cluster", "leave", "--yes"]);
-  assert.match((await leave()).stderrTail, /while the agent runs.*systemctl stop/);
+  assert.match((await leave()).stderrTail, /next: .*systemctl stop/);
   const data = await executed(node);
   await node.stopAgent("SIGKILL");
   const left = await leave();
@@ -210,7 +199,7 @@ async function unwillingNode(cluster: Cluster, { founder, fresh }: Asked): Promi
   try {
     const result = await founder.xenon(["cluster", "add", `${fresh.id},${id}`]);
     assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
-    assert.match(result.stderrTail, new RegExp(`Nothing was changed: ${id}: not today`));
+    assert.match(result.stderrTail, naming(`${id}: not today`));
   } finally {
     await unwilling.close(0);
   }
@@ -255,11 +244,7 @@ async function executed(node: ClusterNode): Promise<string> {
 /** Asserts that a bootstrap succeeds after the refusals. */
 async function foundedOf(founder: ClusterNode, other: ClusterNode): Promise<void> {
   const result = await founder.xenon(["cluster", "add", other.id]);
-  assert.match(
-    result.stdoutTail,
-    /^Bootstrapped cluster .*\n.* runs for election first/,
-    describeResult(result),
-  );
+  assert.deepEqual(result.ended, { how: "exit", code: 0 }, describeResult(result));
   await founder.waitForStatus((status) => status.role === "LEADER" && status.members.length === 2);
   await other.waitForStatus((status) => status.leader === founder.id);
 }

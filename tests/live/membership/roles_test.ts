@@ -6,6 +6,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { describeResult, type ProcessResult, succeeded } from "../../../lib/process.ts";
+import { naming } from "../support/reports.ts";
 import { isRefused } from "./removed_member.ts";
 
 const statementMs = 20_000;
@@ -34,14 +35,14 @@ type Voters = readonly [ClusterNode, ClusterNode, ClusterNode];
 async function idleNode(cluster: Cluster, [one, two, spare]: Voters): Promise<void> {
   const superIdle = (config: string) => config.replace("[raft]", "[raft]\nsuper-idle = true");
   await using stayer = await cluster.startNode({ edit: superIdle });
-  await refused(one.xenon(["cluster", "addidle", spare.id]), /is not in a cluster/);
+  await refused(one.xenon(["cluster", "addidle", spare.id]), /bootstrap.*"xenon cluster add"/);
   await allSeen([one, two, spare, stayer]);
   await refused(one.xenon(["cluster", "add", `${two.id},${stayer.id}`]), /cannot vote/);
   await done(one.xenon(["cluster", "add", two.id]));
   const leader = await leading([one, two]);
 
   const added = await done(leader.xenon(["cluster", "addidle", `${spare.id},${stayer.id}`]));
-  assert.match(added, new RegExp(`${spare.id} joined as idle`));
+  assert.match(added, naming(spare.id, "idle"));
   assert.match(added, /Member list 3 is stored on /);
   for (const node of [spare, stayer]) await node.waitForStatus((status) => status.role === "IDLE");
   await write(leader, "CREATE DATABASE of_two");
@@ -77,7 +78,7 @@ async function disabledNode(nodes: Voters): Promise<void> {
 
   const said = await done(first.xenon(["raft", "disable"]));
   assert.match(said, /^Disabled until "xenon raft enable"/);
-  assert.match(said, /The cluster still has 3 voters/);
+  assert.match(said, / 3 voters: .* 2 /);
   const second = await leading(nodes.filter((node) => node !== first));
   await first.waitForStatus((status) => status.role === "IDLE" && !status.mysql.semiSync.replica);
   await second.waitForStatus((status) => status.margin.losses === 0 && status.quorum.n === 3);
@@ -176,7 +177,7 @@ async function releaseWithoutQuorum(cluster: Cluster, nodes: Voters): Promise<vo
   await Promise.all([replica.stopAgent("SIGKILL"), other.stopAgent("SIGKILL")]);
 
   const force = ["cluster", "release", "--force", "--yes"];
-  const refusal = /enough votes to elect a primary/;
+  const refusal = naming(other.id, "votes");
   assert.match((await primary.xenon(force)).stderrTail, refusal);
   await idle.call("release.detach", { plan });
   await assert.rejects(
@@ -186,7 +187,7 @@ async function releaseWithoutQuorum(cluster: Cluster, nodes: Voters): Promise<vo
   await assert.rejects(idle.call("release.finish", { plan }), refusal);
 
   await cluster.startAgents([replica]);
-  assert.ok((await primary.xenonOk(...force)).includes(`keep its agent stopped: ${other.id}`));
+  assert.match(await primary.xenonOk(...force), naming("Not released", other.id));
 }
 
 async function clientsOf(node: ClusterNode): Promise<number> {
@@ -201,6 +202,7 @@ async function lead(node: ClusterNode): Promise<void> {
   await waitFor(async () => {
     const result = await node.xenon(["raft", "trytoleader"]);
     if (succeeded(result)) return true;
+    // deno-lint-ignore xenon/no-prose-pattern -- the command prints these reasons without their names
     assert.match(result.stderrTail, /is not replicating from|has not yet received|is not complete/);
     return false;
   }, `${node.id} does not take over`);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { describeResult } from "../../../lib/process.ts";
+import { naming } from "../support/reports.ts";
 
 Deno.test("a witness joins two servers under writes, and they then survive the loss of one", async () => {
   await using cluster = await startCluster({ size: 2 });
@@ -27,7 +28,7 @@ Deno.test("a witness joins two servers under writes, and they then survive the l
   // Its host is permanently lost.
   await witness.stopAgent("SIGKILL");
   const replaced = await second.xenonOk("cluster", "add", other.id, "--wait");
-  assert.match(replaced, new RegExp(`${witness.id} is no longer the witness, and leaves`));
+  assert.match(replaced, naming(witness.id, "witness"));
   await second.waitForStatus((status) => status.quorum.n === 3 && status.witness === other.id);
   await workload.waitForWrites();
   await cluster.waitHealthy();

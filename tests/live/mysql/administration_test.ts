@@ -152,7 +152,7 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
     const request = { ...create("half", "%"), grants } as AccountRequest;
     await assert.rejects(
       administration.changeAccount(request),
-      /Cannot grant privileges to "half"/,
+      /"half".*no_db\.no_table/,
     );
     assert.ok(!(await administration.accounts()).some(({ user }) => user === "half"));
   });
@@ -166,7 +166,7 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
     await assert.rejects(change(create("boss", "%")), /already exists/);
     await assert.rejects(
       change({ kind: "drop", user: "nobody", host: "%" }),
-      /there is no account/,
+      /no account "nobody"/,
     );
   });
 }
@@ -186,7 +186,7 @@ async function keepsSecrets(test: Deno.TestContext, node: DatabaseNode): Promise
     await root.query("UNINSTALL COMPONENT 'file://component_validate_password'", quick);
     assert.ok(failed instanceof Error);
     assert.doesNotMatch(Deno.inspect(failed, { depth: 9 }), /simple word/);
-    assert.match(failed.message, /Cannot create the account "weak".*password policy/);
+    assert.match(failed.message, /"weak".*\(error 1819\)/);
   });
 }
 

@@ -39,25 +39,25 @@ const holding: readonly Holding[] = [
     name: "FLUSH TABLES WITH READ LOCK before transactions that are not applied",
     locks: ["FLUSH TABLES WITH READ LOCK"],
     writes: ["INSERT INTO lab.t VALUES (1, 1)", "INSERT INTO lab.t VALUES (2, 1)"],
-    sentence: /killed \d client sessions? that blocked the promotion with a lock \("Waiting for /,
+    sentence: /killed \d .*\("Waiting for /,
   },
   {
     name: "FLUSH TABLES WITH READ LOCK where nothing is left to apply",
     locks: ["FLUSH TABLES WITH READ LOCK"],
     writes: [],
-    sentence: /killed 1 client session .* with a global read lock/,
+    sentence: /killed 1 .*\(FLUSH TABLES WITH READ LOCK\)/,
   },
   {
     name: "a dump that reads a table before an ALTER of it",
     locks: ["START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT * FROM lab.t"],
     writes: ["ALTER TABLE lab.t ADD COLUMN c INT"],
-    sentence: /killed \d client sessions? .* with a lock \("Waiting for table metadata lock"\)/,
+    sentence: /killed \d .*\("Waiting for table metadata lock"\)/,
   },
   {
     name: "LOCK TABLES before a write",
     locks: ["LOCK TABLES lab.t READ"],
     writes: ["DELETE FROM lab.t WHERE a = 2"],
-    sentence: /killed \d client sessions? .* with a lock \("Waiting for table metadata lock"\)/,
+    sentence: /killed \d .*\("Waiting for table metadata lock"\)/,
   },
   {
     name: "locked rows before their change",
@@ -69,7 +69,7 @@ const holding: readonly Holding[] = [
     name: "a backup lock with nothing left to apply",
     locks: ["LOCK INSTANCE FOR BACKUP"],
     writes: [],
-    sentence: /killed 1 client session .* with a backup lock/,
+    sentence: /killed 1 .* backup lock$/,
   },
 ];
 

@@ -74,7 +74,7 @@ Deno.test({
       const server = { mysqld, workDirectory, dataDirectory, owner, options, memoryBytes: 2 ** 26 };
       await assert.rejects(
         initializeServer(server),
-        /^Error: Cannot initialize the temporary MySQL server: .*\[ERROR\].*missing\/error\.log/,
+        /\[ERROR\].*missing\/error\.log/,
       );
     });
   },

@@ -169,9 +169,8 @@ async function recordedPosition({ source, replica }: Pair): Promise<void> {
   );
   assert.deepEqual([differences, skipped.filter((name) => name !== "shop.myisam")], [[], []]);
   assert.equal(compared + skipped.length, Object.keys(planted).length + 2);
-  assert.deepEqual((await compareChecksums(await source.connect(), recorded, signal)).differences, [
-    "shop.swapped has different values",
-  ]);
+  const onSource = await compareChecksums(await source.connect(), recorded, signal);
+  assert.match(onSource.differences.join("\n"), /^shop\.swapped .*values$/);
 }
 
 async function canceledRecording({ source }: Pair): Promise<void> {

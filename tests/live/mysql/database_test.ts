@@ -11,6 +11,7 @@ import { has } from "../../../mysql/capabilities.ts";
 import { checkProcess } from "../../../mysql/server/server.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
+import { naming } from "../support/reports.ts";
 
 const clusterUuid = "c1c1c1c1-0000-4000-8000-000000000001";
 const quick = { deadlineMs: 20_000 } as const;
@@ -141,7 +142,7 @@ async function freezeAndFence(test: Deno.TestContext, { a, b, c }: Trio): Promis
     const never = { until: `${clusterUuid}:1-99`, untilMs: 50 };
     await assert.rejects(
       c.database.stopReceiver(never),
-      /Cannot receive up to .* receiver is stopped/,
+      naming(never.until, "stopped"),
     );
   });
 
@@ -204,6 +205,7 @@ async function closeAsPlanned(test: Deno.TestContext, { b, c }: Trio): Promise<v
     await b.until("a commit waits", (facts) => facts.semiSyncSource.waitSessions === 1);
     await assert.rejects(
       b.database.demote(200, endless),
+      // deno-lint-ignore xenon/no-prose-pattern -- the cause of a failed demotion has no name
       /a replica's acknowledgement; it is writable again/,
     );
     const facts = await b.facts();
@@ -331,7 +333,7 @@ async function waitWithoutQueue(node: DatabaseNode, replica: DatabaseNode): Prom
   const request = { clusterUuid, term: 12, k: 1, replicas: replicas() };
   await assert.rejects(
     node.database.reconcilePrimary(request, await node.facts()),
-    /Cannot write the marker of term 3, which this server lacks/,
+    /marker.* term 3\b/,
   );
   const facts = await node.facts();
   assert.equal(facts.owned, `${clusterUuid}:3`);
@@ -376,12 +378,14 @@ async function cutOffAnywhere(node: DatabaseNode): Promise<void> {
       isElectedProcess: () => true,
     }).then(
       () => null,
-      (failure: Error) => failure.message,
+      (failure: Error) => failure,
     );
     node.onStatement = silent;
     const facts = await node.facts();
     finished = error === null;
-    if (error !== null) assert.match(error, /the operation was canceled/);
+    if (error !== null) {
+      assert.ok(controller.signal.aborted && error.cause === controller.signal.reason, error);
+    }
     if (error !== null && facts.readOnly) continue;
     assert.ok(holds(facts, `${clusterUuid}:${request.term}`), "writable without its marker");
     if (!finished) assert.deepEqual(await node.database.fence(20_000), { kind: "closed" });

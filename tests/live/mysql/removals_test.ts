@@ -17,7 +17,7 @@ const hashed = [
 const cases = {
   "8.0": [
     ["CREATE USER old IDENTIFIED WITH mysql_native_password BY 'Secret-1'", /'old'@'%' could not/],
-    ["CREATE TABLE app.t (manual INT)", /reserves the name of app\.t\.manual/],
+    ["CREATE TABLE app.t (manual INT)", /app\.t\.manual/],
     ["SHOW SLAVE STATUS", /SHOW SLAVE statements/],
   ],
   "8.4": [

@@ -26,6 +26,7 @@ import {
 import { LabServer, TemporaryDirectory } from "../support/lab.ts";
 import { installServiceManager, serviceName } from "../support/service_manager.ts";
 import { skippable, whyNoNamespaces } from "../../programs.ts";
+import { naming } from "../support/reports.ts";
 
 const startMs = 60_000;
 
@@ -180,7 +181,7 @@ async function leavesAlone(
   const settings = { mysqld, defaultsFile, pidFile, errorLog, ask };
   const server = new MysqlServer({ kind: "direct", ...settings });
   assert.equal(await server.identify(), null);
-  const said = new RegExp(`server at .*:${container.port} is not a process on this host`);
+  const said = naming(`:${container.port} `, "mysql.host", "mysql.socket");
   assert.match(server.foreignServer ?? "", said);
   await assert.rejects(() => server.start(), said);
   assert.deepEqual(await server.shutdown({ termMs: 0 }), { kind: "notRunning" });
@@ -303,7 +304,7 @@ Deno.test("a failed start is explained by the error log", async () => {
   const sandbox = await createSandbox(created);
   await assert.rejects(
     () => startSandbox(sandbox, { deadlineMs: startMs }),
-    /it exited; the last lines of its error log[^]*no_such_option_at_all/,
+    /exited[^]*no_such_option_at_all/,
   );
 });
 
@@ -370,14 +371,17 @@ Deno.test("a server that is a service is managed by systemctl and killed by its 
 
   await test.step("a failed service start names the command to diagnose it", async () => {
     Deno.renameSync(sandbox.myCnfPath, `${sandbox.myCnfPath}.away`);
-    await assert.rejects(() => server.start(), /it is "failed" after the start; see "systemctl st/);
+    await assert.rejects(() => server.start(), {
+      name: "StartError",
+      summary: /"failed".*"systemctl status /,
+    });
   });
 
   await test.step("an error of the service manager is quoted", async () => {
     const other = new MysqlServer({ kind: "service", service: "x", systemctl, pidFile, errorLog });
     await assert.rejects(
       () => other.start(),
-      /service "x": .* exited with code 5 .* no such unit x/,
+      /service "x": .* code 5 .* unit x/,
     );
   });
 });

@@ -38,7 +38,7 @@ Deno.test("a fence tolerates idle X sessions, and requires SIGKILL if one waits 
   await node.until("it waits", ({ semiSyncSource }) => semiSyncSource.waitSessions > 0);
   const fenced = await database.fence(fenceMs);
   assert.equal(fenced.kind, "unsafe");
-  assert.match(fenced.kind === "unsafe" ? fenced.reason : "", /X Protocol client is waiting/);
+  assert.match(fenced.kind === "unsafe" ? fenced.reason : "", /X Protocol.*commit.*KILL/);
   assert.equal(await Promise.race([heard, pause(500)]), undefined);
   const pid = Number(await Deno.readTextFile(node.lab.sandbox.pidFile));
   Deno.kill(pid, "SIGKILL");

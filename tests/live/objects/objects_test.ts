@@ -87,7 +87,7 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     assert.equal((await advised(cluster, replica, "objects_differ")).fix, "xenon doctor --fix");
     const verified = await primary.xenon(["cluster", "verify"]);
     assert.ok(succeeded(verified));
-    assert.match(verified.stdoutTail, /lacks the views app\.pairs, app\.v/);
+    assert.match(verified.stdoutTail, /lacks .*app\.pairs, app\.v/);
     await fix(replica);
     const definition = `SHOW CREATE USER ${account}`;
     assert.deepEqual(await replica.sql(definition), await primary.sql(definition));
@@ -182,15 +182,15 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     await former.sql(unlogged, "CREATE PROCEDURE app.single() DO 1");
     assert.deepEqual(await kindsOn(successor), new Set(["procedure"]));
     const switched = await former.xenon(["switchover", "--to", successor.id, "--yes"]);
-    assert.match(switched.stderrTail, /Warning: .* lacks the procedure app\.single/);
+    assert.match(switched.stderrTail, /Warning: .* lacks .*app\.single/);
     await cluster.waitHealthy();
     const refused = await former.xenon(["mysql", "rebuildme", "--discard-old"]);
     assert.ok(!succeeded(refused));
-    assert.match(refused.stderrTail, /only copy of the procedure app\.single/);
+    assert.match(refused.stderrTail, /app\.single.*"xenon doctor"/);
     const rebuilt = await former.xenon(["mysql", "rebuildme"], { deadlineMs: 120_000 });
     const output = rebuilt.stdoutTail + rebuilt.stderrTail;
     assert.ok(succeeded(rebuilt), output);
-    assert.match(output, /only copy of the procedure app\.single.*The old data is kept in/s);
+    assert.match(output, /app\.single.*kept in \S+\/\.xenon-old-\d+/s);
     await cluster.waitHealthy();
   },
 };

@@ -30,11 +30,11 @@ await testWithSeries(
     await assert.rejects(connect(), { errno: 1524 });
 
     const { message } = await advised(cluster, replica, "objects_differ");
-    assert.match(message, /not loaded the authentication plugin of the account 'app'@'%'/);
+    assert.match(message, /plugin.*'app'@'%'/);
     assert.ok(message.includes(enabled), message);
     const dryRun = () => primary.xenonOk("switchover", "--to", replica.id, "--dry-run");
     const warnings = await dryRun();
-    assert.match(warnings, /not loaded the authentication plugin/);
+    assert.match(warnings, /plugin.*'app'@'%'/);
     const [, assignment = ""] =
       /max_connections is 40 .*"xenon cluster set (\S+)"/.exec(warnings) ??
         assert.fail(warnings);

@@ -44,7 +44,7 @@ await testWithSeries("repairs of objects", { series: ["8.4"] }, async (test, [my
       "CREATE USER zed IDENTIFIED BY 'Secret-1'",
       "GRANT SELECT ON app.* TO zed",
     );
-    assert.match(await fix(primary), /mysql_native_password is not known to be loaded/);
+    assert.match(await fix(primary), /mysql_native_password.*ALTER USER.*sql_log_bin = 0/);
     await cluster.waitHealthy();
     await primary.sql(
       unlogged,

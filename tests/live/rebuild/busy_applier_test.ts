@@ -54,6 +54,7 @@ async function donates(cluster: Cluster): Promise<void> {
   const waited = cluster.waitFor(async () => {
     const [flags] = await reader.query("SELECT @@super_read_only AS enabled", { deadlineMs });
     assert.equal(Number(flags?.enabled), 1);
+    // deno-lint-ignore xenon/no-prose-pattern -- a job reports this wait only in its output
     return recipient.log().includes("to apply a long transaction");
   });
   await Promise.race([waited, rebuilt]);

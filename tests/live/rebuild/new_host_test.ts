@@ -94,7 +94,7 @@ async function moveStart(cluster: Cluster): Promise<void> {
   // Nothing on the host leads to that directory yet.
   await start(other);
   assert.ok(await node.agentGone(), node.logTail());
-  assert.match(node.logTail(), /raft\.meta-datadir is a relative path/);
+  assert.match(node.logTail(), /raft\.meta-datadir.*state\.json/);
   for (const directory of [earlier, other]) {
     await start(directory);
     await isMember();

@@ -21,6 +21,7 @@ export async function rebuildFromBusyDonor(cluster: Cluster): Promise<void> {
   const rebuild = replica.xenon(["mysql", "rebuildme", "--from", donor.id], limit);
   const waited = await waitFor(
     async () => {
+      // deno-lint-ignore xenon/no-prose-pattern -- a job reports this wait only in its output
       return (await Deno.readTextFile(replica.logPath)).includes("Waiting for another clone");
     },
   );

@@ -8,6 +8,7 @@ import type { Cluster, Roles } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { tableName } from "../../../sandbox/workload.ts";
+import { naming } from "../support/reports.ts";
 import {
   leftovers,
   pauseCopy,
@@ -104,7 +105,7 @@ export async function cancelOnce(cluster: Cluster, cancel: Cancel): Promise<void
     assert.equal(await uuidOf(replica), before);
     assert.deepEqual(leftovers(replica), []);
   } else {
-    assert.match(sentence, /not rolled back, because the new server .*; the old data is kept in /);
+    assert.match(sentence, naming(`.xenon-old-${job}`, "xenon cluster status"));
     assert.notEqual(await uuidOf(replica), before);
     assert.deepEqual(leftovers(replica), [`.xenon-old-${job}`]);
     Deno.removeSync(`${replica.sandbox.dataDirectory}/.xenon-old-${job}`, { recursive: true });

@@ -15,6 +15,7 @@ import {
   untilRepository,
 } from "../recovery/repository_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
+import { naming } from "../support/reports.ts";
 import { assertRecovered, leftovers, startUnderLoad, waitForJob } from "./rebuild_jobs.ts";
 
 const test = skippable(
@@ -42,9 +43,7 @@ Deno.test(test, async (t) => {
   await replica.catchUp(await primary.executed());
   await replica.sql("FLUSH TABLES shop.plain FOR EXPORT");
   damage(`${replica.sandbox.dataDirectory}/shop/plain.ibd`);
-  const named = new RegExp(
-    `${replica.id} has a damaged InnoDB page in shop/plain.ibd \\(page 6\\)`,
-  );
+  const named = naming(replica.id, "shop/plain.ibd (page 6)");
 
   await t.step("a rebuild marks the donor and copies another", async () => {
     const output = await other.xenonOk("mysql", "rebuildme");
@@ -58,6 +57,7 @@ Deno.test(test, async (t) => {
 
   await t.step("a donor whose own file is sound is not marked", async () => {
     await primary.call("copy.checked", { damaged: "shop/plain.ibd (page 6)" });
+    // deno-lint-ignore xenon/no-prose-pattern -- a check that passes leaves only this line
     await cluster.waitFor(() => primary.log().includes("this file is sound"));
     assert.equal((await primary.status())?.suspect, null);
   });
@@ -100,7 +100,7 @@ async function stopAppliers(cluster: Cluster): Promise<void> {
   const { overview } = await untilArchived(primary);
   assert.equal(overview?.applierErrors?.length, 1);
   assert.ok(overview.ranges.every(({ to }) => to <= failedAt));
-  assert.match(await primary.xenonOk("backup", "list"), /Warning: the applier of \S+ stopped at/);
+  assert.match(await primary.xenonOk("backup", "list"), /Warning: .*applier.* [\da-f-]{36}:\d+/);
   for (const node of replicas) {
     await node.stopAgent("SIGKILL");
     await node.sql(

@@ -4,6 +4,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
 import { runCommand } from "../remedies/steps.ts";
+import { naming } from "../support/reports.ts";
 import {
   assertRecovered,
   pauseCopy,
@@ -41,7 +42,7 @@ export async function losePrimaryAndRelayLog(cluster: Cluster): Promise<void> {
   assert.equal(next.winner, null);
   assert.match(
     verdict.sentence,
-    new RegExp(`provably.*${replica.id} may have lost.*${primary.id}`),
+    naming("provably", replica.id, primary.id),
   );
   const fixes = (advice as { fix?: string }[]).flatMap(({ fix }) =>
     fix?.includes("failover") ? fix : []

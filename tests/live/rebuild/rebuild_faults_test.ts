@@ -7,9 +7,11 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { cancelOnce, cancels, lockReplicas } from "./rebuild_cancels.ts";
 import { copyWriteEveryMs } from "../support/thorough.ts";
+import { naming } from "../support/reports.ts";
 import { losePrimary, losePrimaryAndRelayLog } from "./rebuild_failover.ts";
 import {
   assertRecovered,
+  assertRolledBack,
   leftovers,
   pauseCopy,
   startUnderLoad,
@@ -57,7 +59,8 @@ async function killAgentInCopy(cluster: Cluster): Promise<void> {
   await joiner.startAgent();
   const { job: ended, lines } = await waitForJob(joiner, job);
   assert.equal(ended.state, "failed");
-  assert.match(lines.join("\n"), /restarted in the rebuild phase "copying": rolling back/);
+  assert.match(lines.join("\n"), /phase "copying"/);
+  await assertRolledBack(joiner);
   await asBefore(cluster, joiner, before);
 }
 
@@ -77,10 +80,7 @@ async function killAgentAfterCopy(cluster: Cluster): Promise<void> {
   await joiner.startAgent();
   const { job: ended, lines } = await waitForJob(joiner, job);
   assert.equal(ended.state, "done", ended.sentence);
-  assert.match(
-    lines.join("\n"),
-    /restarted in the rebuild phase "(placing|starting|following)": resuming/,
-  );
+  assert.match(lines.join("\n"), /phase "(placing|starting|following)"/);
   await cluster.waitHealthy();
   assert.notEqual(await uuidOf(joiner), before);
   assert.deepEqual(leftovers(joiner), []);
@@ -99,10 +99,8 @@ async function loseDonor(cluster: Cluster): Promise<void> {
   const { job: ended } = await waitForJob(joiner, job);
   donor.signalAgent("SIGCONT");
   assert.equal(ended.state, "failed");
-  assert.match(
-    ended.sentence,
-    /commits may now need this replica.*rolled back to the old data, nothing was lost/,
-  );
+  assert.match(ended.sentence, naming(`bring ${donor.id} back`));
+  await assertRolledBack(joiner);
   await asBefore(cluster, joiner, before);
 }
 
@@ -131,7 +129,7 @@ async function fillDisk(cluster: Cluster): Promise<void> {
   const { job: ended } = await waitForJob(joiner, job);
   disk.empty();
   assert.equal(ended.state, "failed");
-  assert.match(ended.sentence, /rolled back to the old data, nothing was lost/);
+  await assertRolledBack(joiner);
   await asBefore(cluster, joiner, before);
 }
 

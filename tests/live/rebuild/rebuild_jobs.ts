@@ -99,3 +99,10 @@ export function leftovers(node: ClusterNode): readonly string[] {
 export async function uuidOf(node: ClusterNode): Promise<string> {
   return (await node.status())?.mysql.serverUuid ?? "";
 }
+
+/** The newest job must have moved the old data back. */
+export async function assertRolledBack(node: ClusterNode): Promise<void> {
+  const { job: { number, step, sentence } } = await waitForJob(node, null);
+  assert.equal(step, "undo", sentence);
+  assert.ok(!leftovers(node).includes(`.xenon-old-${number}`), sentence);
+}

@@ -9,6 +9,7 @@ import { sampleCommandLines } from "../support/command_lines.ts";
 import { holdCopy } from "./held_copy.ts";
 import { parted } from "../../lab/hosts/network_faults.ts";
 import { assertNothingTold } from "../support/secret_scan.ts";
+import { assertRolledBack } from "./rebuild_jobs.ts";
 
 const patienceMs = 90_000;
 
@@ -56,11 +57,8 @@ async function breakLink(
   await cluster.network.fault(parted([joiner.host.name], [donor.host.name]));
   goOn();
   const result = await running;
-  assert.match(
-    result.stderrTail,
-    /rolled back to the old data, nothing was lost/,
-    describeResult(result),
-  );
+  assert.deepEqual(result.ended, { how: "exit", code: 1 }, describeResult(result));
+  await assertRolledBack(joiner);
   await cluster.network.heal();
   await cluster.waitHealthy();
   assert.equal((await joiner.status())?.mysql.serverUuid, before);

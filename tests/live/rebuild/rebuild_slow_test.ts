@@ -37,7 +37,9 @@ Deno.test("slow work is waited for", async (t) => {
 
   await t.step("a rebuild waits for the donor's scans", async () => {
     const job = await submitRebuild(other);
+    // deno-lint-ignore xenon/no-prose-pattern -- a job reports this wait only in its output
     await waitForOutput(other, job, /measuring its data for 20 s/);
+    // deno-lint-ignore xenon/no-prose-pattern -- a job reports this wait only in its output
     await waitForOutput(other, job, /listing its tables for 20 s/);
     releaseScans();
     assert.equal((await waitForJob(other, job)).job.sentence, "completed OK!");

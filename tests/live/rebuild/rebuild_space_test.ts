@@ -36,11 +36,11 @@ Deno.test(
             "FLUSH BINARY LOGS",
           );
         }
-        await warns(/can be kept for \S+ for about \d+/);
+        await warns(new RegExp(`${absent.id} .*about \\d+`));
         assert.ok(await logs(primary) > 4);
         await primary.xenonOk("raft", "disablepurgebinlog");
         await leaveFree(primary, (used) => 0.07 * used);
-        await warns(/xenon does not purge.*xenon raft enablepurgebinlog/);
+        await warns(/xenon raft enablepurgebinlog/);
         assert.ok(await logs(primary) > 4);
         await primary.xenonOk("raft", "enablepurgebinlog");
         await warns(/no longer kept/);
@@ -59,6 +59,7 @@ Deno.test(
         [];
       assert.notEqual(advice, "", refused.stdoutTail);
       const output = await absent.xenonOk(...advice.split(" "));
+      // deno-lint-ignore xenon/no-prose-pattern -- only the output shows the order of these steps
       assert.ok(output.includes(`Deleted the old data\nCopying data from ${replica.id}`), output);
       assert.deepEqual(leftovers(absent), []);
       assert.deepEqual(await absent.sql("SELECT @@max_connect_errors AS kept"), [{ kept: "777" }]);

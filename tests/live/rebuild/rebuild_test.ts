@@ -8,6 +8,7 @@ import { describeResult, succeeded } from "../../../lib/process.ts";
 import { assertRecovered, leftovers, startUnderLoad, uuidOf, waitForJob } from "./rebuild_jobs.ts";
 import { NewHost } from "./rebuild_new_host.ts";
 import { thoroughStep } from "../support/thorough.ts";
+import { naming } from "../support/reports.ts";
 
 /** A busy machine is slow. */
 const statementMs = 30_000;
@@ -43,7 +44,7 @@ async function rebuildFollower(cluster: Cluster): Promise<void> {
   const result = await joiner.xenon(["mysql", "rebuildme"], long);
   assert.ok(succeeded(result), describeResult(result));
   assert.match(result.stdoutTail, /^Donor: [^]*^Stopped MySQL[^]*^Copied [^]*^Caught up/m);
-  assert.match(result.stdoutTail, /^Moved the old data to .*\/\.xenon-old-\d+$/m);
+  assert.match(result.stdoutTail, /^Moved .*\/\.xenon-old-\d+$/m);
   assert.match(result.stdoutTail, /^completed OK!$/m);
   assert.notEqual(await uuidOf(joiner), before);
   assert.deepEqual(leftovers(joiner), []);
@@ -56,6 +57,7 @@ async function rebuildEmptied(cluster: Cluster): Promise<void> {
   Deno.removeSync(joiner.sandbox.dataDirectory, { recursive: true });
   const refused = await joiner.xenon(["mysql", "rebuildme", "--dry-run"], long);
   assert.ok(succeeded(refused), describeResult(refused));
+  // deno-lint-ignore xenon/no-prose-pattern -- a dry run has no result but its output
   assert.match(refused.stdoutTail, /^Would skip \(there is no old data\): move the old data.*$/m);
   const result = await joiner.xenon(["mysql", "rebuildme", "--method=clone"], long);
   assert.ok(succeeded(result), describeResult(result));
@@ -75,14 +77,11 @@ async function saveExtra(cluster: Cluster): Promise<void> {
   await connection.query("FLUSH PRIVILEGES", { deadlineMs: statementMs });
   await connection.close();
   const refused = await joiner.xenon(["mysql", "rebuildme"], long);
-  assert.match(
-    refused.stderrTail,
-    /that the primary lacks, but backup.max-allowed-local-trx-count is 0/,
-  );
+  assert.match(refused.stderrTail, /backup\.max-allowed-local-trx-count is 0/);
   const result = await joiner.xenon(["mysql", "rebuildme", "--force"], long);
   assert.ok(succeeded(result), describeResult(result));
   const [, directory = "", log] =
-    /^Saved the transactions that the primary lacks to (\S+): 1 of 1 transaction in (?:extra\.sql|(\S+) \(whole)/m
+    /^Saved .*? (\/\S+): 1 of 1 transaction in (?:extra\.sql|(\S+) \(whole)/m
       .exec(result.stdoutTail) ?? [];
   if (log === undefined) {
     assert.match(Deno.readTextFileSync(`${directory}/extra.sql`), new RegExp(`${uuid}:1'.*`, "i"));
@@ -94,10 +93,10 @@ async function saveExtra(cluster: Cluster): Promise<void> {
 async function refuseWrongNodes(cluster: Cluster): Promise<void> {
   const { primary: leader, replica: joiner } = await cluster.roles();
   const leading = await leader.xenon(["mysql", "rebuildme"], long);
-  assert.match(leading.stderrTail, /This node is the primary/);
+  assert.match(leading.stderrTail, /"xenon cluster switchover"/);
   const [port = 0] = findFreePorts(1);
   const nobody = await joiner.xenon(["mysql", "rebuildme", `--from=127.0.0.1:${port}`], long);
-  assert.match(nobody.stderrTail, /cannot be the donor: its agent is not responding/);
+  assert.match(nobody.stderrTail, naming(`127.0.0.1:${port}`, "donor", "agent"));
 }
 
 async function addNewHost(cluster: Cluster): Promise<void> {
@@ -114,7 +113,7 @@ async function addNewHost(cluster: Cluster): Promise<void> {
   for (const directory of [node.sandbox.dataDirectory, ...host.logDirectories]) {
     assert.match(
       again.stdoutTail,
-      new RegExp(`^Moved the old data .*${directory}/\\.xenon-old-2\\b`, "m"),
+      new RegExp(`^Moved .*${directory}/\\.xenon-old-2\\b`, "m"),
     );
     const names = [...Deno.readDirSync(directory)].map(({ name }) => name);
     assert.deepEqual(names.filter((name) => name.startsWith(".xenon-")), [], directory);

@@ -75,7 +75,7 @@ Deno.test("a copy does not depend on the settings of xenon's session", async (t)
       "SET NAMES utf8mb4 COLLATE utf8mb4_bin",
       "ALTER TABLE t ADD KEY two ((CAST(id AS CHAR(5))), (CAST(id AS CHAR(6) CHARSET utf8mb4)))",
     ]);
-    await assert.rejects(copy(servers, ["refused"]), /refused.t.two would have the collation/);
+    await assert.rejects(copy(servers, ["refused"]), /refused\.t\.two .*collation.*mysqldump/);
     assert.deepEqual(await primary.sql("SHOW TABLES FROM refused"), []);
   });
   await t.step("a type that replicas would not reproduce is reported", async () => {
@@ -83,7 +83,7 @@ Deno.test("a copy does not depend on the settings of xenon's session", async (t)
       "SET div_precision_increment = 9",
       "ALTER TABLE t ADD KEY half ((id / 2))",
     ]);
-    assert.match(await copy(servers, ["scale"]), /Warning: the index scale.t.half .*,4\).*,9\)/);
+    assert.match(await copy(servers, ["scale"]), /Warning: .*scale\.t\.half .*,4\).*,9\)/);
   });
 });
 

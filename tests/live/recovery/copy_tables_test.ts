@@ -109,17 +109,20 @@ async function copyBeside(servers: Servers): Promise<void> {
     { nameMode: "0", existing: [tables[0]], readOnlySchemas: [], copySession: null },
   );
   await assert.rejects(copy(servers, ["shop.orders"]), /The table shop.orders exists/);
-  await assert.rejects(copy(servers, ["shop.typo"]), /matches no restored table/);
+  await assert.rejects(copy(servers, ["shop.typo"]), /^Error: shop\.typo /);
   const printed = await copy(servers, ["shop.orders", `shop.${odd}`], { into: "old $& shop" });
-  assert.match(printed, /Not copied: the foreign key .* to shop.customers\n(Copied .*\n){2}/);
+  assert.match(printed, /Not copied: .*foreign key.* shop\.customers\n(Copied .*\n){2}/);
   assert.match(
     await copy(servers, ["shop.days"], { into: "side" }),
-    /Not copied: the trigger shop.live.* 0 triggers/s,
+    /Not copied: [^\n]*trigger shop\.live.* 0 triggers/s,
   );
   await servers.primary.sql("RENAME TABLE shop.orders TO shop.bad");
-  await assert.rejects(copy(servers, ["shop.orders"]), /The trigger shop.for each row exists/);
+  await assert.rejects(copy(servers, ["shop.orders"]), /trigger shop\.for each row .*--into/);
   await servers.primary.sql("DROP TABLE shop.bad", "DELETE FROM shop.customers WHERE id = 2");
-  assert.match(await copy(servers, ["shop"]), /finds no parent for 1 row\nCopied shop.orders.*\n$/);
+  assert.match(
+    await copy(servers, ["shop"]),
+    /Warning: .*shop\.customers.* 1 row\nCopied shop.orders.*\n$/,
+  );
 }
 
 async function fail(servers: Servers): Promise<void> {
@@ -287,7 +290,7 @@ async function copyObjects(servers: Servers): Promise<void> {
   assert.match(printed, /\nCopied the procedure app.live\nCopied the view app.a\n$/);
   assert.match(
     await copy(servers, ["app"], { into: "third" }),
-    /app.live, which names the schema app/,
+    /Not copied: .*app\.live, .*schema app/,
   );
 }
 
@@ -330,12 +333,12 @@ async function copyAltered(servers: Servers): Promise<void> {
   for (const dropped of ["zone", "parent"]) {
     await assert.rejects(
       primary.sql("INSERT INTO altered.zone (id) VALUES (3)"),
-      /'note' doesn't have a default/,
+      { errno: 1364 },
     );
     await primary.sql("SET foreign_key_checks = OFF", `DROP TABLE altered.${dropped}`);
     assert.match(
       await copy(servers, ["altered"]),
-      /^Not copied: .* exists on the primary\nCopied .*\n$/,
+      /^Not copied: altered\.\w+ .*\nCopied .*\n$/,
     );
     // MySQL resolves such a view again without strict mode, which changes only IS_NULLABLE.
     assert.deepEqual((await read(primary)).slice(1), expected.slice(1));

@@ -16,6 +16,7 @@ import { program } from "../../lab/checkout.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { releasedProgram, unpackRelease, whyReleaseMissing } from "../support/releases.ts";
+import { naming } from "../support/reports.ts";
 import { latest, plan, requestFor } from "./recovery_lab.ts";
 import { patienceMs, shell } from "./repository_steps.ts";
 import { dayMs, maintainAt } from "./synthetic_archive.ts";
@@ -104,6 +105,7 @@ test("only the changed blocks are stored, and the manual's script restores them"
 test(
   "each reason for a full backup is stated, and the next one is differential",
   async (scene, first) => {
+    // deno-lint-ignore xenon/no-prose-pattern -- the reasons for a full backup have no names
     assert.equal(first.fullReason, "there is no earlier one to compare with");
     const repository = await scene.open();
     const origin = { source: "a", serverUuid: "" };
@@ -178,7 +180,10 @@ for (const loss of ["corrupt data", "lost record"]) {
     assert.match(await problemsIn(repository), new RegExp(base.name));
     assert.equal((await plan(repository, latest)).backup.name, earlier.name);
 
-    assert.match(await warningsIn(scene), /1 differential backup cannot be restored/);
+    assert.match(
+      await warningsIn(scene),
+      naming(base.name, "1 differential backup", "xenon backup verify"),
+    );
 
     assert.deepEqual(await scene.maintain(keepOne), []);
     assert.equal((await scene.backUp()).base, undefined);
@@ -191,7 +196,7 @@ test("the advice for a damaged base ends its warning", async (scene, base) => {
   const verify = () => backupCommand(scene, program, "verify");
   await scene.backUp();
   await corrupt(await scene.open(), keys.backupData(base));
-  assert.match(await verify(), /next: take a new backup/);
+  assert.match(await verify(), /next: .*xenon backup now/);
   const { name } = await scene.backUp();
   const advice = `${await warningsIn(scene)}\n${await verify()}`;
   assert.doesNotMatch(advice, /lifecycle|backup now/);
@@ -212,12 +217,13 @@ test("the advice for other damage depends on the object and the storage", async 
   const segment = (await readCatalog(repository)).segments.at(-1)!;
   const piece = keys.piece(segment, segment.pieces - 1);
   await corrupt(repository, piece);
-  assert.match(await advice("s3"), /^take a new backup/);
+  assert.match(await advice("s3"), /^[^;]*xenon backup now/);
   await repository.store.remove(repository.partKey(piece, 0));
-  assert.match(await advice("s3"), /^remove any lifecycle rule.*take a new backup/);
-  assert.match(await advice("directory"), /^take a new backup/);
-  await scene.backUp();
-  assert.match(await advice("directory"), /^no new backup is needed/);
+  assert.match(await advice("s3"), /lifecycle rule.*xenon backup now/);
+  assert.match(await advice("directory"), /^[^;]*xenon backup now/);
+  const { name } = await scene.backUp();
+  assert.match(await advice("directory"), naming(name));
+  assert.doesNotMatch(await advice("directory"), /xenon backup now/);
   await repository.store.put(keys.backupRecord(await scene.backUp()), new Uint8Array(1));
   assert.match(await advice("directory"), /^delete the records/);
 });
@@ -238,7 +244,11 @@ test("changes that are applied to another base fail the checksums", async (scene
   scene.files.get("shop/orders")![0]! ^= 1;
   const other = await scene.backUp({ full: true });
   await (await scene.open()).write(keys.backupRecord(backup), { ...backup, base: other.name });
-  await assert.rejects(scene.assertRestores(backup.name), /do not have the checksums/);
+  await assert.rejects(scene.assertRestores(backup.name), {
+    name: "DamagedObject",
+    key: keys.backupData(backup),
+    message: /manifest/,
+  });
 });
 
 test("another attempt downloads neither the base nor the changes again", async (scene) => {
@@ -316,6 +326,7 @@ test("the format waits for all members, and follows the operator's choice", asyn
   await maintainAt(repository, 0);
   assert.match((await scene.backUp()).fullReason!, /xenon backup differential on/);
   await repository.setDifferentials(true);
+  // deno-lint-ignore xenon/no-prose-pattern -- the reasons for a full backup have no names
   assert.match((await scene.backUp()).fullReason!, /has no block hashes/);
   assert.ok((await scene.backUp()).base);
 });

@@ -77,5 +77,6 @@ Deno.test("a differential backup of a server restores, and a drill and a restore
   const newestKey = repository.partKey(keys.backupData(newest), 0);
   await repository.store.put(newestKey, (await repository.store.get(newestKey))!.reverse());
   assert.match((await restore()).stderrTail, new RegExp(`with --backup ${backup!.name}`));
-  assert.match((await restore("--backup", backup!.name)).stdoutTail, /The restored data is in/);
+  const restored = await restore("--backup", backup!.name);
+  assert.deepEqual(restored.ended, { how: "exit", code: 0 }, restored.stderrTail);
 });

@@ -35,6 +35,7 @@ Deno.test("differential backups continue through DDL, a failover and a rebuild",
       `INSERT INTO shop.${name} SELECT * FROM shop.orders ORDER BY id LIMIT 50`,
     ]),
   );
+  // deno-lint-ignore xenon/no-prose-pattern -- the reasons for a full backup have no names
   const base = await backUp(cluster, /Full backup: it was requested/, "--full");
   const source = cluster.nodes.find(({ id }) => id === base.source)!;
   const points: (typeof base)[] = [];

@@ -160,7 +160,7 @@ async function drill(scene: Scene): Promise<void> {
   const variables = Object.fromEntries((await labRestoreHost(mysqld)).variables);
   const task = { name: "drill", node: "db1", mysqld, variables, checksums: null };
   const { message } = await work(scene, "drill", { ...task, directory: `${directory}/drill` });
-  assert.match(message, /backups\/.* is missing|and the restore needs up to/);
+  assert.match(message, /backups\/.* is missing|\/drill\S* .* free /);
   assert.ok(generated.s3.objects.delete("catalog/drills/drill.json"));
 }
 

@@ -83,8 +83,8 @@ async function refuse({ primary, replica, repository, restore }: Scene) {
   };
   await primary.sql("CREATE DATABASE locked", "ALTER DATABASE locked READ ONLY = 1");
   const executed = await primary.executed();
-  await assertRefused(/lab.orders exists on the primary/, "--copy", "LAB.Orders");
-  await assertRefused(/lab.recent exists on the primary/, "--copy", "lab.Recent");
+  await assertRefused(/lab\.orders exists.*--into/, "--copy", "LAB.Orders");
+  await assertRefused(/lab\.recent exists.*--into/, "--copy", "lab.Recent");
   await assertRefused(/READ ONLY/, "--copy", "lab", "--into", "Locked");
   await assertRefused(/is not empty/, "--dir", repository);
   await replica.xenonOk(...restore, "--copy", "lab.Orders", "--into", "Old", "--dry-run");
@@ -103,7 +103,7 @@ async function copy({ primary, replica, repository, restore }: Scene) {
     "--into",
     "Old",
   );
-  assert.match(printed, /Copied old.orders: 2 rows.*Copied the view old.recent/s);
+  assert.match(printed, /Copied old\.orders: 2 rows.*Copied [^\n]*old\.recent/s);
   await replica.sql(`SELECT WAIT_FOR_EXECUTED_GTID_SET('${await primary.executed()}', 60)`);
   const [plan] = await replica.sql(
     "SET NAMES latin1",

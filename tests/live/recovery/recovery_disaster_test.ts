@@ -25,6 +25,7 @@ import {
   untilRepository,
 } from "./repository_steps.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
+import { reportOf, waitForWarning } from "../support/reports.ts";
 
 const weed = await findS3Server("seaweedfs");
 const limits = { deadlineMs: patienceMs };
@@ -132,18 +133,15 @@ async function outage(scene: Scene): Promise<void> {
     await rebuilt.xenonOk("cluster", "switchover", "--to", rebuilt.id, "--yes");
   }
   await moreWrites(scene);
-  await cluster.waitFor(async () =>
-    (await rebuilt.status())?.troubles.some(({ name }) => name === "archive_lagging")
-  );
-  assert.match(
-    (await rebuilt.xenon(["doctor"])).stdoutTail,
-    /binary log archive is more than/,
-  );
+  await waitForWarning(rebuilt, "archive_lagging");
+  const { findings } = await reportOf(rebuilt, "doctor");
+  assert.ok(findings.some(({ name }) => name === "archive_lagging"), JSON.stringify(findings));
   s3.signal("SIGCONT");
   const { overview } = await untilArchived(rebuilt);
   assert.deepEqual([overview?.ranges.length, overview?.backups.length, overview?.gap], [1, 1, ""]);
   assert.match(
     cluster.nodes.map(({ logPath }) => Deno.readTextFileSync(logPath)).join(),
+    // deno-lint-ignore xenon/no-prose-pattern -- only the log shows that a replica filled the gap
     /which the primary's binary log lacks/,
   );
   for (const node of cluster.nodes) {

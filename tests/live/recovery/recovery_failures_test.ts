@@ -13,7 +13,7 @@ import { formatTime, parseZonedTime } from "../../../backup/restore/target.ts";
 import { downloadBackup } from "../../../backup/repository/backups.ts";
 import { gapsOf, lineageOf, noDamage, rangesOf } from "../../../backup/repository/catalog.ts";
 import { findDamage, readCatalog } from "../../../backup/repository/catalog_reader.ts";
-import { keys } from "../../../backup/repository/records.ts";
+import { keys, WrongChecksum } from "../../../backup/repository/records.ts";
 import type { Repository } from "../../../backup/repository/repository.ts";
 import { type ArchivedServer, labCluster, labRestoreHost } from "../../lab/archived_server.ts";
 import { run } from "../../../lib/process.ts";
@@ -27,9 +27,11 @@ import {
   RecoveryLab,
   requestFor,
   restoredAt,
+  resumedRestore,
 } from "./recovery_lab.ts";
 import { assertSameData, tableChecksums } from "../../../sandbox/safety.ts";
 import { startReplayServer } from "../../../backup/restore/replay_server.ts";
+import { naming } from "../support/reports.ts";
 
 const anyTime = { table: null, text: null, since: 0, until: Infinity, limit: 1 };
 
@@ -202,7 +204,7 @@ Deno.test("damage is noticed before a restore is needed", async (t) => {
       mysqld,
       variables: Object.fromEntries(variables),
     });
-    assert.equal(drill.message, `The repository object ${key} is damaged: its checksum is wrong`);
+    assert.equal(drill.message, new WrongChecksum(key).message);
     const overview = overviewOf(repository.id, await server.archive(repository), noDamage);
     const idle = {
       error: null,
@@ -241,10 +243,7 @@ async function fillGap(
   const { unavailable } = await write(a, repository, 3);
   assert.ok(!isEmpty(missed));
   assert.equal(formatLine(unavailable), formatLine(missed));
-  await assert.rejects(
-    plan(repository, latest),
-    new RegExp(`has a gap: ${formatLine(missed)}`),
-  );
+  await assert.rejects(plan(repository, latest), naming(`gap: ${formatLine(missed)}`));
   const gap = {
     history: 1,
     wanted: formatLine(unavailable),
@@ -275,7 +274,7 @@ async function archiveAfterRestore(
   await using restored = await lab.restore(repository, latest);
   await assertSameData([c.sandbox, restored]);
   await repository.store.remove(keys.history(2));
-  await assert.rejects(plan(repository, latest), /000002\.json is missing or damaged. --history 1/);
+  await assert.rejects(plan(repository, latest), /000002\.json .*--history 1/);
 }
 
 async function replayNothing(
@@ -313,7 +312,7 @@ async function replayNothing(
   await assert.rejects(replay({ ...common, plan: planned }), /ended without applying/);
   await assert.rejects(
     replay({ ...common, plan: { ...planned, segments: [] } }),
-    /differs from the plan/,
+    /Missing: [\da-f-]{36}:/,
   );
   await assert.rejects(replay({ ...common, plan: planned, reserve: Infinity }), /nearly full/);
   await stopServerIn(directory);
@@ -331,7 +330,7 @@ async function refuseEarlierLogs(lab: RecoveryLab, repository: Repository): Prom
   const request = requestFor(latest);
   await assert.rejects(
     lab.run({ repository, request, result: "datadir", directory, host: { ...host, variables } }),
-    /mysql-bin\.index lists binary logs of earlier data/,
+    /mysql-bin\.index .*: move /,
   );
 }
 
@@ -367,7 +366,8 @@ async function resumeReplay(
   await Deno.remove(`${directory}/ibdata1`);
   lines.length = 0;
   const clientFile = await lab.run({ ...options, reporter });
-  assert.match(lines.join("\n"), /^Continuing the interrupted restore\nReplaying/);
+  assert.match(lines[0] ?? "", resumedRestore);
+  assert.match(lines[1] ?? "", /^Replaying/);
   assert.deepEqual(await tableChecksums(restoredAt(clientFile!)), expected);
 }
 

@@ -57,7 +57,7 @@ async function recover(
     await restoreOthers(
       node,
       withoutKeyring,
-      /Cannot apply the transaction \S+:\d+ .*secret.*keyring/s,
+      /transaction \S+:\d+ .*secret.*keyring/s,
     );
   });
 
@@ -100,7 +100,7 @@ async function recover(
       await node.erase();
       const printed = await node.xenonOk(...restore, dataDirectory);
       assert.deepEqual(
-        Deno.readFileSync(/former keys are in (\S+)/.exec(printed)?.[1] ?? printed),
+        Deno.readFileSync(/former keys .*?(\/\S+)/.exec(printed)?.[1] ?? printed),
         former,
       );
       assert.doesNotMatch(namesIn(dataDirectory).join(), /keyring|mysqld\.my/);

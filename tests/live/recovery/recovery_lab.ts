@@ -118,3 +118,7 @@ export function inserts(count: number, bytes = 36): readonly string[] {
     `INSERT INTO shop.orders (note) VALUES (RPAD(UUID(), ${bytes}, UUID()))`,
   );
 }
+
+/** A resumed restore has the same result as a new one. */
+// deno-lint-ignore xenon/no-prose-pattern -- only this line tells them apart
+export const resumedRestore = /Continuing the interrupted restore/;

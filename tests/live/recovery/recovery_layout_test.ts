@@ -4,6 +4,7 @@ import { realDirectories } from "../../../backup/files/real_directories.ts";
 import { ArchivedServer, labRestoreHost } from "../../lab/archived_server.ts";
 import { cacheDirectory, findMysqld } from "../../lab/checkout.ts";
 import { tableChecksums } from "../../../sandbox/safety.ts";
+import { naming } from "../support/reports.ts";
 import { createTable, inserts, latest, RecoveryLab, requestFor } from "./recovery_lab.ts";
 
 Deno.test("a restored data directory uses the host's redo and undo directories", async () => {
@@ -36,7 +37,7 @@ Deno.test("a restored data directory uses the host's redo and undo directories",
     await assert.rejects(restore(), /is not empty \(ib_logfile0\)/);
     await Deno.remove(`${redo}/ib_logfile0`);
     // The missing parent directory interrupts the installation, and the next run completes it.
-    await assert.rejects(restore(), /Cannot create the directory/);
+    await assert.rejects(restore(), naming(`"${undo}"`));
     await Deno.mkdir(`${lab.directory}/later`);
     await restore();
     assert.doesNotMatch(

@@ -130,7 +130,7 @@ Deno.test("a bucket that forbids deleting is reported", async () => {
   const { error, expired } = await maintainAt(repository, 0, {
     policy: { keepCount: 1, keepDays: 0 },
   });
-  assert.match(error ?? "", /cannot delete expired objects: .*AccessDenied/);
+  assert.match(error ?? "", /delete.*AccessDenied/);
   assert.deepEqual(expired, []);
 });
 

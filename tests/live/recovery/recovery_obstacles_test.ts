@@ -10,7 +10,8 @@ import { count, parse, subtract } from "../../../mysql/gtid.ts";
 import { withoutSsh } from "../backup/copy_steps.ts";
 import { holdCopyBelow } from "../rebuild/held_copy.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { createTable, inserts } from "./recovery_lab.ts";
+import { naming } from "../support/reports.ts";
+import { createTable, inserts, resumedRestore } from "./recovery_lab.ts";
 import {
   bootstrapAlone,
   patienceMs,
@@ -46,7 +47,7 @@ Deno.test("backups and restores continue, and report what they leave out", async
         troubles.some(({ name }) => name === "backup_partial")
       );
       for (const output of [job, list, JSON.stringify(troubles)]) {
-        assert.ok(output.includes(`lacks the rows of ${lacking}`), output);
+        assert.ok(output.includes(lacking), output);
       }
     },
   );
@@ -57,10 +58,10 @@ Deno.test("backups and restores continue, and report what they leave out", async
       await primary.sql(...insertIntoEach, ...inserts(2), "UPDATE shop.busy SET n = n + 1");
       await writeArchived(primary, "SET GLOBAL div_precision_increment = 12", ...inserts(1));
       const { printed, checksums } = await restoreOn(primary, "--time", formatTime(Date.now()));
-      assert.deepEqual(printed.match(/^Warning: .*/gm), [
-        `Warning: these tables are restored EMPTY, because the backup lacks their rows: ${lacking}. ` +
-        `To restore them too, use --backup ${complete}`,
-      ]);
+      const [warning = "", ...more] = printed.match(/^Warning: .*/gm) ?? [];
+      assert.match(warning, naming("EMPTY", `: ${lacking}.`, `--backup ${complete}`));
+      assert.deepEqual(more, []);
+      // deno-lint-ignore xenon/no-prose-pattern -- the restart of the temporary server leaves no trace
       assert.match(printed, /the primary's settings changed/);
       const expected = new Map(await tableChecksums(primary));
       const earlier = await restoreOn(primary, "--latest", "--backup", complete);
@@ -107,7 +108,7 @@ async function backUpMany(primary: ClusterNode): Promise<void> {
   await writeArchived(primary, advice);
   assert.match(
     await primary.xenonOk("backup", "now"),
-    /lacks the rows of shop\.in-MEMORY \(MEMORY\)\n/,
+    /Warning: [^(\n]*shop\.in-MEMORY \(MEMORY\)\n/,
   );
   assert.match(
     (await restoreOn(primary, "--latest")).checksums.get("`legacy`.`t99`") ?? "",
@@ -154,10 +155,9 @@ async function failReplay(cluster: Cluster): Promise<void> {
   ];
   const { stderrTail } = await host.xenon(restore);
   const gtid = /add --skip (\S+)/.exec(stderrTail)?.[1] ?? assert.fail(stderrTail);
-  assert.match(
-    await host.xenonOk(...restore, "--skip", gtid),
-    /are left out.*Continuing the interrupted restore/s,
-  );
+  const printed = await host.xenonOk(...restore, "--skip", gtid);
+  assert.match(printed, naming("Warning: ", gtid));
+  assert.match(printed, resumedRestore);
   await host.sandbox.server.start();
   await host.waitForServer();
   const orders = "SELECT * FROM shop.orders";

@@ -11,6 +11,7 @@ import { keys, segmentSchema } from "../../../backup/repository/records.ts";
 import type { Repository } from "../../../backup/repository/repository.ts";
 import { settingsOf } from "../../../backup/repository/settings.ts";
 import { skippable, whyMissing } from "../../programs.ts";
+import { naming } from "../support/reports.ts";
 import { latest, plan } from "./recovery_lab.ts";
 import { shell } from "./repository_steps.ts";
 import { find, maintainAt, mergeAll, SyntheticArchive } from "./synthetic_archive.ts";
@@ -32,18 +33,15 @@ Deno.test("a copy that has run beside the owner archives nothing until it is giv
   const { primary } = archive;
   const own = await archive.begin(2);
   const other = await archive.open();
-  await assert.rejects(
-    primary.archive(other, copy),
-    /belongs to the cluster production: archiving starts/,
-  );
-  assert.match(await claim(other, "copy") ?? "", /production is still archiving/);
+  await assert.rejects(primary.archive(other, copy), /cluster production: (?!.*prefix)/);
+  assert.match(await claim(other, "copy") ?? "", /cluster production .*archiving/);
   assert.match(await claim(other, "typo") ?? "", /never opened it/);
   await primary.archive(own, production);
   await assert.rejects(primary.archive(await archive.open(), copy), /xenon backup claim copy/);
   assert.equal((await plan(own, latest)).history, 1);
   assert.equal(await claim(other, "copy"), null);
   assert.equal((await primary.archive(other, copy)).history.number, 2);
-  await assert.rejects(primary.archive(own, production), /belongs to the cluster copy/);
+  await assert.rejects(primary.archive(own, production), /cluster copy: /);
 });
 
 /** The copy starts while production is stopped, and takes a backup. */
@@ -81,7 +79,7 @@ Deno.test("an idle owner that returns keeps its backups and its schedule", async
   assert.equal(await freeBackupName(own, taken, 2), null);
   assert.equal(await claim(own, "production"), null);
   assert.equal((await plan(own, latest)).history, 1);
-  await assert.rejects(archive.primary.archive(other, copy), /belongs to the cluster production/);
+  await assert.rejects(archive.primary.archive(other, copy), /cluster production: /);
   assert.deepEqual((await maintainAt(own, 0, { policy })).expired, [taken]);
 });
 
@@ -107,8 +105,8 @@ Deno.test({
       overviewOf(fresh.id, await primary.archive(fresh, production), noDamage);
     await primary.addPieces(fresh, 2);
     assert.partialDeepStrictEqual(await overview(), { missingKeys: [a], keyReplaced: true });
-    await assert.rejects(plan(fresh, latest), new RegExp(`encrypted for ${a}: append`));
-    assert.deepEqual((await find(fresh, {})).damage, [`the key file lacks ${a}`]);
+    await assert.rejects(plan(fresh, latest), naming(`${a}`, `${directory}/key`));
+    assert.deepEqual((await find(fresh, {})).damage.map((line) => /age1\w+/.exec(line)?.[0]), [a]);
     const settings = settingsOf({ ...archive.s3.options(), keyFile: `${directory}/a` });
     const member = new WorkerTasks(settings, new AbortController().signal, () => {});
     await assert.rejects(

@@ -197,7 +197,7 @@ async function getPastFailures(t: Deno.TestContext, mysqld: string): Promise<voi
       assert.deepEqual(await select("exclude", "shop.a_b"), expected);
       expected.delete("`later`.`t`");
       assert.deepEqual(await select("only", "shop.axb"), expected);
-      await assert.rejects(select("only", "shpo"), /--only shpo matches no table/);
+      await assert.rejects(select("only", "shpo"), /Error: --only shpo /);
       await removeRestore(directory);
       await assert.rejects(select("exclude", "shop.orders"), /add --exclude shop.axb/);
     },
@@ -221,7 +221,7 @@ async function getPastFailures(t: Deno.TestContext, mysqld: string): Promise<voi
       await server.sql("SET sql_log_bin = 0", "UPDATE shop.a_b SET n = 2");
       assert.match(
         (await drill(setup, "third")).message,
-        /differs from a in 1 table: shop.a_b has different values/,
+        / 1 table: shop\.a_b .*values.*xenon cluster verify/,
       );
       const [, last] = await ranges();
       assert.equal(last!.to, last!.from);

@@ -20,6 +20,7 @@ import { run } from "../../../lib/process.ts";
 import { findS3Server, S3Server } from "../../lab/s3_server.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
+import { naming } from "../support/reports.ts";
 import { latest, plan } from "./recovery_lab.ts";
 import { patienceMs, shell } from "./repository_steps.ts";
 import { mergeAll, SyntheticArchive } from "./synthetic_archive.ts";
@@ -95,7 +96,10 @@ async function exercise(t: Deno.TestContext, plain: RepositoryOptions): Promise<
 
   await t.step("a missing key and a newer format are refused", async () => {
     await assert.rejects(open({ keyFile: "" }), /is encrypted: set key-file/);
-    await assert.rejects(open({ keyFile: `${keys.path}/none` }), /Cannot use the key file/);
+    await assert.rejects(
+      open({ keyFile: `${keys.path}/none` }),
+      naming(`key file ${keys.path}/none`),
+    );
     await repository.write("repository.json", { format: 4 });
     await assert.rejects(open(), /has format 4 .* upgrade xenon/);
   });
@@ -236,7 +240,7 @@ async function markDamage(repository: Repository, options: RepositoryOptions): P
   const marked = await list();
   assert.deepEqual([before.missingObjects, marked.missingObjects], [[], [key]]);
   assert.ok(marked.ranges[0].to < before.ranges[0].to);
-  await assert.rejects(plan(repository, latest), /is missing or damaged/);
+  await assert.rejects(plan(repository, latest), naming(key));
   await plan(repository, { kind: "time", at: Date.parse(marked.ranges[0].to) });
   await repository.store.put(key, content);
   assert.match((await backupCommand(options, "verify")).stdoutTail, /all intact/);

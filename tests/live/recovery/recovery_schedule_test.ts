@@ -5,6 +5,7 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { timeOfName } from "../../../backup/local/directory.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
+import { naming, waitForWarning } from "../support/reports.ts";
 import { noSchedules, patienceMs, untilRepository } from "./repository_steps.ts";
 
 const limits = { deadlineMs: patienceMs };
@@ -40,9 +41,9 @@ Deno.test("a repository is added to a running cluster", async (t) => {
 
   await t.step("a missing directory and members without the section are reported", async () => {
     reconfigure(primary, (config) => config + section);
-    await untilWarning(primary, /does not exist: create or mount/);
+    await waitForWarning(primary, "repository_unusable", naming(path, " mount "));
     await Deno.mkdir(path);
-    await untilWarning(primary, /archiving would stop after a failover to \S+, \S+/);
+    await untilWarning(primary, /failover to \S+, \S+ .*\[repository\].*xenon config reload/);
     for (const node of [replica, other]) reconfigure(node, (config) => config + section);
     await untilRepository(primary, ({ overview }) => overview?.backups.length);
   });
@@ -53,7 +54,7 @@ Deno.test("a repository is added to a running cluster", async (t) => {
     for (const _ of [1, 2, 3, 4]) await write().then(() => root.query("FLUSH BINARY LOGS", limits));
     await untilWarning(
       primary,
-      /not archived in the backup repository yet.*delete repository-location/,
+      /not archived.*delete repository-location/,
     );
     assert.equal(await logs(), 5);
     await Deno.rename(`${path}.away`, path);
@@ -104,7 +105,8 @@ async function forceFailover(last: ClusterNode): Promise<void> {
     "--cluster",
     uuid,
   );
-  await untilWarning(last, /history 2 of the archive started .* after a forced failover/);
+  await waitForWarning(last, "archive_new_history", /history 2 /);
+  await untilRepository(last, ({ overview }) => overview?.history.reason === "forced_failover");
   await untilRepository(
     last,
     ({ overview, running }) => overview?.backups.at(-1)?.history === 2 && !running,

@@ -143,7 +143,7 @@ async function drillAndShow(
     list,
     /Recoverable: \S+ to \S+ \(history 1\)\nLast drill: .* passed in .*\nArchive lag: /,
   );
-  assert.match(status, /Last backup: .* ago; archive lag: [\d.]+ s; last restore drill: passed/);
+  assert.match(status, /Last backup: .* ago;.* lag: [\d.]+ s;.* drill: passed/);
   assert.match(
     (await replica.xenon(["doctor", ...patient])).stdoutTail,
     /Last backup: .* ago/,

@@ -7,6 +7,7 @@ import { settingsOf } from "../../../backup/repository/settings.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { s3Error, type S3Mock } from "../../lab/s3_mock.ts";
+import { naming } from "../support/reports.ts";
 import { shell, untilArchived, untilRepository } from "./repository_steps.ts";
 
 /** `backup setup` has stored one backup at `url`, and its key beside the configs. Deleting stays forbidden. */
@@ -28,7 +29,7 @@ export async function maintainRepository(cluster: Cluster, s3: S3Mock, url: stri
   const round = { cluster: "copy", forcedTerm: 0, leaseMs: 0, damage: noDamage, refresh: true };
   await assert.rejects(
     copy.round({ ...round, log, committed: log.executed }),
-    /belongs to the cluster/,
+    naming(`cluster ${(await primary.status())?.cluster}: `),
   );
   assert.match(
     (await primary.xenon(["backup", "claim", "copy"])).stderrTail,

@@ -84,7 +84,7 @@ Deno.test("retention keeps what a running restore needs", async (test) => {
     const lines: string[] = [];
     const reporter = { planned() {}, progress() {}, report: (line: string) => lines.push(line) };
     const clientFile = await restore({ reporter });
-    assert.match(lines[0] ?? "", /^Warning: retention may delete .*Read-only file system/);
+    assert.match(lines[0] ?? "", /^Warning: retention .*Read-only file system/);
     const expected = await tableChecksums(server.sandbox);
     assert.deepEqual(await tableChecksums(restoredAt(clientFile!)), expected);
   });

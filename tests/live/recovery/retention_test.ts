@@ -66,6 +66,7 @@ Deno.test(
       // The end of a backup starts retention, which deletes this second backup of a month.
       const [spare] = await addOlderBackups(repository, real!.name, [99.999]);
       await next.xenonOk("backup", "now", "--full");
+      // deno-lint-ignore xenon/no-prose-pattern -- only the log shows that the agent noticed the jump
       await next.waitForLog(/The clock has jumped/);
       await waitFor(() => !existsSync(`${path}/${keys.backup(spare!)}`));
       next.setClock(0);

@@ -117,9 +117,9 @@ async function setUpBackups({ cluster, primary, replica, s3 }: Scene): Promise<v
 async function interrupt({ cluster, primary, replica, restore }: Scene): Promise<void> {
   const all = [...restore, "--time", new Date().toISOString(), "--copy", "shop"];
   await untilArchived(primary);
-  await refused(replica, all, /All of these tables exist/);
+  await refused(replica, all, /tables exist.*--into/);
   // The same target reuses the restored data.
-  await refused(replica, all, /All of these tables exist/);
+  await refused(replica, all, /tables exist.*--into/);
   await primary.sql("DROP TABLE shop.orders");
   await using client = await primary.root();
   for (const sql of ["BEGIN", "SELECT * FROM shop.customers"]) {
@@ -128,7 +128,7 @@ async function interrupt({ cluster, primary, replica, restore }: Scene): Promise
   const copy = [...restore, "--copy", "shop.orders"];
   const tables = async (like: string) =>
     (await replica.sql(`SHOW TABLES FROM shop LIKE '${like}'`)).length;
-  const failed = refused(replica, copy, /the restored data is kept/);
+  const failed = refused(replica, copy, /next: .*xenon restore --stop/);
   await cluster.waitFor(async () => await tables("xenon_copy%") === 1);
   await primary.signalServer("SIGKILL");
   await failed;
@@ -165,7 +165,7 @@ async function copySchema({ cluster, replica, restore }: Scene): Promise<void> {
     /Not copied: .*app.p.*is kept until/s,
   );
   assert.doesNotMatch(await replica.xenonOk(...copy), /Not copied|is kept/);
-  await refused(replica, [...restore, "--stop"], /There is no restore/);
+  await refused(replica, [...restore, "--stop"], /next: .*--dir$/m);
   await cluster.waitApplied();
   // Each replica has computed the index itself.
   for (const node of cluster.nodes) {

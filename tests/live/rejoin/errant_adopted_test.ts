@@ -4,6 +4,7 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { ExistingTopology, replicationOf } from "../support/existing_topology.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
+import { naming } from "../support/reports.ts";
 
 Deno.test("errant transactions from before the adoption", async (test) => {
   await using topology = await ExistingTopology.open();
@@ -50,16 +51,19 @@ async function observed(topology: ExistingTopology): Promise<void> {
   const before = await replicationOf(primary);
   const listed = await xenon(replica, `errant list --with ${primary.id} -o json`);
   const found: Record<string, string>[] = JSON.parse(listed).transactions;
-  assert.deepEqual(found.map((one) => `${one["class"]} ${one["statement"]}`).sort(), [
+  const shown = found.map((one) =>
+    one["class"] === "unreadable" ? "unreadable" : `${one["class"]} ${one["statement"]}`
+  );
+  assert.deepEqual(shown.sort(), [
     "data CREATE USER 'intruder'@'%' IDENTIFIED <hidden>",
     "harmless FLUSH STATUS",
-    "unreadable (not in the binary log any more)",
+    "unreadable",
   ]);
   const alone = await replica.xenon(["errant", "show"]);
   assert.deepEqual(alone.ended, { how: "exit", code: 3 });
-  assert.match(alone.stderrTail, /was not compared with its source/);
+  assert.match(alone.stderrTail, naming(replica.id, "--with"));
   const accepted = await replica.xenon(["errant", "accept"]);
-  assert.match(accepted.stderrTail, /this node is not in a cluster/);
+  assert.match(accepted.stderrTail, /next: run xenon cluster add/);
   assert.equal((await replicationOf(primary)).gtidExecuted, before.gtidExecuted);
 }
 

@@ -6,6 +6,7 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import type { ReleasedStatus } from "../../../agent/schemas/status.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
+import { naming } from "../support/reports.ts";
 
 const timeoutMs = 90_000;
 
@@ -49,7 +50,7 @@ async function flushed({ cluster, primary, one, other }: Nodes): Promise<void> {
     await catchUp(primary, replica);
     await replica.waitForStatus(({ errant }) => errant === "");
   }
-  await primary.waitForLog(/Reconciled harmless errant transactions/);
+  for (const replica of [one, other]) assert.ok(await primary.catchUp(await replica.executed()));
   await healthy(cluster);
   for (const replica of [one, other]) await expireLogs(replica);
   await failOver(cluster, primary);
@@ -98,7 +99,7 @@ async function written({ cluster, primary, one, other }: Nodes): Promise<void> {
   assert.match(await (await fetch(`http://${one.id}/metrics`)).text(), /^xenon_diverged 1$/m);
   assert.match(await refused(primary, switchover), /errant transactions/);
   const copy = `mysql rebuildme --dry-run --from ${one.id}`;
-  assert.match(await refused(other, copy), /it has errant transactions/);
+  assert.match(await refused(other, copy), naming(one.id, "xenon errant list"));
 
   assert.match(await refused(other, `errant accept ${one.id}`), /shop\.item: rows differ/);
   await stopAgent(one);
@@ -177,9 +178,10 @@ async function conflict({ cluster, primary, one, other }: Nodes): Promise<void> 
   await other.startAgent();
   await other.waitForStatus(({ mysql }) => mysql.state === "ALIVE");
   const why = (await other.xenon(["why"])).stdoutTail.replace(/\s+/g, " ");
-  assert.match(why, /undo what "xenon errant show \S+" lists, then start its applier/);
+  assert.match(why, /"xenon errant rebuild \S+"[^"]*"xenon errant show \S+"[^"]*applier/);
   assert.match(
     await refused(other, `errant rebuild ${one.id}`),
+    // deno-lint-ignore xenon/no-prose-pattern -- the reason of this refusal has no name
     /may have the latest writes/,
   );
   assertSafe(await cluster.primary() === null, "a primary was elected without the last write");

@@ -106,7 +106,7 @@ Deno.test("unacknowledged transactions are rewound, and the former primary rejoi
       const status = await former.status();
       return status?.role === "INVALID" ? status : null;
     });
-    await former.waitForLog(/Starting without a rewind.*MyISAM/);
+    await former.waitForLog(/WARNING.*rewind.*MyISAM/);
     assert.equal(keptOf(cluster, former).length, directories);
   });
 });
@@ -168,6 +168,7 @@ async function staysDiverged(
     return status?.role === "INVALID" || keptOf(cluster, former).length > 0 ? status : null;
   });
   assert.deepEqual(keptOf(cluster, former), []);
+  // deno-lint-ignore xenon/no-prose-pattern -- the reasons against a rewind have no names
   assert.match(status?.sentence ?? "", /recovered its binary log|a start after the crash/);
   await former.resetDataDirectory();
   await sameEverywhere(cluster);

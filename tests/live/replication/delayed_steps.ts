@@ -6,6 +6,7 @@ import { firstPoll } from "../../../mysql/facts/read_facts.ts";
 import {
   acknowledges,
   countRows,
+  divergedRelayLog,
   patienceMs,
   replica,
   rolesOf,
@@ -108,7 +109,7 @@ async function ignoresClocks(cluster: Cluster, c: ClusterNode): Promise<void> {
 
 async function healthy(cluster: Cluster, c: ClusterNode): Promise<void> {
   await write(await cluster.waitForPrimary(), 5);
-  await untilStatus(cluster, c, /it is a delayed replica \((SOURCE|MASTER)_DELAY = 3600\)$/);
+  await untilStatus(cluster, c, /\((SOURCE|MASTER)_DELAY = 3600\)$/);
   assert.deepEqual((await c.status())?.troubles, []);
   const answer = await fetch(`http://${c.id}/replica`);
   assert.match(await answer.text(), /delayed or held/);
@@ -143,7 +144,7 @@ async function ahead(cluster: Cluster, c: ClusterNode): Promise<void> {
   const fetched = /Fetched \S+ from the logs/.test(b.log());
   assert.equal(await countRows(b), fetched ? rows + 1 : rows);
   await write(b, 5);
-  assert.equal(/Deleting the relay log.*the primary lacks/.test(c.log()), !fetched);
+  assert.equal(divergedRelayLog.test(c.log()), !fetched);
   assertSafe(await countRows(c) === 0, "the delay was not kept");
   await a.startAgent();
 }

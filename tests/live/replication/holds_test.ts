@@ -17,6 +17,7 @@ import { delayedReplica } from "./delayed_steps.ts";
 import {
   acknowledges,
   countRows,
+  divergedRelayLog,
   patienceMs,
   purge,
   replica,
@@ -26,6 +27,7 @@ import {
   write,
 } from "./replica_steps.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
+import { naming, waitForWarning } from "../support/reports.ts";
 
 const holdSteps: Steps = {
   "a backup script stops the applier, and starts it again": stoppedApplier,
@@ -62,19 +64,22 @@ Deno.test("stopped replication threads stay stopped, and writes return", async (
     failedIsAhead(cluster));
 });
 
+const heldApplier = /operator.*\(SQL thread\).*"xenon mysql release"/;
+
 async function stoppedApplier({ cluster }: Scene): Promise<void> {
   const [a, , c] = await rolesOf(cluster);
   const log = logFromNow([c]);
   await sql(c, "STOP REPLICA SQL_THREAD");
   const rows = await countRows(c);
-  await untilStatus(cluster, c, /an operator stopped the applier.*xenon mysql release/);
+  await untilStatus(cluster, c, heldApplier);
   await cluster.waitFor(async () => !await acknowledges(c), "it stops acknowledging");
   await write(a, 5);
   const refused = await c.xenon(["raft", "trytoleader"]);
-  assert.match(describeResult(refused), /an operator stopped the applier/);
+  assert.match(refused.stderrTail, heldApplier);
   assertSafe(await countRows(c) === rows, "the applier was started during the backup");
   await sql(c, "START REPLICA SQL_THREAD");
   await cluster.waitFor(() => acknowledges(c), "it acknowledges again");
+  // deno-lint-ignore xenon/no-prose-pattern -- only the log says why a thread was started
   assert.match(log(c), /Started the replication receiver.*had stopped it/);
 }
 
@@ -83,7 +88,7 @@ async function stoppedReceiver({ cluster }: Scene): Promise<void> {
   await c.stopAgent("SIGKILL");
   await sql(c, "STOP REPLICA IO_THREAD");
   await c.startAgent();
-  await untilStatus(cluster, c, /Following.*an operator stopped the receiver/);
+  await untilStatus(cluster, c, /Following.*operator.*\(IO thread\).*"xenon mysql release"/);
   await write(a, 5);
   await cluster.waitFor(async () => (await a.status())?.margin.losses === 0, "the leader knows");
   assert.equal((await replica(c)).receiver, "No");
@@ -93,6 +98,7 @@ async function stoppedReceiver({ cluster }: Scene): Promise<void> {
 async function timedHold({ cluster }: Scene): Promise<void> {
   const [a, , c] = await rolesOf(cluster);
   const onPrimary = await a.xenon(["mysql", "hold", "--for", "1h"]);
+  // deno-lint-ignore xenon/no-prose-pattern -- the reason of this refusal has no name
   assert.match(describeResult(onPrimary), /only a replica can be held/);
   await c.xenonOk("mysql", "hold", "--for", "1h", "--reason", "nightly dump");
   assert.equal((await replica(c)).applier, "No");
@@ -105,6 +111,7 @@ async function cleanRestart({ cluster }: Scene): Promise<void> {
   const [, , c] = await rolesOf(cluster);
   const log = logFromNow([c]);
   await c.signalServer("SIGTERM");
+  // deno-lint-ignore xenon/no-prose-pattern -- only the log says why a thread was started
   const restarted = /Started the replication applier \(SQL thread\): the server was restarted/;
   await cluster.waitFor(() => restarted.test(log(c)), "the start is logged");
   assert.doesNotMatch(log(c), /An operator stopped/);
@@ -117,10 +124,10 @@ async function bothStopped({ cluster }: Scene): Promise<void> {
   await sql(c, "STOP REPLICA SQL_THREAD");
   const lock = old ? "FLUSH TABLES WITH READ LOCK" : "LOCK INSTANCE FOR BACKUP";
   await backup.query(lock, { deadlineMs: patienceMs });
-  await untilStatus(cluster, c, /an operator stopped the applier/);
+  await untilStatus(cluster, c, heldApplier);
   await write(a, 5);
   await sql(b, "STOP REPLICA SQL_THREAD");
-  await untilStatus(cluster, b, /an operator stopped the applier/);
+  await untilStatus(cluster, b, heldApplier);
   await write(a, 5);
   await backup.query(old ? "UNLOCK TABLES" : "UNLOCK INSTANCE", { deadlineMs: patienceMs });
   for (const node of [b, c]) {
@@ -143,7 +150,7 @@ async function rescue({ cluster }: Scene): Promise<void> {
   const drop = String(dropped?.["gtid"]);
   await write(a, 5);
   await sql(c, `START REPLICA SQL_THREAD UNTIL SQL_BEFORE_GTIDS = '${drop}'`);
-  await untilStatus(cluster, c, /stopped at an operator's UNTIL SQL_BEFORE_GTIDS/);
+  await untilStatus(cluster, c, /stopped .* UNTIL SQL_BEFORE_GTIDS/);
   const stillRescued = async (source: ClusterNode) => {
     await cluster.waitFor(async () => {
       const now = await replica(c);
@@ -155,13 +162,13 @@ async function rescue({ cluster }: Scene): Promise<void> {
 
   await c.kill();
   await c.startAgent();
-  await untilStatus(cluster, c, /Following.*an operator stopped the applier/);
+  await c.waitForStatus(({ leader, sentence }) => leader === a.id && heldApplier.test(sentence));
   await cluster.waitFor(async () => (await replica(c)).receiver === "Yes", "it receives");
   await stillRescued(a);
 
   await b.xenonOk("raft", "trytoleader");
   await write(b, 5);
-  await untilStatus(cluster, c, new RegExp(`Following ${b.id}.*it keeps its relay log`));
+  await c.waitForStatus(({ leader, mysql }) => leader === b.id && !mysql.receiverRunning);
   await stillRescued(a);
 
   // Writes need its acknowledgement now, so it fetches its relay log again from the new primary.
@@ -207,16 +214,12 @@ async function outOfReach({ cluster }: Scene): Promise<void> {
   await write(a, 20);
   await assertSameData([a, b]);
   await purge(b);
-  await untilStatus(
-    cluster,
-    a,
-    new RegExp(`${c.id} could not replicate from ${b.id} after a failover`),
-  );
+  await waitForWarning(a, "transactions_out_of_reach", naming(c.id, b.id));
   assert.equal((await a.status())?.margin.losses, 0);
 
   await a.kill();
   await sql(c, "START REPLICA IO_THREAD");
-  await untilStatus(cluster, b, new RegExp(`${c.id} can never get .* rebuildme --from=${b.id}`));
+  await waitForWarning(b, "transactions_out_of_reach", naming(c.id, `rebuildme --from=${b.id}`));
   assert.doesNotMatch((await b.status())?.sentence ?? "", /dump/);
 
   await a.startAgent();
@@ -345,6 +348,6 @@ async function failedIsAhead(cluster: Cluster): Promise<void> {
   await replica.sql("INSERT shop.last VALUES (3, 0)");
   // The commit is fetched if the suspended agent cannot rule out that its server acknowledged it.
   const fetched = /Fetched \S+ from the logs/.test(log(replica));
-  assert.equal(/Deleting the relay log.*the primary lacks/.test(log(other)), !fetched);
+  assert.equal(divergedRelayLog.test(log(other)), !fetched);
   assert.equal((await replica.sql("SELECT n FROM shop.last WHERE n = 2")).length, fetched ? 1 : 0);
 }

@@ -84,3 +84,6 @@ export async function purge(node: ClusterNode): Promise<void> {
   const logs = await sql(node, "FLUSH LOCAL BINARY LOGS", "SHOW BINARY LOGS");
   await sql(node, `PURGE BINARY LOGS TO '${logs.at(-1)?.["Log_name"]}'`);
 }
+
+// deno-lint-ignore xenon/no-prose-pattern -- only the log says why a relay log was deleted
+export const divergedRelayLog = /Deleting the relay log.*the primary lacks/;

@@ -37,7 +37,7 @@ async function warningOf(node: ClusterNode) {
 async function awaitWarning(cluster: Cluster, node: ClusterNode): Promise<void> {
   const began = performance.now();
   await cluster.waitFor(async () =>
-    /at least in shop\.item/.test(JSON.stringify(await warningOf(node)))
+    /shop\.item.*docs\/verify\.md/.test(JSON.stringify(await warningOf(node)))
   );
   assert.ok(performance.now() - began < 60_000);
 }
@@ -82,11 +82,15 @@ async function formerPrimary(cluster: Cluster): Promise<void> {
   await cluster.waitHealthy();
   for (const command of [["cluster", "verify"], ["status"], ["why"], ["doctor"]]) {
     const { stdoutTail } = await next.xenon(command, limit);
+    // deno-lint-ignore xenon/no-prose-pattern -- each command must give this warning in words
     assert.match(stdoutTail, /do\s+not\s+rebuild\s+it/i);
     assert.doesNotMatch(stdoutTail, /rebuildme/);
   }
   const refused = await former.xenon(["mysql", "rebuildme"], limit);
-  assert.match(refused.stdoutTail + refused.stderrTail, /To give up those changes/);
+  assert.match(
+    refused.stdoutTail + refused.stderrTail,
+    /shop\.item.*--force without --discard-old/,
+  );
 
   await runWithClients(former, "mysqldump --set-gtid-purged=OFF shop item > rows.sql");
   await runWithClients(next, "mysql shop < rows.sql");

@@ -4,6 +4,8 @@ import type { VerifyReport, VerifySummary } from "../../../agent/schemas/verify.
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { naming } from "../support/reports.ts";
+import { fixedMessages } from "../../../raft/model/reason.ts";
 
 const limit = { deadlineMs: 120_000 };
 
@@ -60,7 +62,11 @@ async function changeOneMember(cluster: Cluster, node: ClusterNode, sql: string)
 async function equalData(cluster: Cluster): Promise<void> {
   const { primary, replica } = await cluster.roles();
   await cluster.startWorkload({ writers: 2, everyMs: 20 }).waitForWrites();
-  assert.match(await replica.xenonOk("cluster", "verify"), /data is equal on all members/);
+  assert.partialDeepStrictEqual(await verify(replica), {
+    code: 0,
+    result: "equal",
+    partial: false,
+  });
   await cluster.stopWorkloads();
   const executed = await primary.executed();
   const { code, tables, rows, partial } = await verify(replica, "--tables", "shop");
@@ -72,9 +78,9 @@ async function equalData(cluster: Cluster): Promise<void> {
 async function badInput(cluster: Cluster): Promise<void> {
   const { primary, replica, other } = await cluster.roles();
   const cases = [
-    ["--tables=shop.nothing", /No user table matches "shop.nothing"/],
-    ["--nodes=127.0.0.1:1", /is not a member with data/],
-    ["--resume", /has an unfinished verification/],
+    ["--tables=shop.nothing", /"shop\.nothing".*--tables/],
+    ["--nodes=127.0.0.1:1", naming("127.0.0.1:1 ", primary.id)],
+    ["--resume", /unfinished.*next: .*xenon cluster verify/],
   ] as const;
   for (const [flag, message] of cases) {
     assert.match((await primary.xenon(["cluster", "verify", flag])).stderrTail, message);
@@ -176,7 +182,7 @@ async function skippedChanges(cluster: Cluster): Promise<void> {
   await primary.kill();
   await other.signalServer("SIGCONT");
   assert.equal((await cluster.waitForPrimary({ except: primary })).id, other.id);
-  await replica.waitForLog(/interim leader: the data of this server is suspect/);
+  await replica.waitForLog(naming("interim", fixedMessages.data_suspect));
   assert.deepEqual(await other.sql("SELECT id FROM shop.orders"), [{ id: 1 }, { id: 2 }]);
   await primary.startAgent();
   await cluster.waitHealthy();
@@ -200,7 +206,7 @@ async function skippedChanges(cluster: Cluster): Promise<void> {
 async function scheduled(cluster: Cluster): Promise<void> {
   const { primary, replica } = await cluster.roles();
   const refused = await primary.xenon(["config", "set", "verify.schedule", "weekly", "--yes"]);
-  assert.match(refused.stderrTail, /must be a cron expression/);
+  assert.match(refused.stderrTail, /verify\.schedule.* cron /);
   const since = Date.now();
   await primary.xenonOk("config", "set", "verify.schedule", "*/5 * * * * *", "--yes");
   const { verification } = await replica.waitForStatus((one) =>

@@ -228,6 +228,7 @@ async function weaken(step: Step, [a, b]: Pair): Promise<void> {
     assert.ok(semiSyncSource.enabled && semiSyncSource.status);
     await assert.rejects(
       b.database.reconcilePrimary(request, await b.facts()),
+      // deno-lint-ignore xenon/no-prose-pattern -- a failed statement is named only by its description
       /Cannot create replication account/,
     );
     await backup.query("UNLOCK INSTANCE", quick);

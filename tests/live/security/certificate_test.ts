@@ -5,6 +5,7 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
+import { waitForWarning } from "../support/reports.ts";
 
 const patienceMs = 120_000;
 
@@ -66,7 +67,8 @@ Deno.test("certificates are watched, and renewed without a restart", async (test
     // The agent reads the date every 30 s, and can only do so while the certificate is valid.
     await renew("40 seconds");
     await untilWarnings(node, /the TLS certificate of MySQL expired at/);
-    const said = await untilWarnings(node, /login of the agent .*has not expired/);
+    await waitForWarning(node, "agent_login_failed");
+    const said = await untilWarnings(node, /agent .*mysql\.ssl-mode.*mysql\.ssl-ca/);
     assert.doesNotMatch(said, /passwd/);
   });
 

@@ -19,6 +19,7 @@ import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { withoutSsh } from "../backup/copy_steps.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
 import { SecretSearch } from "../support/secret_search.ts";
+import { waitForWarning } from "../support/reports.ts";
 
 const timeoutMs = 60_000;
 
@@ -62,12 +63,12 @@ async function enableTls(fixture: Fixture): Promise<void> {
   const { cluster, leader, replica } = fixture;
   await xenon(fixture, leader, `tls init --dir ${cluster.directory}/ca`);
   for (const node of cluster.nodes) configureTls(node, "off");
-  assert.match(await xenon(fixture, replica, "! tls enable"), /ca\.pem": it does not exist/);
+  assert.match(await xenon(fixture, replica, "! tls enable"), /tls\.ca-file "\S+ca\.pem"/);
   for (const node of cluster.nodes) await issue(fixture, node, "ca");
   const config = Deno.readTextFileSync(leader.configPath);
   Deno.writeTextFileSync(leader.configPath, config.replace('mode = "off"', 'mode = "require"'));
   leader.signalAgent("SIGHUP");
-  await leader.waitForLog(/would cut this node off/);
+  await leader.waitForLog(/tls\.mode.*xenon tls enable/);
   Deno.writeTextFileSync(leader.configPath, config);
   await xenon(fixture, replica, "tls enable");
   assert.equal((await xenon(fixture, leader, "tls status")).match(/require/g)?.length, 3);
@@ -97,11 +98,11 @@ async function renewCertificate(fixture: Fixture): Promise<void> {
   const ca = Deno.readTextFileSync(`${tlsDirectory(leader)}/ca.pem`);
   await xenon(fixture, leader, `tls init --dir ${cluster.directory}/other`);
   await issue(fixture, leader, "other");
-  await leader.waitForLog(/requires a valid client certificate.*previous certificate stays/);
+  await leader.waitForLog(/tls\.cert-file.*tls\.ca-file/);
   Deno.writeTextFileSync(`${tlsDirectory(leader)}/ca.pem`, ca);
   await issue(fixture, leader, "ca --days 20");
   await xenon(fixture, replica, `config reload ${leader.id}`);
-  await leader.waitForLog(/TLS certificate of the agent expires/);
+  await waitForWarning(leader, "certificate_expiry", /xenon tls issue --force/);
   await issue(fixture, leader, "ca");
   await xenon(fixture, leader, "config reload");
 }

@@ -106,6 +106,7 @@ class Run {
   async follow(...flags: string[]): Promise<void> {
     const args = [...await followArguments(this.#standby, this.#writable), ...flags];
     const text = await expectCommand(this.#standby, args, { output: /read-only standby of/ });
+    // deno-lint-ignore xenon/no-prose-pattern -- a job reports these GTIDs only in its output
     const [, named = ""] = /transactions? that the primary lacks: (\S+)/.exec(text) ?? [];
     this.#givenUp = union(this.#givenUp, parse(named));
   }

@@ -6,6 +6,7 @@ import { waitFor } from "../../../sandbox/wait.ts";
 import { isReused, readIdentity } from "../../../mysql/binary_log/commit_identity.ts";
 import { LabServer } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";
+import { naming } from "../support/reports.ts";
 
 function sql({ sandbox }: LabServer, ...statements: readonly string[]) {
   return runStatements(connectAsRoot(sandbox), ...statements);
@@ -46,13 +47,13 @@ await testWithSeries(
       sql(servers.find(({ sandbox }) => address === `127.0.0.1:${sandbox.port}`)!, text);
     const problems = async () =>
       (await readWriters(`127.0.0.1:${secondary.sandbox.port}`, queryOf, [])).problems.join();
-    assert.match(await problems(), /in the group of .* is writable/);
+    assert.match(await problems(), naming(`:${primary.sandbox.port}`, "super_read_only = ON"));
     await sql(primary, "SET GLOBAL super_read_only = ON");
     assert.equal(await problems(), "");
     await sql(secondary, "STOP GROUP_REPLICATION");
     await sql(
       secondary,
-      /has left its replication group.*run "(.*)"/.exec(await problems())?.[1] ?? "",
+      /"(RESET .*'group_replication_applier')"/.exec(await problems())?.[1] ?? "",
     );
     assert.equal(await problems(), "");
   },

@@ -141,6 +141,7 @@ async function keepsBinaryLogs(standby: Cluster, source: ClusterNode): Promise<v
   }
   await source.xenonOk("raft", "enablepurgebinlog");
   await standby.waitFor(
+    // deno-lint-ignore xenon/no-prose-pattern -- the reasons against a purge have no names
     () => source.log().includes("a standby cluster has not applied"),
     "the log does not name the standby as the reason for keeping binary logs",
   );

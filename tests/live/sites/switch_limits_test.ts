@@ -87,7 +87,7 @@ async function replaceAfterLoss({ east, west, follow }: Setup): Promise<void> {
   await west.waitFor(() => leader.state().includes("the upstream lost"));
   await expectCommand(west, [...await followArguments(west, source.mysql), "--erase"], {
     code: 1,
-    output: /beside the other site/,
+    output: /--erase .*: use --replace/,
   });
   await expectCommand(west, [...follow, "--replace"], follows);
   await insertRows(source, 100, 40);

@@ -179,9 +179,11 @@ async function forceWithoutLoss({ east, west }: Sites): Promise<Cluster> {
   await waitForWriteOn(east, east);
   await assertSitesAgree(east, east, west.nodes);
   await Promise.all(east.nodes.map((node) => node.kill()));
-  await expectCommand(west, [...promote, "--force"], {
-    output: /Last transaction.* ago[^]*Keep all clients away/,
+  const output = await expectCommand(west, [...promote, "--force"], {
+    output: /[\da-f-]{36}:\d+, .* ago/,
   });
+  // deno-lint-ignore xenon/no-prose-pattern -- the command must give this warning in words
+  assert.match(output, /Keep all clients away/);
   writeEverywhere(east, west.nodes);
   // The next primary must stop the old site too.
   await expectCommand(west, ["cluster", "switchover"], { output: /complete/ });
@@ -210,12 +212,12 @@ async function forceWithLoss(sites: Sites): Promise<Cluster> {
   await old.waitForStatus(({ readOnly }) => readOnly);
   await expectCommand(west, ["cluster", "read-write"], {
     code: 1,
-    output: /taken over the writes/,
+    output: /"xenon cluster follow", or --force/,
   });
   const follow = await followArguments(west, east);
   await expectCommand(west, follow, {
     code: 1,
-    output: /has 1 transaction .* that the source lacks/,
+    output: /has 1 transaction \([\da-f-]{36}:\d+\).*--replace/,
   });
   const [, saved] =
     /to (\S+saved-job-\d+)/.exec(await expectCommand(west, [...follow, "--replace"], follows)) ??

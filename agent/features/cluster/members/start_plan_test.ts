@@ -6,6 +6,7 @@ import {
   fakeReplication as node,
   uuidOf,
 } from "../../../../tests/fakes/replication.ts";
+import { warningLines } from "./plan_text.ts";
 import { planStart, type StartOptions } from "./start_plan.ts";
 import { topologyOf } from "../../../diagnosis/cluster/topology.ts";
 import type { NodeReplication } from "../../../schemas/replication.ts";
@@ -102,6 +103,22 @@ Deno.test("a stopped thread is left alone while enough other replicas acknowledg
   assert.match(planned([replica(1, stopped), primary, replica(3, stopped)]), /is stopped on db1/);
   const failed = { channels: [from(2, { applier: "stopped", applierError: "Duplicate" })] };
   assert.match(planned([replica(1, failed), primary, replica(3)]), /applier of db1:8801 stopped/);
+});
+
+Deno.test("an adoption warns of errant transactions, stopped replication and a later restart", () => {
+  const answers = [
+    replica(1, { channels: [from(2, { applier: "stopped" })] }),
+    primary,
+    replica(3, { gtidExecuted: `${history},${three}:1` }),
+  ];
+  const nodes = answers.map(({ id }) => ({ id, priority: 100 }) as NodeInfo);
+  const plan = planStart(topologyOf(answers), nodes, {});
+  assert.ok(plan.kind === "adopt", JSON.stringify(plan));
+  const unrestarted = nodes.map((info) => ({ ...info, needRestart: ["a setting differs"] }));
+  const [errant = "", stopped = "", restart = ""] = warningLines(plan, unrestarted);
+  assert.match(errant, /db3:8801 has errant transactions, which no other server will get/);
+  assert.match(stopped, /replication is stopped on db1:8801, so it cannot become the primary/);
+  assert.match(restart, /db2:8801 needs a restart later, because a setting differs/);
 });
 
 Deno.test("a replica by file position must have a record of all earlier transactions", () => {

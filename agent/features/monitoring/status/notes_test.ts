@@ -43,6 +43,18 @@ Deno.test("a stopped server, kept binary logs and a disabled semi-sync check are
   assert.match(notesOf({ ...context, memory: unchecked })[0] ?? "", /disabled the semi-sync check/);
 });
 
+Deno.test("a held replica says why it does not follow the new primary", () => {
+  const facts: ServerFacts = {
+    ...followerFacts,
+    operator: { receiver: false, applier: true, hold: null, delaySeconds: 0 },
+    replication: { ...followerFacts.replication!, receiver: "stopped", applier: "stopped" },
+  };
+  assert.deepEqual(notesOf({ ...context, facts }), [
+    'an operator stopped the applier (SQL thread): "xenon mysql release" on that host resumes replication',
+    "it keeps its relay log and follows the new primary after that",
+  ]);
+});
+
 Deno.test("errant transactions are noted", () => {
   const memory = { ...freshMemory, errant: "3e11fa47-71ca-11e1-9e33-c80aa9429562:7" };
   assert.deepEqual(notesOf({ ...context, memory }), [
