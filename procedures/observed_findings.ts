@@ -1,6 +1,6 @@
 /** Adapts doctor's findings to a host outside a cluster, whose server may be in production. */
 import { namesWhere } from "../mysql/variables/table.ts";
-import type { Finding } from "../agent/schemas/checks.ts";
+import type { Finding } from "../agent/diagnosis/registry/finding.ts";
 import type { NodeReplication } from "../agent/schemas/replication.ts";
 import { topologyOf } from "../agent/diagnosis/cluster/topology.ts";
 

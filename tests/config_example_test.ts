@@ -9,6 +9,7 @@ import { sectionNames, type Setting, settings } from "../agent/config/config_sch
 import { defaultTiming, standardTiming } from "../agent/config/timing.ts";
 import { renderSettings } from "../agent/config/toml_text.ts";
 import { fillIn } from "./fakes/example_config.ts";
+import { assertCurrent, generatedPart } from "./generated.ts";
 
 const effects: Readonly<Record<Effect, string>> = {
   now: "reload",
@@ -66,8 +67,10 @@ Deno.test("the key tables of docs/configuration.md are current", () => {
   const tables = sectionNames.map((name) =>
     `### [${name}]\n\n${head}${keysOf(name).map(tableRow).join("")}\n`
   );
-  const generated = /(?<=<!-- deno-fmt-ignore-start -->\n\n)[^]*(?=<!-- deno-fmt-ignore-end -->)/;
-  assertCurrent("docs/configuration.md", (page) => page.replace(generated, () => tables.join("")));
+  assertCurrent(
+    "docs/configuration.md",
+    (page) => page.replace(generatedPart, () => tables.join("")),
+  );
 });
 
 Deno.test("every key is documented", () => {
@@ -105,13 +108,6 @@ Deno.test("the sample values of the example are valid, and keep its timing", () 
     }
   }
 });
-
-function assertCurrent(path: string, update: (text: string) => string): void {
-  const url = new URL(`../${path}`, import.meta.url);
-  const text = Deno.readTextFileSync(url);
-  if (Deno.env.get("XENON_REWRITE_GOLDEN") === "1") Deno.writeTextFileSync(url, update(text));
-  else assert.equal(text, update(text), `Run this test with XENON_REWRITE_GOLDEN=1 for ${path}`);
-}
 
 function keysOf(name: string): readonly Setting[] {
   return settings.filter(({ section }) => section === name);

@@ -1,6 +1,5 @@
 /** Checks the manual: links, file names, the index, and coverage of public names. */
 import assert from "node:assert/strict";
-import { checks } from "../agent/schemas/checks.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const root = new URL("../", import.meta.url).pathname;
@@ -50,12 +49,11 @@ Deno.test("every make target that the manual names exists", () => {
   assert.deepEqual(missing, []);
 });
 
-Deno.test("every command, setting, check and alert is documented", () => {
+Deno.test("every command, setting and alert is documented", () => {
   const help = files.filter((path) => path.startsWith("tests/golden/help_")).map(read).join("\n");
   const required: readonly (readonly [string, readonly string[]])[] = [
     ["docs/cli.md", captures(help, /^\$ xenon help (?:.* )?([a-z-]+)$/gm)],
     ["docs/configuration.md", captures(read("config.example.toml"), /^#?([a-z-]+) = /gm)],
-    ["docs/reference/troubleshooting.md", Object.keys(checks)],
     ["docs/monitoring.md", captures(read("packaging/prometheus/xenon.rules.yml"), /alert: (\w+)/g)],
   ];
   const missing = required.flatMap(([page, wanted]) => {

@@ -7,7 +7,7 @@ const directory = "packaging/prometheus";
 
 Deno.test("the manual lists every metric, and the alerts use only existing ones", () => {
   const sources = listFiles(root).filter((path) =>
-    /^agent\/features\/metrics\/\w+\.ts$/.test(path) && !path.endsWith("_test.ts")
+    /^agent\/features\/monitoring\/metrics\/\w+\.ts$/.test(path) && !path.endsWith("_test.ts")
   );
   const had = new Set(sources.flatMap((path) => namesIn(path)));
   assert.ok(had.size > 20);

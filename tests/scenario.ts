@@ -81,9 +81,14 @@ function tell(node: Node | null, command: string): Told {
     const [state, effects] = begin(config, words);
     return { node: { config, state }, effects };
   }
-  const opened = opening(words).reduce<Node | null>((before, one) => tell(before, one).node, null);
-  if (opened === null) throw new RangeError("Cannot tell a story that has no start");
-  return { node: opened, effects: [] };
+  return { node: tellAll(opening(words)).node, effects: [] };
+}
+
+/** The node after these commands, and the effects of the last. */
+export function tellAll([command, ...rest]: readonly string[], node: Node | null = null): Told {
+  if (command === undefined) throw new RangeError("Cannot tell a story that has no start");
+  const told = tell(node, command);
+  return rest.length === 0 ? told : tellAll(rest, told.node);
 }
 
 /** The commands that produce a scenario's initial state. */

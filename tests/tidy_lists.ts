@@ -33,6 +33,7 @@ export const agentDirectories: readonly string[] = [
   "agent/transport/http/",
   "agent/transport/rpc/",
   "agent/transport/tls/",
+  "agent/diagnosis/registry/",
   "agent/diagnosis/checks/",
   "agent/diagnosis/cluster/",
   "agent/operations/",

@@ -1,7 +1,6 @@
 /** The request and response bodies of the HTTP API. Keys may be added within /api/v1, but never changed or removed. */
 import * as v from "valibot";
 import { auditEntrySchema, tokenRoles } from "../schemas/auth.ts";
-import { verdictNames } from "../diagnosis/cluster/verdict.ts";
 import { jobSummarySchema } from "../schemas/jobs.ts";
 import { sampleSchema } from "../schemas/node.ts";
 import { nodeStatusSchema } from "../schemas/status.ts";
@@ -14,7 +13,7 @@ import {
   isUnreachable,
   reasonsOf,
 } from "../transport/rpc/calls.ts";
-import { ratingLevels } from "../diagnosis/cluster/assessment.ts";
+import { ratingLevels, verdictNames } from "../schemas/assessment.ts";
 import type { DeepReadonly } from "../../lib/json.ts";
 import { upstreamStatusSchema } from "../schemas/standby.ts";
 

@@ -2,7 +2,7 @@
  * One running node: starts and stops its parts, passes MySQL polls and Raft state changes between
  * them, and reports the node's status.  */
 import { messageOf } from "../../lib/text.ts";
-import type { Findings } from "../schemas/checks.ts";
+import type { Findings } from "../diagnosis/registry/finding.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import { isLeading, isReadOnlyPrimary, type State } from "../../raft/model/state.ts";
 import { leaseEnd } from "../../raft/model/timing.ts";

@@ -30,7 +30,7 @@ import type {
   TakesConnections,
 } from "../ports.ts";
 import type { Peers } from "../transport/rpc/calls.ts";
-import type { Findings } from "../schemas/checks.ts";
+import type { Findings } from "../diagnosis/registry/finding.ts";
 import type { NodeStatus } from "../schemas/status.ts";
 import type { Store } from "../state/store.ts";
 import type { ServerProcess } from "../../mysql/server/server_process.ts";

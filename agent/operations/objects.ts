@@ -1,7 +1,7 @@
 /** Asks the members to compare their objects with the primary's, and copies the missing ones. */
 import { kinds } from "../../mysql/objects/kinds.ts";
 import { callPeer, isError, type NodeResult, type Peers } from "../transport/rpc/calls.ts";
-import { describe, type Finding } from "../schemas/checks.ts";
+import { describe, type Finding } from "../diagnosis/registry/finding.ts";
 import { copiedMax, type ObjectReport, type Start } from "../schemas/objects.ts";
 import {
   type DifferenceGroup,

@@ -26,7 +26,7 @@ Deno.test("objects are copied only from the primary, where one may have been rem
 Deno.test("a component that a newer series lacks is named before a switchover, and copied", () => {
   const upgraded = report("a", "component", "missing", { sameSeries: false });
   assert.deepEqual(objectWarnings("a", upgraded.ok), []);
-  assert.equal(successorWarnings("a", upgraded.ok)[0]?.command, "xenon doctor --fix");
+  assert.equal(successorWarnings("a", upgraded.ok)[0]?.command?.line, "xenon doctor --fix");
   assert.deepEqual(plan(upgraded), ["pa"]);
 });
 

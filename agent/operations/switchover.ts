@@ -18,13 +18,15 @@ import { askHistory } from "./history.ts";
 import { currentObjectWarnings } from "./objects.ts";
 import { describePolicy, type Line, oneLine, withoutControls } from "../diagnosis/cluster/text.ts";
 import { assessCluster } from "../diagnosis/cluster/verdict.ts";
-import { describe, switchoverBlocker } from "../schemas/checks.ts";
+import { describe } from "../diagnosis/registry/finding.ts";
+import { switchoverBlocker } from "../diagnosis/registry/effects.ts";
 import { checkReachable } from "../diagnosis/checks/logins.ts";
 import { assessMember } from "../diagnosis/cluster/assessment.ts";
 import { callPeer, isError, isUnreachable } from "../transport/rpc/calls.ts";
 import { plural } from "../../lib/text.ts";
 import { pollUntil } from "../../lib/clock.ts";
 import { fromReleased } from "../schemas/released_keys.ts";
+import { named } from "../diagnosis/registry/problems.ts";
 
 export interface Candidates extends Readonly<SuccessorsAnswer> {
   readonly leader: string;
@@ -138,7 +140,7 @@ export async function planSwitchover(
     // The leader knows only that an applier is slow.
     const blocker =
       switchoverBlocker([...all, ...checkReachable(id, statusesOf(gathered.nodes))]) ??
-        all.find(({ name }) => refused && name === "applier_blocked");
+        (refused ? all.find(named("applier_blocked")) : undefined);
     // A heartbeat has only one of the member's reasons.
     const { ineligible } = statusesOf(gathered.nodes).find((status) => status.id === id) ?? {};
     if (blocker === undefined) {
@@ -160,7 +162,7 @@ export async function planSwitchover(
     currentObjectWarnings(cluster, to),
     checkConnectionLimit(cluster, { primary: answer.leader, member: to }),
   ]);
-  const others = warnings.get(to)?.filter(({ name }) => !objects || name !== "objects_differ");
+  const others = warnings.get(to)?.filter((one) => !objects || !named("objects_differ")(one));
   return {
     ...candidates,
     to,
@@ -329,6 +331,7 @@ async function hostWarnings(
   const call = { method: "node.checkup", params: {}, deadlineMs: diagnosticsMs } as const;
   const answer = await callPeer(cluster, id, call);
   return ("ok" in answer ? answer.ok.findings : []).filter(({ name, severity }) =>
-    severity === "error" || unapplied > 0 && name === "keyless_tables" && severity !== "good"
+    severity === "error" ||
+    unapplied > 0 && named("keyless_tables")({ name }) && severity !== "good"
   ).map((finding) => ({ name: finding.name, message: oneLine(describe(fromReleased(finding))) }));
 }

@@ -1,7 +1,7 @@
 /** Whether applications would still work with an upgraded member as the primary. */
 import { classicHashing } from "../../mysql/objects/kinds.ts";
 import { callPeer, isError, type Peers } from "../transport/rpc/calls.ts";
-import { describe } from "../schemas/checks.ts";
+import { describe } from "../diagnosis/registry/finding.ts";
 import { differenceGroups, findingOf } from "../diagnosis/checks/objects.ts";
 import { compareObjects } from "./objects.ts";
 import { oneLine } from "../diagnosis/cluster/text.ts";

@@ -54,6 +54,17 @@ const name = v.pipe(v.string(), v.maxLength(nameLengthMax));
 const names = v.pipe(v.array(name), v.maxLength(membersMax), v.readonly());
 const seconds = v.pipe(v.number(), v.finite(), v.minValue(0));
 
+/** What an advised command needs from the cluster. A newer agent may know more kinds. */
+const preconditionSchema = v.object({
+  kind: name,
+  /** For a rebuild: its options, and whether the command is `errant rebuild`. */
+  from: v.exactOptional(name),
+  force: v.exactOptional(v.boolean()),
+  errant: v.exactOptional(v.boolean()),
+});
+
+export type Precondition = Readonly<v.InferOutput<typeof preconditionSchema>>;
+
 const warningsMax = 64;
 /** The names are not an enumeration, because a newer agent may know more. */
 const warnings = v.pipe(
@@ -62,6 +73,8 @@ const warnings = v.pipe(
       name,
       sentence: text,
       fix: v.exactOptional(text),
+      /** The precondition of `fix`; null if it has none. */
+      needs: v.exactOptional(v.nullable(preconditionSchema)),
       sql: v.exactOptional(text),
       /** Nothing has to be done yet. */
       note: v.exactOptional(v.boolean()),
@@ -127,6 +140,8 @@ const electionSchema = v.object({
   readOnly: v.boolean(),
   needed: count,
   uncertain: v.boolean(),
+  /** The health warning by which the leader ranks it; null if none affects elections. */
+  healthWarning: v.exactOptional(v.nullable(name)),
   promised: text,
   bound: v.exactOptional(text),
   committed: v.exactOptional(text),
@@ -240,7 +255,7 @@ export const nodeStatusSchema = v.object({
   election: v.exactOptional(electionSchema),
   /** Errant transactions, which elections ignore. */
   errant: v.optional(text, ""),
-  /** Health warnings: problems that would affect the next failover. */
+  /** Health warnings: the checks that fail on this node. */
   troubles: v.optional(warnings, []),
   /** Replicas and other binary log readers that are not members; absent if there are none. */
   readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),

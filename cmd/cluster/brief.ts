@@ -23,7 +23,7 @@ import {
 } from "../../agent/diagnosis/cluster/verdict.ts";
 import { verificationLines } from "../../agent/operations/verify/report.ts";
 import { zoneLines } from "../../agent/diagnosis/cluster/explain.ts";
-import { unprotected } from "../../agent/diagnosis/cluster/prediction.ts";
+import { isUnprotected } from "../../agent/diagnosis/cluster/prediction.ts";
 import { readerLines, secondsBehind } from "./node_tables.ts";
 import { problemLines } from "./problem_list.ts";
 import { wrap } from "../output/blocks.ts";
@@ -73,7 +73,7 @@ export function overviewLines(
 ): readonly string[] {
   const { name, summary, outlook = "" } = assessWrites(gathered);
   // The leader then describes the problem instead of counting voters.
-  const isUnsafe = gathered.view?.tolerance.reasons.some(({ name }) => unprotected.has(name));
+  const isUnsafe = gathered.view?.tolerance.reasons.some(isUnprotected);
   const verdict = [
     describePause(gathered.nodes),
     summary,

@@ -1,5 +1,5 @@
 /** Prints the comparison of objects for `cluster verify`, `cluster add` and `join`. */
-import { describe, toJson } from "../../agent/schemas/checks.ts";
+import { describe, toJson } from "../../agent/diagnosis/registry/finding.ts";
 import {
   compareObjects,
   currentObjectWarnings,

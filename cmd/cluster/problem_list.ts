@@ -1,8 +1,7 @@
 /** The problems in `xenon status`: each once, the worst first, with its members and its remedy. */
-import { checks, severityOf } from "../../agent/schemas/checks.ts";
+import { checkOf, severityOf } from "../../agent/diagnosis/registry/checks.ts";
 import type { Advice } from "../../agent/diagnosis/cluster/advice.ts";
 import { clusterAdvice } from "../../agent/diagnosis/cluster/assessment.ts";
-import { hasWarning } from "../../agent/diagnosis/cluster/conditions.ts";
 import {
   type ClusterView,
   type StatusResult,
@@ -14,37 +13,10 @@ import { oneLine } from "../../agent/diagnosis/cluster/text.ts";
 import { describeSchedule, type Verdict } from "../../agent/diagnosis/cluster/verdict.ts";
 import { fill, wordsOf, wrap } from "../output/blocks.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
-
-/** The problems that are not checks, by name. Their messages have only the remedy. */
-const titles: Readonly<Record<string, string>> = {
-  agent_gone: "The agent is not running",
-  agent_late: "The agent does not respond",
-  agent_unreachable: "The agent is unreachable",
-  agent_refuses: "The agent refuses this command",
-  disabled: "Disabled by an operator",
-  server_stopped: "MySQL was stopped by an operator",
-  server_stalled: "MySQL is stalled",
-  transactions_extra: "Has transactions that the primary lacks",
-  transactions_skipped: "Lacks transactions that replication skips",
-  transactions_uncertain: "May have lost received transactions",
-  transactions_lost: "Has lost transactions",
-  committed_missing: "Lacks transactions that the former primary committed",
-  replication_held: "Replication was stopped by an operator",
-  replica_delayed: "A delayed replica is not promoted",
-  replica_lagging: "Replication lags",
-  paused: "The pause prevents a failover",
-  state_file_new: "The state file is lost",
-  no_member: "Not a member",
-  member_removed: "Removed from the cluster",
-  left_out: "Evicted by a forced failover",
-  successor_awaited: "No other member can take over",
-  voters_few: "Too few voters",
-  zone_loses_writes: "The loss of a zone can lose writes",
-  switchover_refused: "A scheduled switchover failed",
-};
+import { causeTitles, named, titleOf } from "../../agent/diagnosis/registry/problems.ts";
 
 /** The verdict says the same. */
-const inVerdict = ["writes_wait", "quorum_silent", "election_pending"];
+const isInVerdict = named("writes_wait", "quorum_silent", "election_pending");
 
 interface Options {
   readonly verdict: Verdict["name"];
@@ -73,7 +45,7 @@ interface Entry {
 export function problemLines(gathered: ClusterView, options: Options): readonly string[] {
   const entries = [
     ...withLocalNode(gathered).nodes.flatMap((node) =>
-      problemsOf(node, gathered).filter(({ name }) => !inVerdict.includes(name))
+      problemsOf(node, gathered).filter((problem) => !isInVerdict(problem))
         .map((problem) => memberEntry(node, problem, gathered))
     ),
     ...clusterAdvice(gathered).map((advice) => clusterEntry(advice, gathered)),
@@ -99,8 +71,8 @@ function memberEntry(member: StatusResult, problem: Problem, gathered: ClusterVi
   const { id: node } = member;
   const isPrimary = node === gathered.view?.leader;
   const { name, state, deferred } = problem;
-  const isWarning = "ok" in member && hasWarning(member.ok, name);
-  const check = Object.entries(checks).find(([key]) => key === name)?.[1][1];
+  const isWarning = "ok" in member && member.ok.warnings.some((warning) => warning.name === name);
+  const check = checkOf(name)?.title;
   const command = deferred?.fix ?? problem.fix ?? problem.sql;
   const texts = [
     isWarning ? "" : causeOf(member, name),
@@ -110,7 +82,7 @@ function memberEntry(member: StatusResult, problem: Problem, gathered: ClusterVi
   const level = state?.[0] === "bad" ? 0 : levelOf(name, isWarning);
   return {
     node,
-    title: (isWarning ? check : titles[name] ?? state?.[1]) ?? "Not ready for a failover",
+    title: (isWarning ? check : causeTitles.get(name) ?? state?.[1]) ?? "Not ready for a failover",
     // A fault of the primary affects clients now.
     rank: isPrimary && level < 2 ? level - 2 : level,
     paragraphs: texts.filter(Boolean).map((text) => ({ node, text, command })),
@@ -128,13 +100,13 @@ function causeOf(member: StatusResult, name: string): string {
   const { message = "", reasons: [reason] = [] } = member.ok.ineligible ?? {};
   // The messages of the other reasons repeat the title or the remedy.
   const hasDetails = reason !== undefined && "transactions" in reason && name !== "left_out";
-  return hasDetails && reason.name === name && name in titles ? message : "";
+  return hasDetails && reason.name === name && causeTitles.has(name) ? message : "";
 }
 
 function clusterEntry({ name, message, fix }: Advice, { view }: ClusterView): Entry {
   const texts = [name === "switchover_refused" ? describeSchedule(view) : "", message];
   const paragraphs = texts.filter(Boolean).map((text) => ({ node: "", text, command: fix }));
-  return { node: "", title: titles[name] ?? name, rank: 4, paragraphs };
+  return { node: "", title: titleOf(name), rank: 4, paragraphs };
 }
 
 /** A paragraph that applies to only some of the group's members starts with their names. */

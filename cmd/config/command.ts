@@ -27,7 +27,7 @@ import type { Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
 import type { Cluster, Environment, FoundConfig, Services } from "../ports.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
-import { describe } from "../../agent/schemas/checks.ts";
+import { describe } from "../../agent/diagnosis/registry/finding.ts";
 import { privilegeFindings } from "../../agent/diagnosis/checks/vip_privileges.ts";
 import { withSudoTested } from "./address_hooks.ts";
 import { convertConfig } from "./convert.ts";

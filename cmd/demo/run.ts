@@ -20,6 +20,7 @@ import { waitFor } from "../../sandbox/wait.ts";
 import { tableName } from "../../sandbox/workload.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 import type { Connection } from "../../mysql/client/client.ts";
+import { named } from "../../agent/diagnosis/registry/problems.ts";
 
 /** Duration of undisturbed writing before and after each fault. */
 const steadyMs = 3_000;
@@ -211,7 +212,7 @@ async function untilFirstBackup(cluster: Cluster, report: Reporter): Promise<voi
   );
   await waitFor(async () => {
     const status = await (await cluster.primary())?.status();
-    const failure = status?.troubles.find(({ name }) => name === "backup_overdue");
+    const failure = status?.troubles.find(named("backup_overdue"));
     if (failure !== undefined) throw new Error(failure.sentence);
     return status?.repository?.lastBackupAt ?? null;
   }, "The first backup did not finish in time");

@@ -1,6 +1,7 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
 import { callEach, callPeer } from "../../agent/transport/rpc/calls.ts";
-import { type Diagnostics, type Finding, passed } from "../../agent/schemas/checks.ts";
+import type { Diagnostics } from "../../agent/schemas/checks.ts";
+import { failedCheck, type Finding, passed } from "../../agent/diagnosis/registry/finding.ts";
 import { fromReleased } from "../../agent/schemas/released_keys.ts";
 import { valuesIn } from "../../procedures/calls.ts";
 import { gatherAnywhere } from "../../procedures/gather.ts";
@@ -12,7 +13,6 @@ import {
   type StatusResult,
   withLocalNode,
 } from "../../agent/diagnosis/cluster/gather.ts";
-import { startFailures } from "../../agent/diagnosis/cluster/member_problems.ts";
 import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import { compareObjects, findingsOfMembers } from "../../agent/operations/objects.ts";
 import { repositoryLines } from "../../agent/diagnosis/cluster/text.ts";
@@ -22,6 +22,8 @@ import { readDeadlineMs } from "../calls/connect.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
 import { allowForProxy } from "./proxy.ts";
 import type { NodeFinding } from "./show.ts";
+import { type CheckName, withTrait } from "../../agent/diagnosis/registry/checks.ts";
+import { named } from "../../agent/diagnosis/registry/problems.ts";
 
 interface LocalHost extends CommandContext {
   /** Null if the configuration is invalid. */
@@ -45,16 +47,26 @@ export const noCluster: ClusterFindings = {
 };
 
 /** Advice that leaves the exit code alone: it is about the layout, or follows from unreachable members. */
-const notes = [
-  ...["voters_few", "zone_loses_writes", "switchover_refused", "replica_lagging"],
-  ...["majority_gone", "servers_gone", "quorum_silent", "writes_wait", "election_pending"],
+const isNote = named(
+  "voters_few",
+  "zone_loses_writes",
+  "switchover_refused",
+  "replica_lagging",
+  "majority_gone",
+  "servers_gone",
+  "quorum_silent",
+  "writes_wait",
+  "election_pending",
   "forced_failover",
-];
-const coveredByObjects = ["objects_differ", "objects_not_compared"];
+);
+const coveredByObjects: readonly CheckName[] = ["objects_differ", "objects_not_compared"];
 
 /** Health warnings that the preflight reports with more detail. */
-const coveredByPreflight = [
-  ...["server_id_twice", "server_uuid_twice", "settings_differ", "replica_login_failed"],
+const coveredByPreflight: readonly CheckName[] = [
+  "server_id_twice",
+  "server_uuid_twice",
+  "settings_differ",
+  "replica_login_failed",
 ];
 
 /** @throws {CommandError} if no agent responds and no member list is stored. */
@@ -81,8 +93,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
         return { id, member, findings: diagnostics.findings.map(fromReleased) };
       }
       const message = `its agent did not check its host: ${answer.failed.message}`;
-      const fix = "upgrade the agent, or run xenon doctor there";
-      return { id, member: [], findings: [{ name: "agent_older", message, fix }] };
+      return { id, member: [], findings: [failedCheck("agent_older", message)] };
     }),
   );
   const members: readonly Member[] = [
@@ -101,7 +112,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
     ...(members.find((member) => member.id === id)?.diagnostics.findings ?? [])
       .filter(({ severity }) => severity !== "good")
       .map(({ name, severity }) =>
-        name === "setting" && severity === "error" ? "server_unfit" : name
+        named("setting")({ name }) && severity === "error" ? "server_unfit" : name
       ),
     ...preflight.length > 0 ? coveredByPreflight : [],
     "setting_differs",
@@ -155,22 +166,22 @@ function assessed(gathered: ClusterView): readonly NodeFinding[] {
     ...assessWithAdvice(gathered).advice.filter(({ node }) => reachable.includes(node))
       .map(({ node, name, message }): NodeFinding => {
         if (name === "transactions_uncertain") return { node, name, message, severity: "warning" };
-        return { node, name, message, ...notes.includes(name) && { severity: "note" } };
+        return { node, name, message, ...isNote({ name }) && { severity: "note" } };
       }),
   ];
 }
 
 /** Leaves one finding for a server that is down. Its agent knows more than a failed login shows. */
 export function mergeServerFindings(findings: readonly NodeFinding[]): readonly NodeFinding[] {
-  const states = ["server_unavailable", "server_stopped"];
+  const isDown = named("server_unavailable", "server_stopped");
+  const isSilent = named("server_silent");
   return findings.flatMap((finding) => {
-    const other = (names: readonly string[]) =>
-      findings.find(({ node, name }) => node === finding.node && names.includes(name));
-    if (states.includes(finding.name) && other(["server_silent"])) return [];
-    if (finding.name !== "server_silent") return finding;
-    return other(startFailures)
+    const ofNode = findings.filter(({ node }) => node === finding.node);
+    if (isDown(finding) && ofNode.some(isSilent)) return [];
+    if (!isSilent(finding)) return finding;
+    return ofNode.some(withTrait("preventsStart"))
       ? []
-      : { ...finding, fix: other(states)?.message ?? finding.fix ?? null };
+      : { ...finding, fix: ofNode.find(isDown)?.message ?? finding.fix ?? null };
   });
 }
 
@@ -178,11 +189,7 @@ function checkVersions(nodes: readonly StatusResult[], own: string): readonly Fi
   const others = statusesOf(nodes).filter(({ agentVersion }) => agentVersion !== own)
     .map(({ id, agentVersion }) => `${id} runs ${agentVersion}`);
   if (others.length === 0) return [];
-  return [{
-    name: "agent_versions_differ",
-    message: `this is xenon ${own}, but ${others.join(", ")}`,
-    fix: "install the same version on every host, and restart the agents that still run another",
-  }];
+  return [failedCheck("agent_versions_differ", `this is xenon ${own}, but ${others.join(", ")}`)];
 }
 
 /** Empty if it could not run, for example on an older agent. */
@@ -203,7 +210,7 @@ async function runPreflight(
     deadlineMs,
   });
   if ("failed" in answer) return [];
-  const name = "member_unreached";
+  const name: CheckName = "member_unreached";
   // A server that is down has its own finding.
   const known = answer.ok.failedCalls?.filter(({ node }) => down.some(({ id }) => id === node));
   const unreached = new Set(answer.ok.unreached).difference(
@@ -279,7 +286,7 @@ function checkKeptData(
 ): readonly Finding[] {
   const needsXtrabackup = members.some(({ diagnostics: { destination, canClone, findings } }) =>
     (destination !== null && !canClone) ||
-    findings.some(({ name }) => name === "unsafe_engines")
+    findings.some(named("unsafe_engines"))
   );
   const impact = needsXtrabackup
     ? "cannot send data with XtraBackup"
@@ -297,5 +304,5 @@ function checkKeptData(
 function checkBackups(members: readonly { readonly repository?: unknown }[]): readonly Finding[] {
   if (members.some(({ repository }) => repository)) return [];
   const message = "xenon takes no backups of this cluster";
-  return [{ name: "repository_missing", message, fix: "xenon backup setup URL" }];
+  return [failedCheck("repository_missing", message)];
 }

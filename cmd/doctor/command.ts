@@ -7,7 +7,7 @@ import type { Config } from "../../agent/config/config_shape.ts";
 import { agentPort, formatEndpoint, isLoopback } from "../../agent/config/endpoint.ts";
 import { findingsOf } from "../../agent/config/findings.ts";
 import { renderSettings, type TomlValue } from "../../agent/config/toml_text.ts";
-import { type Finding, passed } from "../../agent/schemas/checks.ts";
+import { type Finding, passed } from "../../agent/diagnosis/registry/finding.ts";
 import { observedFindings } from "../../procedures/observed_findings.ts";
 import { checkHost, diagnosticsOf } from "../../agent/diagnosis/checks/host.ts";
 import type { HostFacts } from "../../agent/diagnosis/checks/host_facts.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Finding, toJson } from "../../agent/schemas/checks.ts";
+import { type Finding, toJson } from "../../agent/diagnosis/registry/finding.ts";
 import { observedFindings } from "../../procedures/observed_findings.ts";
 import { fakeReplication } from "../../tests/fakes/replication.ts";
 import { needsWork } from "./show.ts";

@@ -1,5 +1,6 @@
 /** Prints the findings of `xenon doctor`, the most severe first, each with its fix. */
-import { type Finding, severities, toJson } from "../../agent/schemas/checks.ts";
+import { type Finding, toJson } from "../../agent/diagnosis/registry/finding.ts";
+import { severities } from "../../agent/schemas/checks.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
 import { plural } from "../../lib/text.ts";
 import { wrap } from "../output/blocks.ts";

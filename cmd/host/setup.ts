@@ -1,6 +1,6 @@
 /** What `xenon init` needs from this host: prompts, IP addresses, MySQL probes and randomness. */
 import { dirname } from "node:path";
-import { describe } from "../../agent/schemas/checks.ts";
+import { describe } from "../../agent/diagnosis/registry/finding.ts";
 import { loopbackOnly } from "../../agent/diagnosis/checks/remedies.ts";
 import { connectAsAgent } from "../../agent/features/mysql/server/database.ts";
 import { chooseRunning } from "../../agent/features/mysql/server/server.ts";

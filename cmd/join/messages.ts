@@ -1,5 +1,5 @@
 /** What `xenon join` and `xenon init --invite` print. */
-import { describe } from "../../agent/schemas/checks.ts";
+import { describe } from "../../agent/diagnosis/registry/finding.ts";
 import type { JoinEvent } from "../../procedures/join/events.ts";
 import type { JoinResult } from "../../procedures/join/join.ts";
 import type { Observer } from "../../procedures/ports.ts";

@@ -1,5 +1,5 @@
 /** The progress of `xenon join` and `xenon init --invite`. */
-import type { Finding } from "../../agent/schemas/checks.ts";
+import type { Finding } from "../../agent/diagnosis/registry/finding.ts";
 
 export type JoinEvent =
   | {

@@ -3,7 +3,8 @@ import { quoteShell } from "../../lib/text.ts";
 import { compare, parse } from "../../mysql/gtid.ts";
 import { changeUnit, readUnit } from "../../mysql/server/server_service.ts";
 import { callPeer } from "../../agent/transport/rpc/calls.ts";
-import { type CheckName, describe, type Finding, toJson } from "../../agent/schemas/checks.ts";
+import { type CheckName, withTrait } from "../../agent/diagnosis/registry/checks.ts";
+import { describe, type Finding, toJson } from "../../agent/diagnosis/registry/finding.ts";
 import { featureRefusal } from "../../agent/schemas/features.ts";
 import type { NodeReplication } from "../../agent/schemas/replication.ts";
 import { checkHost } from "../../agent/diagnosis/checks/host.ts";
@@ -71,7 +72,9 @@ export async function prepareHost(host: Host, how: Preparation = {}): Promise<vo
     : observedFindings(checkHost(facts), node);
   const files = await system.checkFiles();
   const errors = [...files.problems];
-  const fixedLater = how.replacesLogin ? ["unit_starts", "password_expiry"] : ["unit_starts"];
+  const fixedLater: readonly CheckName[] = how.replacesLogin
+    ? ["unit_starts", "password_expiry"]
+    : ["unit_starts"];
   let next = "correct them, and repeat the command";
   for (const finding of findings.filter(({ name }) => !fixedLater.includes(name))) {
     const { severity } = toJson(finding);
@@ -85,22 +88,10 @@ export async function prepareHost(host: Host, how: Preparation = {}): Promise<vo
   if (errors.length > 0) throw notReady(errors, next);
 }
 
-/** The checks whose errors neither new settings nor a restart of MySQL can resolve. */
-const obstacles: readonly CheckName[] = [
-  "agent_port",
-  "command_missing",
-  "disk_nearly_full",
-  "folder_closed",
-  "option_invalid",
-  "semi_sync_missing",
-  "sysvars_unsafe",
-  "virtual_address",
-];
-
 /** MySQL is not restarted for a setup that would fail afterwards. */
 async function requireNoObstacle({ system }: Host, findings: readonly Finding[]): Promise<void> {
   const errors = findings
-    .filter((finding) => obstacles.includes(finding.name) && toJson(finding).severity === "error")
+    .filter(withTrait("preventsJoin")).filter((finding) => toJson(finding).severity === "error")
     .map((finding) => describe(finding)).concat((await system.checkFiles()).problems);
   if (errors.length > 0) throw notReady(errors, "correct them, and repeat the command");
 }

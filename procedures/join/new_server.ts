@@ -1,5 +1,5 @@
 /** Decides what `init` and `join` change on a server that is not in use. Pure. */
-import type { Finding } from "../../agent/schemas/checks.ts";
+import type { Finding } from "../../agent/diagnosis/registry/finding.ts";
 import type { HostFacts } from "../../agent/diagnosis/checks/host_facts.ts";
 import { checkHost } from "../../agent/diagnosis/checks/host.ts";
 import { isSameValue, remedyFor } from "../../agent/diagnosis/checks/variables.ts";

@@ -1,6 +1,6 @@
 /** What a join needs from this host, from the operator and from other operations. */
 import type { DetailedConfig, FileFindings } from "../../agent/config/config.ts";
-import type { Finding } from "../../agent/schemas/checks.ts";
+import type { Finding } from "../../agent/diagnosis/registry/finding.ts";
 import type { NodeReplication } from "../../agent/schemas/replication.ts";
 import type { HostFacts } from "../../agent/diagnosis/checks/host_facts.ts";
 import type { Cluster } from "../../agent/transport/rpc/agents.ts";

@@ -63,6 +63,13 @@ export function comparePreference(one: Preference, other: Preference, zone = "")
     comparePolicy(one, other, zone) || one.unapplied - other.unapplied;
 }
 
+/** The order in which a resigned leader considers successors that have all the data. */
+export function compareSuccessors(one: Preference, other: Preference, zone: string): number {
+  const hasWarning = ({ healthWarning = null }: Policy) => Number(healthWarning !== null);
+  return compareSuspicion(one, other) || hasWarning(one) - hasWarning(other) ||
+    comparePreference(one, other, zone);
+}
+
 export function compareSuspicion(one: Policy, other: Policy): number {
   return suspicionRank(one) - suspicionRank(other);
 }
@@ -73,7 +80,8 @@ function suspicionRank(node: Policy): number {
   return node.suspect ? 2 : Number(node.unrouted ?? false);
 }
 
-const promotionBlockers = [
+/** The checks that the agent declares as "blocked". A test compares the two. */
+export const promotionBlockers = [
   "command_missing",
   "sysvars_unsafe",
   "virtual_address",

@@ -6,12 +6,7 @@ import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "../model/
 import type { Step } from "../roles/common.ts";
 import { ackers, quorum, voters } from "../model/quorum.ts";
 import { onTransferFailed } from "../maintenance/operator.ts";
-import {
-  comparePreference,
-  compareSuspicion,
-  isNeverWritable,
-  type Preference,
-} from "../election/priority.ts";
+import { compareSuccessors, isNeverWritable, type Preference } from "../election/priority.ts";
 import { isVipReleased, successionDeadline } from "../model/timing.ts";
 import { dataRefusal } from "../election/term_marker.ts";
 
@@ -101,13 +96,11 @@ function bestOf(config: Config, state: State, succession: Succession): NodeId | 
     });
   });
   const reported = (id: NodeId): Preference => succession.replies[id] ?? { unapplied: Infinity };
-  const hasWarning = (id: NodeId) => Number(succession.replies[id]?.healthWarning !== null);
   // A read-only node is chosen only if no other node has all the data.
   const readOnly = (id: NodeId) => Number(succession.replies[id]?.ineligible !== null);
   const [best] = complete.toSorted((one, other) =>
-    readOnly(one) - readOnly(other) || compareSuspicion(reported(one), reported(other)) ||
-    hasWarning(one) - hasWarning(other) ||
-    comparePreference(reported(one), reported(other), config.zone)
+    readOnly(one) - readOnly(other) ||
+    compareSuccessors(reported(one), reported(other), config.zone)
   );
   return best ?? null;
 }

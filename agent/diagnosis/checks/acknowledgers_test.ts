@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Acknowledger } from "../../../mysql/replication/acknowledgers.ts";
 import { Durations } from "./durations.ts";
 import { checkAcknowledgers } from "./members.ts";
-import { describe } from "../../schemas/checks.ts";
+import { describe } from "../registry/finding.ts";
 
 const member = {
   id: 1,

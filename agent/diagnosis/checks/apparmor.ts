@@ -1,6 +1,6 @@
 /** The check of mysqld's AppArmor profile. Pure. */
 import { appArmorRule, type ConfiningProfile } from "../../../backup/files/apparmor_rule.ts";
-import type { Result } from "../../schemas/checks.ts";
+import type { Result } from "../registry/finding.ts";
 
 export function checkAppArmor(profile: ConfiningProfile, workDirectory: string): Result {
   const finding = { about: "repository.work-dir", fix: remedyFor(profile) };

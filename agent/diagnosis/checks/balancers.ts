@@ -1,5 +1,5 @@
 /** The advice for a member that load balancers do not know. */
-import type { Finding } from "../../schemas/checks.ts";
+import type { Finding } from "../registry/finding.ts";
 
 const namedMax = 10;
 
@@ -12,6 +12,5 @@ export function unknownToBalancers(node: string, addresses: readonly string[]): 
       "so its clients cannot write while that is the primary",
     fix: 'add the member there; for HAProxy, install the output of "xenon config haproxy", ' +
       "with the same options as before, and reload it",
-    countsAt: Infinity,
   };
 }

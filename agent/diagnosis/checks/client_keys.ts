@@ -1,5 +1,6 @@
 /** Compares the keys that clients can pin. Different ones are MySQL's default, so this is a note. Pure. */
-import type { Diagnostics, Finding } from "../../schemas/checks.ts";
+import type { Diagnostics } from "../../schemas/checks.ts";
+import { type Finding, remedyOf } from "../registry/finding.ts";
 
 const labels = [["ca", "CA certificates"], ["rsa", "RSA keys"]] as const;
 
@@ -14,6 +15,6 @@ export function* compareClientKeys(members: readonly Diagnostics[]): Iterable<Fi
     message:
       `the MySQL servers have different ${what}, so a client that uses a copy of one cannot ` +
       "log in after a failover, nor can a caching_sha2_password client without TLS or key retrieval",
-    fix: 'if you have such clients, follow "Certificates and keys" in docs/clients.md',
+    ...remedyOf("client_keys_differ"),
   };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Fingerprint, ServerFingerprint } from "../../schemas/cluster.ts";
 import { findConflicts } from "./members.ts";
-import { describe } from "../../schemas/checks.ts";
+import { describe } from "../registry/finding.ts";
 
 const config = {
   vip: "10.0.0.100/24",

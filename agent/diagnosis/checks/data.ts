@@ -10,9 +10,10 @@ import { memberOf } from "../../../raft/model/quorum.ts";
 import { gtidFault, type Leader, type State } from "../../../raft/model/state.ts";
 import { type Config, EMPTY_POSITION, type Position } from "../../../raft/model/types.ts";
 import { position } from "../../schemas/positions.ts";
-import type { Finding } from "../../schemas/checks.ts";
+import type { Finding } from "../registry/finding.ts";
 import { rebuildRemedy } from "./remedies.ts";
 import { truncate } from "../../../lib/text.ts";
+import { commands } from "../registry/commands.ts";
 
 /** The leader checks its replicas, and a diverged node itself. `purged` is the local gtid_purged. */
 export function* checkData(config: Config, state: State, purged: string): Iterable<Finding> {
@@ -23,14 +24,14 @@ export function* checkData(config: Config, state: State, purged: string): Iterab
       "without GTIDs; its error log has the time";
     const fix = "copy the rows that the primary lacks, then run " +
       '"xenon mysql rebuildme --force", which keeps the old data';
-    return yield { name: "only_copy", message, fix, command: "xenon mysql rebuildme --force" };
+    return yield { name: "only_copy", message, fix, command: commands.rebuild({ force: true }) };
   }
   if (fault !== null) {
     const message = "writes since the reset of its GTID history may exist ONLY ON THIS SERVER, " +
       "because replicas skip reused GTIDs";
     const fix = 'run "xenon mysql rebuildme --force", which saves them to files, then apply the ' +
       "missing ones to the primary as new transactions";
-    return yield { name: "only_copy", message, fix, command: "xenon mysql rebuildme --force" };
+    return yield { name: "only_copy", message, fix, command: commands.rebuild({ force: true }) };
   }
   if (state.role !== "follower" || state.invalid?.kind !== "extra") return;
   const { positions } = config;

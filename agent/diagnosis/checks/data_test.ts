@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { State } from "../../../raft/model/state.ts";
 import type { Config } from "../../../raft/model/types.ts";
 import { checkData } from "./data.ts";
-import { describe } from "../../schemas/checks.ts";
+import { describe } from "../registry/finding.ts";
 import { gtidPositions } from "../../schemas/positions.ts";
 
 const config = { id: "a", heartbeatMs: 50, leaseMs: 700, positions: gtidPositions } as Config;

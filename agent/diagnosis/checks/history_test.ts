@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { followerFacts } from "../../../tests/fakes/mysql_server.ts";
-import { describe } from "../../schemas/checks.ts";
+import { describe } from "../registry/finding.ts";
 import { ReplicationChecks } from "./replication.ts";
 
 const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562";

@@ -10,14 +10,16 @@ import { isOn, networkOf, sameAddress } from "../../config/ip_address.ts";
 import { findVip } from "../../config/vip_hooks.ts";
 import { privilegeFindings } from "./vip_privileges.ts";
 import type { HostFacts, ServerSettingFacts } from "./host_facts.ts";
+import type { CheckName } from "../registry/checks.ts";
+import type { Diagnostics } from "../../schemas/checks.ts";
 import {
-  type CheckName,
-  type Diagnostics,
+  failedCheck,
   type Finding,
   passed,
+  remedyOf,
   type Result,
   toJson,
-} from "../../schemas/checks.ts";
+} from "../registry/finding.ts";
 import { diskFull, remedies, slowLogin, unboundVirtualIp, wrongPort } from "./remedies.ts";
 import { checkFencePrivilege, checkSkipSettings } from "./server.ts";
 import { checkAppArmor } from "./apparmor.ts";
@@ -108,9 +110,7 @@ const serverChecks: Checks<LoggedIn> = {
     if (server.recordsDigests !== false || !server.facts.performanceSchema) return null;
     const message = "statement digests are disabled or their table is full, so writes with " +
       "sql_log_bin = 0 may not be noticed";
-    const fix = "enable the consumer statements_digest; if it is enabled, raise " +
-      "performance_schema_digests_size or truncate events_statements_summary_by_digest";
-    return { message, fix };
+    return failedCheck("digests_unavailable", message);
   },
   keyless_tables({ server }) {
     if (server.keylessTables === null) return notScanned("keys");
@@ -118,7 +118,7 @@ const serverChecks: Checks<LoggedIn> = {
     if (about === "") return passed("all tables have a key");
     const message = "tables without a key cause replication lag, because replicas scan them " +
       `for each changed row: ${about}`;
-    return { message, fix: "add a primary key to each", about };
+    return { message, ...remedyOf("keyless_tables"), about };
   },
   unsafe_engines({ server: { otherEngines: tables } }) {
     if (tables === null) return notScanned("storage engines");
@@ -194,7 +194,7 @@ const hostChecks: Checks<HostFacts> = {
       "compare; elections do not depend on it";
     return clockSynchronized
       ? passed("the clock is synchronized")
-      : { message, fix: remedies.timeSync };
+      : { message, ...remedyOf("clock_free") };
   },
   timing: ({ config }) => checkTiming(config),
   virtual_address(host) {
@@ -213,7 +213,7 @@ const hostChecks: Checks<HostFacts> = {
   },
   unit_disabled: ({ unit }) =>
     unit?.disabled
-      ? { message: "the agent would not start after a reboot", fix: "systemctl enable xenon" }
+      ? { message: "the agent would not start after a reboot", ...remedyOf("unit_disabled") }
       : null,
   unit_order({ unit, service }) {
     if (unit === null || service === null) return null;

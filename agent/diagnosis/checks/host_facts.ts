@@ -3,7 +3,7 @@ import type { VipPrivileges } from "./vip_privileges.ts";
 import type { OptionError, ServerOptions } from "../../../mysql/server/option_files.ts";
 import type { ServerInventory } from "../../../mysql/facts/inventory.ts";
 import type { SettingLine } from "../../../mysql/eligibility.ts";
-import type { Finding } from "../../schemas/checks.ts";
+import type { Finding } from "../registry/finding.ts";
 import type { Config } from "../../config/config_shape.ts";
 import type { ListedAddress } from "../../config/ip_address.ts";
 import type { ConfiningProfile } from "../../../backup/files/apparmor_rule.ts";

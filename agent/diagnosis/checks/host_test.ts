@@ -10,7 +10,7 @@ import {
 import { checkHost, checkTiming } from "./host.ts";
 import { unboundVirtualIp } from "./remedies.ts";
 import type { HostFacts } from "./host_facts.ts";
-import { toJson } from "../../schemas/checks.ts";
+import { toJson } from "../registry/finding.ts";
 import { parseConfig } from "../../config/config.ts";
 
 /** The failed checks, as "severity name". */

@@ -9,7 +9,7 @@ import { loginAdvice } from "../../../mysql/client/login.ts";
 import type { LoginProbeResult } from "../../../mysql/client/login_probe.ts";
 import { formatEndpoint, isLoopback } from "../../config/endpoint.ts";
 import { rollingChangeMs } from "./members.ts";
-import { describe, type Finding } from "../../schemas/checks.ts";
+import { describe, type Finding } from "../registry/finding.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import {
   loginRemedies,

@@ -8,7 +8,8 @@ import { isLoopback, parseEndpoint } from "../../config/endpoint.ts";
 import type { Fingerprint } from "../../schemas/cluster.ts";
 import { compareClientKeys } from "./client_keys.ts";
 import type { Durations } from "./durations.ts";
-import { describe, type Diagnostics, type Finding, passed } from "../../schemas/checks.ts";
+import { describe, failedCheck, type Finding, passed, remedyOf } from "../registry/finding.ts";
+import type { Diagnostics } from "../../schemas/checks.ts";
 import { remedies } from "./remedies.ts";
 import { compareVariables } from "./variable_differences.ts";
 
@@ -156,8 +157,7 @@ export function checkUpgrade(
   if (seriesOf(own) < seriesOf(source)) {
     const message = `MySQL ${own} replicates from MySQL ${source} on ${primary}, which MySQL ` +
       "supports only for rolling back an upgrade";
-    const fix = "upgrade this server next";
-    return [{ name: "older_than_leader", message, fix, countsAt: Infinity }];
+    return [failedCheck("older_than_leader", message)];
   }
   if (source !== undefined && !(seriesOf(source) < seriesOf(own))) return [];
   // The primary is upgraded last, after a switchover.
@@ -172,7 +172,6 @@ export function checkUpgrade(
     name: "newer_than_others",
     message,
     fix: `upgrade ${older} first`,
-    countsAt: Infinity,
   }];
 }
 
@@ -196,7 +195,7 @@ export function checkAcknowledgers(
       name: "outsider_acknowledges",
       message: `the unmanaged replica ${host} (login ${user}, server_uuid ` +
         `${serverUuid || "unknown"}) acknowledges commits, so a failover can lose them`,
-      fix: "disable the semi-sync replica plugin there, also in my.cnf, and restart its receiver",
+      ...remedyOf("outsider_acknowledges"),
     }));
 }
 
@@ -217,7 +216,7 @@ export function* compareDiagnostics(members: readonly Member[]): Iterable<Findin
     `${slowest.id}, so timestamps jump at a failover; elections do not depend on it`;
   yield skewMs < 2_000
     ? { name: "clocks_differ", ...passed("the clocks of all members agree") }
-    : { name: "clocks_differ", message, fix: remedies.timeSync };
+    : failedCheck("clocks_differ", message);
   yield* compareClientKeys(members.map(({ diagnostics }) => diagnostics));
   yield* compareVariables(members.map(({ id, diagnostics: { variables } }) => ({ id, variables })));
 }

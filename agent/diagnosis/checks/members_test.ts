@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Fingerprint } from "../../schemas/cluster.ts";
 import { Durations } from "./durations.ts";
 import { checkUpgrade, ownConflicts } from "./members.ts";
-import { describe } from "../../schemas/checks.ts";
+import { describe } from "../registry/finding.ts";
 
 const config = {
   vip: "10.0.0.100/24",

@@ -8,7 +8,7 @@ import type { Difference } from "../../../mysql/objects/compare.ts";
 import { canCopy } from "../../../mysql/objects/definitions.ts";
 import { classicHashing, isKind, isReplicated, type Kind } from "../../../mysql/objects/kinds.ts";
 import { quoteAccount } from "../../../mysql/sql/quote.ts";
-import { type Finding, passed } from "../../schemas/checks.ts";
+import { type Finding, passed, remedyOf } from "../registry/finding.ts";
 import type { ObjectReport } from "../../schemas/objects.ts";
 
 /** The objects of one kind that differ in the same way. */
@@ -55,10 +55,10 @@ export function successorWarnings(replica: string, report: ObjectReport): readon
     .map((group) => findingOf(replica, group));
 }
 
-/** For status. They never reduce the failure tolerance. */
+/** For status. */
 export function objectWarnings(replica: string, report: ObjectReport): readonly Finding[] {
   return differenceGroups(report).filter(({ isNote }) => !isNote).slice(0, warningsMax)
-    .map((group) => ({ ...findingOf(replica, group), countsAt: Infinity }));
+    .map((group) => findingOf(replica, group));
 }
 
 /**
@@ -157,8 +157,7 @@ export function findingOf(replica: string, group: DifferenceGroup): Finding {
     severity,
   } as const;
   if (!isCopied(group)) return { ...finding, fix: manualRemedy(replica, group) };
-  const command = "xenon doctor --fix";
-  return { ...finding, command, fix: `run "${command}" to create what is missing` };
+  return { ...finding, ...remedyOf(name) };
 }
 
 /** The statements succeed on servers with and without the object, so they stop no applier. */

@@ -3,7 +3,7 @@ import { accountChangeAdvice, alterAccount } from "../../../mysql/accounts/advic
 import type { PasswordExpiry } from "../../../mysql/accounts/expiry.ts";
 import { samePasswordAgain } from "../../../mysql/accounts/passwords.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
-import type { Result } from "../../schemas/checks.ts";
+import type { Result } from "../registry/finding.ts";
 
 /** Status warns this long before the expiry, and doctor at any time. */
 export const expiryWarningSeconds = 30 * 86_400;

@@ -6,7 +6,8 @@ import type { ListenAddress } from "../../../mysql/client/listen_address.ts";
 import type { ReceiverCause } from "../../../mysql/replication/receiver_causes.ts";
 import { isIpv6, isLoopback, unmapped } from "../../config/endpoint.ts";
 import { sameAddress } from "../../config/ip_address.ts";
-import type { Result } from "../../schemas/checks.ts";
+import { remedyOf, type Result } from "../registry/finding.ts";
+import { commands } from "../registry/commands.ts";
 
 const on = (node?: string) => node === undefined ? "" : ` on ${node}`;
 
@@ -25,7 +26,6 @@ export const remedies = {
   serverId: (node?: string) => `set a unique server_id in my.cnf${on(node)} and restart MySQL`,
   serverUuid: (node?: string, file = "auto.cnf in the data directory") =>
     `stop MySQL${on(node)}, delete ${file} and start MySQL again`,
-  timeSync: "enable NTP with timedatectl set-ntp true, or install chrony",
 } as const;
 
 /** The remedies for a replication login that `node` refuses. */
@@ -47,15 +47,15 @@ export function loginRemedies(node: string): Partial<Record<ReceiverCause, strin
 }
 
 /** `condition` precedes the advice. */
-export function rebuildRemedy(condition = "", donor?: string): Pick<Result, "fix" | "command"> {
-  const command = `xenon mysql rebuildme${donor ? ` --from=${donor}` : ""}`;
-  return { fix: `${condition}rebuild the replica: run "${command}" on it`, command };
+export function rebuildRemedy(condition = "", from = ""): Pick<Result, "fix" | "command"> {
+  const command = commands.rebuild({ from });
+  return { fix: `${condition}rebuild the replica: run "${command.line}" on it`, command };
 }
 
 export function diskFull(directory: string): Result {
   return {
     message: `the disk of ${JSON.stringify(directory)} is nearly full, and commits stop when it is`,
-    fix: "free some space there",
+    ...remedyOf("disk_nearly_full"),
   };
 }
 

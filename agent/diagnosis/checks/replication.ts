@@ -10,12 +10,13 @@ import { EMPTY_POSITION } from "../../../raft/model/types.ts";
 import { formatEndpoint } from "../../config/endpoint.ts";
 import { gtidPositions, position } from "../../schemas/positions.ts";
 import { Durations } from "./durations.ts";
-import type { Finding } from "../../schemas/checks.ts";
+import type { Finding } from "../registry/finding.ts";
 import { loginRemedies, rebuildRemedy, remedies } from "./remedies.ts";
 import { tooManyConnections } from "../../../mysql/client/connection_limit.ts";
 import { receiverCause } from "../../../mysql/replication/receiver_causes.ts";
 import { quoteApplierError } from "../../../mysql/row_values.ts";
 import { truncate } from "../../../lib/text.ts";
+import { commands } from "../registry/commands.ts";
 
 /** A receiver may be down this long for an ordinary reconnect. */
 const reconnectMs = 3_000;
@@ -136,8 +137,8 @@ function receiverError(replication: ReplicationFacts, primary: string): Finding 
   }
   const failed = (fix: string) =>
     found("receiver_failed", "the receiver stopped with an error", fix);
-  const command = "xenon cluster switchover";
-  const move = `check the disk of ${primary}, and run "${command}"; a rebuild would not help`;
+  const command = commands.switchover;
+  const move = `check the disk of ${primary}, and run "${command.line}"; a rebuild would not help`;
   switch (cause) {
     case "purged": {
       const what = "the primary has purged binary logs that this server needs";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { ReplicationFacts, ServerFacts } from "../../../mysql/facts/facts.ts";
 import { followerFacts, followerWith } from "../../../tests/fakes/mysql_server.ts";
-import { describe } from "../../schemas/checks.ts";
+import { describe } from "../registry/finding.ts";
 import { ReplicationChecks } from "./replication.ts";
 import { checkServer } from "./server.ts";
 

@@ -6,7 +6,7 @@ import { formatAddress } from "../../../lib/text.ts";
 import { isAgentChannel, type ServerFacts } from "../../../mysql/facts/facts.ts";
 import { fenceCosts } from "../../../mysql/accounts/privileges.ts";
 import { filtered, oversizedHistory, settingMismatches } from "../../../mysql/eligibility.ts";
-import type { Finding, Result } from "../../schemas/checks.ts";
+import { failedCheck, type Finding, remedyOf, type Result } from "../registry/finding.ts";
 
 /** `acknowledges`: the server is a semi-sync replica now. */
 export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterable<Finding> {
@@ -14,7 +14,7 @@ export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterabl
     yield { name: "replica_filtered", message, fix };
   }
   for (const result of checkSkipSettings(facts)) {
-    yield { name: "replica_skips_changes", ...result, countsAt: Infinity };
+    yield { name: "replica_skips_changes", ...result };
   }
   const plugins = { source: facts.semiSyncSource, replica: facts.semiSyncReplica };
   const missing = Object.entries(plugins).flatMap(([name, plugin]) =>
@@ -23,13 +23,13 @@ export function* checkServer(facts: ServerFacts, acknowledges: boolean): Iterabl
   // If performance_schema could not allocate its memory, no plugin's variable is listed.
   if (acknowledges && missing.length > 0 && facts.performanceSchema) {
     const message = `semi-sync is not installed (${missing.join(" and ")} plugin)`;
-    yield { name: "semi_sync_missing", message, fix: "check plugin_dir and MySQL's error log" };
+    yield failedCheck("semi_sync_missing", message);
   }
   for (const { message, fix } of oversizedHistory(facts)) {
-    yield { name: "gtid_set_large", message, fix, countsAt: Infinity };
+    yield { name: "gtid_set_large", message, fix };
   }
   const privilege = checkFencePrivilege(facts);
-  if (privilege !== null) yield { name: "privilege_missing", ...privilege, countsAt: Infinity };
+  if (privilege !== null) yield { name: "privilege_missing", ...privilege };
   for (const { message, fix } of settingMismatches({ ...facts, filters: [] })) {
     yield { name: "server_unfit", message, fix };
   }
@@ -44,8 +44,7 @@ export function* checkForeignChannel({ replication }: ServerFacts): Iterable<Fin
     message:
       `the primary has a replication channel from ${source} that xenon did not create, and ` +
       "that ends at the next failover or switchover",
-    fix: 'remove it, and use "xenon cluster follow"',
-    countsAt: Infinity,
+    ...remedyOf("foreign_channel"),
   };
 }
 

@@ -1,5 +1,5 @@
 /** The systemd drop-in that turns a stop of the primary's MySQL into a switchover. Pure. */
-import { passed, type Result } from "../../schemas/checks.ts";
+import { passed, type Result } from "../registry/finding.ts";
 
 export interface StopHookFacts {
   /** With ".service". */

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import type { Config } from "../../config/config_shape.ts";
 import type { ServerSettingFacts } from "./host_facts.ts";
-import { type Finding, passed } from "../../schemas/checks.ts";
+import { type Finding, passed } from "../registry/finding.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { entryOf } from "../../../mysql/variables/table.ts";
 

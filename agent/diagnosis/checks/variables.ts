@@ -15,7 +15,8 @@ import { has } from "../../../mysql/capabilities.ts";
 import { type SettingLine, settingMismatches } from "../../../mysql/eligibility.ts";
 import { isIpv4 } from "../../config/endpoint.ts";
 import type { OptionFiles, ServerSettingFacts } from "./host_facts.ts";
-import { passed, type Result, type SettingFix, type Severity } from "../../schemas/checks.ts";
+import { passed, type Result, type SettingFix } from "../registry/finding.ts";
+import type { Severity } from "../../schemas/checks.ts";
 import { loopbackOnly, networkingOff } from "./remedies.ts";
 import type { Version } from "../../../mysql/version.ts";
 

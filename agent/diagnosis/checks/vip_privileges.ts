@@ -1,6 +1,7 @@
 /** What the agent's privileges mean for the virtual IP, for doctor, `config check` and the log. */
 import { isIpv6 } from "../../config/endpoint.ts";
-import { describe, type Result, type Severity } from "../../schemas/checks.ts";
+import { describe, type Result } from "../registry/finding.ts";
+import type { Severity } from "../../schemas/checks.ts";
 
 export type VipPrivileges =
   & {

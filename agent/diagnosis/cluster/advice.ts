@@ -1,4 +1,7 @@
-/** What an operator should do, as data. The keys appear in JSON output, through `toReleased`. */
+/** What an operator should do, as data. */
+import type { Precondition } from "../../schemas/status.ts";
+import type { AdvisedCommand } from "../registry/commands.ts";
+
 export interface Advice {
   readonly node: string;
   /** The name of the reason or health warning. */
@@ -6,6 +9,10 @@ export interface Advice {
   readonly message: string;
   /** The command that the message recommends, if there is one. */
   readonly fix?: string;
+  /** The precondition of `fix`. */
+  readonly needs?: Precondition | null;
+  /** The message without `fix`, if it ends with that. */
+  readonly instruction?: string;
   /** The statements that it recommends instead, separated by semicolons. */
   readonly sql?: string;
   /** The member on which to run either, if that is not `node`. */
@@ -14,7 +21,13 @@ export interface Advice {
 
 export type Remedy = Omit<Advice, "node" | "name">;
 
-/** "what: command". */
-export function remedy(what: string, fix: string): Remedy {
-  return { message: `${what}: ${fix}`, fix };
+/** "instruction: command". A command without a precondition may be given as its line. */
+export function remedy(instruction: string, command: AdvisedCommand | string): Remedy {
+  const { line, needs } = typeof command === "string" ? { line: command } : command;
+  return { message: `${instruction}: ${line}`, fix: line, instruction, ...needs && { needs } };
+}
+
+/** The keys that appear in JSON output, through `toReleased`. */
+export function adviceJson({ needs: _, instruction: __, ...advice }: Advice): Advice {
+  return advice;
 }

@@ -12,9 +12,8 @@ import { outageAdvice } from "./outage_advice.ts";
 import { zoneLosses } from "./prediction.ts";
 import { formatLag } from "./text.ts";
 import { assessCluster, type Verdict } from "./verdict.ts";
-
-/** These names appear in the HTTP API. "neutral" is neither healthy nor a problem. */
-export const ratingLevels = ["ok", "warn", "bad", "neutral"] as const;
+import { commands } from "../registry/commands.ts";
+import type { ratingLevels } from "../../schemas/assessment.ts";
 
 export interface Rating {
   readonly level: typeof ratingLevels[number];
@@ -83,7 +82,7 @@ function failedSwitchover({ view }: ClusterView): readonly Advice[] {
   return [{
     node: view.id,
     name: "switchover_refused",
-    ...remedy(what, "xenon cluster switchover"),
+    ...remedy(what, commands.switchover),
   }];
 }
 

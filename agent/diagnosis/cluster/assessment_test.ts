@@ -5,6 +5,9 @@ import { explainCluster } from "./explain.ts";
 import { assessMember, assessWithAdvice, rateReplication, rateUpstream } from "./assessment.ts";
 import { problemsOf, statusWithConditions } from "./member_problems.ts";
 import { assessCluster } from "./verdict.ts";
+import { needsOf } from "./premature.ts";
+import type { CheckName } from "../registry/checks.ts";
+import { type AdvisedCommand, commands } from "../registry/commands.ts";
 
 const [replica = "", , primary = ""] = guideNodes;
 
@@ -147,23 +150,28 @@ Deno.test("no command is offered that would be refused, and the status names its
   const copying = { backup: { ...backup, state: "BACKUPING" } } as const;
   const held = { ineligible: { message: "", reasons: [{ name: "replication_held" }] } };
   const leaderless = { role: "FOLLOWER", leader: "" } as const;
-  const rebuild = "xenon mysql rebuildme";
-  const cases: readonly (readonly [string, Record<string, Partial<NodeStatus>>, RegExp | null])[] =
-    [
+  const rebuild = commands.rebuild();
+  const forced = commands.rebuild({ force: true });
+  const cases:
+    readonly (readonly [AdvisedCommand, Record<string, Partial<NodeStatus>>, RegExp | null])[] = [
       [rebuild, { [replica]: failed }, null],
       [rebuild, { [replica]: failed, [other]: down }, /would block all writes/],
       [rebuild, { [other]: copying }, /no copy is running/],
-      [`${rebuild} --force`, { [other]: copying }, null],
-      [`${rebuild} --from=${other} --force`, { [other]: copying }, /a donor is available/],
+      [forced, { [other]: copying }, null],
+      [
+        commands.rebuild({ from: other, force: true }),
+        { [other]: copying },
+        /a donor is available/,
+      ],
       [rebuild, { [replica]: down }, /its MySQL is running/],
-      [`${rebuild} --force`, { [replica]: down }, null],
-      ["xenon cluster set rebuild=1", { [other]: down }, null],
-      ["xenon cluster verify", { [primary]: leaderless }, /there is a primary/],
-      ["xenon cluster switchover", { [replica]: held }, null],
-      ["xenon cluster switchover", { [replica]: held, [other]: held }, /can be promoted/],
+      [forced, { [replica]: down }, null],
+      [commands.setVariable("rebuild", "1"), { [other]: down }, null],
+      [commands.verify, { [primary]: leaderless }, /there is a primary/],
+      [commands.switchover, { [replica]: held }, null],
+      [commands.switchover, { [replica]: held, [other]: held }, /can be promoted/],
     ];
-  for (const [fix, changes, condition] of cases) {
-    const warnings = [{ name: "data_suspect", message: "", fix }];
+  for (const [{ line: fix, needs = null }, changes, condition] of cases) {
+    const warnings = [{ name: "from_the_future", message: "", fix, needs }];
     const all = { ...changes, [replica]: { ...changes[replica], warnings } };
     const nodes = guideNodes.map((id) => ({ id, ok: statusOf(id, all[id]) }));
     const node = nodes[0]!;
@@ -173,6 +181,30 @@ Deno.test("no command is offered that would be refused, and the status names its
     for (const text of [advice?.message, statusWithConditions(node, { nodes, view })]) {
       assert.match(text ?? "", condition ?? /^(?!.*once)/);
     }
+  }
+});
+
+Deno.test("each command of an agent up to 0.7.0 has its precondition", () => {
+  const released: readonly (readonly [CheckName, AdvisedCommand])[] = [
+    ["applier_stopped", commands.rebuild()],
+    ["binlog_missing", commands.rebuild()],
+    ["binlog_missing", commands.rebuild({ force: true })],
+    ["binlog_space", { line: "xenon raft enablepurgebinlog" }],
+    ["data_suspect", commands.lastVerification],
+    ["data_suspect", commands.rebuild()],
+    ["diverged", commands.rebuildErrant(replica)],
+    ["objects_differ", commands.doctorFix],
+    ["receiver_failed", commands.switchover],
+    ["setting_differs", commands.setVariable("sql_mode", "ANSI")],
+    ["start_failed", commands.startMysql],
+    ["transactions_out_of_reach", commands.rebuild({ from: primary })],
+    ["unlogged_writes", commands.verify],
+    ["variable_not_set", commands.restartPending],
+    ["virtual_address", commands.switchoverAtOnce],
+    ["virtual_address", { line: "ip link set dev eth0 up" }],
+  ];
+  for (const [name, { line: fix, needs = null }] of released) {
+    assert.deepEqual(needsOf({ name, message: "", fix }, statusOf(replica)), needs, fix);
   }
 });
 

@@ -15,6 +15,8 @@ import { isHeldName } from "../../../raft/data/held.ts";
 import { isNeverWritable } from "../../../raft/election/priority.ts";
 import type { ReasonName } from "../../../raft/model/reason.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
+import { type CheckName, withTrait } from "../registry/checks.ts";
+import { named } from "../registry/problems.ts";
 
 export type Condition = (gathered: Gathered) => string | null;
 
@@ -35,11 +37,10 @@ export function primaryServesClients(gathered: Gathered): string | null {
   if (mysql.state === "ALIVE" && servesClients(leader) && promotion === "") return null;
   if (leader.mysqld.inaccessible) return `MySQL on ${leader.id} is ${downOrStarting(leader)}`;
   if (leader.reasons[0]?.name === "server_stalled") return `MySQL on ${leader.id} is stalled`;
-  if (leader.reasons.some(({ name }) => name === "diverged")) {
+  if (leader.reasons.some(named("diverged"))) {
     return `${leader.id} has diverged, and stays read-only until another node can take over`;
   }
-  const unreached = ["virtual_ip_unreachable", "load_balancer_missing"];
-  if (leader.reasons.some(({ name }) => unreached.includes(name))) {
+  if (leader.reasons.some(named("virtual_ip_unreachable", "load_balancer_missing"))) {
     return `clients would not reach ${leader.id}, which stays read-only until another node takes over`;
   }
   return leader.reasons[0]?.name === "successor_awaited"
@@ -83,7 +84,7 @@ export function clusterIsHealthy(gathered: Gathered): string | null {
 
 /** The warning about a global read lock on the primary, or null. */
 export function readLockOf({ warnings }: NodeStatus): string | null {
-  const lock = warnings.find(({ name }) => name === "global_read_lock");
+  const lock = warnings.find(named("global_read_lock"));
   return lock === undefined ? null : oneLine(lock.message);
 }
 
@@ -123,8 +124,8 @@ function votingReplicas({ nodes }: Gathered): readonly NodeStatus[] {
   return statusesOf(nodes).filter((status) => status.role === "FOLLOWER" && !isDelayed(status));
 }
 
-export function hasWarning({ warnings }: NodeStatus, name: string): boolean {
-  return warnings.some((warning) => warning.name === name);
+export function hasWarning({ warnings }: NodeStatus, name: CheckName): boolean {
+  return warnings.some(named(name));
 }
 
 export function isDelayed({ ineligible }: NodeStatus): boolean {
@@ -212,8 +213,7 @@ function fullTolerance(gathered: Gathered): string | null {
   if (leader === undefined) return noPrimary;
   const { tolerance, quorum } = leader;
   // Waiting clears no suspicion, and removing its cause can take a rolling restart.
-  const causes = new Set(tolerance.reasons.map(({ name }) => name));
-  if (causes.size === 1 && causes.has("data_suspect")) return null;
+  if (tolerance.reasons.length > 0 && tolerance.reasons.every(named("data_suspect"))) return null;
   return tolerance.losses >= quorum.n - quorum.q ? null : tolerance.message;
 }
 
@@ -334,8 +334,8 @@ export function electionOf(
     promised: votingPosition(status),
     lastLeader: null,
   };
-  const votes = election.votes && name !== "disabled" && !cannotWriteState(status) &&
-    !hasWarning(status, "replication_stop_blocked");
+  const votes = election.votes && name !== "disabled" &&
+    !status.warnings.some(withTrait("preventsVote"));
   // The brands of ids and positions exist only in the types.
   return {
     ...election,

@@ -3,9 +3,9 @@
  * do.
  */
 import { plural } from "../../../lib/text.ts";
-import { checks } from "../../schemas/checks.ts";
+import { checkOf } from "../registry/checks.ts";
 import type { Change } from "./changes.ts";
-import type { Advice } from "./advice.ts";
+import { type Advice, adviceJson } from "./advice.ts";
 import { assessMember, assessWithAdvice, rateReplication } from "./assessment.ts";
 import { isUnreachableOnlyFromHere } from "./conditions.ts";
 import { type ClusterView, failureName, statusesOf, type StatusResult } from "./gather.ts";
@@ -67,7 +67,7 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
     pause: pauseOf(nodes),
     cooldown: view?.cooldown ?? null,
     switchover: view?.switchover ?? null,
-    advice,
+    advice: advice.map(adviceJson),
     ...zones.length > 0 && { zones },
     nodes: nodes.map(nodeJson),
     lastChange: last,
@@ -105,7 +105,7 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
 
 /** A fault of the primary affects clients now, so its health warnings come first. */
 function remedyLines(advice: readonly Advice[], { name }: Verdict, primary = ""): readonly Line[] {
-  const rank = ({ node, name }: Advice) => Number(node !== primary || !(name in checks));
+  const rank = ({ node, name }: Advice) => Number(node !== primary || checkOf(name) === undefined);
   if (advice.length > 0) return advice.toSorted((one, other) => rank(one) - rank(other));
   const electing = name === "leader_missing" || name === "leader_opening";
   return [{
@@ -202,7 +202,13 @@ export function explainNode(gathered: ClusterView, node: StatusResult): Explaine
       { title: "Cluster", lines: [{ node: "", message: whole.message }] },
       { title: "What to do", lines: remedies.map((line) => ({ ...line, node: "" })) },
     ],
-    value: toReleased({ verdict, cluster: whole, advice, nodes: [nodeJson(node)], losses: own }),
+    value: toReleased({
+      verdict,
+      cluster: whole,
+      advice: advice.map(adviceJson),
+      nodes: [nodeJson(node)],
+      losses: own,
+    }),
   };
 }
 

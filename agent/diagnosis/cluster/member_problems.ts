@@ -1,6 +1,6 @@
 /** What is wrong with one member, and the remedy. Every report of a member's health derives from this. */
 import { agentControl } from "../../config/agent_control.ts";
-import { severityOf } from "../../schemas/checks.ts";
+import { severityOf, withTrait } from "../registry/checks.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import { type Advice, type Remedy, remedy } from "./advice.ts";
 import {
@@ -18,8 +18,10 @@ import {
 import { type ClusterView, failureName, type Gathered, type StatusResult } from "./gather.ts";
 import { lastSeenNotes } from "./names.ts";
 import { nextLeader } from "./prediction.ts";
-import { isRebuild, precondition } from "./premature.ts";
+import { needsOf, unmetCondition } from "./premature.ts";
 import { oneLine, statusMessage } from "./text.ts";
+import { named, type ProblemName } from "../registry/problems.ts";
+import { commands } from "../registry/commands.ts";
 
 export interface Problem extends Omit<Advice, "node"> {
   /** Replaces the member's usual state, such as "Read-only", in its rating. */
@@ -30,10 +32,10 @@ export interface Problem extends Omit<Advice, "node"> {
 
 export const lagWarningSeconds = 10;
 
-const startMysql = remedy("start MySQL on that host", "xenon mysql start");
+const startMysql = remedy("start MySQL on that host", commands.startMysql);
 const rebuild = remedy(
   "rebuild it on that host, which saves its extra transactions to files",
-  "xenon mysql rebuildme --force",
+  commands.rebuild({ force: true }),
 );
 
 const waitForJob = symptom("server_unavailable", ["warn", "Job running"], "wait for its job");
@@ -43,9 +45,6 @@ const awaitVote: Problem = {
     'wait for its job, whose progress "xenon jobs" shows on that host. It then votes again, ' +
     "and writes return by themselves if a replica has every acknowledged write",
 };
-
-/** The health warnings that tell why MySQL is down. */
-export const startFailures: readonly string[] = ["option_invalid", "start_failed"];
 
 const unreachable = {
   get gone() {
@@ -62,8 +61,7 @@ const checkPath: Remedy = {
 
 /** The other reasons have their remedy in the node's own status message. */
 export function remediesByReason(id: string, on: string): Readonly<Record<string, Remedy>> {
-  const add = `xenon cluster add ${id}`;
-  const addAgain = { ...remedy("add it again, from another member", add), on };
+  const addAgain = { ...remedy("add it again, from another member", commands.add(id)), on };
   return {
     disabled: remedy("enable it again, on that host", "xenon raft enable"),
     server_stopped: startMysql,
@@ -89,7 +87,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
       ...remedy(
         "it lost its state file. If its earlier state still exists, set raft.meta-datadir to that " +
           "directory and restart its agent; otherwise, on another member",
-        `xenon cluster remove ${id} --wait && ${add}`,
+        commands.removeAndAdd(id),
       ),
       on,
     },
@@ -98,7 +96,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     left_out: remedy(
       "it was evicted; before it can be added again, rebuild it on that host, which saves its " +
         "extra transactions to files",
-      `xenon mysql rebuildme --from=${on} --force`,
+      commands.rebuild({ from: on, force: true }),
     ),
     replicas_unconnected: {
       message:
@@ -108,7 +106,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
       message:
         "bring back a node that may be writable, or set [raft] priority above 0 here and restart the agent",
     },
-  };
+  } satisfies Partial<Record<ProblemName, Remedy>>;
 }
 
 /** Empty for a healthy member. */
@@ -133,7 +131,9 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
   const symptom = serverProblem(status) ?? roleProblem(status, view);
   // A cause has the better remedy, but a health warning may be unrelated.
   const cause = reasons[0] ??
-    warnings.find(({ name }) => name === symptom?.name || startFailures.includes(name));
+    warnings.find((warning) =>
+      warning.name === symptom?.name || withTrait("preventsStart")(warning)
+    );
   const problems = [...warnings, ...reasons, ...symptom && !cause ? [symptom] : []]
     .map((problem) =>
       problem === cause ? { ...problem, ...symptom && { state: symptom.state } } : problem
@@ -144,19 +144,20 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
   return problems.map((problem) => whenPossible(problem, status, { nodes: cluster.nodes, view }));
 }
 
-function warningsOf({ warnings, role, mysql }: NodeStatus, view: NodeStatus): readonly Problem[] {
+function warningsOf(status: NodeStatus, view: NodeStatus): readonly Problem[] {
+  const { warnings, role, mysql } = status;
   const sourceFails = hasWarning(view, "binlog_missing");
   return warnings.filter(({ note }) => !note).map((warning) => {
     const { name } = warning;
     const message = oneLine(warning.message);
     // Clients get errors before the server stalls enough for a failover.
-    if (name === "disk_nearly_full" && role === "LEADER" && mysql.state === "ALIVE") {
+    if (named("disk_nearly_full")(warning) && role === "LEADER" && mysql.state === "ALIVE") {
       const what = `${message}; until then, move the primary`;
-      return { name, ...remedy(what, "xenon cluster switchover") };
+      return { name, ...remedy(what, commands.switchover) };
     }
-    return sourceFails && ["transactions_out_of_reach", "receiver_failed"].includes(name)
+    return sourceFails && named("transactions_out_of_reach", "receiver_failed")(warning)
       ? { name, message: `it needs no rebuild: ${view.id} cannot send its binary log` }
-      : { ...warning, message };
+      : { ...warning, message, needs: needsOf(warning, status) };
   });
 }
 
@@ -166,15 +167,18 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
   const names = new Set([...ineligible?.reasons ?? [], ...reasons].map(({ name }) => name));
   if (cluster === null && view.members.includes(id) && view.id !== id) names.add("state_file_new");
   // The health warning of such an interim leader has the remedy, which is unrelated to priorities.
-  const explained = ["diverged", "virtual_ip_unreachable", "load_balancer_missing"];
+  const explained: readonly ProblemName[] = [
+    "diverged",
+    "virtual_ip_unreachable",
+    "load_balancer_missing",
+  ];
   if (explained.some((name) => names.has(name))) names.delete("successor_awaited");
   if (view.leader !== "") names.delete("transactions_lost");
   // Only a member can be released.
   if (!view.members.includes(id)) names.delete("replication_held");
   // Waiting does not help a replica that cannot catch up.
-  if (names.has("applier_failed") || status.warnings.some(({ fix }) => isRebuild(fix))) {
-    names.delete("transactions_uncertain");
-  }
+  const needsRebuild = status.warnings.some((one) => needsOf(one, status)?.kind === "rebuild");
+  if (names.has("applier_failed") || needsRebuild) names.delete("transactions_uncertain");
   const remedies = { ...remediesByReason(id, view.id) };
   if (view.leader === "") {
     const what = "there is no primary, and the election may need this replica: resume replication";
@@ -188,7 +192,7 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
   const eviction = reasons.find(({ name }) => name === "left_out");
   if (eviction?.transactions === "") {
     const what = "it was evicted; add it again, from a member";
-    remedies.left_out = { ...remedy(what, `xenon cluster add ${id}`), on: view.id };
+    remedies.left_out = { ...remedy(what, commands.add(id)), on: view.id };
   } else if (!eviction?.transactions) {
     remedies.left_out = { message: "it was evicted; readmit it as its status message describes" };
   }
@@ -197,12 +201,11 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
 
 /** A command that cannot run now is not offered, and the message names its condition. */
 function whenPossible(problem: Problem, status: NodeStatus, cluster: Gathered): Problem {
-  const { fix, ...rest } = problem;
-  if (fix === undefined) return problem;
-  const condition = precondition(fix, status, cluster);
-  if (condition === null) return problem;
+  const { fix, needs, instruction: _, ...rest } = problem;
+  const condition = needs ? unmetCondition(needs, status, cluster) : null;
+  if (fix === undefined || condition === null) return problem;
   // These messages name the lack of another primary themselves.
-  const complete = ["diverged", "server_crashing"].includes(problem.name) &&
+  const complete = named("diverged", "server_crashing")(problem) &&
     ["", status.id].includes(cluster.view.leader);
   if (complete) return rest;
   return {
@@ -220,7 +223,7 @@ export function statusWithConditions(node: StatusResult, cluster: ClusterView): 
 
 type Symptom = Problem & Required<Pick<Problem, "state">>;
 
-function symptom(name: string, state: Symptom["state"], advice: Remedy | string): Symptom {
+function symptom(name: ProblemName, state: Symptom["state"], advice: Remedy | string): Symptom {
   return { name, state, ...typeof advice === "string" ? { message: advice } : advice };
 }
 
@@ -258,8 +261,11 @@ function roleProblem(status: NodeStatus, view: NodeStatus): Symptom | null {
       return symptom("promotion_pending", ["warn", "Not writable yet"], own);
     }
     if (status.clients?.reachable === false) {
-      const cause = status.warnings.find(({ name }) => name.startsWith("virtual_address"));
-      return symptom(cause?.name ?? "virtual_address", ["bad", "Clients cannot reach it"], own);
+      const cause = status.warnings.find(
+        named("virtual_address", "virtual_address_unbound", "virtual_address_duplicate"),
+      );
+      const unreached = symptom("virtual_address", ["bad", "Clients cannot reach it"], own);
+      return { ...unreached, ...cause && { name: cause.name } };
     }
     if (readLockOf(status) !== null) return symptom("global_read_lock", blocked, own);
     if (commitsWait(status) && !status.readOnlyPrimary) {
@@ -313,7 +319,7 @@ function failoverProblem(status: NodeStatus, view: NodeStatus): Problem | null {
   );
   const notReady = unhealthy({ id, ok: status }, view);
   // The member confirms this itself within seconds, and then names the remedy.
-  if (notReady !== null && uncounted?.name === "transactions_out_of_reach") {
+  if (notReady !== null && uncounted && named("transactions_out_of_reach")(uncounted)) {
     return { name: "replica_not_ready", message: oneLine(notReady) };
   }
   const message = notReady ??

@@ -23,6 +23,7 @@ import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "
 import { nextLeader } from "./prediction.ts";
 import { listed } from "./text.ts";
 import type { Verdict } from "./verdict.ts";
+import type { ProblemName } from "../registry/problems.ts";
 
 /** Empty while a primary can commit, or is about to be elected. */
 export function outageAdvice(
@@ -141,7 +142,7 @@ function bestTarget(statuses: readonly NodeStatus[]): NodeStatus | undefined {
 }
 
 /** Only an operator can know that the other members will not return. */
-function lastResorts(cluster: Gathered, target: NodeStatus, name: string): readonly Advice[] {
+function lastResorts(cluster: Gathered, target: NodeStatus, name: ProblemName): readonly Advice[] {
   const others = cluster.nodes.filter((node) =>
     node.id !== target.id && ("ok" in node || !leaderReaches(cluster, node.id))
   );

@@ -10,7 +10,7 @@ import { type Defeat, defeatOf, type Elector } from "../../../raft/election/elec
 import { gapToOthers } from "../../../raft/switchover/followable.ts";
 import { acknowledges, isNeverPrimary, unreplicableSet } from "../../../raft/roles/peer_status.ts";
 import {
-  comparePreference,
+  compareSuccessors,
   type Preference,
   PRIORITY_MAX,
 } from "../../../raft/election/priority.ts";
@@ -31,7 +31,8 @@ import {
 } from "../../../raft/model/types.ts";
 import type { Clock } from "../../ports.ts";
 import { callEach, type Peers } from "../../transport/rpc/calls.ts";
-import { type Finding, lastChoices, promotionBlocker } from "../../schemas/checks.ts";
+import type { Finding } from "../registry/finding.ts";
+import { carries, electionWarning } from "../registry/effects.ts";
 import { gtidPositions as positions, position } from "../../schemas/positions.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import {
@@ -52,9 +53,8 @@ import {
   type StatusResult,
 } from "./gather.ts";
 import { oneLine } from "./text.ts";
-
-/** The leader does not consider these warnings when it chooses a successor. */
-const unranked = ["objects_differ", "objects_not_compared", "password_expiry", "unlogged_writes"];
+import { electionEffectOf, withTrait } from "../registry/checks.ts";
+import { named, type ProblemName } from "../registry/problems.ts";
 
 /** One voter with a MySQL server. The keys here and in `Outlook` appear in JSON output. */
 export interface CandidateOutlook extends Pick<NodeStatus, "id" | "priority" | "zone"> {
@@ -102,8 +102,7 @@ export function nextLeader(gathered: Gathered, lost: readonly string[] = []): Fo
     const wins = elected.some(({ id, readOnly }) => id === node.id && !readOnly);
     const blocker = blockerOf(node, wins) ?? (interim ? null : dataBlocker(result?.defeat));
     const { priority = PRIORITY_MAX, zone = "", ...preference } = preferenceOf(node);
-    const rank = "failed" in node ? 4 : 2 * Number(blocker !== null) +
-      Number(node.ok.warnings.some(({ name }) => !unranked.includes(name)));
+    const rank = "failed" in node ? 2 : Number(blocker !== null);
     return {
       ...preference,
       id: node.id,
@@ -117,7 +116,7 @@ export function nextLeader(gathered: Gathered, lost: readonly string[] = []): Fo
   });
   // Ties keep the order of the member list, as in a real election.
   const zone = view.role === "LEADER" ? view.zone : "";
-  ranked.sort((one, other) => one.rank - other.rank || comparePreference(one, other, zone));
+  ranked.sort((one, other) => one.rank - other.rank || compareSuccessors(one, other, zone));
   const winner = ranked.find(({ blocker, wins }) => !blocker && (wins || interim));
   const [first] = ranked.flatMap(({ defeat }) => defeat ?? []);
   const uncertain = elected.length === 0 && first?.name === "votes_conditional" ? first.nodes : [];
@@ -176,13 +175,15 @@ function dataBlocker(defeat: Defeat | null = null): CandidateOutlook["blocker"] 
 function preferenceOf(node: StatusResult): Preference {
   if ("failed" in node) return { unapplied: 0 };
   const { priority, zone, mysql: { received, executed }, suspect, warnings, clients } = node.ok;
+  // Agents up to 0.7.0 do not report which warning their replies carry.
+  const { healthWarning = electionWarning(warnings) } = node.ok.election ?? {};
   return {
     priority,
     zone,
-    suspect: Boolean(suspect) || isCrashing(node.ok),
+    suspect: Boolean(suspect) || warnings.some(withTrait("suspect")),
     reachable: clients?.reachable ?? true,
-    unrouted: hasWarning(node.ok, "load_balancer_missing"),
-    healthWarning: promotionBlocker(warnings)?.name ?? null,
+    unrouted: warnings.some(withTrait("unrouted")),
+    healthWarning,
     unapplied: Number(count(parse(positions.subtract(position(received), position(executed))))),
   };
 }
@@ -272,7 +273,7 @@ export interface ZoneLoss extends Omit<Loss, "node"> {
 }
 
 /** The reasons for which a commit may be confirmed before a member has received it. */
-export const unprotected = new Set(["semi_sync_loose", "outsider_acknowledges"]);
+export const isUnprotected = named("semi_sync_loose", "outsider_acknowledges");
 
 /** Empty without zones, and if writes are down already. */
 export function zoneLosses(gathered: ClusterView): readonly ZoneLoss[] {
@@ -295,7 +296,7 @@ export function zoneLosses(gathered: ClusterView): readonly ZoneLoss[] {
 /** MySQL counts the first acknowledgements, wherever they come from. */
 function isLossless({ view, nodes }: Gathered, lost: readonly string[]): boolean {
   if (!lost.includes(view.id)) return true;
-  if (view.tolerance.reasons.some(({ name }) => unprotected.has(name))) return false;
+  if (view.tolerance.reasons.some(isUnprotected)) return false;
   // An unreachable voter may be in that zone too.
   const outside = statusesOf(nodes).map(({ id }) => id).filter((id) => !lost.includes(id));
   const inside = view.voters.filter((id) => ![view.id, view.witness, ...outside].includes(id));
@@ -303,9 +304,6 @@ function isLossless({ view, nodes }: Gathered, lost: readonly string[]): boolean
 }
 
 type Tolerance = NodeStatus["tolerance"];
-
-/** With these health warnings, the primary itself counts as failed. */
-const failingPrimary = ["binlog_missing", "server_crashing"];
 
 interface ToleranceContext {
   readonly config: Config;
@@ -394,7 +392,7 @@ function failureOfPrimary(
   warnings: ToleranceContext["warnings"],
 ): string | null {
   if (server.vipDownSince !== undefined) return "virtual_address";
-  return warnings?.find(({ name }) => failingPrimary.includes(name))?.name ?? null;
+  return warnings?.find(withTrait("failsPrimary"))?.name ?? null;
 }
 
 /** Whether the voter's port has refused a connection since its last reply. */
@@ -417,7 +415,7 @@ function extraVotes(
 }
 
 /** No failure is tolerated, whichever voters respond. */
-function none(message: string, reason?: string): Tolerance {
+function none(message: string, reason?: ProblemName): Tolerance {
   const reasons = reason === undefined ? [] : [{ name: reason, node: null }];
   return { losses: 0, message, reasons };
 }
@@ -448,12 +446,11 @@ function unableBy(
   if (reply.ineligible !== null && !isNeverPrimary(state, id)) {
     return reply.ineligibleName ?? "server_unfit";
   }
+  const warning = reply.healthWarning;
   // A failed login counts against the member that nobody can reach.
-  const isExcused = reply.healthWarning === "replica_login_failed" &&
-    Object.values(state.replies).some((other) => other?.healthWarning === "server_unreachable");
-  if (reply.healthWarning !== null && !lastChoices.has(reply.healthWarning) && !isExcused) {
-    return reply.healthWarning;
-  }
+  const isExcused = carries(reply, "replica_login_failed") &&
+    Object.values(state.replies).some((other) => carries(other, "server_unreachable"));
+  if (warning !== null && electionEffectOf(warning) !== "avoided" && !isExcused) return warning;
   if (gapToOthers(config, state, id) !== null) return "transactions_out_of_reach";
   if (unreplicableSet(config, state, id) !== EMPTY_POSITION) return "transactions_out_of_reach";
   return reply.receivingFrom === null ? "receiver_unconnected" : null;

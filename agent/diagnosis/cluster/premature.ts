@@ -1,31 +1,43 @@
 /** What must happen before an advised command would be accepted, and would not block writes. */
 import { chooseDonor } from "../../../backup/physical/donor.ts";
 import { clusterProblems } from "../../../backup/rebuild/cluster_problems.ts";
-import type { NodeStatus } from "../../schemas/status.ts";
+import type { NodeStatus, Precondition } from "../../schemas/status.ts";
 import { hasWarning } from "./conditions.ts";
 import { candidateOf } from "./donor_candidate.ts";
 import { type Gathered, statusesOf } from "./gather.ts";
 import { isLastAcknowledger } from "./prediction.ts";
+import { checkOf } from "../registry/checks.ts";
+import { commands } from "../registry/commands.ts";
 
-/** The command line is the only form that agents of all versions send. */
-function parse(fix = "") {
-  const [, group, verb, ...options] = fix.split(" ");
-  return { command: `${group} ${verb}`, options };
+/**
+ * The precondition of a health warning's command. Agents up to 0.7.0 send none. Their command is one
+ * of those listed here, or has the precondition that its check declares.
+ */
+export function needsOf(
+  { name, fix, needs }: NodeStatus["warnings"][number],
+  { members }: NodeStatus,
+): Precondition | null {
+  if (needs !== undefined || fix === undefined) return needs ?? null;
+  const released = [
+    commands.switchover,
+    commands.switchoverAtOnce,
+    commands.rebuild(),
+    commands.rebuild({ force: true }),
+    ...members.map((from) => commands.rebuild({ from })),
+  ];
+  return (released.find(({ line }) => line === fix) ?? checkOf(name)?.command)?.needs ?? null;
 }
 
-export function isRebuild(fix: string | undefined): boolean {
-  return ["mysql rebuildme", "errant rebuild"].includes(parse(fix).command);
-}
-
-const needPrimary = ["add", "remove", "restart", "set", "switchover", "verify"]
-  .map((verb) => `cluster ${verb}`);
-
-/** The condition for running `fix` for this member; null if it can run now. */
-export function precondition(fix: string, status: NodeStatus, cluster: Gathered): string | null {
-  const { command } = parse(fix);
-  if (isRebuild(fix)) return beforeRebuild(fix, status, cluster);
-  if (needPrimary.includes(command) && cluster.view.leader === "") return "once there is a primary";
-  const lacksTarget = command === "cluster switchover" && !statusesOf(cluster.nodes).some(isTarget);
+/** When a command with this precondition can run for this member; null if it can now. */
+export function unmetCondition(
+  needs: Precondition,
+  status: NodeStatus,
+  cluster: Gathered,
+): string | null {
+  if (needs.kind === "rebuild") return beforeRebuild(needs, status, cluster);
+  // Every kind needs a primary, which is also assumed for that of a newer agent.
+  if (cluster.view.leader === "") return "once there is a primary";
+  const lacksTarget = needs.kind === "successor" && !statusesOf(cluster.nodes).some(isTarget);
   return lacksTarget ? "once a replica can be promoted" : null;
 }
 
@@ -35,7 +47,7 @@ function isTarget({ role, ineligible }: NodeStatus): boolean {
     (ineligible?.reasons.every(({ name }) => name === "paused") ?? true);
 }
 
-function beforeRebuild(fix: string, status: NodeStatus, cluster: Gathered): string | null {
+function beforeRebuild(needs: Precondition, status: NodeStatus, cluster: Gathered): string | null {
   const { id: self, role, mysql } = status;
   const { nodes, view } = cluster;
   if (hasWarning(status, "unlogged_writes")) {
@@ -45,16 +57,12 @@ function beforeRebuild(fix: string, status: NodeStatus, cluster: Gathered): stri
   if (isLastAcknowledger(cluster, self)) {
     return "once another replica is back or added, because a rebuild now would block all writes";
   }
-  const { command, options } = parse(fix);
-  const force = options.includes("--force");
+  const { from = null, force = false, errant = false } = needs;
   const members = nodes.map((node) => candidateOf(node.id, "ok" in node ? node.ok : null));
-  const from = options.find((option) => option.startsWith("--from="))?.split("=")[1] ?? null;
   if (chooseDonor(members, { self, from }).kind === "none") return "once a donor is available";
   const { replicates = false, acknowledges = false } = candidateOf(self, status).status ?? {};
   // "errant rebuild" needs a quorum of the others even if this replica has stopped.
-  const follows = command === "errant rebuild"
-    ? view.quorum.k > 0
-    : replicates && role !== "INVALID";
+  const follows = errant ? view.quorum.k > 0 : replicates && role !== "INVALID";
   const problems = clusterProblems({ host: { self }, request: { automatic: false, force } }, {
     local: { role, follows, acknowledges },
     cluster: { leader: null, members, voters: view.voters, quorum: view.quorum.q },
@@ -63,7 +71,7 @@ function beforeRebuild(fix: string, status: NodeStatus, cluster: Gathered): stri
   if (force) return null;
   if (mysql.state !== "ALIVE") return "once its MySQL is running, or else with --force";
   const hasOwnData = status.errant !== "" || hasWarning(status, "only_copy");
-  return hasOwnData && command === "mysql rebuildme"
+  return hasOwnData && !errant
     ? "once the transactions that only this server has are resolved"
     : null;
 }

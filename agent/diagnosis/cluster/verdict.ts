@@ -14,23 +14,8 @@ import {
 import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
 import { nextLeader } from "./prediction.ts";
 import { describeUpstream, listed, oneLine, timeOf } from "./text.ts";
-
-/** These names appear in JSON output and must not change. */
-export const verdictNames = [
-  "no_cluster",
-  "writes_open",
-  "writes_wait",
-  // The primary rejects writes on purpose.
-  "read_only",
-  // Elected, but its server is not writable yet.
-  "leader_opening",
-  // Only other members reach the leader, or its agent cannot connect to its server.
-  "leader_silent",
-  "majority_silent",
-  // Enough voters are reachable, but none is elected.
-  "leader_missing",
-  "nobody_answers",
-] as const;
+import { named } from "../registry/problems.ts";
+import type { verdictNames } from "../../schemas/assessment.ts";
 
 export interface Verdict {
   readonly name: typeof verdictNames[number];
@@ -269,7 +254,7 @@ function expectedElection(gathered: Gathered): string {
   if (votes < needed) {
     const howMany = votes === 0 ? "none" : `only ${votes}`;
     const [blocked] = statusesOf(gathered.nodes).flatMap(({ id, warnings }) =>
-      warnings.filter(({ name }) => name === "replication_stop_blocked")
+      warnings.filter(named("replication_stop_blocked"))
         .map(({ message }) => `on ${id}, ${oneLine(message)}`)
     );
     return `${howMany} of them can vote, because ${blocked ?? "voting needs a running MySQL"}`;

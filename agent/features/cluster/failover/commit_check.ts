@@ -12,6 +12,7 @@ import { EMPTY_POSITION, type Position } from "../../../../raft/model/types.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
 import type { Context } from "../../context.ts";
 import type { ServerView } from "../../../../raft/model/server_view.ts";
+import { failedCheck } from "../../../diagnosis/registry/finding.ts";
 
 /** The reconciler restores changed settings in far less time and fewer polls. */
 const correctionMs = 1_000;
@@ -98,9 +99,8 @@ export class CommitCheck {
     const continues = continuesUnacknowledged(this.#memory, clock.now());
     const message = `${truncate(set, 120)} completed without acknowledgements, and may exist ` +
       "only on this server";
-    const fix = "let the replicas catch up before it is stopped or rebuilt";
-    const found = set === EMPTY_POSITION ? [] : [{ message, fix }];
-    reportFindings("commits", found.map((one) => ({ name: "commits_unacknowledged", ...one })));
+    const found = set === EMPTY_POSITION ? [] : [failedCheck("commits_unacknowledged", message)];
+    reportFindings("commits", found);
     return found.length > 0 || continues ? { unacknowledged: { set, continues } } : {};
   }
 

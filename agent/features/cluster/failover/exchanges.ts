@@ -7,12 +7,8 @@ import type { Reason } from "../../../../raft/model/reason.ts";
 import { formatDuration, reasonMessage } from "../../../../raft/model/reason_messages.ts";
 import type { NodeId } from "../../../../raft/model/types.ts";
 import { LeaderChecks, type LeaderChecksOptions } from "./check_commands.ts";
-import {
-  describe,
-  type Finding,
-  promotionBlocker,
-  switchoverBlocker,
-} from "../../../schemas/checks.ts";
+import { describe, type Finding } from "../../../diagnosis/registry/finding.ts";
+import { promotionBlocker, switchoverBlocker } from "../../../diagnosis/registry/effects.ts";
 import type { Health } from "../../monitoring/checks/health.ts";
 import { inventory } from "../../../../raft/membership/forced_quorum.ts";
 import type { StateDirectoryCheck } from "../../monitoring/checks/state_directory.ts";

@@ -310,7 +310,7 @@ export class Reconciler {
     const message = isLeading(state) && !state.readOnly && database.eventWarning;
     reportFindings(
       "events",
-      message ? [{ name: "events_disabled", message, countsAt: Infinity }] : [],
+      message ? [{ name: "events_disabled", message }] : [],
     );
   }
 

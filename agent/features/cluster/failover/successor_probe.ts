@@ -1,7 +1,7 @@
 /** Tests before a switchover that the other voters can connect to this node's MySQL now. */
 import { ackers, quorum } from "../../../../raft/model/quorum.ts";
 import { callPeer } from "../../../transport/rpc/calls.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { areEnough, unreachableFrom } from "../../../diagnosis/checks/logins.ts";
 import type { Context } from "../../context.ts";
 

@@ -5,7 +5,7 @@
 import { messageOf } from "../../../../lib/text.ts";
 import { checkConnectivity, type ProbedNode } from "../../../diagnosis/checks/logins.ts";
 import { findConflicts } from "../../../diagnosis/checks/members.ts";
-import { describe } from "../../../schemas/checks.ts";
+import { describe } from "../../../diagnosis/registry/finding.ts";
 import { callPeer, isError, type Peers } from "../../../transport/rpc/calls.ts";
 import type { MethodCall, MethodName, Result } from "../../../schemas/methods.ts";
 import type { Fingerprint } from "../../../schemas/cluster.ts";

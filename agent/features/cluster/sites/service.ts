@@ -4,7 +4,7 @@ import * as v from "valibot";
 import { alignedDelayMs, Periodic } from "../../../../lib/periodic.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { WorkQueue } from "../../../../mysql/operations/work_queue.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { sourceParams } from "../../../schemas/sites.ts";
 import { seal, SEAL_NONCE_BYTES, unseal } from "../../../transport/rpc/sealing.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
@@ -47,7 +47,7 @@ export function openSites(context: SiteContext, jobs: () => Jobs, resources: Asy
         const cause = messageOf(error);
         const message =
           `the old site may still accept writes, so keep clients away from it: ${cause}`;
-        report([{ name: "old_site_writable", message, countsAt: Infinity }]);
+        report([{ name: "old_site_writable", message }]);
       },
     }),
   ).start();

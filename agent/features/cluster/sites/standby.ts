@@ -327,7 +327,7 @@ export class Standby {
     const message = `replication from the upstream is interrupted: ${error}${advice}`;
     reportFindings(
       "standby",
-      failed ? [{ name: "upstream_failed", message, countsAt: Infinity }] : [],
+      failed ? [{ name: "upstream_failed", message }] : [],
     );
   }
 

@@ -7,7 +7,7 @@ import { formatTime } from "../../../../backup/restore/target.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { RepositoryStatus } from "../../../schemas/backup.ts";
 import { Durations } from "../../../diagnosis/checks/durations.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Context } from "../../context.ts";
 import {
   isSamePolicy,

@@ -7,7 +7,7 @@ import type {
   RetentionRecord,
   StoredRetention,
 } from "../../../../backup/repository/retention_record.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import { type Finding, remedyOf } from "../../../diagnosis/registry/finding.ts";
 
 /** The settings of each member with MySQL; null if it has not reported them. */
 export type MemberPolicies = ReadonlyMap<string, Policy | null>;
@@ -108,14 +108,13 @@ export function retentionFindings(members: MemberPolicies, inForce: Policy): rea
     if (differing.length === 0) return [];
     const about = keyNames[rule];
     const values = differing.map(({ id, policy }) => `${policy[rule]} on ${id}`).join(", ");
-    const command = `xenon config set ${about} ${longest[rule]} --cluster`;
+    const line = `xenon config set ${about} ${longest[rule]} --cluster`;
     return [{
       name: "retention_differs",
       about,
       message: `${about} is ${values}, but retention uses ${inForce[rule]}`,
-      fix: `give all members the same value: ${command}`,
-      command,
-      countsAt: Infinity,
+      fix: `${remedyOf("retention_differs").fix}: ${line}`,
+      command: { line },
     }];
   });
 }

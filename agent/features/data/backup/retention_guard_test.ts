@@ -60,7 +60,7 @@ Deno.test("a differing setting is reported with the value that deletes nothing",
   assert.deepEqual(retentionFindings(members({ a: usual, b: usual, c: null }), usual), []);
   for (const inForce of [usual, monthly]) {
     const found = retentionFindings(members({ a: monthly, b: usual }), inForce);
-    assert.deepEqual(found.map(({ command }) => command), [
+    assert.deepEqual(found.map(({ command }) => command?.line), [
       "xenon config set repository.keep-months 12 --cluster",
     ]);
   }

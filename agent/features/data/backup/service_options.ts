@@ -1,7 +1,7 @@
 /** What the parts of the backup service need from the agent. */
 import type { LocalLog } from "../../../../backup/archive/archiver.ts";
 import type { DonorCandidate } from "../../../../backup/physical/donor.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { LeaderPosition } from "./leader_archive.ts";
 import type { Context } from "../../context.ts";
 

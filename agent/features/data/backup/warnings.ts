@@ -3,7 +3,8 @@ import { describeReason } from "../../../../backup/archive/choose_history.ts";
 import { abbreviateNames } from "../../../../backup/physical/copy_losses.ts";
 import { formatTime } from "../../../../backup/restore/target.ts";
 import { plural } from "../../../../lib/text.ts";
-import type { CheckName, Finding } from "../../../schemas/checks.ts";
+import type { CheckName } from "../../../diagnosis/registry/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { BackupStatus, Overview, RepositoryStatus } from "../../../schemas/backup.ts";
 
 /** Lag beyond the interval that is not yet worth a warning. */
@@ -23,9 +24,7 @@ export function backupWarnings(
   if (repository === null) return [];
   if (committed === null) {
     const message = `this node cannot use the backup repository: ${accessError}`;
-    return accessError === null
-      ? []
-      : [{ name: "repository_unusable", message, countsAt: Infinity }];
+    return accessError === null ? [] : [{ name: "repository_unusable", message }];
   }
   const { error, lagSeconds, overview, location } = repository;
   const limitSeconds = Math.round((archiveIntervalMs + lagToleranceMs) / 1_000);
@@ -47,7 +46,7 @@ export function backupWarnings(
     ...ofStorage(repository),
     ...overview === null ? [] : ofContents(overview, now),
   ];
-  return found.flatMap(([name, message]) => message ? [{ name, message, countsAt: Infinity }] : []);
+  return found.flatMap(([name, message]) => message ? [{ name, message }] : []);
 }
 
 function ofStorage({ location, maintenance, overview }: RepositoryStatus) {

@@ -11,7 +11,7 @@ import { messageOf, truncate } from "../../../../lib/text.ts";
 import { memberOf } from "../../../../raft/model/quorum.ts";
 import * as record from "../../../schemas/errant_record.ts";
 import type { Context } from "../../context.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import {
   diverged,
   emptied,
@@ -21,6 +21,7 @@ import {
   unclassified,
 } from "../../../schemas/errant_record.ts";
 import type { ServerView } from "../../../../raft/model/server_view.ts";
+import { commands } from "../../../diagnosis/registry/commands.ts";
 
 export type TrackerOptions = Pick<
   Context,
@@ -153,13 +154,13 @@ function errantWarnings(replica: Replica, known: Known): readonly Finding[] {
       : "may have changed its data";
     const message = `this server has diverged: the errant transactions ${cut(changed)} ${what}. ` +
       remedies(replica);
-    return [{ name: "diverged", message, command: `xenon errant rebuild ${replica.id}` }];
+    return [{ name: "diverged", message, command: commands.rebuildErrant(replica.id) }];
   }
   if (emptied(known) === "") return [];
   const tables = cut(known.errantRecord.tables.join(", "));
   const message = `a restart emptied MEMORY tables on this server (${tables}), so it is no ` +
     `switchover target: empty them on the primary, then run "xenon errant accept ${replica.id}"`;
-  return [{ name: "memory_table_emptied", message, countsAt: Infinity }];
+  return [{ name: "memory_table_emptied", message }];
 }
 
 function remedies({ id, conflict }: Replica): string {

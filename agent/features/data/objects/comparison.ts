@@ -16,6 +16,7 @@ import {
   objectWarnings,
 } from "../../../diagnosis/checks/objects.ts";
 import type { Context } from "../../context.ts";
+import { remedyOf } from "../../../diagnosis/registry/finding.ts";
 
 export interface Replica {
   readonly primary: string;
@@ -149,7 +150,7 @@ export class ObjectComparison {
     const [unconfirmed] = this.#earlier;
     if (compared !== null && unconfirmed !== undefined) {
       const finding = notCompared(`${unconfirmed.objects} differed in an earlier comparison`);
-      warnings.push({ ...finding, fix: 'run "xenon doctor"', countsAt: Infinity });
+      warnings.push({ ...finding, ...remedyOf(finding.name) });
     }
     const isCurrent = () => replica()?.epoch === compared?.epoch;
     reportFindings("objects", () => warnings.length > 0 && isCurrent() ? warnings : []);

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { BehindError } from "../../../../mysql/objects/read.ts";
 import { FakeClock } from "../../../../tests/fakes/clock.ts";
 import type { NodeId } from "../../../../raft/model/types.ts";
-import type { Findings } from "../../../schemas/checks.ts";
+import type { Findings } from "../../../diagnosis/registry/finding.ts";
 import { extraObjects } from "../../../diagnosis/checks/objects.ts";
 import { ObjectComparison } from "./comparison.ts";
+import { electionWarning } from "../../../diagnosis/registry/effects.ts";
 
 function setUp() {
   const clock = new FakeClock();
@@ -49,7 +50,7 @@ Deno.test("a component is noticed within a minute, and a view at the next interv
   assert.deepEqual(await kindsAfter(0), []);
   world.onlyOnPrimary = "component";
   assert.deepEqual(await kindsAfter(50_000), ["component"]);
-  assert.equal(warnings()[0]?.countsAt, Infinity);
+  assert.equal(electionWarning(warnings()), null);
   world.onlyOnPrimary = "view";
   assert.deepEqual(await kindsAfter(30_000), []);
   assert.deepEqual(await kindsAfter(520_000), ["view"]);

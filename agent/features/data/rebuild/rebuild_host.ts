@@ -11,6 +11,7 @@ import { canAcknowledge, isDelayed } from "../../../diagnosis/cluster/conditions
 import { candidateOf } from "../../../diagnosis/cluster/donor_candidate.ts";
 import { statusOrNull } from "../../peer_calls.ts";
 import { type AgentContext, nodeOf, type RunningNode } from "../../context.ts";
+import { named } from "../../../diagnosis/registry/problems.ts";
 
 /** Operations on the local server and its files. */
 export type RebuildTools = Pick<
@@ -103,8 +104,8 @@ function localOf(node: RunningNode): LocalNode {
     position: alive ? formatLine(union(parse(mysql.executed), parse(mysql.received))) : null,
     executed: mysql.executed,
     readPosition: `${mysql.sourceLogFile}:${mysql.sourceLogPosition}`,
-    onlyCopy: status.warnings.find(({ name }) => name === "only_copy")?.message ?? null,
-    unloggedWrites: status.warnings.find(({ name }) => name === "unlogged_writes")?.message,
+    onlyCopy: status.warnings.find(named("only_copy"))?.message ?? null,
+    unloggedWrites: status.warnings.find(named("unlogged_writes"))?.message,
     extraRows: status.suspect?.extraRows === true,
     reusedGtids: gtidFault(state.durable)?.name === "gtids_reset",
     binlogClosed: gtidFault(state.durable)?.name === "binlog_closed",

@@ -14,6 +14,8 @@ import { RpcError } from "../../../schemas/rpc.ts";
 import { checkPages } from "../../../../backup/physical/pages.ts";
 import { rebuildServer } from "../../../../backup/rebuild/rebuild.ts";
 import { parseEndpoint } from "../../../config/endpoint.ts";
+import { withTrait } from "../../../diagnosis/registry/checks.ts";
+import { named } from "../../../diagnosis/registry/problems.ts";
 
 /** The data directory of the distribution packages, and the configuration's default. */
 const packagedDirectory = "/var/lib/mysql";
@@ -69,11 +71,8 @@ export function startRejoin(context: AgentContext, jobs: Jobs): () => void {
         // An operator may be rescuing data from a held or delayed replica.
         // On a standby, the leader usually gets the extra transactions from the upstream.
         onlyCopy: status?.upstream !== undefined ||
-          [...status?.warnings ?? [], ...status?.ineligible?.reasons ?? []].some((
-            { name },
-          ) =>
-            ["only_copy", "unlogged_writes", "replication_held", "replica_delayed"].includes(name)
-          ),
+          (status?.warnings ?? []).some(withTrait("hasOwnData")) ||
+          (status?.ineligible?.reasons ?? []).some(named("replication_held", "replica_delayed")),
       };
     },
     begin: () => jobs.submit("rebuild", { from: null, automatic: true }),

@@ -5,7 +5,7 @@
  */
 import { messageOf, truncate } from "../../../../lib/text.ts";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { serve } from "../../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
 import type { MemberResult, Suspicion } from "../../../schemas/verify.ts";
@@ -13,6 +13,7 @@ import { copyRowsAdvice } from "../../../operations/verify/only_copy.ts";
 import type { Context } from "../../context.ts";
 import { text } from "../../../../mysql/sql/rows.ts";
 import { recordUnlogged, unloggedOf } from "./unlogged_record.ts";
+import { commands } from "../../../diagnosis/registry/commands.ts";
 
 export type SuspicionOptions = Pick<Context, "reportFindings" | "date" | "log" | "store" | "query">;
 
@@ -148,8 +149,7 @@ function findingOf(suspicion: Suspicion, hasOnlyCopy: boolean): Finding {
       name: "data_suspect",
       message,
       fix,
-      command: "xenon mysql rebuildme",
-      countsAt: Infinity,
+      command: commands.rebuild(),
     };
   }
   const fix = differs
@@ -158,15 +158,15 @@ function findingOf(suspicion: Suspicion, hasOnlyCopy: boolean): Finding {
     : `${skipping ? "remove the setting, then " : ""}run "xenon cluster verify"`;
   const message = `this server is suspect and is promoted last, because ${causeOf(suspicion)}`;
   // `unlogged_writes` has the remedy.
-  if (differs && hasOnlyCopy) return { name: "data_suspect", message, countsAt: Infinity };
+  if (differs && hasOnlyCopy) return { name: "data_suspect", message };
   if (differs && extraRows) {
-    const command = "xenon cluster verify --last";
-    const fix = `"${command}" lists rows that no other member has; do not rebuild it unless ` +
+    const command = commands.lastVerification;
+    const fix = `"${command.line}" lists rows that no other member has; do not rebuild it unless ` +
       `they are unwanted, but ${copyRowsAdvice}, and verify again`;
-    return { name: "data_suspect", message, fix, command, countsAt: Infinity };
+    return { name: "data_suspect", message, fix, command };
   }
-  const command = differs ? "xenon mysql rebuildme" : "xenon cluster verify";
-  return { name: "data_suspect", message, fix, command, countsAt: Infinity };
+  const command = differs ? commands.rebuild() : commands.verify;
+  return { name: "data_suspect", message, fix, command };
 }
 
 function causeOf({ differs, settings, donor, skipped }: Suspicion): string {

@@ -2,10 +2,11 @@
  * The stored fact that this server has changes that are in no binary log, so that a rebuild would
  * delete their only copy. It lasts until a verification finds the members equal, or a forced rebuild.
  */
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { UnloggedRecord } from "../../../schemas/verify.ts";
 import { copyRowsAdvice } from "../../../operations/verify/only_copy.ts";
 import type { Context } from "../../context.ts";
+import { commands } from "../../../diagnosis/registry/commands.ts";
 
 type Stored = Pick<Context, "store">;
 
@@ -33,18 +34,18 @@ export function unloggedFinding(
   { self, isPrimary }: { readonly self: string; readonly isPrimary: boolean },
 ): Finding {
   const names = tables.slice(0, tablesMax).join(", ");
-  const warning = { name: "unlogged_writes", countsAt: Infinity } as const;
+  const name = "unlogged_writes";
   const repair = isPrimary
     ? `to keep them through a failover, rebuild each OTHER member with --from=${self}`
     : `do not rebuild it, but ${copyRowsAdvice}`;
   if (!confirmed) {
     const message = "a dump was loaded with sql_log_bin = 0, and the members cannot be compared " +
       `now, so rows may exist ONLY ON THIS SERVER, for example in ${names}`;
-    return { ...warning, message, fix: repair };
+    return { name, message, fix: repair };
   }
   const message = `ONLY THIS SERVER has changes that are in no binary log, at least in ${names}`;
-  const command = "xenon cluster verify";
+  const command = commands.verify;
   const fix = `${repair}, or see "Unlogged writes" in docs/verify.md for other repairs; ` +
-    `"${command}" lists the rows, and ends this warning once they are equal`;
-  return { ...warning, message, fix, command };
+    `"${command.line}" lists the rows, and ends this warning once they are equal`;
+  return { name, message, fix, command };
 }

@@ -14,7 +14,7 @@ import {
   readHintThreads,
   readWrittenTables,
 } from "../../../../mysql/verify/unlogged_hints.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { createCluster } from "../../../transport/rpc/agents.ts";
 import { hasWarning } from "../../../diagnosis/cluster/conditions.ts";
 import { type ClusterView, gatherCluster, statusesOf } from "../../../diagnosis/cluster/gather.ts";

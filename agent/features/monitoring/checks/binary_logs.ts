@@ -7,10 +7,11 @@ import { quoteString } from "../../../../mysql/sql/quote.ts";
 import { isStarting } from "../../../../raft/model/reason_messages.ts";
 import { isManaged } from "../../../../raft/model/state.ts";
 import { successorsOf } from "../../../../raft/switchover/transfer.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Context } from "../../context.ts";
 import { rebuildRemedy } from "../../../diagnosis/checks/remedies.ts";
 import { askToLead } from "../../peer_calls.ts";
+import { commands } from "../../../diagnosis/registry/commands.ts";
 
 export type BinaryLogCheckOptions = Pick<
   Context,
@@ -70,8 +71,8 @@ export class BinaryLogCheck {
   #findings(): readonly Finding[] {
     const { role, server } = this.#options.state();
     if (this.#suspected !== undefined && (server.health === "dead" || isStarting(server))) {
-      const command = "xenon mysql rebuildme --force";
-      const fix = `if MySQL does not start, run "${command}"`;
+      const command = commands.rebuild({ force: true });
+      const fix = `if MySQL does not start, run "${command.line}"`;
       const message = "binary logs of this server were deleted";
       return [{ name: "binlog_missing", message, fix, command }];
     }
@@ -117,7 +118,6 @@ function findingOf({ kind, path }: DeletedLogs, leads: boolean): Finding {
       message,
       fix: `run ${purge}`,
       sql: purge,
-      countsAt: Infinity,
     };
   }
   const name = "binlog_missing";
@@ -127,6 +127,6 @@ function findingOf({ kind, path }: DeletedLogs, leads: boolean): Finding {
     const sql = `FLUSH BINARY LOGS; ${purge}`;
     return { name, message, fix: `${leads ? "unless it switches over, " : ""}run ${sql}`, sql };
   }
-  const command = "xenon cluster switchover";
-  return { name, message, ...leads ? { fix: `run "${command}"`, command } : rebuildRemedy() };
+  const command = commands.switchover;
+  return { name, message, ...leads ? { fix: `run "${command.line}"`, command } : rebuildRemedy() };
 }

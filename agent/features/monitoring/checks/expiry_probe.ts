@@ -1,6 +1,6 @@
 /** Reports in status that the password of the agent or of a replica expires soon. */
 import { readPasswordExpiries } from "../../../../mysql/accounts/expiry.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import {
   checkPasswordExpiry,
   expiryWarningSeconds,
@@ -29,7 +29,6 @@ export async function probePasswordExpiry(
   const findings = due.map((expiry): Finding => ({
     name: "password_expiry",
     ...checkPasswordExpiry(expiry, server),
-    countsAt: Infinity,
   }));
   reportFindings("password_expiry", findings);
   return due.length > 0 ? repeatMs : expiryProbeMs;

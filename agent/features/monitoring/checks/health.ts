@@ -1,8 +1,4 @@
-/**
- * The health warnings of one node: findings that would keep it from acknowledging commits or being
- * promoted if the primary failed now. Such a node still votes, and is elected if there is no better
- * one, but does not count for failure tolerance.
- */
+/** The health warnings of one node: the current findings of all checks that its agent evaluates. */
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { isApplierHeld, isReceiverHeld } from "../../../../mysql/replication/operator_holds.ts";
 import type { Server } from "../../../ports.ts";
@@ -10,11 +6,11 @@ import { leaderOf } from "../status/snapshot.ts";
 import { checkData } from "../../../diagnosis/checks/data.ts";
 import {
   describe,
+  failedCheck,
   type Finding,
   type Findings,
-  lastChoices,
-  promotionBlocker,
-} from "../../../schemas/checks.ts";
+} from "../../../diagnosis/registry/finding.ts";
+import { countsFrom, electionWarning } from "../../../diagnosis/registry/effects.ts";
 import { diskFull } from "../../../diagnosis/checks/remedies.ts";
 import { ReplicationChecks } from "../../../diagnosis/checks/replication.ts";
 import { checkForeignChannel, checkServer } from "../../../diagnosis/checks/server.ts";
@@ -36,14 +32,11 @@ const diskEveryMs = 10_000;
 const relogMs = 600_000;
 const loggedMax = 64;
 
-const readOnlyPending: Finding = {
-  name: "read_only_pending",
-  message:
-    "super_read_only takes effect when the applier has finished its current statement, for " +
+const readOnlyPending = failedCheck(
+  "read_only_pending",
+  "super_read_only takes effect when the applier has finished its current statement, for " +
     "which a promotion would wait too. Until then the agent closes the sessions that try to write",
-  fix: "wait for that statement",
-  countsAt: Infinity,
-};
+);
 
 export class Health {
   readonly #options: HealthOptions;
@@ -73,16 +66,9 @@ export class Health {
     return current(this.#bySource.get("server") ?? []).some((own) => own.name === name);
   }
 
-  /** The name that heartbeat replies carry. Those on which the leader acts come first. */
+  /** The name that heartbeat replies carry. */
   get heartbeatWarning(): string | null {
-    const now = this.#options.clock.now();
-    const { warnings } = this;
-    const counted = warnings.filter(({ countsAt = 0 }) => now >= countsAt);
-    const first =
-      counted.find(({ name }) => ["binlog_missing", "receiver_locked_out"].includes(name)) ??
-        promotionBlocker(counted) ?? counted[0] ??
-        warnings.find(({ name }) => lastChoices.has(name));
-    return first?.name ?? null;
+    return electionWarning(this.warnings, this.#options.clock.now());
   }
 
   /** Evaluates one poll of MySQL. Null means that it did not respond, which is reported elsewhere. */
@@ -127,13 +113,16 @@ export class Health {
   found(source: string, findings: Findings): void {
     this.#bySource.set(source, findings);
     const { clock, log } = this.#options;
-    for (const { name, message, countsAt } of current(findings).map(withFix)) {
+    for (const finding of current(findings)) {
+      const message = describe(finding);
       const last = this.#logged.get(message) ?? -Infinity;
       this.#logged.delete(message);
       this.#logged.set(message, clock.now());
       if (clock.now() - last < relogMs) continue;
-      const prefix = countsAt === Infinity ? "Health warning" : "The next failover is at risk";
-      log.write("warning", `${prefix}: ${message}`, { trouble: name });
+      const prefix = countsFrom(finding) === Infinity
+        ? "Health warning"
+        : "The next failover is at risk";
+      log.write("warning", `${prefix}: ${message}`, { trouble: finding.name });
       const [oldest = ""] = this.#logged.keys();
       if (this.#logged.size > loggedMax) this.#logged.delete(oldest);
     }

@@ -11,7 +11,7 @@ import {
   type Outcome,
   record,
 } from "../../../diagnosis/checks/logins.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { statusOrNull } from "../../peer_calls.ts";
 
 export type LoginProbesOptions = Pick<

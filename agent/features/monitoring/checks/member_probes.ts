@@ -3,7 +3,7 @@ import type { Administration } from "../../../ports.ts";
 import type { Context } from "../../context.ts";
 import { memberOf, quorum } from "../../../../raft/model/quorum.ts";
 import { leaderOf } from "../status/snapshot.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { EMPTY_POSITION } from "../../../../raft/model/types.ts";
 import { fetchNodeInfo } from "../status/node_info.ts";
 import type { NodeInfo } from "../../../schemas/cluster.ts";

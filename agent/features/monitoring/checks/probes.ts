@@ -4,7 +4,7 @@ import { type Certificates, checkCertificates } from "../../../diagnosis/checks/
 import { isLeading } from "../../../../raft/model/state.ts";
 import { answering } from "../../../../raft/describe.ts";
 import type { Context } from "../../context.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import { type Finding, remedyOf } from "../../../diagnosis/registry/finding.ts";
 import {
   describeLocks,
   lastingLocks,
@@ -18,6 +18,7 @@ import { BinaryLogCheck, type BinaryLogCheckOptions } from "./binary_logs.ts";
 import { LoginProbes, type LoginProbesOptions } from "./login_probes.ts";
 import { MemberProbes, type MemberProbesOptions } from "./member_probes.ts";
 import { expiryProbeMs, probePasswordExpiry } from "./expiry_probe.ts";
+import { carries } from "../../../diagnosis/registry/effects.ts";
 
 type Options =
   & LoginProbesOptions
@@ -96,9 +97,7 @@ export class HealthProbes {
 function locksOutReplica({ protocol, state }: Options): boolean {
   const current = state();
   return current.role === "leader" &&
-    answering(protocol, current).some((id) =>
-      current.replies[id]?.healthWarning === "receiver_locked_out"
-    );
+    answering(protocol, current).some((id) => carries(current.replies[id], "receiver_locked_out"));
 }
 
 /** Reports the locks that two consecutive probes have found. Backups take locks, so none is killed. */
@@ -112,7 +111,7 @@ export class LockCheck {
       const locks = lasting.filter((lock) => lock.kind === (kind ?? lock.kind));
       const message = `${describeLocks(locks)}, which blocks ${impact}`;
       const remedy = isDonor ? donorRemedy(locks) : releaseLocks(locks);
-      return locks.length === 0 ? [] : [{ name, message, ...remedy, countsAt: Infinity }];
+      return locks.length === 0 ? [] : [{ name, message, ...remedy }];
     };
     return of === "applier" ? report("applier_blocked", "the applier") : [
       ...report("global_read_lock", "all writes", "global"),
@@ -127,9 +126,9 @@ function blockedStop(session: number, locks: readonly Lock[]): Finding {
   const message =
     `session ${session} is stopping replication and waits for the applier, and this ` +
     "node cannot vote until then";
-  const remedy = locks.length > 0 ? releaseLocks(locks, "the session that holds it") : {
-    fix: 'wait for the statement that the applier runs, or restart MySQL with "xenon mysql kill"',
-  };
+  const remedy = locks.length > 0
+    ? releaseLocks(locks, "the session that holds it")
+    : remedyOf("replication_stop_blocked");
   return { name: "replication_stop_blocked", message, ...remedy };
 }
 

@@ -39,7 +39,7 @@ import {
   openServer,
   readServerLocation,
 } from "../../mysql/server/server.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import { failedCheck, type Finding } from "../../../diagnosis/registry/finding.ts";
 import { checkPrograms, programsStamp } from "../../routing/hooks/programs.ts";
 import { virtualIpProblems } from "../../../diagnosis/checks/host.ts";
 import { mayExist } from "../../../../lib/files.ts";
@@ -154,11 +154,7 @@ async function checkConfigured(config: Config): Promise<readonly Finding[]> {
   const sync = config.mysql.leaderSysvars.settings.findLast(({ name }) => name === "sync_binlog");
   if (["1", "DEFAULT"].includes(sync?.value ?? "1")) return programs;
   const message = `mysql.master-sysvars sets sync_binlog=${sync?.value}, but a primary needs 1`;
-  return [...programs, {
-    name: "sysvars_unsafe",
-    message,
-    fix: "remove it, and run xenon config reload",
-  }];
+  return [...programs, failedCheck("sysvars_unsafe", message)];
 }
 
 function mayLead({ raft }: Config): boolean {

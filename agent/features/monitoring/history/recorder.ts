@@ -27,6 +27,7 @@ import { leaseEnd } from "../../../../raft/model/timing.ts";
 import { addressLifeMs, confirmedAt } from "../../routing/vip/vip.ts";
 import { blockedMs } from "../../mysql/watch/view.ts";
 import { LOG_END_MS } from "../../../../raft/model/server_view.ts";
+import { carries } from "../../../diagnosis/registry/effects.ts";
 
 /** A primary is polled more often than this, so a shorter time without service is no stall. */
 const stallMsMin = 500;
@@ -290,7 +291,7 @@ const phaseSteps = {
 const requestNames = { campaign: "stand", leave: "leave", disable: "disable" } as const;
 
 function switchoverCause({ server, pendingRequest, diverged }: Leader): Lost["pendingRequest"] {
-  if (server.healthWarning === "binlog_missing") return "binlog_missing";
+  if (carries(server, "binlog_missing")) return "binlog_missing";
   if (pendingRequest !== null) return requestNames[pendingRequest.kind];
   if (server.reachable === false) return "virtual_address";
   return diverged?.name === "load_balancer_missing" ? diverged.name : null;

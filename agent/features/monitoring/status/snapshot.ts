@@ -27,7 +27,8 @@ import type { JobView } from "../../../ports.ts";
 import { looseSemiSync, shownOrder } from "./notes.ts";
 import type { NodeStatus, PublishStatus, Role } from "../../../schemas/status.ts";
 import type { NodeMemory } from "../../../state/store.ts";
-import { type Finding, promotionBlocker } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
+import { promotionBlocker } from "../../../diagnosis/registry/effects.ts";
 import type { Cooldown } from "../../mysql/watch/cooldown.ts";
 import { features } from "../../../schemas/features.ts";
 
@@ -228,6 +229,7 @@ function electionField(
     readOnly: (divergedBy(config, server) ?? readOnlyPolicy(config)) !== null,
     needed: votesNeeded(membership),
     uncertain: uncertain !== null,
+    healthWarning: server.healthWarning,
     promised: config.positions.union(durable.promised, required),
     ...bound !== undefined && { bound },
     committed: inForce(config, durable),
@@ -277,7 +279,7 @@ function shownWarning(warning: SnapshotContext["warnings"][number]) {
   return {
     name,
     message,
-    ...command && { fix: command },
+    ...command && { fix: command.line, needs: command.needs ?? null },
     ...sql && { sql },
     ...severity === "note" && { note: true },
     ...source && { source },

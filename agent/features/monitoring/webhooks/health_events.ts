@@ -6,6 +6,7 @@
 import type { HealthEvent, HealthRecord } from "../../../schemas/health_events.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
 import type { Planned } from "./webhook_event.ts";
+import { withTrait } from "../../../diagnosis/registry/checks.ts";
 
 type Condition = HealthRecord["open"][number];
 export type PrimaryStatus = Pick<
@@ -24,8 +25,6 @@ const lastsMs = 60_000;
 const endedMs = 10_000;
 const eventsMax = 16;
 
-const backupFaults = ["backup_overdue", "repository_unusable", "archive_lagging"];
-
 /** The texts quote no error, because that could contain a secret. */
 const conditions = {
   tolerance: {
@@ -41,8 +40,7 @@ const conditions = {
   },
   backup: {
     types: ["backup_failing", "backup_resumed"],
-    cause: ({ warnings }: PrimaryStatus) =>
-      warnings.find(({ name }) => backupFaults.includes(name))?.name,
+    cause: ({ warnings }: PrimaryStatus) => warnings.find(withTrait("failsBackups"))?.name,
     text: (_: PrimaryStatus, cause?: string) =>
       cause === undefined ? "Backups work again" : `Backups are failing (${cause}): see xenon why`,
   },

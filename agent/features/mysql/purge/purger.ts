@@ -24,7 +24,7 @@ import {
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import type { Membership } from "../../../../raft/model/types.ts";
 import { callPeer } from "../../../transport/rpc/calls.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Context } from "../../context.ts";
 import { recentStandbys } from "../../../schemas/standby.ts";
 import type { State } from "../../../../raft/model/state.ts";
@@ -356,7 +356,6 @@ function hasLeader(state: State): boolean {
 const minuteMs = 60_000;
 const hourMs = 3_600_000;
 const dayMs = 86_400_000;
-const common = { name: "binlog_space", countsAt: Infinity } as const;
 
 function keptForMember(id: string | null, leftMs: number): readonly Finding[] {
   if (id === null || leftMs > 7 * dayMs) return [];
@@ -364,8 +363,12 @@ function keptForMember(id: string | null, leftMs: number): readonly Finding[] {
     ? `the disk of the binary logs is about to fill, so the oldest are no longer kept for ${id}, which may need a rebuild`
     : `binary logs can be kept for ${id} for ${about(leftMs)} more, after which it needs a rebuild`;
   // That member has its own advice.
-  if (leftMs > dayMs) return [{ ...common, message, severity: "note" }];
-  return [{ ...common, message, fix: "start or rebuild that member, or add disk space" }];
+  if (leftMs > dayMs) return [{ name: "binlog_space", message, severity: "note" }];
+  return [{
+    name: "binlog_space",
+    message,
+    fix: "start or rebuild that member, or add disk space",
+  }];
 }
 
 /** MySQL or a script may still remove files, so this looks only one day ahead. */
@@ -374,8 +377,9 @@ function notPurged(leftMs: number): readonly Finding[] {
   const when = leftMs === 0 ? "soon" : `in ${about(leftMs)}`;
   const message =
     `binary logs may fill their disk ${when}, and xenon does not purge them on this node`;
-  const command = "xenon raft enablepurgebinlog";
-  return [{ ...common, message, command, fix: `add disk space, or run "${command}" there` }];
+  const command = { line: "xenon raft enablepurgebinlog" };
+  const fix = `add disk space, or run "${command.line}" there`;
+  return [{ name: "binlog_space", message, command, fix }];
 }
 
 function about(ms: number): string {

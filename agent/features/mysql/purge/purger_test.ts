@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import fc from "fast-check";
 import type { ArchiveHold } from "../../../../backup/archive/purge_hold.ts";
 import { fakeStatus } from "../../../../tests/fakes/status.ts";

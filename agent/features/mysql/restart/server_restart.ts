@@ -5,7 +5,7 @@
 import { pollUntil, waitUnless } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { text } from "../../../../mysql/sql/rows.ts";
-import { describe } from "../../../schemas/checks.ts";
+import { describe } from "../../../diagnosis/registry/finding.ts";
 import { isRestart, type RestartPhase } from "../../../schemas/restart.ts";
 import { checkOptionErrors } from "../../../diagnosis/checks/variables.ts";
 import type { Cluster } from "../../../transport/rpc/agents.ts";

@@ -11,7 +11,7 @@ import {
 } from "../../../../mysql/sql/cluster_variables.ts";
 import { connectionsOf, connectionsQuery } from "../../../../mysql/client/connection_limit.ts";
 import { callEach } from "../../../transport/rpc/calls.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Params } from "../../../schemas/methods.ts";
 import type { MemberVariables } from "../../../schemas/settings.ts";
 import { messageOf } from "../../../../lib/text.ts";
@@ -20,6 +20,7 @@ import type { Configure } from "../../process/reload/configure.ts";
 import { ServerSession } from "../server/server_changes.ts";
 import type { AppliedVariables } from "./applied_variables.ts";
 import { ServerVariable } from "./server_variables.ts";
+import { commands } from "../../../diagnosis/registry/commands.ts";
 
 export interface VariablesContext extends AgentContext {
   readonly appliedVariables: AppliedVariables;
@@ -152,8 +153,8 @@ export class ClusterVariables {
     const unusable = this.#context.appliedVariables.whyUnusable();
     // A server that refuses logins has its own reason in the status, and cannot be restarted so.
     if (unusable !== null && nodeOf(this.#context).facts !== null) {
-      const command = "xenon cluster restart --pending";
-      const fix = `run "${command}", which returns it to the previous values`;
+      const command = commands.restartPending;
+      const fix = `run "${command.line}", which returns it to the previous values`;
       findings.push({ name: "variable_not_set", message: unusable, command, fix });
     }
     const { id, leader, voters } = nodeOf(this.#context).status();
@@ -162,8 +163,7 @@ export class ClusterVariables {
   }
 
   #report(findings: readonly Finding[]): void {
-    const warnings = findings.slice(0, 20).map((finding) => ({ ...finding, countsAt: Infinity }));
-    nodeOf(this.#context).reportFindings("variables", warnings);
+    nodeOf(this.#context).reportFindings("variables", findings.slice(0, 20));
   }
 
   async #store(
@@ -182,14 +182,14 @@ export class ClusterVariables {
 
 export function variableFindings(own: MemberVariables, primary?: MemberVariables): Finding[] {
   const remedy = (name: string, value: string) => {
-    const command = `xenon cluster set ${name}=${value}`;
-    return { command, fix: `run "${command}"` };
+    const command = commands.setVariable(name, value);
+    return { command, fix: `run "${command.line}"` };
   };
   const unset = Object.entries(own.problems).map(([name, message]): Finding => {
     const refusal = name in own.variables && variableRefusal(name, own.variables[name] ?? "");
     if (refusal) {
-      const command = `xenon cluster set --reset ${name}`;
-      return { name: "variable_not_set", message: refusal, command, fix: `run "${command}"` };
+      const command = commands.resetVariable(name);
+      return { name: "variable_not_set", message: refusal, command, fix: `run "${command.line}"` };
     }
     const { command, fix } = remedy(name, own.variables[name] ?? own.running?.[name] ?? "VALUE");
     const otherwise = `set another value, or remove it with "xenon cluster set --reset ${name}"`;

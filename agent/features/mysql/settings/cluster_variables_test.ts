@@ -10,6 +10,6 @@ Deno.test("the advice for a differing variable offers the values of both members
     running: { time_zone: zone },
   });
   const [finding] = variableFindings(member("Europe/Berlin"), member("SYSTEM"));
-  assert.equal(finding?.command, "xenon cluster set time_zone=SYSTEM");
+  assert.equal(finding?.command?.line, "xenon cluster set time_zone=SYSTEM");
   assert.match(finding.fix ?? "", /=SYSTEM"; if .* intended .* set time_zone=Europe\/Berlin"/);
 });

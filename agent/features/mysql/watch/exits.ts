@@ -1,7 +1,7 @@
 /** Counts the unexpected exits of mysqld. Between two crashes, every poll finds a healthy server. */
 import type { Incarnation } from "../../../../raft/model/types.ts";
 import { sameRun } from "../../../../raft/data/uncertain.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import { type Finding, remedyOf } from "../../../diagnosis/registry/finding.ts";
 import type { Context } from "../../context.ts";
 
 interface Exit {
@@ -80,8 +80,6 @@ function exitFindings(exits: readonly Exit[]): readonly Finding[] {
     : [{
       name,
       message: `${exited} ${crashMinutes} minutes, last with "${reason}"`,
-      fix: 'if its data is damaged, run "xenon mysql rebuildme --force" there while another ' +
-        "member is the primary",
-      command: "xenon mysql rebuildme --force",
+      ...remedyOf(name),
     }];
 }

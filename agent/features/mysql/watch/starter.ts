@@ -7,11 +7,12 @@ import {
   restartWaitMs,
 } from "../../../../mysql/server/restart.ts";
 import { type AbortCause, abortCause } from "../../../../mysql/server/log_redaction.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Reason } from "../../../../raft/model/reason.ts";
 import { isManaged } from "../../../../raft/model/state.ts";
 import type { Context } from "../../context.ts";
 import { noProcess, noSpace } from "./poll_failure.ts";
+import { commands } from "../../../diagnosis/registry/commands.ts";
 
 export interface StarterOptions
   extends Pick<Context, "config" | "store" | "state" | "clock" | "log" | "server" | "jobs"> {
@@ -79,11 +80,11 @@ export class Starter {
     if (this.#options.jobs().controlReason !== null) this.#aborted = null;
     if (this.#aborted === null) return [];
     const { error, option } = this.#aborted;
-    const command = "xenon mysql start";
+    const command = commands.startMysql;
     return [{
       name: option ? "option_invalid" : "start_failed",
       message: `the last start of MySQL failed (${error})`,
-      fix: `${remedyFor(this.#aborted)}, and run "${command}"`,
+      fix: `${remedyFor(this.#aborted)}, and run "${command.line}"`,
       command,
     }];
   }

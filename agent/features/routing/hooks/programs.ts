@@ -1,10 +1,10 @@
 /** Finds the programs of hook commands that this host lacks, without running the commands. */
 import { run } from "../../../../lib/process.ts";
 import type { Config } from "../../../config/config_shape.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import { type Finding, remedyOf } from "../../../diagnosis/registry/finding.ts";
 
 function commandsOf({ raft, publish }: Config) {
-  const other = { name: "config_doubtful", countsAt: Infinity } as const;
+  const other = "config_doubtful";
   return [
     ["raft.leader-start-command", raft.leaderStartCommand],
     ["raft.leader-check-command", raft.leaderCheckCommand],
@@ -27,17 +27,11 @@ export async function programsStamp(config: Config): Promise<string> {
 
 export async function checkPrograms(config: Config): Promise<readonly Finding[]> {
   const findings: Finding[] = [];
-  for (const [about, command, kind] of commandsOf(config)) {
+  for (const [about, command, name = "command_missing"] of commandsOf(config)) {
     const program = await missingProgram(command ?? "");
     if (program === "") continue;
     const message = `${about} needs ${program}, which is missing or not executable on this host`;
-    findings.push({
-      name: "command_missing",
-      about,
-      message,
-      fix: "install it, or change that key",
-      ...kind,
-    });
+    findings.push({ name, about, message, ...remedyOf("command_missing") });
   }
   return findings;
 }

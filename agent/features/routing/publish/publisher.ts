@@ -7,6 +7,7 @@ import { messageOf } from "../../../../lib/text.ts";
 import type { PublishStatus } from "../../../schemas/status.ts";
 import type { Context } from "../../context.ts";
 import type { Mandate } from "./mandate.ts";
+import { failedCheck } from "../../../diagnosis/registry/finding.ts";
 
 export interface PublishRun {
   readonly command: string;
@@ -136,13 +137,8 @@ export class Publisher {
     series.nextAt = clock.now() + Math.min(retryMsMin * 2 ** series.failures++, retryMsMax);
     series.error = error;
     this.#failuresTotal++;
-    reportFindings("publish", [{
-      name: "publish_failed",
-      message: `clients may not find this primary, because publish.command failed: ${error}`,
-      fix: "correct the cause; the agent keeps retrying",
-      // A failover would not help if the cause is outside this host.
-      countsAt: Infinity,
-    }]);
+    const message = `clients may not find this primary, because publish.command failed: ${error}`;
+    reportFindings("publish", [failedCheck("publish_failed", message)]);
   }
 }
 

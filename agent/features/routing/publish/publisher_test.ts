@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { State } from "../../../../raft/model/state.ts";
 import type { Config } from "../../../../raft/model/types.ts";
 import { FakeClock, settle } from "../../../../tests/fakes/clock.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { Publisher, type PublishRun } from "./publisher.ts";
 import { type Mandate, mandateOf } from "./mandate.ts";
 import { fakeConfig } from "../../../../tests/fakes/context.ts";

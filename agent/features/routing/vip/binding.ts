@@ -3,7 +3,7 @@ import { readListenAddress } from "../../../../mysql/client/listen_address.ts";
 import { sameRun } from "../../../../raft/data/uncertain.ts";
 import { type Endpoint, isIpv6 } from "../../../config/endpoint.ts";
 import { sameAddress } from "../../../config/ip_address.ts";
-import type { Finding, Result } from "../../../schemas/checks.ts";
+import type { Finding, Result } from "../../../diagnosis/registry/finding.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
 import { unboundVirtualIp } from "../../../diagnosis/checks/remedies.ts";
 import type { Context } from "../../context.ts";
@@ -55,7 +55,7 @@ export class VipBinding {
   /** It does not reduce the failure tolerance, because its repair may need a rolling restart. */
   get finding(): Finding | null {
     if (!this.#found?.unbound || this.#found.proxied) return null;
-    return { name: "virtual_address_unbound", ...this.#found.unbound, countsAt: Infinity };
+    return { name: "virtual_address_unbound", ...this.#found.unbound };
   }
 
   compare(others: readonly Pick<NodeStatus, "id" | "clients">[], members: readonly string[]): void {

@@ -8,7 +8,7 @@ import { quoteShell } from "../../../../lib/text.ts";
 import { isLeading } from "../../../../raft/model/state.ts";
 import { parseEndpoint } from "../../../config/endpoint.ts";
 import type { HookAddress } from "../../../ports.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Context } from "../../context.ts";
 import { probeByProgram } from "./conflict_probe.ts";
 import { announceCommands, neighborCommand, readHeard } from "./vip_commands.ts";
@@ -79,7 +79,6 @@ async function findOtherHolder(
     about: address,
     message: `${address} is also on ${host}, so clients can reach that host instead of the primary`,
     fix: `run "${removal}" there as root; with [vip] instead of hooks, the address would expire`,
-    countsAt: Infinity,
   };
 }
 

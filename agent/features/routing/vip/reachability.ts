@@ -1,10 +1,11 @@
 /** Whether clients of the virtual IP reach this node, or would if it were the primary. */
 import { quoteShell } from "../../../../lib/text.ts";
-import type { Finding } from "../../../schemas/checks.ts";
+import type { ServerView } from "../../../../raft/model/server_view.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Context } from "../../context.ts";
 import { type BindingProbes, VipBinding } from "./binding.ts";
 import { LinkLosses } from "./link_losses.ts";
-import type { ServerView } from "../../../../raft/model/server_view.ts";
+import { commands } from "../../../diagnosis/registry/commands.ts";
 
 export type LinkState = "up" | "noCarrier" | "down" | "missing";
 
@@ -74,16 +75,16 @@ function linkFinding(link: LinkState | "unstable", vip: VipProbes): Finding | nu
   const message = `the interface ${vip.interface} ${states[link]}, ` +
     `so clients of ${vip.address} cannot reach this host`;
   if (link !== "down") return { name, message, fix: "check its cable and switch port" };
-  const command = `ip link set dev ${quoteShell(vip.interface)} up`;
-  return { name, message, fix: `run "${command}"`, command };
+  const command = { line: `ip link set dev ${quoteShell(vip.interface)} up` };
+  return { name, message, fix: `run "${command.line}"`, command };
 }
 
 function renewalFinding(failure: string | null): Finding | null {
-  const command = "xenon cluster switchover --no-warm";
+  const command = commands.switchoverAtOnce;
   return failure === null ? null : {
     name: "virtual_address",
     message: `clients cannot reach this primary. ${failure}`,
-    fix: `correct the cause, or run "${command}"`,
+    fix: `correct the cause, or run "${command.line}"`,
     command,
     countsAt: Infinity,
   };

@@ -12,7 +12,7 @@ import { messageOf } from "../../../../lib/text.ts";
 import { type Link, openLink } from "./link.ts";
 import { openVipAccess, type VipAccess } from "./privileges.ts";
 import { privilegeFindings, type VipPrivileges } from "../../../diagnosis/checks/vip_privileges.ts";
-import { describe } from "../../../schemas/checks.ts";
+import { describe } from "../../../diagnosis/registry/finding.ts";
 import { readListeners } from "./listeners.ts";
 import type { VipProbes } from "./reachability.ts";
 import { readTcpCounters } from "./tcp_counters.ts";

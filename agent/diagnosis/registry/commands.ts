@@ -1,0 +1,39 @@
+/** The commands that remedies advise, each with what it needs from the cluster. */
+import type { Precondition } from "../../schemas/status.ts";
+
+export interface AdvisedCommand {
+  readonly line: string;
+  /** `agent/diagnosis/cluster/premature.ts` defers the command while this is missing. */
+  readonly needs?: Precondition & { readonly kind: "primary" | "successor" | "rebuild" };
+}
+
+function withPrimary(line: string): AdvisedCommand {
+  return { line, needs: { kind: "primary" } };
+}
+
+function withSuccessor(line: string): AdvisedCommand {
+  return { line, needs: { kind: "successor" } };
+}
+
+export const commands = {
+  startMysql: { line: "xenon mysql start" },
+  doctorFix: { line: "xenon doctor --fix" },
+  add: (id: string) => withPrimary(`xenon cluster add ${id}`),
+  removeAndAdd: (id: string) =>
+    withPrimary(`xenon cluster remove ${id} --wait && xenon cluster add ${id}`),
+  restartPending: withPrimary("xenon cluster restart --pending"),
+  setVariable: (name: string, value: string) => withPrimary(`xenon cluster set ${name}=${value}`),
+  resetVariable: (name: string) => withPrimary(`xenon cluster set --reset ${name}`),
+  verify: withPrimary("xenon cluster verify"),
+  lastVerification: withPrimary("xenon cluster verify --last"),
+  switchover: withSuccessor("xenon cluster switchover"),
+  switchoverAtOnce: withSuccessor("xenon cluster switchover --no-warm"),
+  rebuild: ({ from = "", force = false } = {}): AdvisedCommand => ({
+    line: `xenon mysql rebuildme${from && ` --from=${from}`}${force ? " --force" : ""}`,
+    needs: { kind: "rebuild", ...from && { from }, ...force && { force } },
+  }),
+  rebuildErrant: (id: string): AdvisedCommand => ({
+    line: `xenon errant rebuild ${id}`,
+    needs: { kind: "rebuild", errant: true },
+  }),
+} as const;

@@ -1,0 +1,34 @@
+/** What a member's findings mean for elections and switchovers, by their declarations. */
+import { type CheckName, electionEffectOf, type Named, withTrait } from "./checks.ts";
+import type { Finding } from "./finding.ts";
+import type { Policy } from "../../../raft/election/priority.ts";
+
+type Timed = Pick<Finding<string>, "name" | "countsAt">;
+
+/** The clock time from which the finding reduces the failure tolerance; Infinity for never. */
+export function countsFrom({ name, countsAt = 0 }: Timed): number {
+  const effect = electionEffectOf(name);
+  return effect === "unhealthy" || effect === "blocked" ? countsAt : Infinity;
+}
+
+/** The one name that the member's replies to the leader carry. */
+export function electionWarning(findings: readonly Timed[], now = 0): string | null {
+  const counted = findings.filter((finding) => now >= countsFrom(finding));
+  const first = counted.find(withTrait("leaderActs")) ?? promotionBlocker(counted) ?? counted[0] ??
+    findings.find(({ name }) => electionEffectOf(name) === "avoided");
+  return first?.name ?? null;
+}
+
+/** Whether this is the warning in a member's reply, or in its own view of its server. */
+export function carries(reply: Policy | undefined, name: CheckName): boolean {
+  return reply?.healthWarning === name;
+}
+
+/** The first of these findings with which a promotion would fail, or not reach the clients. */
+export function promotionBlocker<T extends Named>(findings: readonly T[]): T | undefined {
+  return findings.find(({ name }) => electionEffectOf(name) === "blocked");
+}
+
+export function switchoverBlocker<T extends Named>(findings: readonly T[]): T | undefined {
+  return promotionBlocker(findings) ?? findings.find(withTrait("preventsSwitchover"));
+}

@@ -1,0 +1,82 @@
+/** Checks of connections, accounts and certificates. */
+import type { Check } from "./declaration.ts";
+
+export const loginChecks = {
+  server_silent: {
+    severity: "error",
+    title: "MySQL does not respond",
+    election: "unreported",
+    remedy: "start MySQL, or correct mysql.socket and mysql.port",
+  },
+  server_unreachable: {
+    severity: "error",
+    title: "Other hosts cannot connect to MySQL",
+    election: "blocked",
+    remedy: "check the network, the firewall and bind_address",
+  },
+  agent_login_failed: {
+    severity: "error",
+    title: "The agent cannot log in to its MySQL",
+    election: "blocked",
+    remedy: "correct the agent's account, or mysql.passwd",
+  },
+  replica_login_failed: {
+    severity: "error",
+    title: "This node could not replicate from another member",
+    details: "A wrong password affects elections after 5 minutes. A failure at a replica does " +
+      "not while at least half of the other replicas accept the login.",
+    election: "unhealthy",
+    remedy: "correct the network, the replication account or replication.passwd",
+  },
+  member_unreached: {
+    severity: "error",
+    title: "A member cannot reach another member's agent or MySQL",
+    election: "unreported",
+    remedy: "check the network, the firewall and the replication account",
+  },
+  password_expiry: {
+    severity: "warning",
+    title: "The password of one of xenon's accounts expires",
+    details: "See [Password expiration](../requirements.md#password-expiration).",
+    election: "ignored",
+    remedy: "exempt the account from expiration, or change its password",
+  },
+  login_slow: {
+    severity: "warning",
+    title: "Logins are slow, because of load or DNS lookups",
+    election: "unhealthy",
+    remedy: "reduce the load, repair DNS, or set skip_name_resolve",
+  },
+  init_connect_unsafe: {
+    severity: "error",
+    title: "init_connect fails for replication accounts",
+    election: "unhealthy",
+    remedy: "remove init_connect, or exempt the replication accounts from it",
+  },
+  privilege_missing: {
+    severity: "warning",
+    title: "The agent lacks SYSTEM_USER, so fencing may kill mysqld",
+    election: "ignored",
+    remedy: "run the GRANT statement in the message",
+  },
+  certificate_expiry: {
+    severity: "error",
+    title: "A TLS certificate expires within 30 days",
+    details: "It affects elections only once it has expired.",
+    election: "unhealthy",
+    remedy: "renew the certificate",
+  },
+  client_keys_differ: {
+    severity: "note",
+    title: "The servers have different CA certificates or RSA keys",
+    details: "That affects [clients that verify them](../clients.md#certificates-and-keys).",
+    election: "unreported",
+    remedy: 'if you have such clients, follow "Certificates and keys" in docs/clients.md',
+  },
+  ca_key_single: {
+    severity: "warning",
+    title: "Only one member has the key of the cluster's CA",
+    election: "unreported",
+    remedy: 'run "xenon tls share" on that member',
+  },
+} satisfies Record<string, Check>;

@@ -1,0 +1,116 @@
+/** Checks of the backup repository, the binary log archive and restore drills. */
+import type { Check } from "./declaration.ts";
+
+export const repositoryChecks = {
+  repository_missing: {
+    severity: "note",
+    title: "The cluster has no backup repository",
+    details: "See [Set up a repository](../backup.md#set-up-a-repository).",
+    election: "unreported",
+    remedy: "xenon backup setup URL",
+  },
+  repository_state: {
+    severity: "note",
+    title: "The last backup, the archive's lag and the last drill",
+    election: "unreported",
+    remedy: "none is needed",
+  },
+  repository_unusable: {
+    severity: "warning",
+    title: "A node cannot use the backup repository",
+    election: "ignored",
+    traits: ["failsBackups"],
+    remedy: "correct the error that the message quotes",
+  },
+  repository_damaged: {
+    severity: "warning",
+    title: "Repository objects are missing or damaged",
+    election: "ignored",
+    remedy: 'run "xenon backup verify", which shows whether a new backup is needed',
+  },
+  repository_shared: {
+    severity: "warning",
+    title: "Two clusters have archived into one repository",
+    details: "See [Copies of a cluster](../backup.md#copies-of-a-cluster).",
+    election: "ignored",
+    remedy: "give each cluster its own repository",
+  },
+  repository_key_missing: {
+    severity: "warning",
+    title: "The key file does not decrypt all backups",
+    details: "See [Change the key](../backup.md#change-the-key).",
+    election: "ignored",
+    remedy: "add the earlier key to repository.key-file",
+  },
+  repository_maintenance_failed: {
+    severity: "warning",
+    title: "Retention or merging failed",
+    details: "Until then, the repository keeps growing.",
+    election: "ignored",
+    remedy: "correct the error that the message quotes",
+  },
+  repository_no_conditional_writes: {
+    severity: "warning",
+    title: "The S3 service lacks conditional writes",
+    election: "ignored",
+    remedy: "use a service that supports If-None-Match",
+  },
+  retention_differs: {
+    severity: "warning",
+    title: "The members have different retention settings",
+    details: "See [Retention](backup.md#retention).",
+    election: "ignored",
+    remedy: "give all members the same value",
+  },
+  archive_lagging: {
+    severity: "warning",
+    title: "The binary log archive is behind",
+    election: "ignored",
+    traits: ["failsBackups"],
+    remedy: "check the connection to the repository, and repository.bandwidth-mb",
+  },
+  archive_gap: {
+    severity: "warning",
+    title: "Transactions were purged before being archived",
+    election: "ignored",
+    remedy: "wait for the backup that starts automatically",
+  },
+  archive_not_replayable: {
+    severity: "warning",
+    title: "An archived transaction has stopped a replica's applier",
+    election: "ignored",
+    remedy: 'wait for the next backup, or run "xenon backup now"',
+  },
+  archive_new_history: {
+    severity: "warning",
+    title: "A restore or forced failover started a new history",
+    election: "ignored",
+    remedy: 'see "xenon backup list"',
+  },
+  backup_overdue: {
+    severity: "warning",
+    title: "A backup failed or is late",
+    election: "ignored",
+    traits: ["failsBackups"],
+    remedy: 'correct the cause, and run "xenon backup now"',
+  },
+  backup_partial: {
+    severity: "warning",
+    title: "The newest backup lacks the rows of a table",
+    election: "ignored",
+    remedy: "convert the table to InnoDB",
+  },
+  restore_drill_failed: {
+    severity: "warning",
+    title: "The last restore drill failed",
+    election: "ignored",
+    remedy: 'correct the cause, and run "xenon backup drill"',
+  },
+  restore_drill_overdue: {
+    severity: "warning",
+    title: "A scheduled restore drill is late",
+    details: "It is reported after a day.",
+    election: "ignored",
+    remedy: 'run "xenon backup drill"',
+  },
+} satisfies Record<string, Check>;
