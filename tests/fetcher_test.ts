@@ -12,7 +12,7 @@ import { FakeClock } from "./fakes/clock.ts";
 import { fakeStore, noJobs } from "./fakes/context.ts";
 import { clusterUuid, followerWith, sourceUuid } from "./fakes/mysql_server.ts";
 import { TemporaryDirectory } from "./live/support/lab.ts";
-import { configOf } from "./node_config.ts";
+import { configOf } from "./fakes/raft_config.ts";
 
 const protocol = { ...configOf("b"), positions: gtidPositions };
 const members = ["a", "b", "c"].map((id) => ({ id, member: id, kind: "voter" }));

@@ -18,7 +18,7 @@ import type { Effect } from "../raft/model/effect.ts";
 import type { State } from "../raft/model/state.ts";
 import { start, step } from "../raft/step.ts";
 import { type Config, freshDurable, type NodeId } from "../raft/model/types.ts";
-import { configOf } from "./node_config.ts";
+import { configOf } from "./fakes/raft_config.ts";
 import {
   members,
   number,

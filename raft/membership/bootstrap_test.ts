@@ -1,9 +1,9 @@
 /** A node's status message while it becomes a member. */
 import assert from "node:assert/strict";
-import { configOf } from "./node_config.ts";
-import { describe } from "../raft/describe.ts";
-import { start, step } from "../raft/step.ts";
-import { freshDurable, type NodeId } from "../raft/model/types.ts";
+import { configOf } from "../../tests/fakes/raft_config.ts";
+import { describe } from "../describe.ts";
+import { start, step } from "../step.ts";
+import { freshDurable, type NodeId } from "../model/types.ts";
 
 const id = "a" as NodeId;
 const config = configOf(id);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { demotionOf } from "../raft/sites/site_promotion.ts";
+import { demotionOf } from "./site_promotion.ts";
 
 Deno.test("a site that one standby replaced by force cannot give the writes to another", () => {
   const planned = { cluster: "north", forced: false };

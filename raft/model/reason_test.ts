@@ -1,10 +1,10 @@
 /** Tests the machine-readable reasons: their names and fields, independent of message texts. */
 import assert from "node:assert/strict";
-import { reasonOf } from "../raft/describe.ts";
-import { chain, fixedMessages, type Reason } from "../raft/model/reason.ts";
-import { reasonMessage } from "../raft/model/reason_messages.ts";
-import type { State } from "../raft/model/state.ts";
-import type { Config, NodeId, Position } from "../raft/model/types.ts";
+import { reasonOf } from "../describe.ts";
+import { chain, fixedMessages, type Reason } from "./reason.ts";
+import { reasonMessage } from "./reason_messages.ts";
+import type { State } from "./state.ts";
+import type { Config, NodeId, Position } from "./types.ts";
 
 const b = "b:8801" as NodeId;
 

@@ -2,7 +2,7 @@
  * Replication positions for scenarios: lists such as `m1,a1,a2`, where `m3` is the marker of term
  * 3.
  */
-import type { Position, Positions } from "../raft/model/types.ts";
+import type { Position, Positions } from "../../raft/model/types.ts";
 
 export const listPositions: Positions = {
   contains: (whole, part) => items(part).every((item) => items(whole).includes(item)),

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { configOf } from "./node_config.ts";
-import type { State } from "../raft/model/state.ts";
-import { start, step } from "../raft/step.ts";
-import { freshDurable, type Position } from "../raft/model/types.ts";
-import { type ServerView, UNSEEN_SERVER } from "../raft/model/server_view.ts";
+import { configOf } from "../../tests/fakes/raft_config.ts";
+import type { State } from "../model/state.ts";
+import { start, step } from "../step.ts";
+import { freshDurable, type Position } from "../model/types.ts";
+import { type ServerView, UNSEEN_SERVER } from "../model/server_view.ts";
 
 const config = configOf("a");
 

@@ -1,11 +1,11 @@
 /** Tests when a forced failover is allowed, and which member list results from it. */
 import assert from "node:assert/strict";
-import type { InventoryReply } from "../raft/model/message.ts";
-import { assess, listWithout } from "../raft/membership/forced_quorum.ts";
-import { fetchable, fetchSources } from "../raft/data/fetch.ts";
-import { quorum, votesNeeded } from "../raft/model/quorum.ts";
-import type { Member, MemberKind, Membership, NodeId, Position } from "../raft/model/types.ts";
-import { configOf } from "./node_config.ts";
+import type { InventoryReply } from "../model/message.ts";
+import { assess, listWithout } from "./forced_quorum.ts";
+import { fetchable, fetchSources } from "../data/fetch.ts";
+import { quorum, votesNeeded } from "../model/quorum.ts";
+import type { Member, MemberKind, Membership, NodeId, Position } from "../model/types.ts";
+import { configOf } from "../../tests/fakes/raft_config.ts";
 
 const config = configOf("c");
 

@@ -1,14 +1,14 @@
 /** Concurrent bootstraps by several nodes, using the real protocol. */
 import assert from "node:assert/strict";
-import { configOf } from "./node_config.ts";
-import type { Message } from "../raft/model/message.ts";
-import type { State } from "../raft/model/state.ts";
-import { start, step } from "../raft/step.ts";
-import { freshDurable, type NodeId } from "../raft/model/types.ts";
-import { addMembers } from "../agent/features/cluster/members/formation.ts";
-import type { AddOptions, AddResult } from "../agent/features/cluster/members/add_request.ts";
-import type { NodeInfo } from "../agent/schemas/cluster.ts";
-import { decodeEnvelope, encodeEnvelope } from "../agent/schemas/raft.ts";
+import { configOf } from "../../../../tests/fakes/raft_config.ts";
+import type { Message } from "../../../../raft/model/message.ts";
+import type { State } from "../../../../raft/model/state.ts";
+import { start, step } from "../../../../raft/step.ts";
+import { freshDurable, type NodeId } from "../../../../raft/model/types.ts";
+import { addMembers } from "./formation.ts";
+import type { AddOptions, AddResult } from "./add_request.ts";
+import type { NodeInfo } from "../../../schemas/cluster.ts";
+import { decodeEnvelope, encodeEnvelope } from "../../../schemas/raft.ts";
 
 const silent = { failed: { kind: "timeout", message: "no answer" } } as const;
 const ids = ["a:1", "b:1", "c:1", "d:1"];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { listPositions } from "./list_positions.ts";
-import { configOf } from "./node_config.ts";
-import type { Vote } from "../raft/model/message.ts";
+import { listPositions } from "../../tests/fakes/list_positions.ts";
+import { configOf } from "../../tests/fakes/raft_config.ts";
+import type { Vote } from "../model/message.ts";
 import {
   type Durable,
   freshDurable,
@@ -9,12 +9,12 @@ import {
   type Membership,
   type NodeId,
   type Position,
-} from "../raft/model/types.ts";
-import type { Reason, ReasonName } from "../raft/model/reason.ts";
-import { reasonMessage } from "../raft/model/reason_messages.ts";
-import { checkedBy, divergedRefusal } from "../raft/data/diverged.ts";
-import { candidateRefusal, grantOf, voterRefusal } from "../raft/election/vote.ts";
-import { dataRefusal } from "../raft/election/term_marker.ts";
+} from "../model/types.ts";
+import type { Reason, ReasonName } from "../model/reason.ts";
+import { reasonMessage } from "../model/reason_messages.ts";
+import { checkedBy, divergedRefusal } from "../data/diverged.ts";
+import { candidateRefusal, grantOf, voterRefusal } from "./vote.ts";
+import { dataRefusal } from "./term_marker.ts";
 
 const cluster = "cluster";
 

@@ -1,7 +1,7 @@
 /** HTTP features that other clients, such as curl and load balancers, use and agents do not. */
 import assert from "node:assert/strict";
-import { serveHttp } from "../agent/transport/http/server.ts";
-import type { Handler } from "../agent/transport/http/route.ts";
+import { serveHttp } from "./server.ts";
+import type { Handler } from "./route.ts";
 
 /** Echoes the request, but does not read the body for /unread. */
 const echo: Handler = async ({ method, url: { pathname }, headers, bytes }) => {

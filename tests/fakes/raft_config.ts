@@ -1,5 +1,5 @@
 /** Node settings for tests of the Raft core, with round numbers for the timers. */
-import type { Config, NodeId } from "../raft/model/types.ts";
+import type { Config, NodeId } from "../../raft/model/types.ts";
 import { listPositions } from "./list_positions.ts";
 
 export function configOf(name: string, changes: Partial<Config> = {}): Config {
