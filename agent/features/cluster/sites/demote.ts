@@ -4,12 +4,11 @@ import { demotionOf } from "../../../../raft/sites/site_promotion.ts";
 import { minus } from "../../../schemas/errant_record.ts";
 import type { Params, Result } from "../../../schemas/methods.ts";
 import { isPrimary, primaryState, type SiteContext } from "./context.ts";
+import { demotionSkipsMax } from "./refusals.ts";
 import { sitePeers } from "./site_peers.ts";
 import { call, findLeader } from "./source.ts";
 import { ownOrigins } from "./own_data.ts";
 
-/** A demotion itself commits at most this many empty transactions. */
-export const demotionSkipsMax = 1_000n;
 const skipMs = 3_000;
 /** Stopping the writes takes up to 5 s more, and the caller waits for 20 s. */
 const ticketMs = 10_000;

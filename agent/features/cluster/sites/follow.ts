@@ -38,9 +38,11 @@ import {
   readMs,
   sourceServer,
 } from "./source.ts";
-import { findReused, onlyCopy } from "./divergence.ts";
+import { refuseErase, refuseLoop } from "./refusals.ts";
+import { findReused } from "./reused_gtids.ts";
+import { onlyCopy } from "./divergence.ts";
 import { missingObjects } from "./missing_objects.ts";
-import { dataNotes, ownOrigins } from "./own_data.ts";
+import { dataNotes, notesForSource, ownOrigins } from "./own_data.ts";
 import { filterProblems } from "./source_writers.ts";
 import { readJobToEnd, requireDone } from "../../../operations/job_pages.ts";
 
@@ -146,20 +148,9 @@ export class FollowJob {
     const context = this.#context;
     const request = this.#request;
     const { cluster, members: ids, record } = primaryState(context);
-    if (request.erase && (record?.replacedBy ?? record?.upstream?.cluster)) {
-      throw new Error(
-        "--erase would make this cluster writable beside the other site: use --replace",
-      );
-    }
+    if (request.erase) refuseErase(record);
     const { mysql, leader } = await this.#findSource();
-    if (leader?.cluster === cluster) {
-      throw new Error(`${request.address} is a member of this cluster`);
-    }
-    if (leader?.upstream?.cluster === cluster && record?.upstream === undefined) {
-      throw new Error(
-        'The source follows this cluster: to switch, run "xenon cluster promote" there',
-      );
-    }
+    if (leader !== null) refuseLoop({ cluster, record }, leader, request.address);
     using peers = leader && sitePeers(this.#context, request.site);
     const members = await readMemberStatuses(context.peers, ids);
     const sourceMembers = leader && peers && await readMemberStatuses(peers, leader.members);
@@ -360,12 +351,9 @@ export class FollowJob {
     const source = await readSummary(sourceServer(mysql, this.#request).query);
     const accepted = [...subtract(local.executed, source.executed).sources.keys()];
     const own = [...new Set([...ownOrigins(this.#context), ...accepted])].slice(0, ownMax);
-    const { verified, ...notes } = dataNotes(record);
-    const stays = addresses.some((address) => record.upstream?.addresses.includes(address));
-    const holds = verified && (stays || verified.result === "different");
     await standby.follow(
       { ...this.#request, cluster: leader?.cluster ?? null, addresses, own },
-      { expected: version, notes: seeded ? {} : { ...notes, ...holds && { verified } } },
+      { expected: version, notes: seeded ? {} : notesForSource(record, addresses) },
     );
   }
 

@@ -1,6 +1,9 @@
 /** What a standby has stored about its own data. */
+import type { GtidSet } from "../../../../mysql/gtid.ts";
 import { purposeUuid } from "../../../../mysql/sql/empty_transaction.ts";
 import type { Access } from "../../../../raft/model/types.ts";
+import { timeOf } from "../../../diagnosis/cluster/text.ts";
+import type { Params } from "../../../schemas/methods.ts";
 import type { AgentContext } from "../../context.ts";
 
 export type DataNotes = Pick<Access, "diverged" | "verified">;
@@ -15,6 +18,40 @@ export function ownOrigins({ store }: Pick<AgentContext, "store">): readonly str
 /** What is known about the data. It stays in the record until a seed replaces the data. */
 export function dataNotes({ diverged, verified }: Partial<Access> = {}): DataNotes {
   return { ...diverged && { diverged }, ...verified && { verified } };
+}
+
+/** For data that is kept while it follows `addresses`. Equal rows prove nothing about another source. */
+export function notesForSource(record: Partial<Access>, addresses: readonly string[]): DataNotes {
+  const { verified, ...notes } = dataNotes(record);
+  const stays = addresses.some((address) => record.upstream?.addresses.includes(address));
+  const holds = verified && (stays || verified.result === "different");
+  return { ...notes, ...holds && { verified } };
+}
+
+/** Null if the stored result stays. Only a complete and equal result ends a known difference. */
+export function verificationToStore(
+  stored: Access["verified"],
+  { result, partial, endedAt }: Pick<Params<"site.verified">, "result" | "partial" | "endedAt">,
+) {
+  const verified = {
+    result: partial && result === "equal" ? "incomplete" : result,
+    endedAt,
+  } as const;
+  return stored === undefined || verified.result !== "incomplete" ? verified : null;
+}
+
+export function describeVerification({ verified }: Partial<Access> = {}): string {
+  if (verified === undefined) {
+    return 'warning: the rows were not compared with "xenon cluster verify --upstream"';
+  }
+  const time = timeOf(new Date(verified.endedAt).toISOString());
+  return `Last comparison with the upstream (${time}): ${verified.result}`;
+}
+
+/** The part of `gtids` that began elsewhere: the source has its UUID, which is not among `own`. */
+export function foreignGtids(gtids: GtidSet, source: GtidSet, own: readonly string[]): GtidSet {
+  const isForeign = (origin: string) => source.sources.has(origin) && !isOfOrigins(origin, own);
+  return { sources: new Map([...gtids.sources].filter(([origin]) => isForeign(origin))) };
 }
 
 /** `source` is a UUID, possibly with a tag. */

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { pollUntil, wait } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/text.ts";
-import { count, formatLine, parse } from "../../../../mysql/gtid.ts";
+import { formatLine, parse } from "../../../../mysql/gtid.ts";
 import {
   eventsQuery,
   newestNote,
@@ -15,6 +15,7 @@ import { flag, type Query, text } from "../../../../mysql/sql/rows.ts";
 import { readVersion } from "../../../../mysql/version.ts";
 import { demotionOf } from "../../../../raft/sites/site_promotion.ts";
 import { formatDuration } from "../../../../raft/model/reason_messages.ts";
+import type { Upstream } from "../../../../raft/model/types.ts";
 import { hashToken, tokenPrefix } from "../../../schemas/auth.ts";
 import { minus, plus } from "../../../schemas/errant_record.ts";
 import type { Params, Result } from "../../../schemas/methods.ts";
@@ -28,13 +29,12 @@ import { call, findLeader, readMs, sourceServer } from "./source.ts";
 import { describeSaved } from "../../../../mysql/replication/relay_log_guard.ts";
 import { callEach, type Peers } from "../../../transport/rpc/calls.ts";
 import { featureRefusal } from "../../../schemas/features.ts";
-import { demotionSkipsMax, followsAnother } from "./demote.ts";
-import { describeDivergence, readHistory, reseed } from "./divergence.ts";
+import { followsAnother } from "./demote.ts";
+import { readHistory } from "./divergence.ts";
 import { missingObjects } from "./missing_objects.ts";
 import { readWriters } from "./source_writers.ts";
-import { describeVerification } from "./verify_upstream.ts";
-import { isOfOrigins, ownOrigins } from "./own_data.ts";
-import type { Upstream } from "../../../../raft/model/types.ts";
+import { refuseCleartext, refuseDamaged, refuseReadOnly, refuseSkip } from "./refusals.ts";
+import { describeVerification, ownOrigins } from "./own_data.ts";
 
 type Promoted = Result<"site.promote">;
 
@@ -59,35 +59,14 @@ export async function promoteSite(
   signal: AbortSignal,
 ): Promise<Promoted> {
   const state = primaryState(context);
-  const { upstream, readOnly, replacedBy } = state.record ?? {};
+  const { upstream } = state.record ?? {};
   if (upstream === undefined) {
-    if (replacedBy !== undefined) {
-      throw new Error(
-        `cluster ${replacedBy} has taken over the writes: run "xenon cluster follow" first`,
-      );
-    }
-    if (readOnly) {
-      throw new Error(
-        'this cluster is not a standby; "xenon cluster read-write" makes it writable',
-      );
-    }
+    refuseReadOnly(state.record);
     return { done: true, messages: ["This cluster is writable already; nothing was changed"] };
   }
   const promotion = { ...state, context, upstream, dryRun, signal };
-  const channel = state.standby.status().upstream?.channel;
-  if (channel?.state === "failed" && !force) {
-    throw new Error(`replication from the upstream is interrupted: ${channel.error}`);
-  }
-  if (state.record?.diverged && !force) {
-    throw new Error(describeDivergence(state.record.diverged, upstream));
-  }
+  if (!force) refuseDamaged(upstream, state.record, state.standby.status().upstream?.channel);
   const verification = describeVerification(state.record);
-  if (state.record?.verified?.result === "different" && !force) {
-    const fix = reseed(upstream);
-    throw new Error(
-      `${verification}. Repair the rows and run "xenon cluster verify --upstream" again, or ${fix}`,
-    );
-  }
   const lossless = upstream.cluster === null ? promoteFromServer : switchSites;
   const result = await (force ? promoteByForce : lossless)(promotion);
   if (!result.done) return result;
@@ -192,7 +171,11 @@ async function switchSites(promotion: Promotion): Promise<Promoted> {
   );
   const [own = {}] = await context.query("SELECT @@GLOBAL.gtid_purged AS purged");
   const skip = minus(text(own, "purged"), leader.mysql.executed);
-  refuseUnswitchable(promotion, leader, skip);
+  refuseCleartext(decodeSiteAccess(context, site), context.config.tls);
+  refuseSkip(skip, leader, {
+    own: upstream.own && ownOrigins(context),
+    begun: standby.skippedOrigins,
+  });
   const skipped = skip === ""
     ? []
     : [`The old site records this cluster's own purged transactions as empty ones: ${skip}`];
@@ -226,30 +209,6 @@ async function switchSites(promotion: Promotion): Promise<Promoted> {
       ...unrevoked,
     ],
   };
-}
-
-function refuseUnswitchable(
-  { context, upstream, standby }: Promotion,
-  leader: NodeStatus,
-  skip: string,
-): void {
-  const { ca, cleartext = true } = decodeSiteAccess(context, standby.secrets(upstream).site);
-  if (ca !== null && context.config.tls.mode === "off" && !cleartext) {
-    throw new Error(
-      'the old site uses TLS, and would send its token here without it: enable TLS, or repeat "xenon cluster follow" with --allow-cleartext',
-    );
-  }
-  const known = parse(leader.mysql.executed).sources;
-  const isForeign = (origin: string) =>
-    known.has(origin) && !isOfOrigins(origin, ownOrigins(context)) &&
-    !standby.skippedOrigins.has(origin);
-  if (upstream.own !== undefined && parse(skip).sources.keys().some(isForeign)) {
-    throw new Error(
-      `the upstream lacks ${skip}, of which not all began in this cluster; nothing was changed`,
-    );
-  }
-  const unsupported = featureRefusal([leader], "reseed");
-  if (unsupported !== null && count(parse(skip)) > demotionSkipsMax) throw new Error(unsupported);
 }
 
 /** Returns the old site's final GTID set, or why the call must be repeated. */

@@ -2,11 +2,7 @@
 import { messageOf } from "../../../../lib/text.ts";
 import { Connection } from "../../../../mysql/client/client.ts";
 import { DatabaseError } from "../../../../mysql/client/client_error.ts";
-import {
-  applierHasFailed,
-  applierMayResume,
-  type ServerFacts,
-} from "../../../../mysql/facts/facts.ts";
+import { applierHasFailed, type ServerFacts } from "../../../../mysql/facts/facts.ts";
 import type { AppliedTransaction } from "../../../../mysql/operations/upstream.ts";
 import {
   connectUpstream,
@@ -16,7 +12,8 @@ import {
 } from "../../../../mysql/plans/plan_upstream.ts";
 import { SourceTls } from "../../../../mysql/replication/source_tls.ts";
 import { quoteApplierError } from "../../../../mysql/row_values.ts";
-import { applyLimit, lostUpstream, permanentlyLost } from "../../../../raft/sites/standby.ts";
+import type { Upstream } from "../../../../raft/model/types.ts";
+import { lostUpstream } from "../../../../raft/sites/standby.ts";
 import { type Endpoint, formatEndpoint, parseEndpoint } from "../../../config/endpoint.ts";
 import { callEach, type Peers } from "../../../transport/rpc/calls.ts";
 import { intersection, minus, plus } from "../../../schemas/errant_record.ts";
@@ -26,10 +23,22 @@ import type { UpstreamSecrets } from "../../../schemas/standby.ts";
 import { PositionTracker } from "./position.ts";
 import { sitePeers } from "./site_peers.ts";
 import { ReplicaLag } from "../../monitoring/status/lag.ts";
-import { count, formatLine, parse } from "../../../../mysql/gtid.ts";
-import { describeDivergence, findReused, type History, readHistory, reseed } from "./divergence.ts";
-import { isOfOrigins, ownOrigins } from "./own_data.ts";
-import type { Upstream } from "../../../../raft/model/types.ts";
+import { count, parse } from "../../../../mysql/gtid.ts";
+import {
+  describeDivergence,
+  type History,
+  permanentLoss,
+  readHistory,
+  refuseRetry,
+  relayLogHandling,
+  reseed,
+  shown,
+  sourceBehind,
+} from "./divergence.ts";
+import { ApplierRetries, committedLimit, type Finish, retryMs } from "./applier.ts";
+import { ReuseSchedule } from "./reuse_schedule.ts";
+import { findReused } from "./reused_gtids.ts";
+import { ownOrigins } from "./own_data.ts";
 
 export interface ReplicatorOptions extends
   Pick<
@@ -52,24 +61,10 @@ export interface ReplicatorOptions extends
   readonly isActive: () => boolean;
 }
 
-/** The end of replication: the upstream's final GTID set, or null to apply whatever was received. */
-export interface Finish {
-  readonly until: string | null;
-}
-
 const loginMs = 3_000;
 const reconnectMs = 1_000;
-/** After an error that probably needs an operator. */
-const retryMs = 10_000;
-/** ER_SERVER_SOURCE_FATAL_ERROR_READING_BINLOG */
-const sourceRefused = 13114;
-const shownMax = 400;
 /** A receiver may reconnect by itself, so a plain server is also checked while it runs. */
 const recheckMs = 5_000;
-/** The server reports its uptime in whole seconds. */
-const uptimeErrorMs = 2_000;
-/** How often a forced promotion starts an applier that fails on a lock or a full disk. */
-const drainAttempts = 3;
 
 export class Replicator implements Disposable {
   last: AppliedTransaction | null = null;
@@ -85,25 +80,17 @@ export class Replicator implements Disposable {
   #connectError: string | null = null;
   /** Why the receiver must not run. */
   #conflict: string | null = null;
-  #retryAt = -Infinity;
   readonly #lag = new ReplicaLag();
   /** What the source had at its last check. */
   #logged = { set: "", isNew: false };
   #executed = "";
-  /** The starts of a failed applier in this forced promotion. */
-  #drainStarts = 0;
-  #drainFailed = false;
-  /** When the source last had this cluster's history, and what had been applied by then. */
-  #checked: { readonly at: number; readonly executed: string; readonly stopped?: boolean } | null =
-    null;
-  /** The start of a plain source on this clock, and what it had sent at the last check. */
-  #sourceRun: { readonly startedAt: number; readonly sent: string } | null = null;
-  /** What an earlier process of the source had sent. It is compared once it is applied. */
-  #uncompared: string | null = null;
+  readonly #retries = new ApplierRetries();
+  readonly #reuse: ReuseSchedule;
 
   constructor(options: ReplicatorOptions) {
     const { clock, upstream: { cluster, addresses } } = this.#options = options;
     this.#tracker = cluster === null ? null : new PositionTracker({ clock, cluster, addresses });
+    this.#reuse = new ReuseSchedule(clock, { cluster });
   }
 
   [Symbol.dispose](): void {
@@ -123,13 +110,16 @@ export class Replicator implements Disposable {
 
   /** Returns the facts from before its changes. */
   async round(finish: Finish | null): Promise<ServerFacts> {
-    const { database, isActive, state } = this.#options;
+    const { database, clock, isActive, state } = this.#options;
     this.diverged ??= state().durable.membership?.access?.diverged ?? null;
     const drains = finish?.until === null;
     const facts = await database.upstream.change((now) => {
       if (!isActive()) return [];
       const mayRun = this.#obstacle(now) === null;
-      const until = this.#mayApply(now, drains) ? this.#until(now, finish) : null;
+      const mayApply = drains
+        ? this.#retries.mayDrain(now, this.#conflict !== null)
+        : this.#retries.mayApply(now, !mayRun, clock.now());
+      const until = mayApply ? this.#until(now, finish) : null;
       const limited = this.#tracker !== null;
       return maintainUpstream(now, { mayReceive: mayRun && !drains, until, limited });
     });
@@ -145,7 +135,7 @@ export class Replicator implements Disposable {
 
   /** Whether a forced promotion cannot apply the rest of the relay log. */
   get drainFailed(): boolean {
-    return this.#drainFailed;
+    return this.#retries.drainFailed;
   }
 
   /** Makes the next round check the source's history. */
@@ -164,22 +154,6 @@ export class Replicator implements Disposable {
     return this.diverged === null ? this.#lost(facts) ?? this.#conflict : this.checkError;
   }
 
-  /** A retry of the applier begins with the failed transaction, so it skips nothing. */
-  #mayApply(facts: ServerFacts, drains: boolean): boolean {
-    const { upstream: channel } = facts;
-    const now = this.#options.clock.now();
-    const failed = channel !== undefined && applierHasFailed(channel);
-    if (drains) {
-      const attempts = failed && applierMayResume(channel) ? drainAttempts : 1;
-      this.#drainFailed = this.#conflict !== null || (failed && ++this.#drainStarts > attempts);
-      return !this.#drainFailed;
-    }
-    this.#drainStarts = 0;
-    if (this.#obstacle(facts) !== null || (failed && now < this.#retryAt)) return false;
-    if (failed) this.#retryAt = now + retryMs;
-    return true;
-  }
-
   /** Why received transactions cannot be applied, or null. */
   applyError(facts: ServerFacts): string | null {
     const { upstream: channel } = facts;
@@ -188,7 +162,7 @@ export class Replicator implements Disposable {
         channel.applierErrorNumber,
         shown(channel.workerError || channel.applierError),
       ) +
-        (this.#drainStarts === 0 ? "; the agent retries it" : "")
+        (this.#retries.drainStarts === 0 ? "; the agent retries it" : "")
       : null;
     return this.#obstacle(facts) ?? failure;
   }
@@ -228,16 +202,9 @@ export class Replicator implements Disposable {
     });
   }
 
-  #until({ upstream: channel, executed }: ServerFacts, finish: Finish | null): Until | null {
+  #until(facts: ServerFacts, finish: Finish | null): Until | null {
     if (this.#tracker === null) return "unlimited";
-    const received = position(channel?.received ?? "");
-    const final = finish === null ? "" : finish.until ?? received;
-    const committed = plus(this.#tracker.primary?.committed ?? "", final);
-    return applyLimit(this.#options.protocol, {
-      received,
-      executed: position(executed),
-      committed,
-    });
+    return committedLimit(facts, this.#tracker.primary?.committed ?? "", finish);
   }
 
   #lost({ executed }: ServerFacts): string | null {
@@ -261,7 +228,7 @@ export class Replicator implements Disposable {
     const runs = wanted === this.#created && (facts.upstream?.receiver ?? "stopped") !== "stopped";
     if (runs && this.#tracker?.error === null) {
       this.#connectError = null;
-      this.#checked = { at: clock.now(), executed: facts.executed };
+      this.#reuse.passed({ at: clock.now(), executed: facts.executed });
     }
     const waits = wanted === this.#attempt.wanted && clock.now() < this.#attempt.nextAt;
     if (source === null || (runs && this.#tracker !== null) || waits) return;
@@ -282,7 +249,7 @@ export class Replicator implements Disposable {
         log.write("info", `Replicating from the upstream server ${formatEndpoint(source)}`, {});
       }
       this.#created = wanted;
-      if (this.#checked) this.#checked = { ...this.#checked, stopped: false };
+      this.#reuse.receiverStarted();
       this.#connectError = null;
     } catch (error) {
       this.#connectError = messageOf(error);
@@ -296,26 +263,25 @@ export class Replicator implements Disposable {
    * "onlyCopy", the channel must be created again.
    */
   async #check({ host, port }: Endpoint, facts: ServerFacts, members: readonly string[]) {
-    const { upstream: { user, transport }, credentials, peers, protocol, clock } = this.#options;
+    const { upstream, credentials, peers, protocol, clock } = this.#options;
+    const { user, transport } = upstream;
     const login = { host, port, user, password: credentials().password };
     const at = clock.now();
     const connect = () => Connection.connect({ ...login, transport, connectMs: loginMs });
     await using connection = await connect();
     const history = await readHistory((sql) => connection.query(sql, { deadlineMs: loginMs }));
     this.#logged = { set: history.logged, isNew: true };
-    // Only applied transactions can be compared, and the source may have reused the others' GTIDs.
-    const { upstream: channel } = facts;
-    const pending = this.#tracker === null && channel?.receiver === "stopped" &&
-      minus(channel.received, facts.executed) !== "";
-    const applying = pending && !applierHasFailed(channel)
+    const relayLog = relayLogHandling(facts, history, upstream);
+    const applying = relayLog === "onlyCopy" && facts.upstream && !applierHasFailed(facts.upstream)
       ? "applying the relay log before reconnecting"
       : null;
-    const behind = this.#lost(facts) ?? this.#behind(facts, history) ?? applying;
-    this.diverged = this.#permanentlyLost(facts, history) ??
+    const behind = this.#lost(facts) ??
+      sourceBehind(facts, history, upstream, ownOrigins(this.#options)) ?? applying;
+    this.diverged = permanentLoss(facts, history, upstream, this.#tracker?.primary ?? null) ??
       (behind === null ? await this.#reused(facts, history, connect) : null);
     const problem = this.diverged ?? behind;
     if (problem !== null) throw new Error(problem);
-    this.#checked = { at, executed: facts.executed, stopped: members.length > 0 };
+    this.#reuse.passed({ at, executed: facts.executed, stopped: members.length > 0 });
     const purged = minus(history.purged, facts.executed);
     if (purged !== "" && members.length > 0) {
       throw new Error(
@@ -330,95 +296,19 @@ export class Replicator implements Disposable {
       : `${same.id} would skip the transactions of ${connection.target}, which has the same ` +
         `server_id ${history.serverId}: change it on ${same.id}`;
     if (this.#conflict !== null) throw new Error(this.#conflict);
-    // What the primary of a cluster lacks was never committed.
-    const resends = this.#tracker !== null || minus(channel?.received ?? "", history.logged) === "";
     const address = { ...login, ...new SourceTls(transport).options(login, connection.offersTls) };
-    if (pending) return { address, relayLog: "onlyCopy" } as const;
-    return { address, relayLog: resends ? "resent" : "saved" } as const;
+    return { address, relayLog };
   }
 
-  /** `facts` were read before `history`, so a healthy source has all that it has sent. */
-  #permanentlyLost(facts: ServerFacts, { origin, logged }: History): string | null {
-    const { protocol, upstream } = this.#options;
-    const { term = 0, origins = [] } = this.#tracker?.primary ?? {};
-    const had = plus(facts.executed, this.#tracker === null ? facts.upstream?.received ?? "" : "");
-    // A primary that was replaced lacks the transactions of its successors.
-    const replaced = protocol.positions.markerTerm(had, upstream.cluster ?? "") > term;
-    const lost = permanentlyLost(protocol, had, {
-      logged,
-      origins: [origin, ...replaced ? [] : origins],
-    });
-    if (lost !== "") return `the upstream lost ${shown(lost)} after sending it`;
-    const { receiverError = "", sourceUuid } = facts.upstream ?? {};
-    return sourceUuid === origin && receiverError.includes("has more GTIDs than")
-      ? "the upstream lost transactions after sending them, and has reused their GTIDs"
-      : null;
-  }
-
-  /** This reads binary logs, so it runs only once after a restart or a lost connection. */
   async #reused(
     facts: ServerFacts,
     history: History,
     connect: () => Promise<Connection>,
   ): Promise<string | null> {
-    const { clock } = this.#options;
-    const { origin, logged, uptimeMs } = history;
-    const { receiver = "stopped" } = facts.upstream ?? {};
-    const { at = -Infinity, executed = facts.executed } = this.#checked ?? {};
-    const restarted = uptimeMs < clock.now() - at + uptimeErrorMs;
-    const reconnects = receiver === "stopped" && this.#tracker === null && !this.#checked?.stopped;
-    // A receiver that reconnected by itself has since received transactions of the new history.
-    const before = this.#sourceRun;
-    const startedAt = clock.now() - uptimeMs;
-    if (before && Math.abs(before.startedAt - startedAt) > uptimeErrorMs) {
-      this.#uncompared ??= before.sent;
-    }
-    if (this.#tracker === null) {
-      this.#sourceRun = { startedAt, sent: plus(facts.executed, facts.upstream?.received ?? "") };
-    }
-    const due = [this.#uncompared ?? []].flat().filter((sent) =>
-      minus(sent, facts.executed) === ""
-    );
-    for (
-      const applied of new Set([
-        ...due,
-        ...restarted || reconnects ? [facts.executed, executed] : [],
-      ])
-    ) {
-      const shared = parse(minus(intersection(applied, logged), facts.purged, history.purged));
-      const reused = await findReused(this.#options, { connect }, shared, origin);
-      if (reused !== null) return reused;
-    }
-    if (due.length > 0) this.#uncompared = null;
-    return null;
+    const { origin, logged, purged } = history;
+    return await this.#reuse.compare(facts, history, (applied) => {
+      const shared = parse(minus(intersection(applied, logged), facts.purged, purged));
+      return findReused(this.#options, { connect }, shared, origin);
+    });
   }
-
-  /** A plain server may lack what it once replicated, or wrote under an earlier UUID. */
-  #behind({ executed }: ServerFacts, { logged }: History): string | null {
-    if (this.#tracker !== null || this.#options.upstream.own === undefined) return null;
-    const own = ownOrigins(this.#options);
-    const known = parse(logged).sources;
-    const lacking = [...parse(minus(executed, logged)).sources]
-      .filter(([source]) => known.has(source) && !isOfOrigins(source, own));
-    if (lacking.length === 0) return null;
-    const gtids = shown(formatLine({ sources: new Map(lacking) }));
-    const fix = reseed(this.#options.upstream);
-    return `the upstream lacks ${gtids}, which this cluster has applied: unless it catches up, ${fix}`;
-  }
-}
-
-/** Error 1236 is known to be transient only if another receiver with this identity displaced this one. */
-function refuseRetry({ upstream: channel }: ServerFacts): void {
-  if (
-    channel?.receiverErrorNumber !== sourceRefused ||
-    channel.receiverError.includes("same server_uuid")
-  ) return;
-  throw new Error(
-    `${shown(channel.receiverError)}; this is not retried until "xenon cluster follow" is repeated`,
-  );
-}
-
-/** One line of limited length. */
-function shown(message: string): string {
-  return message.replaceAll(/[\s\p{Cc}]+/gu, " ").slice(0, shownMax);
 }

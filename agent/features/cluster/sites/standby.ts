@@ -9,7 +9,6 @@ import { WorkQueue } from "../../../../mysql/operations/work_queue.ts";
 import { activeUpstream, upstreamOf } from "../../../../raft/sites/standby.ts";
 import { isLeading } from "../../../../raft/model/state.ts";
 import { formatEndpoint } from "../../../config/endpoint.ts";
-import { minus } from "../../../schemas/errant_record.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
 import {
   recentStandbys,
@@ -21,7 +20,9 @@ import type { Context } from "../../context.ts";
 import type { ClusterAccess } from "../maintenance/access.ts";
 import { UpstreamCredentials } from "./credentials.ts";
 import { positionMethods } from "./position.ts";
-import { type Finish, Replicator } from "./replicator.ts";
+import { type Finish, finishProgress } from "./applier.ts";
+import { ChannelHealth } from "./channel_health.ts";
+import { Replicator } from "./replicator.ts";
 import {
   pruneSavedRelayLogs,
   type SavedRelayLog,
@@ -56,10 +57,6 @@ export interface Detached {
 /** The intervals between rounds. Only a standby of another cluster has to restart its applier. */
 const everyMs = { finishing: 5, limited: 100, otherwise: 1_000 };
 const detachMs = 5_000;
-/** A shorter interruption, such as a failover of the upstream, is not a failure. */
-const toleratedMs = 10_000;
-/** An error is over when it has not returned for this long, since each retry hides it briefly. */
-const recoveredMs = 1_500;
 
 export class Standby {
   /** The UUIDs whose purged GTIDs a site switch has begun to record on the upstream. */
@@ -74,7 +71,7 @@ export class Standby {
   #usesAccount = false;
   /** Between the calls of a forced `detach`, the receiver stays stopped. */
   #drainsUntil = -Infinity;
-  #failure: { readonly message: string; readonly since: number; readonly at: number } | null = null;
+  #health = new ChannelHealth();
   #channel: UpstreamStatus["channel"] = null;
 
   constructor(options: StandbyOptions) {
@@ -111,7 +108,8 @@ export class Standby {
     const key = this.#key();
     if (key === this.#activeKey) return;
     this.#activeKey = key;
-    this.#channel = this.#failure = null;
+    this.#channel = null;
+    this.#health = new ChannelHealth();
     this.#tasks[0].runNow();
   }
 
@@ -231,18 +229,11 @@ export class Standby {
     for (; clock.now() < endsAt; await wait(clock, everyMs.finishing)) {
       const facts = await replicator.round({ until });
       this.#report(replicator, facts);
-      const { received = "", receiver = "stopped" } = facts.upstream ?? {};
-      if (until === null && receiver !== "stopped") continue;
-      if (until !== null && replicator.diverged !== null) throw new Error(replicator.diverged);
-      if (minus(until ?? received, facts.executed) === "") return { done: true };
-      if (until === null && replicator.drainFailed) {
-        return { done: true, failure: replicator.applyError(facts) };
-      }
-      if (until !== null && this.#channel?.state === "failed") {
-        throw new Error(
-          `Cannot apply the last transactions of the upstream: ${this.#channel.error}`,
-        );
-      }
+      const { diverged, drainFailed } = replicator;
+      const failure = this.#channel?.state === "failed" ? this.#channel.error : null;
+      const progress = finishProgress(facts, { until }, { diverged, drainFailed, failure });
+      if (progress === "complete") return { done: true };
+      if (progress === "incomplete") return { done: true, failure: replicator.applyError(facts) };
     }
     return { done: false };
   }
@@ -252,7 +243,8 @@ export class Standby {
     const upstream = activeUpstream(state());
     if (upstream === null) {
       this.#endReplicator();
-      this.#channel = this.#failure = null;
+      this.#channel = null;
+      this.#health = new ChannelHealth();
       reportFindings("standby", []);
       // A leader that resumes after a restart of its agent keeps its relay log.
       const mayChange = state().role !== "fencing" && jobs().controlReason === null;
@@ -309,17 +301,8 @@ export class Standby {
 
   #setStatus(latest: { readonly error: string | null; readonly lagSeconds: number | null }): void {
     const { clock, reportFindings } = this.#options;
-    const at = clock.now();
-    if (latest.error !== null) {
-      this.#failure = { message: latest.error, since: this.#failure?.since ?? at, at };
-    } else if (at - (this.#failure?.at ?? at) >= recoveredMs) this.#failure = null;
-    const failure = this.#failure;
     const { source = null, last = null, diverged = null } = this.#running?.replicator ?? {};
-    const failed = failure !== null &&
-      (diverged !== null || failure.at - failure.since >= toleratedMs);
-    const error = failed ? failure.message : latest.error;
-    const activity = error === null ? "replicating" : "connecting";
-    const state = failed ? "failed" : activity;
+    const { state, error } = this.#health.observe({ ...latest, diverged }, clock.now());
     this.#channel = { ...latest, source: source && formatEndpoint(source), state, error, last };
     const advice = diverged === null
       ? '; if its address, password or token has changed, run "xenon cluster follow" again'
@@ -327,7 +310,7 @@ export class Standby {
     const message = `replication from the upstream is interrupted: ${error}${advice}`;
     reportFindings(
       "standby",
-      failed ? [{ name: "upstream_failed", message }] : [],
+      state === "failed" ? [{ name: "upstream_failed", message }] : [],
     );
   }
 

@@ -1,11 +1,10 @@
 /** The upstream as the reference of `xenon cluster verify --upstream`. */
 import { ComparisonSession } from "../../../../mysql/verify/comparison_session.ts";
 import { upstreamOf } from "../../../../raft/sites/standby.ts";
-import type { Access } from "../../../../raft/model/types.ts";
 import type { Params } from "../../../schemas/methods.ts";
-import { timeOf } from "../../../diagnosis/cluster/text.ts";
 import type { UpstreamReference } from "../../data/verify/job.ts";
 import { primaryState, type SiteContext } from "./context.ts";
+import { verificationToStore } from "./own_data.ts";
 import { sitePeers } from "./site_peers.ts";
 import { findLeader, sourceServer } from "./source.ts";
 import { describeDivergence } from "./divergence.ts";
@@ -31,26 +30,9 @@ export async function upstreamReference(context: SiteContext): Promise<UpstreamR
   };
 }
 
-/** Only a complete and equal result ends a known difference. */
-export async function recordVerification(
-  context: SiteContext,
-  { result, partial, endedAt }: Params<"site.verified">,
-) {
+export async function recordVerification(context: SiteContext, params: Params<"site.verified">) {
   const { record, standby } = primaryState(context);
-  const verified = {
-    result: partial && result === "equal" ? "incomplete" : result,
-    endedAt,
-  } as const;
-  if (record?.verified === undefined || verified.result !== "incomplete") {
-    await standby.note({ verified });
-  }
+  const verified = verificationToStore(record?.verified, params);
+  if (verified !== null) await standby.note({ verified });
   return {};
-}
-
-export function describeVerification({ verified }: Partial<Access> = {}): string {
-  if (verified === undefined) {
-    return 'warning: the rows were not compared with "xenon cluster verify --upstream"';
-  }
-  const time = timeOf(new Date(verified.endedAt).toISOString());
-  return `Last comparison with the upstream (${time}): ${verified.result}`;
 }
