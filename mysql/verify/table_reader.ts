@@ -64,7 +64,8 @@ export class TableReader {
     // MySQL silently omits the tables and columns that an account may not read.
     const grants = (await this.query("SHOW GRANTS")).flatMap(Object.values).join("\n");
     if (
-      !/^GRANT (ALL|SELECT).* ON \*\.\* TO/m.test(grants) || /^REVOKE (ALL|SELECT)/m.test(grants)
+      !/^GRANT (ALL|SELECT)\b.* ON \*\.\* TO/m.test(grants) ||
+      /^REVOKE (ALL|SELECT)\b/m.test(grants)
     ) {
       throw new Error(
         "The agent's account cannot read all tables: grant it SELECT, LOCK TABLES ON *.*",
