@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { altered, comparedServers, orders } from "../../tests/fakes/compared_servers.ts";
+import { type Probe, type ProbeResult, probeTable } from "./probe_table.ts";
+
+/** Probes all parts of the table on b, and asserts that nothing was locked. */
+async function probeAll({ primary, b, c }: ReturnType<typeof comparedServers>, rows = b.rows.size) {
+  const probe: Probe = {
+    own: b,
+    others: [primary, c],
+    primary,
+    exceeds: (_, limit) => Promise.resolve(rows > limit),
+    now: () => 0,
+  };
+  let result: ProbeResult = await probeTable(probe, orders, null);
+  while (typeof result !== "string") result = await probeTable(probe, orders, result);
+  assert.deepEqual([primary, b, c].flatMap(({ requestedLocks }) => requestedLocks), []);
+  return result;
+}
+
+Deno.test("a server differs only if no other server has the same rows", async () => {
+  for (const id of [1, 4_001, 4_500]) {
+    const servers = comparedServers(4_500);
+    servers.b.rows.delete(id);
+    assert.equal(await probeAll(servers), "differs");
+    servers.c.rows.delete(id);
+    assert.equal(await probeAll(servers), "done");
+  }
+});
+
+Deno.test("a row that keeps changing is no difference, and hides none in its range", async () => {
+  const servers = comparedServers(500);
+  servers.b.afterSnapshot = () => servers.update(7);
+  assert.equal(await probeAll(servers), "done");
+  servers.b.rows.set(10, -1);
+  assert.equal(await probeAll(servers), "differs");
+});
+
+Deno.test("a commit that only this server has not applied is no difference", async () => {
+  const servers = comparedServers(50);
+  servers.commit(({ rows }) => rows.delete(7), [servers.primary, servers.c]);
+  servers.primary.committing = true;
+  assert.equal(await probeAll(servers), "done");
+});
+
+Deno.test("lag and DDL end a probe without a result", async () => {
+  const servers = comparedServers(50);
+  servers.c.timeouts = 1;
+  await assert.rejects(probeAll(servers), /lags/);
+  servers.commit((server) => server.table = altered({ layout: "2" }), [servers.primary]);
+  await assert.rejects(probeAll(servers), /altered/);
+});
+
+Deno.test("a table that only this server has differs unless it is empty", async () => {
+  for (const [count, expected] of [[0, "done"], [1, "differs"]] as const) {
+    const servers = comparedServers(count);
+    servers.primary.table = servers.c.table = null;
+    assert.equal(await probeAll(servers), expected);
+  }
+});
+
+Deno.test("tables whose rows may differ are skipped", async () => {
+  for (const table of [{ engine: "MEMORY" }, { engine: "FEDERATED" }, { perServer: true }]) {
+    const servers = comparedServers(50, table);
+    servers.b.rows.clear();
+    assert.equal(await probeAll(servers), "done");
+  }
+});
+
+Deno.test("a table without a key is read only up to 100,000 rows", async () => {
+  const servers = comparedServers(1, { key: [] });
+  assert.equal(await probeAll(servers, 100_000), "done");
+  assert.equal(await probeAll(servers, 100_001), "unsuitable");
+});
