@@ -1,6 +1,6 @@
 /**
  * The test runner. Without names it runs a whole suite. THOROUGH=1 adds the slow variants of tests.
- * With --check it runs nothing, and fails unless the tests have already passed on these sources.
+ * With --check it only lists earlier failures, and fails unless the tests have passed on these sources.
  * With --record it stores the costs of the jobs that passed, by which later runs are scheduled.
  *
  *     deno run -A tests/run.ts [--suite=NAME] [--resume | --check] [--lanes=N] [--results=DIRECTORY]
@@ -17,9 +17,10 @@ import { recordCosts } from "./run/costs.ts";
 import { execute, type Lane } from "./run/execute.ts";
 import { inputsOf } from "./run/inputs.ts";
 import { schedule, slotCount } from "./run/schedule.ts";
-import { exclusive, type Job, select, shardOf, type Suite, suites } from "./run/suite.ts";
-import { isUnexpected, type Report, summarize } from "./run/summary.ts";
+import { exclusive, type Job, select, shardOf, suites } from "./run/suite.ts";
+import { isUnexpected, type Report, type Run, summarize } from "./run/summary.ts";
 import { listFiles } from "./tidy_lists.ts";
+import { blocksRelease, describeFailure, keepFailure, readFailures } from "./run/failures.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 /** Each lane runs a cluster, which takes most of a core. With more, load causes real failovers. */
@@ -76,12 +77,22 @@ async function main(): Promise<number> {
   const { resume, coverage } = values;
   const fingerprint = fingerprintsOf(files);
   const context = { results, fingerprint, resume, coverage, stop: stop.signal };
-  if (values.check) return checkStored(jobs, suite, context);
+  const earlier = readFailures(
+    results,
+    new Map(jobs.map((job) => [job.name, () => fingerprint(job)])),
+  );
+  if (values.check) return checkStored(jobs, { suite, earlier }, context);
   print(`== ${jobs.length} jobs in ${values.lanes} lanes, logs in ${results}`);
   const reports = await runAll(jobs, Number(values.lanes), context);
   if (values.record) record(reports, tests);
   const ci = !["", "0", "false"].includes(Deno.env.get("CI") ?? "");
-  const { text, success } = summarize({ reports, suite, ci, seconds: secondsSince(startedAt) });
+  const { text, success } = summarize({
+    reports,
+    earlier,
+    suite,
+    ci,
+    seconds: secondsSince(startedAt),
+  });
   if (stop.signal.aborted) print("\nINTERRUPTED: add RESUME=1 to the make command to continue");
   print(`\n${text}`);
   return success && !stop.signal.aborted ? 0 : 1;
@@ -97,8 +108,20 @@ function isComplete({ failure, skips }: Report): boolean {
   return failure === null && !skips.some(isUnexpected);
 }
 
-function checkStored(jobs: readonly Job[], suite: Suite, context: Context): number {
+function checkStored(
+  jobs: readonly Job[],
+  { suite, earlier }: Pick<Run, "suite" | "earlier">,
+  context: Context,
+): number {
+  for (const failure of earlier) print(describeFailure(failure));
   const missing = jobs.filter((job) => resumed(job, context)?.failure !== null);
+  const blocking = earlier.find(blocksRelease);
+  if (missing.length === 0 && blocking !== undefined) {
+    const other = `, or write another cause into ${blocking.directory}/cause`;
+    const remedy = `fix the race${blocking.failure === "safety" ? "" : other}`;
+    print(`${blocking.name} has both failed and passed on these sources: ${remedy}`);
+    return 1;
+  }
   if (missing.length === 0) {
     print(`All ${jobs.length} jobs of make ${suite} have passed on these sources`);
     return 0;
@@ -144,17 +167,24 @@ async function runJob(job: Job, context: Context & Lane): Promise<Report> {
   const startedAt = performance.now();
   const base = basePath(job, context);
   const logPath = `${base}.log`;
-  let result = await execute(job, logPath, context);
+  const fingerprint = context.fingerprint(job);
+  const attempt = async () => {
+    const result = await execute(job, logPath, context);
+    const { failure, errors } = result;
+    if (failure === "safety" || failure !== null && !context.stop.aborted) {
+      keepFailure(context.results, { name: job.name, fingerprint, failure, errors }, logPath);
+    }
+    return result;
+  };
+  let result = await attempt();
   let retried: string | null = null;
   if (result.failure === "setup" && !context.stop.aborted) {
     retried = /SetupTimeout: .*/.exec(result.errors)?.[0] ?? "SetupTimeout";
     print(`== retrying ${job.name}: ${retried}`);
-    Deno.renameSync(logPath, `${base}.first.log`);
-    result = await execute(job, logPath, context);
+    result = await attempt();
   }
   const seconds = secondsSince(startedAt);
   const report = { ...result, name: job.name, seconds, logPath, retried, resumed: false };
-  const fingerprint = context.fingerprint(job);
   Deno.writeTextFileSync(`${base}.json`, JSON.stringify({ ...report, fingerprint }));
   return report;
 }

@@ -38,6 +38,12 @@ class Sample implements Disposable {
     return { text, end: [code, attempts, text.split("\n").at(-1)] };
   }
 
+  writeCause(text: string): void {
+    for (const { name } of Deno.readDirSync(`${this.#directory}/failures`)) {
+      Deno.writeTextFileSync(`${this.#directory}/failures/${name}/cause`, text);
+    }
+  }
+
   [Symbol.dispose](): void {
     Deno.removeSync(this.#directory, { recursive: true });
   }
@@ -50,7 +56,24 @@ Deno.test("a write that is lost only in the first attempt fails the run, also wh
     assert.deepEqual(end, [1, 1, "0 passed, 1 failed, 0 skipped"]);
     assert.match(text, /^SAFETY FAILURE: .*sample_test[^]*1 acknowledged write is lost/m);
   }
+  assert.equal((await sample.run()).end[0], 0);
+  sample.writeCause("a busy machine");
   assert.equal((await sample.run(["--check"])).end[0], 1);
+});
+
+Deno.test("a failure that a resumed run does not repeat blocks a release until it has a cause", async () => {
+  using sample = new Sample('Deno.test("a", () => { if (first) throw new Error("late"); });');
+  await sample.run();
+  const { text, end } = await sample.run(["--resume"]);
+  assert.deepEqual(end, [0, 2, "1 passed, 0 failed, 0 skipped"]);
+  const [, logs = ""] = /^EARLIER FAILURE on the same inputs: .*\(logs: (.*)\)$/m.exec(text) ?? [];
+  const log = [...Deno.readDirSync(logs)].find(({ name }) => name.endsWith(".log"));
+  assert.match(Deno.readTextFileSync(`${logs}/${log?.name}`), /Error: late/);
+  assert.equal((await sample.run(["--check"])).end[0], 1);
+  sample.writeCause("the disk was full");
+  const checked = await sample.run(["--check"]);
+  assert.equal(checked.end[0], 0);
+  assert.match(checked.text, /Cause: the disk was full/);
 });
 
 const notRetried = {

@@ -3,6 +3,7 @@ import { whyOnlyInAll } from "../live/support/thorough.ts";
 import type { Cost } from "./costs.ts";
 import type { Result, Skip } from "./result.ts";
 import type { Suite } from "./suite.ts";
+import { describeFailure, type KeptFailure } from "./failures.ts";
 
 const longerSuites: Readonly<Record<Suite, readonly string[]>> = {
   "test": ["Longer suites: make test-integration (faults, browser, S3, HAProxy), make test-all"],
@@ -22,6 +23,8 @@ export interface Report extends Result, Cost {
 
 export interface Run {
   readonly reports: readonly Report[];
+  /** The failures of these jobs in earlier runs. */
+  readonly earlier: readonly KeptFailure[];
   readonly suite: Suite;
   readonly seconds: number;
   /** In CI an unexpected skip is a failure. */
@@ -46,6 +49,7 @@ export function summarize(run: Run): { readonly text: string; readonly success: 
     [" Elapsed     CPU", ...longestFirst.map(timeLine)],
     skipLines(skips.filter((skip) => !isUnexpected(skip))),
     skipLines(unexpected),
+    run.earlier.filter(({ isCurrent }) => isCurrent).map(describeFailure),
     retried.map(({ name, retried }) => `RETRIED once: ${name}\n  ${retried}`),
     ...reports.filter(({ failure }) => failure !== null).map(failureLines),
     refused === 0 ? [] : [`FAILED: ${refused} unexpected skips, which CI does not allow`],
