@@ -143,7 +143,6 @@ class ClusterRestart {
         this.#nextMember(gathered, inSync)
       );
       if (next === undefined) return await this.#save({ finished: true });
-      await this.#checkClients(gathered, next);
       if (next.role === "LEADER" && hasSuccessor(gathered)) await this.#switchOver(next.id);
       else await this.#restart(next);
     }
@@ -178,20 +177,32 @@ class ClusterRestart {
       gathered.view.voters.includes(status.id) && hasReason(status, "transactions_uncertain")
     );
     const behind = uncertain ? `${uncertain.id} is catching up` : inSync({ ...gathered, nodes });
-    return behind === null ? { gathered, next } : work(behind);
+    if (behind !== null) return work(behind);
+    return await this.#checkClients(gathered) ?? { gathered, next };
   }
 
   /**
    * Stops at the first restarted member on which applications would fail, while the others can still
-   * replace the primary. A member that is down is started first.
+   * replace the primary. An upgraded member that cannot be checked is a fault.
    */
-  async #checkClients({ view: { leader: primary, voters } }: Gathered, next: NodeStatus) {
+  async #checkClients({ view, nodes }: Gathered): Promise<Delay | null> {
+    const { leader: primary, voters } = view;
     const { restarted, remaining } = this.#progress;
-    if (!remaining.includes(primary) || isServerDown(next)) return;
+    if (!remaining.includes(primary)) return null;
+    const seriesOf = (node: string) =>
+      statusesOf(nodes).find(({ id }) => id === node)?.mysql.version?.split(".", 2).join(".");
     const replicas = restarted.filter((id) => voters.includes(id));
-    const details = await clientObstacles(this.#options.cluster, { primary, replicas });
-    if (details.length === 0) return;
-    throw new Error(`Stopped before the switchover. ${details.join("; ")}`);
+    const upgraded = replicas.filter((id) => seriesOf(id) !== seriesOf(primary));
+    const servers = { primary, replicas, upgraded };
+    const { obstacles, unchecked } = await clientObstacles(this.#options.cluster, servers);
+    if (obstacles.length > 0) {
+      throw new Error(`Stopped before the switchover. ${obstacles.join("; ")}`);
+    }
+    if (unchecked.length === 0) return null;
+    return fault(
+      `${unchecked.join("; ")}. Correct that, or test the applications on ${upgraded[0]} and ` +
+        `run "xenon cluster switchover --to ${upgraded[0]}"`,
+    );
   }
 
   async #switchOver(from: string): Promise<void> {

@@ -33,6 +33,8 @@ class Agents {
   result: string | null = null;
   /** The accounts whose plugin a restarted server lacks. */
   unusable: string[][] = [];
+  unknownMethod: string | null = null;
+  comparisonFailure: string | null = null;
   afterFirstRestart: () => unknown = () => {};
 
   call(id: string, { method }: { readonly method: string }): Promise<CallResult> {
@@ -49,7 +51,7 @@ class Agents {
     if (change === "unreachable") {
       return Promise.resolve({ failed: { kind: "refused", message: "connection refused" } });
     }
-    if (change === "older" && method === "restart.inspect") {
+    if (change === "older" && method === "restart.inspect" || method === this.unknownMethod) {
       return Promise.resolve(errorResult("methodNotFound", method));
     }
     return Promise.resolve({ ok: this.#answer(id, method, change === "older" ? {} : change) });
@@ -66,7 +68,12 @@ class Agents {
         return [];
       case "objects.compare": {
         const differences = this.unusable.map((key) => ({ key, state: "extra" }));
-        const results = [{ kind: "unusable_account", differences, partial: false, failure: null }];
+        const results = [{
+          kind: "unusable_account",
+          differences,
+          partial: false,
+          failure: this.comparisonFailure,
+        }, { kind: "component", differences: [], partial: false, failure: null }];
         return { primary: leader, running: false, sameSeries: false, results };
       }
       case "jobs.list":
@@ -142,6 +149,25 @@ Deno.test("the job stops at the first member on which an application cannot log 
   agents.unusable = [["app", "%", "mysql_native_password"]];
   assert.match(await agents.run(), /^Stopped before the switchover.*app.*mysql_native_password/);
   assert.deepEqual(agents.events, [a]);
+});
+
+Deno.test("the job stops at a member of another series that cannot be checked", async () => {
+  const run = async (fault: Partial<Agents>, version: string) => {
+    const agents = Object.assign(new Agents(), fault);
+    agents.afterFirstRestart = () => agents.changes[a] = { mysql: { ...mysql, version } };
+    await agents.run();
+    return agents.events;
+  };
+  assert.ok((await run({}, "10.0.0")).includes("switchover"));
+  const faults = [
+    { unknownMethod: "objects.compare" },
+    { unknownMethod: "restart.removals" },
+    { comparisonFailure: "runs another version of xenon" },
+  ];
+  for (const fault of faults) {
+    assert.deepEqual(await run(fault, "10.0.0"), [a]);
+    assert.ok((await run(fault, `${mysql.version}1`)).includes("switchover"));
+  }
 });
 
 Deno.test("lag, an uncertain voter and a backup delay the next member without a time limit", async () => {
