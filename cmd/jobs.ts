@@ -11,12 +11,13 @@ import { readMemberNames } from "./calls/host_names.ts";
 import { callLocal } from "./calls/request.ts";
 import { startWhenFree } from "./calls/start_job.ts";
 import { command, group } from "./command.ts";
-import { exitCodes, failure, type Outcome, success } from "./exit.ts";
+import { CommandError, explain, type Outcome, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
 import { routineKinds } from "../agent/operations/routine_jobs.ts";
 import { formatBytes } from "../lib/units.ts";
 import { readJobToEnd } from "../agent/operations/job_pages.ts";
+import { jobNames } from "../agent/schemas/backup.ts";
 
 /** The agent writes the job's journal before it responds. */
 const submitMs = 10_000;
@@ -168,7 +169,16 @@ function outcomeOf(job: JobSummary, names: MemberNames): Outcome {
   if (job.state === "done") return success("");
   const how = job.state === "canceled" ? "was canceled" : "failed";
   const reason = names.inText(job.message);
-  return failure(exitCodes.failed, `Job ${job.number} (${job.kind}) ${how}: ${reason}`);
+  const message = `Job ${job.number} (${job.kind}) ${how}: ${reason}`;
+  return explain(new CommandError(message, { next: nextStep(job) }));
+}
+
+function nextStep({ kind, state, step }: JobSummary): string {
+  const first = state === "canceled" ? "if it is still needed," : "correct the cause, and";
+  if (kind === jobNames.backup) return `${first} run xenon backup now`;
+  if (kind === jobNames.drill) return `${first} run xenon backup drill`;
+  if (kind === "verify" && step !== "") return `${first} run xenon cluster verify --resume`;
+  return `check xenon status; ${first} repeat the command`;
 }
 
 function detachedFrom(number: number | null): Outcome {

@@ -115,13 +115,34 @@ Deno.test("startJob() reports a rebuild, a job of its own kind and any other ref
   }
 });
 
+Deno.test("followJob() names the next step for every job that does not finish", async () => {
+  const steps = {
+    "rebuild": "repeat the command",
+    "of-a-newer-agent": "repeat the command",
+    "repository-backup": "xenon backup now",
+    "restore-drill": "xenon backup drill",
+    "verify": "xenon cluster verify --resume",
+  };
+  for (const [kind, next] of Object.entries(steps)) {
+    for (const state of ["failed", "canceled"] as const) {
+      const { cluster } = agentWith([], { kind, state, step: "copy", message: "x".repeat(2_000) });
+      const { stderr } = await followJob(cluster, { number: 7, context: stage().context });
+      assert.match(stderr, new RegExp(`; next: .*${next}\n$`));
+    }
+  }
+});
+
 Deno.test("followJob() prints a failed job's reason once", async () => {
   const message = "Cannot copy b: it is gone";
   const { cluster } = agentWith([...lines, message], { state: "failed", message });
   const { screen, context } = stage();
   const outcome = await followJob(cluster, { number: 7, context, deadlineMs: 1_000 });
   assert.equal(outcome.code, 1);
-  assert.equal(outcome.stderr, "xenon: Job 7 (rebuild) failed: Cannot copy b: it is gone\n");
+  assert.equal(
+    outcome.stderr,
+    "xenon: Job 7 (rebuild) failed: Cannot copy b: it is gone; " +
+      "next: check xenon status; correct the cause, and repeat the command\n",
+  );
   assert.deepEqual(screen.shown.filter((line) => !line.startsWith("~")), lines);
 });
 

@@ -11,6 +11,7 @@ import { checkCluster } from "./doctor/cluster.ts";
 import { shownFindings } from "./doctor/show.ts";
 import { followJob } from "./jobs.ts";
 import { TopView } from "./top.ts";
+import { MemberNames } from "../lib/member_names.ts";
 
 type Nodes = Readonly<Record<string, FakeNode>>;
 
@@ -82,5 +83,15 @@ Deno.test("a job's lines and its error have the names, and its advice the addres
   const services = { ...base.services, openScreen: () => Promise.resolve(screen) };
   const { stderr } = await followJob(cluster, { number: 7, context: { ...base, services } });
   assert.deepEqual(screen.shown, ["Donor: db2 (healthy replica)"]);
-  assert.ok(stderr.endsWith(`Cannot copy db2: repeat xenon mysql rebuildme --from ${db1}\n`));
+  assert.ok(stderr.includes(`Cannot copy db2: repeat xenon mysql rebuildme --from ${db1}; next: `));
+});
+
+Deno.test("doctor names a host once, however often it has the same finding", () => {
+  const names = new MemberNames(guideNodes, hostNames);
+  for (const hosts of [guideNodes, guideNodes.slice(0, 2)]) {
+    const findings = hosts.map((node, at) => ({ node, name: "setting", message: `fault ${at}` }));
+    const report = { names, all: false, columns: null, next: [] };
+    const { text = "" } = shownFindings({ ...report, findings: [...findings, findings[0]!] });
+    assert.match(text, /^ {2}db1: fault 0$/m);
+  }
 });

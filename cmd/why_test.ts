@@ -129,7 +129,10 @@ Deno.test("xenon why promises no quick failover if every replica has a health wa
     [second]: up(second, { warnings }),
   };
   const { stdout } = await why({ ...well, ...troubled });
-  assert.match(stdout, /may take over, but has a health warning: agent_login_failed\n/);
+  assert.match(
+    stdout,
+    /may take over, but has a health warning: The agent cannot log in to its MySQL\n/,
+  );
   assert.match(
     (await why({ ...well, [first]: up(first, { warnings }) })).stdout,
     /within seconds/,
@@ -173,5 +176,5 @@ Deno.test("xenon why on an evicted host reports the eviction and the remaining c
   const { stdout } = await why({ [first]: out, [leader]: up(leader, members) });
   assert.match(stdout, new RegExp(`^${leader} is the primary and writable`));
   assert.match(stdout, new RegExp(`${first}  ${message}`));
-  assert.match(stdout, new RegExp(`${first}  it was evicted; readmit it as its status message`));
+  assert.match(stdout, new RegExp(`${first}  it was evicted; .*"xenon cluster add ${first}"`));
 });

@@ -15,10 +15,10 @@ import type {
   StepParams,
 } from "../agent/schemas/release.ts";
 import { type Cluster, Refusal } from "../agent/transport/rpc/agents.ts";
-import { pauseMsMax } from "../agent/operations/pause.ts";
 import { failuresIn, valuesIn } from "./calls.ts";
 import { askLocal } from "./gather.ts";
 import type { ProcedureClock } from "./ports.ts";
+import { pauseMsMax } from "../agent/schemas/cluster.ts";
 
 export interface ReleaseRequest {
   readonly dryRun: boolean;

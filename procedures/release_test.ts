@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { pauseMsMax } from "../agent/operations/pause.ts";
 import { pauseToRestore } from "./release.ts";
+import { pauseMsMax } from "../agent/schemas/cluster.ts";
 
 const dayMs = 86_400_000;
 

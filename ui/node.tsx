@@ -5,10 +5,10 @@ import { useResource } from "./api.ts";
 import { duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { rebuild, switchover } from "./operations.ts";
-import { Warnings } from "./overview.tsx";
 import { describeLink, describeMember, type Member } from "./summary.ts";
 import { Card, Command, Gtids, Loaded, Pairs, Problem, State } from "./widgets.tsx";
 import { memberName, sentence, withNames } from "./names.ts";
+import { Problems } from "./problems.tsx";
 
 const refreshMs = 3_000;
 
@@ -28,7 +28,7 @@ export function NodePage(
   return (
     <>
       <Status cluster={cluster} member={member} />
-      <Warnings warnings={cluster.warnings.filter(({ node }) => node === id)} />
+      <Problems cluster={cluster} node={id} />
       {jobs.length > 0 && <Jobs title="Running jobs" jobs={jobs} />}
       <Loaded resource={details}>
         {({ answered, gtids, errant, settings, log, errors }) =>

@@ -1,13 +1,16 @@
-/** The first page: key figures, the topology, and what needs attention, which can be a long list. */
-import type { ClusterDocument, Warning } from "../agent/api/schemas.ts";
+/** The first page: key figures, the topology, and what needs attention, which comes first in an outage. */
+import type { ClusterDocument } from "../agent/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
 import { dateTime, duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { pause, resume, switchover } from "./operations.ts";
 import { Topology } from "./topology.tsx";
 import { Card, Command, Fact, NodeName, State } from "./widgets.tsx";
-import { hostName, memberName, sentence, withNames } from "./names.ts";
+import { hostName, memberName, withNames } from "./names.ts";
 import { RecentFailover } from "./history.tsx";
+import { Problems } from "./problems.tsx";
+import { isServing } from "./summary.ts";
+import type { CheckName } from "../agent/diagnosis/registry/checks.ts";
 
 export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument }) {
   const actions = cluster.cluster !== null && (
@@ -18,12 +21,13 @@ export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument })
   );
   return (
     <>
+      {!isServing(cluster) && <Problems cluster={cluster} />}
       <RecentFailover cluster={cluster} />
       <Figures cluster={cluster} />
       <Card title="Topology" aside={actions}>
         <Topology cluster={cluster} />
       </Card>
-      <Warnings warnings={cluster.warnings} />
+      {isServing(cluster) && <Problems cluster={cluster} />}
       <PendingRestarts cluster={cluster} />
       {cluster.jobs.length > 0 && <Jobs title="Running jobs" jobs={cluster.jobs} />}
     </>
@@ -90,7 +94,7 @@ function LastBackup({ cluster }: { readonly cluster: ClusterDocument }) {
   if (lastBackupAt === null) return warning("None", "Nothing can be restored yet");
   const age = `${duration(Math.max(0, at - lastBackupAt))} ago`;
   if (lastDrill?.ok === false) return warning(age, "The last restore drill failed");
-  if (cluster.warnings.some(({ name }) => name === "backup_overdue")) {
+  if (cluster.warnings.some(({ name }) => name === ("backup_overdue" satisfies CheckName))) {
     return warning(age, "A backup is overdue");
   }
   const lag = lagSeconds === null ? "unknown" : duration(lagSeconds * 1_000);
@@ -141,21 +145,4 @@ function Verification({ last }: { readonly last: ClusterDocument["verification"]
   const [tone, text] = results[last.result];
   const note = `${dateTime(last.endedAt)}: ${withNames(last.message)}`;
   return <Fact label={label} value={<State tone={tone}>{text}</State>} note={note} />;
-}
-
-export function Warnings({ warnings }: { readonly warnings: readonly Warning[] }) {
-  if (warnings.length === 0) return null;
-  return (
-    <Card title="Needs attention">
-      <ul class="divided">
-        {warnings.map(({ node, name, message, fix }) => (
-          <li key={`${node} ${name} ${message}`} class="stack tight">
-            <State tone="warn">{memberName(node)}</State>
-            <p>{sentence(fix === null ? message : message.replace(`: ${fix}`, ":"))}</p>
-            {fix !== null && <Command text={fix} />}
-          </li>
-        ))}
-      </ul>
-    </Card>
-  );
 }

@@ -26,13 +26,17 @@ const verdicts: Readonly<Record<ClusterDocument["verdict"]["name"], readonly [To
   nobody_answers: ["bad", "No member responds"],
 };
 
+export function isServing({ verdict: { name } }: ClusterDocument): boolean {
+  return name === "writes_open" || name === "read_only";
+}
+
 /** The banner. It is green only if no member, link or warning below it needs attention. */
 export function bannerOf(
   cluster: ClusterDocument,
 ): { tone: Tone; title: string; lines: readonly string[] } {
   const { verdict: { name, message }, warnings, pause, upstream, tolerance } = cluster;
   const [tone, title] = verdicts[name];
-  if (name !== "writes_open" && name !== "read_only") return { tone, title, lines: [message] };
+  if (!isServing(cluster)) return { tone, title, lines: [message] };
   const access = name === "read_only" ? title : "Writable";
   const state = upstream ? "Standby" : access;
   const problems = cluster.members.flatMap(problemOf);

@@ -1,9 +1,9 @@
 /** The routes of the HTTP API. The server, the OpenAPI document and the client are all derived from this table. */
 import * as v from "valibot";
 import { auditEntriesMax, type TokenRole } from "../schemas/auth.ts";
-import { pauseMsMax } from "../operations/pause.ts";
 import * as schemas from "./schemas.ts";
 import { jobKindSchema } from "../schemas/backup.ts";
+import { pauseMsMax } from "../schemas/cluster.ts";
 
 export const apiPrefix = "/api/v1";
 

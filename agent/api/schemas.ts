@@ -48,6 +48,16 @@ const warningSchema = v.object({
   fix: about("The command that resolves it; null if the message has the remedy", v.nullable(text)),
 });
 
+const problemSchema = v.object({
+  title: text,
+  nodes: about("Empty for the whole cluster", list(nodeId)),
+  steps: list(v.object({
+    nodes: list(nodeId),
+    message: text,
+    fix: about("The command to run, if it can run now", v.nullable(text)),
+  })),
+});
+
 const jobSchema = v.object({ node: nodeId, ...jobSummarySchema.entries });
 
 const ratingSchema = v.object({ level: v.picklist(ratingLevels), message: text });
@@ -99,6 +109,9 @@ export const clusterSchema = v.object({
     replication: v.exactOptional(about("Also absent for the primary", ratingSchema)),
   })),
   warnings: list(warningSchema),
+  problems: v.exactOptional(
+    about("As in xenon status: each once, the worst first", list(problemSchema)),
+  ),
   jobs: about("The running jobs of all members", list(jobSchema)),
 });
 

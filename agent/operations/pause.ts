@@ -10,9 +10,6 @@ import { listed, timeOf } from "../diagnosis/cluster/text.ts";
 import { assessCluster, pauseOf } from "../diagnosis/cluster/verdict.ts";
 import { callPeer } from "../transport/rpc/calls.ts";
 
-/** A pause always ends, in case the operator forgets it. */
-export const pauseMsMax = 7 * 86_400_000;
-
 export interface PauseOptions {
   /** Milliseconds since 1970. */
   readonly date: number;

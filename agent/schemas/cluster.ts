@@ -5,6 +5,9 @@ import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { DeepReadonly } from "../../lib/json.ts";
 import type { Decoded } from "./released_keys.ts";
 
+/** A pause always ends, in case the operator forgets it. */
+export const pauseMsMax = 7 * 86_400_000;
+
 const lines = v.optional(v.array(v.string()), []);
 const names = v.pipe(v.array(v.string()), v.readonly());
 const refusal = v.nullable(

@@ -3,7 +3,6 @@ import { Option } from "@commander-js/extra-typings";
 import {
   endPause,
   pauseLines,
-  pauseMsMax,
   type PauseResult,
   startPause,
 } from "../../agent/operations/pause.ts";
@@ -19,6 +18,7 @@ import type { Output } from "../output/formats.ts";
 import { resolveAhead, type When } from "../when.ts";
 import { toReleased } from "../../agent/schemas/released_keys.ts";
 import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
+import { pauseMsMax } from "../../agent/schemas/cluster.ts";
 
 /** A duration is parsed as "ago", and here means that long from now. */
 const hour: When = { kind: "ago", ms: 3_600_000 };

@@ -231,8 +231,9 @@ async function dropAndRecover(cluster: Cluster, report: Reporter): Promise<boole
   const search = ["backup", "find", "--table", tableName, "--text", "drop"];
   // The archive trails by up to a second.
   const gtid = await waitFor(async () => {
-    const { stdoutTail } = await primary.xenon(search);
-    return /xenon restore --before (\S+)/.exec(stdoutTail)?.[1];
+    const found = await primary.xenon([...search, "-o", "json"]);
+    if (!succeeded(found)) return undefined;
+    return JSON.parse(found.stdoutTail).transactions[0]?.gtid as string | undefined;
   }, "the DROP TABLE is not in the archive");
   await xenon(...search);
   await xenon("restore", "--before", gtid, "--copy", tableName);

@@ -66,8 +66,10 @@ function linesOf(
   groups: readonly Group[],
   { findings, names, columns }: Report,
 ): readonly string[] {
-  const nodesOf = (list: readonly NodeFinding[]) => list.map(({ node }) => node).filter(Boolean);
-  const hosts = new Set(nodesOf(findings)).size;
+  const nodesOf = (
+    list: readonly NodeFinding[],
+  ) => [...new Set(list.map(({ node }) => node).filter(Boolean))];
+  const hosts = nodesOf(findings).length;
   return groups.flatMap((group) => {
     const nodes = nodesOf(group);
     const { message = "", fix = null, name } = group[0] ?? {};

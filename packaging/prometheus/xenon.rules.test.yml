@@ -35,7 +35,7 @@ tests:
               cluster: orders
               cause: server_unavailable
             exp_annotations:
-              summary: "Cluster orders failed over to a new primary (server_unavailable)"
+              summary: "Cluster orders failed over to a new primary: server_unavailable"
               description: "See the details: xenon history show"
 
   - name: one of two clusters has no primary
@@ -300,7 +300,7 @@ tests:
               instance: f:8801
               trouble: disk_nearly_full
             exp_annotations:
-              summary: "f:8801 has a health warning that affects failover: disk_nearly_full"
+              summary: "f:8801 has a health warning: disk_nearly_full"
               description: "See the fix: xenon why f:8801"
       - eval_time: 6m
         alertname: XenonReplicaBehind
@@ -492,3 +492,36 @@ tests:
             exp_annotations:
               summary: "An operator has made the cluster read-only"
               description: "To allow writes: xenon cluster read-write"
+
+  - name: alerts use host names and titles where they are known
+    interval: 1m
+    input_series:
+      - series: 'xenon_trouble{instance="a:8801", host="db1", trouble="binlog_space"}'
+        values: "1+0x10"
+      - series: 'xenon_trouble_info{instance="a:8801", trouble="binlog_space", title="Binary logs will fill the disk"}'
+        values: "1+0x10"
+      - series: 'xenon_leadership_changes_total{instance="a:8801", cause="quorum_silent"}'
+        values: "0 0 1+0x10"
+      - series: 'xenon_leadership_cause_info{cause="quorum_silent", title="The primary lost contact with the majority"}'
+        values: "1+0x10"
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: XenonTrouble
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: a:8801
+              host: db1
+              trouble: binlog_space
+            exp_annotations:
+              summary: "db1 has a health warning: Binary logs will fill the disk"
+              description: "See the fix: xenon why a:8801"
+      - eval_time: 6m
+        alertname: XenonFailover
+        exp_alerts:
+          - exp_labels:
+              severity: info
+              cause: quorum_silent
+            exp_annotations:
+              summary: "Cluster failed over to a new primary: The primary lost contact with the majority"
+              description: "See the details: xenon history show"

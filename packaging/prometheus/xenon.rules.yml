@@ -1,7 +1,8 @@
 # Prometheus alert rules for xenon. Copy this file into your rules directory and adjust it as needed.
 #
 # The rules expect the scrape job "xenon" and, if there are several clusters, the target label
-# "cluster". See docs/monitoring.md. xenon.rules.test.yml has tests for these rules.
+# "cluster". With the target label "host", they call a member by that name instead of its address.
+# See docs/monitoring.md. xenon.rules.test.yml has tests for these rules.
 groups:
   - name: xenon-writes
     rules:
@@ -31,7 +32,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Commits are blocked on {{ $labels.instance }}: too few replicas acknowledge them"
+          summary: "Commits are blocked on {{ or $labels.host $labels.instance }}: too few replicas acknowledge them"
           description: "Run on any member: xenon why"
 
       - alert: XenonNotPublished
@@ -40,7 +41,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Clients may not find the primary {{ $labels.instance }}: its publish command has not succeeded"
+          summary: "Clients may not find the primary {{ or $labels.host $labels.instance }}: its publish command has not succeeded"
           description: "See the error: xenon why {{ $labels.instance }}"
 
       - alert: XenonWritesUnsafe
@@ -49,7 +50,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "A failover may lose writes: {{ $labels.instance }} commits without waiting for a replica"
+          summary: "A failover may lose writes: {{ or $labels.host $labels.instance }} commits without waiting for a replica"
           description: "Run on that host: xenon raft enablechecksemisync"
 
   - name: xenon-next-failover
@@ -60,7 +61,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "One more failure would stop writes: {{ $labels.instance }} has too few healthy voters"
+          summary: "One more failure would stop writes: {{ or $labels.host $labels.instance }} has too few healthy voters"
           description: "Run on any member: xenon why"
 
       - alert: XenonFailoverSlow
@@ -70,7 +71,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Expected write downtime is {{ humanizeDuration $value }} if {{ $labels.instance }} fails now
+            Expected write downtime is {{ humanizeDuration $value }} if {{ or $labels.host $labels.instance }} fails now
           description: "Check the replication lag: xenon cluster status"
 
       - alert: XenonFlapping
@@ -90,7 +91,10 @@ groups:
         labels:
           severity: info
         annotations:
-          summary: "Cluster{{ with $labels.cluster }} {{ . }}{{ end }} failed over to a new primary ({{ $labels.cause }})"
+          summary: >-
+            Cluster{{ with $labels.cluster }} {{ . }}{{ end }} failed over to a new primary:
+            {{ with printf "xenon_leadership_cause_info{cause=%q}" $labels.cause | query -}}
+            {{ first . | label "title" }}{{ else }}{{ $labels.cause }}{{ end }}
           description: "See the details: xenon history show"
 
       - alert: XenonPaused
@@ -110,7 +114,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The agent {{ $labels.instance }} is unreachable"
+          summary: "The agent {{ or $labels.host $labels.instance }} is unreachable"
           description: "Run on that host: xenon ping. Run on another member: xenon why"
 
       - alert: XenonNodeCutOff
@@ -120,7 +124,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is partitioned from the primary"
+          summary: "{{ or $labels.host $labels.instance }} is partitioned from the primary"
           description: "Run on any member: xenon why {{ $labels.instance }}"
 
       - alert: XenonMysqlDown
@@ -129,7 +133,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "MySQL on {{ $labels.instance }} is {{ $labels.health }}"
+          summary: "MySQL on {{ or $labels.host $labels.instance }} is {{ $labels.health }}"
           description: "Run on any member: xenon why {{ $labels.instance }}"
 
       - alert: XenonNodeInvalid
@@ -138,7 +142,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot replicate from the primary and needs a rebuild"
+          summary: "{{ or $labels.host $labels.instance }} cannot replicate from the primary and needs a rebuild"
           description: "Run on any member: xenon why {{ $labels.instance }}"
 
       - alert: XenonNodeUncertain
@@ -147,7 +151,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} may have lost acknowledged transactions and has not caught up"
+          summary: "{{ or $labels.host $labels.instance }} may have lost acknowledged transactions and has not caught up"
           description: "Run on any member: xenon why {{ $labels.instance }}"
 
       - alert: XenonTrouble
@@ -156,7 +160,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has a health warning that affects failover: {{ $labels.trouble }}"
+          summary: >-
+            {{ or $labels.host $labels.instance }} has a health warning:
+            {{ with printf "xenon_trouble_info{trouble=%q}" $labels.trouble | query -}}
+            {{ first . | label "title" }}{{ else }}{{ $labels.trouble }}{{ end }}
           description: "See the fix: xenon why {{ $labels.instance }}"
 
       - alert: XenonReplicaBehind
@@ -167,7 +174,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is {{ humanizeDuration $value }} behind the primary"
+          summary: "{{ or $labels.host $labels.instance }} is {{ humanizeDuration $value }} behind the primary"
           description: "Check threads, lag and errors: xenon cluster mysql -o wide"
 
   - name: xenon-read-only
@@ -207,7 +214,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The last {{ $labels.kind }} on {{ $labels.instance }} failed"
+          summary: "The last {{ $labels.kind }} on {{ or $labels.host $labels.instance }} failed"
           description: "Run on that host: xenon jobs"
 
       # Fires only if xenon has backed up this cluster before.

@@ -254,3 +254,17 @@ Deno.test("without a primary, the advice for a voter in a job says that writes r
   assert.deepEqual(remediesOf(status, statusOf(primary)), ["wait for its job"]);
   assert.deepEqual(remediesOf(status, { ...leaderless, voters: [primary] }), ["wait for its job"]);
 });
+
+Deno.test("the advice for an evicted member has its commands, whatever is known of its data", () => {
+  for (const transactions of [null, "", "a:7"]) {
+    const status = statusOf(replica, {
+      reasons: [{ name: "left_out", node: primary, transactions }],
+    });
+    for (const view of [status, statusOf(primary)]) {
+      const [message = ""] = remediesOf(status, view);
+      assert.ok(message.includes(commands.add(replica).line), message);
+      const rebuild = commands.rebuild({ from: primary, force: true });
+      assert.equal(message.includes(rebuild.line), transactions !== "", message);
+    }
+  }
+});

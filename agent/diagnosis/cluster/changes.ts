@@ -1,6 +1,13 @@
 /** Combines the members' history records into one record per leadership change. Pure. */
-import type { Link } from "../../../raft/model/reason.ts";
-import type { GivenVote, HistoryStep, LeadershipRecord, Lost, Won } from "../../schemas/history.ts";
+import type { Link, ReasonName } from "../../../raft/model/reason.ts";
+import type {
+  CampaignCause,
+  GivenVote,
+  HistoryStep,
+  LeadershipRecord,
+  Lost,
+  Won,
+} from "../../schemas/history.ts";
 
 /**
  * One election, with its cause, steps and outcome. The keys appear in JSON output, through
@@ -172,6 +179,32 @@ export function describeCause(lost: Lost): Cause {
   const message = commonCause(lost) ?? `${node}: ${lost.message}`;
   const automatic = name === "handed_over" && (pendingRequest ?? "") in automaticSwitchovers;
   return { name, message, reasons, ...automatic && { automatic } };
+}
+
+const causeTitles: Readonly<Record<string, string>> = {
+  server_unavailable: "MySQL on the primary was down or did not respond",
+  server_stalled: "MySQL on the primary was stalled",
+  server_restarted: "MySQL on the primary was restarted",
+  server_closed: "The primary was made read-only outside xenon",
+  agent_started: "The primary's agent or host went down",
+  agent_stopping: "The primary's agent was stopped",
+  agent_gone: "The primary's agent was down",
+  quorum_silent: "The primary lost contact with the majority",
+  silence: "The primary was unreachable",
+  replicas_unconnected: "Too few replicas could connect to the primary",
+  virtual_ip_unreachable: "Clients could not reach the primary at the virtual IP",
+  commits_unacknowledged: "The primary completed commits without acknowledgements",
+  gtids_reset: "The primary's GTID history was reset",
+  binlog_closed: "The primary closed its binary log after an error",
+  promotion_failed: "The promotion of another member failed",
+  handed_over: "A switchover",
+  asked: "An operator requested an election",
+  unknown: "The cause was not recorded",
+} satisfies Partial<Record<ReasonName | CampaignCause | "unknown", string>>;
+
+/** A cause without its details, for alerts. */
+export function titleOfCause(name: string): string {
+  return causeTitles[name] ?? "The primary stepped down";
 }
 
 /** Rewords common reasons around the node's name. Null for the others. */

@@ -32,6 +32,7 @@ import {
 } from "./text.ts";
 import { assessCluster, pauseOf, type Verdict } from "./verdict.ts";
 import { encodeKeys, toReleased } from "../../schemas/released_keys.ts";
+import { titleOf } from "../registry/problems.ts";
 
 export interface Explained<V = Verdict> {
   readonly verdict: V;
@@ -154,7 +155,7 @@ function lossLine({ node, then, successor, warning, ...loss }: Loss, gathered: C
   if (then === "another_leads") {
     const message = warning === undefined
       ? `${successor} takes over within seconds${describeDependency(loss)}`
-      : `${successor} may take over, but has a health warning: ${warning}`;
+      : `${successor} may take over, but has a health warning: ${titleOf(warning)}`;
     return { node, message };
   }
   const voter = gathered.view !== null && nextLeader(gathered).votes < gathered.view.voters.length
@@ -265,7 +266,7 @@ function lossImpacts({ view }: ClusterView) {
 /** One line for each zone. */
 export function zoneLines(gathered: ClusterView): readonly string[] {
   return zoneLosses(gathered).map(({ zone, then, successor, warning, lossless, ...loss }) => {
-    const takesOver = warning === undefined ? "takes over" : `may take over (${warning})`;
+    const takesOver = warning === undefined ? "takes over" : `may take over (${titleOf(warning)})`;
     const writes = {
       ...lossImpacts(gathered),
       another_leads: `${successor} ${takesOver}`,

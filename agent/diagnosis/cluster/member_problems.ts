@@ -20,7 +20,7 @@ import { lastSeenNotes } from "./names.ts";
 import { nextLeader } from "./prediction.ts";
 import { needsOf, unmetCondition } from "./premature.ts";
 import { oneLine, statusMessage } from "./text.ts";
-import { named, type ProblemName } from "../registry/problems.ts";
+import { named, type ProblemName, titleOf } from "../registry/problems.ts";
 import { commands } from "../registry/commands.ts";
 
 export interface Problem extends Omit<Advice, "node"> {
@@ -31,6 +31,8 @@ export interface Problem extends Omit<Advice, "node"> {
 }
 
 export const lagWarningSeconds = 10;
+
+const seeStatusMessage = '"xenon why" shows the cause under "Node status"';
 
 const startMysql = remedy("start MySQL on that host", commands.startMysql);
 const rebuild = remedy(
@@ -93,11 +95,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     },
     no_member: addAgain,
     member_removed: addAgain,
-    left_out: remedy(
-      "it was evicted; before it can be added again, rebuild it on that host, which saves its " +
-        "extra transactions to files",
-      commands.rebuild({ from: on, force: true }),
-    ),
+    left_out: readmission(id, on),
     replicas_unconnected: {
       message:
         "too few replicas could connect to it as the primary: check its firewall and bind_address",
@@ -107,6 +105,24 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
         "bring back a node that may be writable, or set [raft] priority above 0 here and restart the agent",
     },
   } satisfies Partial<Record<ProblemName, Remedy>>;
+}
+
+/** `extra` is the GTID set that only the evicted server has, if that is known. */
+function readmission(id: string, member: string, extra: unknown = null): Remedy {
+  const add = commands.add(id);
+  if (extra === "") {
+    return { ...remedy("it was evicted; add it again, from a member", add), on: member };
+  }
+  const rebuild = commands.rebuild({ from: member === id ? "MEMBER" : member, force: true });
+  if (extra === null) {
+    return {
+      message: `it was evicted; with its MySQL running, run "${add.line}" on a member. If it has ` +
+        `transactions that the cluster lacks, first run "${rebuild.line}" on the evicted host`,
+    };
+  }
+  const what = `it was evicted; before "${add.line}" can add it again, rebuild it on that host, ` +
+    "which saves its extra transactions to files";
+  return remedy(what, rebuild);
 }
 
 /** Empty for a healthy member. */
@@ -189,13 +205,13 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
       message: "wait until it has received them from the new primary",
     };
   }
-  const eviction = reasons.find(({ name }) => name === "left_out");
-  if (eviction?.transactions === "") {
-    const what = "it was evicted; add it again, from a member";
-    remedies.left_out = { ...remedy(what, commands.add(id)), on: view.id };
-  } else if (!eviction?.transactions) {
-    remedies.left_out = { message: "it was evicted; readmit it as its status message describes" };
-  }
+  const eviction = reasons.find(named("left_out"));
+  // On an evicted host, the view may be that host's own.
+  remedies.left_out = readmission(
+    id,
+    view.id === id ? String(eviction?.node ?? id) : view.id,
+    eviction?.transactions,
+  );
   return [...names].flatMap((name) => remedies[name] ? [{ name, ...remedies[name] }] : []);
 }
 
@@ -240,14 +256,13 @@ function serverProblem(status: NodeStatus): Symptom | null {
     return symptom(name, ["bad", "The agent cannot connect to MySQL"], ownMessage(status));
   }
   if (mysql.state === "ALIVE") return null;
-  const wait =
-    "the agent restarts MySQL automatically; if it stays down, see the node's status message";
+  const wait = `the agent restarts MySQL automatically; if it stays down, ${seeStatusMessage}`;
   return symptom(name, ["bad", "MySQL is down"], mysqld.monitor === "ON" ? wait : startMysql);
 }
 
 /** The status message also lists the health warnings, which are problems of their own. */
 function ownMessage({ warnings, message }: NodeStatus): string {
-  return warnings.length > 0 ? "see the node's status message" : oneLine(message);
+  return warnings.length > 0 ? seeStatusMessage : oneLine(message);
 }
 
 function roleProblem(status: NodeStatus, view: NodeStatus): Symptom | null {
@@ -323,7 +338,8 @@ function failoverProblem(status: NodeStatus, view: NodeStatus): Problem | null {
     return { name: "replica_not_ready", message: oneLine(notReady) };
   }
   const message = notReady ??
-    (uncounted && `the primary does not count it for the failure tolerance (${uncounted.name})`);
+    (uncounted &&
+      `the primary does not count it for the failure tolerance. ${titleOf(uncounted.name)}`);
   if (message) {
     return { name: uncounted?.name ?? "replica_not_ready", message: oneLine(message) };
   }

@@ -43,7 +43,7 @@ export function outageAdvice(
   if (target === undefined) return [];
   if (winner !== null && !statuses.some(isCrashing)) {
     if (overdueElectionMs(cluster) === null) return [];
-    const what = "the election does not end: correct what the members' status messages and logs " +
+    const what = 'the election does not end: correct what "xenon why" and the logs ' +
       "report, or request an election, which names what prevents it";
     const fix = `xenon cluster failover --to ${winner}`;
     return [{ node: winner, name: "election_blocked", ...remedy(what, fix) }];

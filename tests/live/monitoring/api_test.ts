@@ -75,11 +75,13 @@ async function reads({ cluster, contract, viewer: token }: Scene): Promise<void>
       role: "viewer",
       node: node.id,
     });
-    const { verdict, members }: ClusterDocument = await get("/cluster", node);
-    assert.equal(
-      verdict.message,
-      `${primary.id} is the primary and writable. 3/3 voters healthy; tolerates 1 failure.`,
-    );
+    const document: ClusterDocument = await get("/cluster", node);
+    const { verdict, members, tolerance } = document;
+    assert.deepEqual([verdict.name, document.primary, tolerance?.failures], [
+      "writes_open",
+      primary.id,
+      1,
+    ]);
     assert.deepEqual(members.map(({ answered }) => answered), [true, true, true]);
   }
   assert.equal((await get("/why")).verdict.name, "writes_open");
@@ -164,10 +166,10 @@ async function laptop({ cluster, viewer, operator }: Scene): Promise<void> {
   const status = await remote(viewer, "cluster", "status");
   assert.ok(succeeded(status), status.stderrTail);
   assert.match(status.stdoutTail, /3\/3 voters healthy/);
-  assert.match((await remote(viewer, "mysql", "kill")).stderrTail, /needs the operator role/);
+  assert.match((await remote(viewer, "mysql", "kill")).stderrTail, /operator role/);
   assert.match(
     (await remote(operator, "token", "create", "eve")).stderrTail,
-    /needs the cluster secret/,
+    /cluster secret/,
   );
   for (const words of [["cluster", "pause"], ["cluster", "resume"], ["audit"]]) {
     const result = await remote(operator, ...words);

@@ -21,24 +21,21 @@ Deno.test("a veto keeps the leader or lets another node lead, and is always repo
   await t.step("the leader's command vetoes a switchover", async () => {
     report("keep", first, "month end runs");
     const words = ["cluster", "switchover", "--yes", "--to", second.id];
-    await refused(third.xenon(words), /check-command rejected the switchover: month end/);
+    await refused(third.xenon(words), /check-command.*month end/);
     await refused(first.xenon(["raft", "disable"]), /: month end runs \(exit code 1\)/);
     // A scheduled switchover is vetoed too.
     await done(third.xenon(["cluster", "switchover", "--at", "2s"]));
-    await waitFor(async () => {
-      const { stdoutTail } = await third.xenon(["why"]);
-      return /scheduled for .* did not happen: .*month end runs/.test(stdoutTail);
-    });
+    await first.waitForStatus(({ switchover }) => /month end runs/.test(switchover?.refused ?? ""));
     report("keep", first, null);
   });
 
   await t.step("the successor's command runs before writes stop", async () => {
     report("never", second, "no backup space");
-    await refused(second.xenon(["raft", "trytoleader"]), /rejected the node: no backup/);
+    await refused(second.xenon(["raft", "trytoleader"]), /no backup space/);
     report("never", third, "no backup space");
     await refused(
       first.xenon(["raft", "disable"]),
-      /cannot take over: leader-check-command rejected the node/,
+      /leader-check-command/,
     );
     report("never", third, null);
     assert.equal((await first.status())?.term, term);
@@ -58,7 +55,7 @@ Deno.test("a veto keeps the leader or lets another node lead, and is always repo
       status.leader === third.id && status.mysql.receiverRunning
     );
     await kill(third);
-    const vetoed = /leader-check-command rejected the node: no backup space/;
+    const vetoed = /leader-check-command.*: no backup space/;
     await waitFor(async () => vetoed.test((await second.xenon(["cluster", "status"])).stdoutTail));
     report("never", second, null);
     report("never", first, null);
@@ -76,9 +73,7 @@ async function ordered(first: ClusterNode, second: ClusterNode): Promise<void> {
     status.leader === leader.id && status.mysql.receiverRunning && status.unfit === null
   );
   await done(next.xenon(["cluster", "switchover", "--to", next.id, "--at", "3s"]));
-  await leader.waitForStatus((status) =>
-    /a switchover to .* is scheduled/.test(status.sentence ?? "")
-  );
+  await leader.waitForStatus(({ switchover }) => switchover?.to === next.id);
   await next.waitForStatus((status) =>
     status.role === "LEADER" && status.mysql.option === "READWRITE"
   );

@@ -61,6 +61,7 @@ Deno.test({
       },
     });
     await t.step("without its agent the page is stale, and opens another", () => stale(scene));
+    await t.step("in an outage, a phone shows the remedy once, at the top", () => outage(scene));
     assert.deepEqual(errors, []);
   },
 });
@@ -255,4 +256,21 @@ async function stale({ cluster, page, home }: Scene) {
     home.signalAgent("SIGCONT");
   }
   await heading(page, "Healthy");
+}
+
+async function outage({ cluster, page, home }: Scene) {
+  const others = cluster.nodes.filter((node) => node !== home);
+  await Promise.all(others.map((node) => node.kill()));
+  await heading(page, "No quorum");
+  await page.getByText(`${others.map(({ id }) => id).join(", ")}: The agent is not running`)
+    .waitFor();
+  await page.locator(".command", { hasText: "--allow-data-loss" }).waitFor();
+  await assertAccessible(page, "outage");
+  const phone = { width: 375, height: 667 };
+  await page.setViewportSize(phone);
+  await page.evaluate("scrollTo(0, 0)");
+  const remedy = page.getByText("Start the agent on that host");
+  assert.equal(await remedy.count(), 1);
+  const box = await remedy.boundingBox();
+  assert.ok(box && box.y + box.height <= phone.height, `the remedy is at ${box?.y} pixels`);
 }

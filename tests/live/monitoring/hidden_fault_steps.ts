@@ -1,7 +1,8 @@
 /** Faults that look like a healthy cluster must show in status and doctor. */
 import assert from "node:assert/strict";
 import type { Cluster } from "../../../sandbox/cluster.ts";
-import { succeeded } from "../../../lib/process.ts";
+import type { ZoneLoss } from "../../../agent/diagnosis/cluster/prediction.ts";
+import { named } from "../../../agent/diagnosis/registry/problems.ts";
 
 const limit = { deadlineMs: 60_000 };
 
@@ -13,8 +14,9 @@ export async function hiddenFaultSteps(t: Deno.TestContext, cluster: Cluster): P
     "CREATE TABLE crm.people (mail VARCHAR(80) PRIMARY KEY)",
   );
   await t.step("the loss of each zone is predicted", async () => {
-    const status = await primary.xenonOk("cluster", "status", "--wait");
-    assert.equal(status.match(/^If zone z\d is lost: .*no data is lost$/gm)?.length, 3, status);
+    await primary.xenonOk("cluster", "status", "--wait");
+    const zones: ZoneLoss[] = JSON.parse(await primary.xenonOk("why", "-o", "json")).zones;
+    assert.deepEqual(zones.map(({ lossless }) => lossless), [true, true, true]);
   });
   await t.step("a global read lock is named with its session", () => readLock(cluster));
   await t.step("status --wait waits for a lagging replica", () => lag(cluster));
@@ -46,8 +48,8 @@ async function lag(cluster: Cluster): Promise<void> {
   const executed = await primary.executed();
   await primary.waitForStatus(({ mysql }) => mysql.executed === executed);
   const waited = await primary.xenon(["cluster", "status", "--wait", "--timeout", "3"]);
-  assert.ok(!succeeded(waited));
-  assert.match(waited.stderrTail, /s behind|has not caught up/);
+  assert.deepEqual(waited.ended, { how: "exit", code: 1 });
+  assert.ok(waited.stderrTail.includes(replica.id), waited.stderrTail);
   await holder.query("UNLOCK TABLES", limit);
   await primary.xenonOk("cluster", "status", "--wait");
 }
@@ -59,12 +61,14 @@ async function receiver(cluster: Cluster): Promise<void> {
       "JOIN performance_schema.replication_connection_status USING (THREAD_ID)",
   );
   await replica.sql(`KILL ${thread?.id}`);
-  await cluster.waitFor(() => replica.log().includes("a KILL statement had ended it"));
+  await cluster.waitFor(() => replica.log().includes("KILL statement"));
   await cluster.waitHealthy();
   await replica.sql(
     `STOP ${String(thread?.name).includes("slave") ? "SLAVE" : "REPLICA"} IO_THREAD`,
   );
-  await replica.waitForStatus(({ sentence }) => sentence.includes("an operator stopped"));
+  await replica.waitForStatus(({ unfit }) =>
+    unfit?.reasons.some(named("replication_held")) ?? false
+  );
   await replica.xenonOk("mysql", "release");
 }
 

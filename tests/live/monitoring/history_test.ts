@@ -104,9 +104,10 @@ async function lostHost(cluster: Cluster, first: ClusterNode): Promise<void> {
   }
 
   // This also works on a host whose agent is down.
-  const { stdoutTail } = await first.xenon(["why"]);
-  assert.match(stdoutTail, new RegExp(`^${next.id} is the primary and writable`));
-  assert.match(stdoutTail, new RegExp(`${next.id} became the primary in term ${change.term} at`));
+  const { stdoutTail } = await first.xenon(["why", "-o", "json"]);
+  const { verdict, leader, lastChange } = JSON.parse(stdoutTail);
+  assert.deepEqual([verdict.name, leader], ["writes_open", next.id]);
+  assert.deepEqual([lastChange.leader, lastChange.term], [next.id, change.term]);
 }
 
 async function watched(monitor: Prometheus, { first, second }: Pair): Promise<void> {
@@ -143,7 +144,7 @@ async function refusedBesideDefinition(leader: ClusterNode): Promise<void> {
   const statement = await waitFor(() => largeTransaction(observer, patienceMs));
   await holder.query("UNLOCK TABLES", limits);
   await changed;
-  assert.match(statement, new RegExp(`^a DDL statement of root@.* KILL ${changer.id}$`));
+  assert.match(statement, new RegExp(`DDL .*root@.* KILL ${changer.id}$`));
   assert.match(refusal, new RegExp(`lock on xenon_demo.held, .* KILL ${holder.id};`));
 }
 

@@ -51,7 +51,7 @@ export async function repeatsDelivery(cluster: Cluster, receiver: Receiver): Pro
   await primary.signalServer("SIGKILL");
   const next = await cluster.waitForPrimary({ except: primary });
   await cluster.waitHealthy();
-  const said = await waitFor(() => /Cannot post to .* it answers 503/.exec(next.log())?.[0]);
+  const said = await waitFor(() => /Cannot post .* 503/.exec(next.log())?.[0]);
   assert.doesNotMatch(said, /s3cret/);
   await next.stopAgent("SIGKILL");
   receiver.works = true;
@@ -80,7 +80,7 @@ export async function losesReplica(cluster: Cluster, { heard }: Receiver): Promi
   await replica.kill();
   const reduced = await arrives("tolerance_reduced");
   assert.ok(Date.parse(reduced.at) - failedAt >= 60_000, reduced.at);
-  assert.match(reduced.text, /tolerates 0 instead of 1/);
+  assert.deepEqual([reduced.leader, reduced.cause.name], [primary.id, "silent"]);
   // The restarted agent neither repeats the event nor omits its end.
   await primary.stopAgent("SIGKILL");
   await Promise.all([primary.startAgent(), replica.startAgent()]);

@@ -1,7 +1,8 @@
 /** What xenon reports, by the names and identifiers that stay the same when a message is reworded. */
 import assert from "node:assert/strict";
 import type { Change } from "../../../agent/diagnosis/cluster/changes.ts";
-import type { CheckName, Diagnostics } from "../../../agent/schemas/checks.ts";
+import type { CheckName } from "../../../agent/diagnosis/registry/checks.ts";
+import type { Diagnostics } from "../../../agent/schemas/checks.ts";
 import type { Disturbance, HistoryEvent } from "../../../agent/schemas/history.ts";
 import type { Released } from "../../../agent/schemas/released_keys.ts";
 import type { ReleasedStatus } from "../../../agent/schemas/status.ts";

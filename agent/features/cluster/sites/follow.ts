@@ -23,7 +23,7 @@ import type { SourceRequest } from "../../../schemas/sites.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
 import { createCluster } from "../../../transport/rpc/agents.ts";
 import { gatherCluster } from "../../../diagnosis/cluster/gather.ts";
-import { endPause, pauseMsMax, startPause } from "../../../operations/pause.ts";
+import { endPause, startPause } from "../../../operations/pause.ts";
 import { isPrimary, primaryState, type SiteContext } from "./context.ts";
 import { findExtra } from "./extra.ts";
 import { planFollow, readSummary, type ServerSummary } from "./follow_plan.ts";
@@ -45,6 +45,7 @@ import { missingObjects } from "./missing_objects.ts";
 import { dataNotes, notesForSource, ownOrigins } from "./own_data.ts";
 import { filterProblems } from "./source_writers.ts";
 import { readJobToEnd, requireDone } from "../../../operations/job_pages.ts";
+import { pauseMsMax } from "../../../schemas/cluster.ts";
 
 /**
  * The checkpoints once the primary has the data, by a copy or without one. Before, it is null or that

@@ -1,12 +1,18 @@
 /** Metrics of the history: changes of primary by cause, the timing of the last one, and disturbances. */
-import { type Change, lastChange } from "../../../diagnosis/cluster/changes.ts";
+import { type Change, lastChange, titleOfCause } from "../../../diagnosis/cluster/changes.ts";
 import {
   type CampaignCause,
   campaignCauses,
   type Disturbance,
   disturbanceKinds,
 } from "../../../schemas/history.ts";
-import { counter, gauge, Histogram, type Metric } from "../../../transport/http/exposition.ts";
+import {
+  counter,
+  gauge,
+  Histogram,
+  type Metric,
+  present,
+} from "../../../transport/http/exposition.ts";
 
 /**
  * These series start at zero; otherwise Prometheus would not see the first change as an increase.
@@ -65,6 +71,11 @@ export class ChangeCounts {
         "xenon_leadership_changes_total",
         "Leadership changes by cause, counted within a minute.",
         [...this.#counts].map(([cause, value]) => ({ value, labels: { cause } })),
+      ),
+      gauge(
+        "xenon_leadership_cause_info",
+        "The title of each cause in xenon_leadership_changes_total.",
+        present([...this.#counts.keys()].map((cause) => ({ cause, title: titleOfCause(cause) }))),
       ),
       counter(
         "xenon_automatic_switchovers_total",

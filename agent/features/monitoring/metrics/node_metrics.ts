@@ -5,6 +5,7 @@ import { counter, gauge, type Metric, oneOf, present } from "../../../transport/
 import { commitsWait } from "../../../diagnosis/cluster/conditions.ts";
 import { problemsOf } from "../../../diagnosis/cluster/member_problems.ts";
 import { count, parse } from "../../../../mysql/gtid.ts";
+import { titleOf } from "../../../diagnosis/registry/problems.ts";
 
 export interface NodeFacts {
   readonly status: NodeStatus;
@@ -137,8 +138,13 @@ function fitnessMetrics(status: NodeStatus): readonly Metric[] {
     ),
     gauge(
       "xenon_trouble",
-      "1 for each health warning that could affect the next failover.",
+      "1 for each health warning.",
       present([...names].map((warning) => ({ trouble: warning }))),
+    ),
+    gauge(
+      "xenon_trouble_info",
+      "The title of each health warning in xenon_trouble.",
+      present([...names].map((trouble) => ({ trouble, title: titleOf(trouble) }))),
     ),
   ];
 }

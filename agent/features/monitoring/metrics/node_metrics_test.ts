@@ -4,6 +4,7 @@ import { fakeStatus } from "../../../../tests/fakes/status.ts";
 import { decodeNodeStatus, type ReleasedStatus } from "../../../schemas/status.ts";
 import { expose } from "../../../transport/http/exposition.ts";
 import { nodeMetrics } from "./node_metrics.ts";
+import { titleOf } from "../../../diagnosis/registry/problems.ts";
 
 /** A node's samples, keyed by name and labels. */
 function shown(changes: Partial<ReleasedStatus>, state: object, open = false): Map<string, string> {
@@ -69,6 +70,7 @@ Deno.test("a follower reports its leader, its lag, and why it is ineligible", ()
     'xenon_unfit{reason="transactions_uncertain"}': "1",
     'xenon_unfit{reason="server_unfit"}': "1",
     'xenon_trouble{trouble="disk_nearly_full"}': "1",
+    [`xenon_trouble_info{trouble="disk_nearly_full",title="${titleOf("disk_nearly_full")}"}`]: "1",
     "xenon_replication_lag_seconds": "12",
     'xenon_mysql_health{health="alive"}': "1",
   };

@@ -7,6 +7,7 @@ import type { HealthEvent, HealthRecord } from "../../../schemas/health_events.t
 import type { NodeStatus } from "../../../schemas/status.ts";
 import type { Planned } from "./webhook_event.ts";
 import { withTrait } from "../../../diagnosis/registry/checks.ts";
+import { titleOf } from "../../../diagnosis/registry/problems.ts";
 
 type Condition = HealthRecord["open"][number];
 export type PrimaryStatus = Pick<
@@ -35,14 +36,20 @@ const conditions = {
       if (cause === undefined) return "The cluster has its full failure tolerance again";
       const actual = Math.max(0, tolerance.losses);
       const full = quorum.n - quorum.q;
-      return `The cluster tolerates ${actual} instead of ${full} failures (${cause}): see xenon why`;
+      const causes = tolerance.reasons.map(({ name, node }) =>
+        node === null ? titleOf(name) : `${node}: ${titleOf(name)}`
+      );
+      const reduced = `The cluster tolerates ${actual} instead of ${full} failures`;
+      return [reduced, ...causes, "See xenon why"].join(". ");
     },
   },
   backup: {
     types: ["backup_failing", "backup_resumed"],
     cause: ({ warnings }: PrimaryStatus) => warnings.find(withTrait("failsBackups"))?.name,
     text: (_: PrimaryStatus, cause?: string) =>
-      cause === undefined ? "Backups work again" : `Backups are failing (${cause}): see xenon why`,
+      cause === undefined
+        ? "Backups work again"
+        : `Backups are failing. ${titleOf(cause)}. See xenon why`,
   },
 } as const;
 

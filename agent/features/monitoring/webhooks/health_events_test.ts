@@ -37,3 +37,18 @@ Deno.test("a new primary reports the end of what the former one has reported", (
   assert.equal(sentBy("a", ...periods), "backup_failing 60");
   assert.equal(sentBy("b", ...periods), "backup_resumed 210");
 });
+
+Deno.test("an event has the name of its cause for programs, and its title for people", () => {
+  const status: PrimaryStatus = {
+    ...{ id: "a", cluster: "c", term: 1, quorum: { n: 3, q: 2, k: 1 } },
+    tolerance: { losses: 0, message: "", reasons: [{ name: "silent", node: "b" }] },
+    warnings: [{ name: "backup_overdue", message: "s3cret" }],
+  };
+  const memory = { record: { open: [], events: [] }, differsSince: { tolerance: 0, backup: 0 } };
+  const { events } = watchHealth(memory, status, { self: "a", at: 60_000, date: 0 }).record;
+  assert.deepEqual(events.map(({ name }) => name), ["silent", "backup_overdue"]);
+  assert.deepEqual(events.map(({ text }) => text), [
+    "The cluster tolerates 0 instead of 1 failures. b: The agent does not respond to the leader. See xenon why",
+    "Backups are failing. A backup failed or is late. See xenon why",
+  ]);
+});

@@ -12,6 +12,7 @@ import {
 import type { HealthEvent } from "../../../schemas/health_events.ts";
 import type { LeadershipRecord, Lost, Won } from "../../../schemas/history.ts";
 import { type Released, toReleased } from "../../../schemas/released_keys.ts";
+import type { MemberNames } from "../../../../lib/member_names.ts";
 
 export interface WebhookEvent {
   /** The same for every retry. */
@@ -30,6 +31,28 @@ export interface WebhookEvent {
   readonly before: string | null;
   readonly cause: Released<Pick<Cause, "name" | "message">>;
   readonly writesAway: Change["downtime"];
+  /** What people call the values of the same keys. It is added at delivery. */
+  readonly names?: Pick<WebhookEvent, "cluster" | "node" | "leader" | "before">;
+}
+
+/** Adds `names`, and uses them in `text`. `clusterName` is empty if none is configured. */
+export function withNames(
+  event: WebhookEvent,
+  members: MemberNames,
+  clusterName: string,
+): WebhookEvent {
+  const { cluster, node, leader, before } = event;
+  const text = members.inText(event.text);
+  return {
+    ...event,
+    text: clusterName === "" ? text : `${clusterName}: ${text}`,
+    names: {
+      cluster: clusterName || cluster,
+      node: members.of(node),
+      leader: leader && members.of(leader),
+      before: before && members.of(before),
+    },
+  };
 }
 
 /** An event and when it is due, in Unix milliseconds. */

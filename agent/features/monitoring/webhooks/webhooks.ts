@@ -3,7 +3,13 @@
  * are derived from the history, so none is lost in an agent restart and no queue can grow.
  */
 import type { LeadershipRecord } from "../../../schemas/history.ts";
-import { missingMs, type Outage, plannedEvents, type WebhookEvent } from "./webhook_event.ts";
+import {
+  missingMs,
+  type Outage,
+  plannedEvents,
+  type WebhookEvent,
+  withNames,
+} from "./webhook_event.ts";
 import {
   type HealthMemory,
   plannedHealthEvent,
@@ -17,6 +23,7 @@ import { sha256 } from "../../../credentials/hashes.ts";
 import * as v from "valibot";
 import { messageOf } from "../../../../lib/text.ts";
 import { parseJson } from "../../../../lib/json.ts";
+import { MemberNames } from "../../../../lib/member_names.ts";
 
 /** Returns null on success, otherwise the reason, which contains no secret. */
 export type Post = (
@@ -27,6 +34,7 @@ export type Post = (
 
 export interface WebhooksOptions extends Pick<Context, "clock" | "date" | "log" | "files"> {
   readonly self: string;
+  readonly config: { readonly server: { readonly clusterName: string } };
   readonly urls: () => readonly string[];
   readonly parts: () => readonly LeadershipRecord[];
   readonly path: string;
@@ -109,7 +117,7 @@ export class Webhooks {
 
   /** Posts a test event to every URL now. */
   async test(): Promise<readonly { readonly url: string; readonly because: string | null }[]> {
-    const { self, date, post, urls } = this.#options;
+    const { self, date, urls } = this.#options;
     const now = date();
     const event: WebhookEvent = {
       id: `test-${self}-${Math.round(now)}`,
@@ -126,7 +134,7 @@ export class Webhooks {
     };
     return await Promise.all(
       urls().map(async (url) => {
-        return { url: shownUrl(url), because: await post(url, event, this.#stopping.signal) };
+        return { url: shownUrl(url), because: await this.#post(url, event, this.#stopping.signal) };
       }),
     );
   }
@@ -136,6 +144,15 @@ export class Webhooks {
     this.#outageCheck.stop();
     this.#stopping.abort(new Error("the agent is stopping"));
     for (const receiver of this.#receivers.values()) receiver.stop();
+  }
+
+  #post(url: string, event: WebhookEvent, signal: AbortSignal): Promise<string | null> {
+    const { config, post, store: { current: { durable, memory } } } = this.#options;
+    const names = new MemberNames(
+      durable.membership?.members.map(({ id }) => id),
+      memory.hostNames,
+    );
+    return post(url, withNames(event, names, config.server.clusterName), signal);
   }
 
   /** A node that knows no primary may only be starting, so the others must confirm it throughout. */
@@ -168,6 +185,7 @@ export class Webhooks {
     const key = keyOf(url);
     const receiver = new Receiver({
       ...this.#options,
+      post: (url, event, signal) => this.#post(url, event, signal),
       signal: this.#stopping.signal,
       url,
       planned: () => {

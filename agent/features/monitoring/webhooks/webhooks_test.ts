@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { FakeClock } from "../../../../tests/fakes/clock.ts";
 import { fakeStore } from "../../../../tests/fakes/context.ts";
 import type { LeadershipRecord } from "../../../schemas/history.ts";
-import type { Outage } from "./webhook_event.ts";
+import type { Outage, WebhookEvent } from "./webhook_event.ts";
 import { Webhooks } from "./webhooks.ts";
 
 const hour = 3_600_000;
@@ -12,6 +12,7 @@ const hour = 3_600_000;
 class Stage {
   readonly clock = new FakeClock();
   readonly posted: string[] = [];
+  readonly events: WebhookEvent[] = [];
   readonly said: string[] = [];
   parts: readonly LeadershipRecord[] = [];
   urls = ["https://one.example/?token=s3cret"];
@@ -27,7 +28,8 @@ class Stage {
       urls: () => this.urls,
       findOutage: () => Promise.resolve(this.outage),
       primaryStatus: () => Promise.resolve(null),
-      store: fakeStore(),
+      config: { server: { clusterName: "orders" } },
+      store: fakeStore(() => ({ hostNames: { "a:1": "db1", "b:1": "db2" } })),
       parts: () => this.parts,
       clock: this.clock,
       date: this.date,
@@ -40,7 +42,9 @@ class Stage {
         },
       },
       log: { write: (_level, message) => void this.said.push(message) },
-      post: (url, { id }) => {
+      post: (url, event) => {
+        const { id } = event;
+        this.events.push(event);
         this.posted.push(`${new URL(url).hostname} ${id}`);
         return Promise.resolve(this.answer(url, id));
       },
@@ -151,4 +155,23 @@ Deno.test("after a reboot, an outage is posted once the members have confirmed i
   assert.deepEqual(stage.posted, []);
   await stage.clock.advance(60_000);
   assert.deepEqual(stage.posted, ["one.example c-1-missing"]);
+});
+
+Deno.test("an event has names for people, and keeps the addresses for programs", async () => {
+  const stage = new Stage();
+  const webhooks = await stage.open();
+  await stage.clock.advance(2_000);
+  stage.win(2, webhooks, "a:1");
+  await stage.clock.advance(10_000);
+  await webhooks.test();
+  webhooks.stop();
+  const [changed, test] = stage.events;
+  assert.deepEqual([changed?.cluster, changed?.leader, changed?.before], ["c", "b:1", "a:1"]);
+  assert.deepEqual(changed?.names, {
+    cluster: "orders",
+    node: "db2",
+    leader: "db2",
+    before: "db1",
+  });
+  for (const event of [changed, test]) assert.match(event?.text ?? "", /^orders: db2 is /);
 });

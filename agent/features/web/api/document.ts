@@ -13,6 +13,11 @@ import {
 import { encodeKeys } from "../../../schemas/released_keys.ts";
 import { isUnreachableOnlyFromHere } from "../../../diagnosis/cluster/conditions.ts";
 import { nextLosses } from "../../../diagnosis/cluster/prediction.ts";
+import {
+  outageGroup,
+  type ProblemGroup,
+  problemGroups,
+} from "../../../diagnosis/cluster/problem_groups.ts";
 
 export function clusterDocument(
   gathered: ClusterView,
@@ -56,6 +61,8 @@ export function clusterDocument(
       ...member.id !== leader?.id && { replication: rateReplication(gathered, member) },
     })),
     warnings: advice.map(warningOf),
+    problems: [...problemGroups(gathered), outageGroup(gathered, verdict.name)]
+      .filter(({ steps }) => steps.length > 0).map(problemOf),
     jobs,
   };
 }
@@ -77,6 +84,18 @@ export function memberDocument(node: StatusResult): ClusterDocument["members"][n
 
 export function warningOf({ node, name, message, fix }: Advice): Warning {
   return { node, name, message, fix: fix ?? null };
+}
+
+function problemOf({ title, nodes, steps }: ProblemGroup) {
+  return {
+    title,
+    nodes,
+    steps: steps.map(({ nodes, message, instruction, fix = null }) => ({
+      nodes,
+      message: instruction === undefined ? message : `${instruction}:`,
+      fix,
+    })),
+  };
 }
 
 /** Changes when an operator would notice a difference, but not with every transaction or second of uptime. */
