@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { checks, checksBySubject } from "../agent/diagnosis/registry/checks.ts";
 import type { Check, Trait } from "../agent/diagnosis/registry/declaration.ts";
 import { assertCurrent, generatedPart } from "./generated.ts";
+import { namesWhere } from "../mysql/variables/table.ts";
 
 const shownTraits: Partial<Record<Trait, string>> = {
   suspect: "last resort",
@@ -31,6 +32,10 @@ Deno.test("the tables of checks in the manual are current", () => {
 Deno.test("no two checks have the same name, or the same title by which status groups them", () => {
   const titles = new Set(Object.values(checks).map(({ title }) => title));
   assert.equal(titles.size, Object.values(checksBySubject).flatMap(Object.keys).length);
+});
+
+Deno.test("the table of variables, which cannot import the registry, names only its checks", () => {
+  assert.deepEqual([...namesWhere(({ check }) => check !== undefined && !(check in checks))], []);
 });
 
 function tableRow([name, check]: readonly [string, Check]): string {
