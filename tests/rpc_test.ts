@@ -332,6 +332,21 @@ Deno.test("answers of other programs are not taken for a node's", async () => {
   }
 });
 
+Deno.test("a method may run as long as its caller waits, from 30 s to 10 minutes", async () => {
+  const cases = [[5_000, 30_000, 1], [120_000, 120_000, 4], [86_400_000, 600_000, 20]] as const;
+  for (const [deadlineMs, limitMs, scale] of cases) {
+    const clock = new FakeClock();
+    const methods: RpcMethods = {
+      work: (ms, { timeScale }) => clock.advance(Number(ms)).then(() => timeScale),
+    };
+    const { peers } = createWorld({ after: clock.after, methods });
+    const work = (params: number) =>
+      peers.call(endpoint, { method: "work", params }, { deadlineMs });
+    assert.deepEqual(await work(limitMs - 1), { ok: scale });
+    assert.match(failureOf(await work(limitMs), "rpc"), new RegExp(`within ${limitMs} ms`));
+  }
+});
+
 interface World {
   readonly peers: PeerConnections;
   readonly handler: ReturnType<typeof createHandler>;

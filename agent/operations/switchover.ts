@@ -4,6 +4,7 @@
  */
 import { seconds } from "../diagnosis/cluster/changes.ts";
 import type { SuccessorsAnswer } from "../schemas/cluster.ts";
+import { timeScaleOf } from "../schemas/rpc.ts";
 import type { NodeStatus } from "../schemas/status.ts";
 import { type Cluster, Refusal } from "../transport/rpc/agents.ts";
 import { hasServingPrimary, hasWarning } from "../diagnosis/cluster/conditions.ts";
@@ -45,7 +46,6 @@ export type Timing = Parameters<typeof pollUntil>[0];
 
 /** How long to wait for the former primary to report the write downtime. */
 const downtimeWaitMs = 2_000;
-const transferWaitMs = 15_000;
 const pollMs = 100;
 const electionPollMs = 500;
 /** The leader has just responded, so a late answer means a busy host. */
@@ -251,29 +251,26 @@ export function describeSwitchover(
   };
 }
 
+interface Limits {
+  /** For the request, and again for a switchover that outlasts it. */
+  readonly deadlineMs: number;
+  readonly timing: Timing;
+}
+
 /** The target asks the leader for the leadership, as in `raft trytoleader`. */
 export async function runSwitchover(
   cluster: Cluster,
   plan: SwitchoverPlan,
-  { deadlineMs, timing }: { readonly deadlineMs: number; readonly timing: Timing },
+  limits: Limits,
 ): Promise<{ readonly message: string; readonly downtimeMs: number | null }> {
-  const { leader, to } = plan;
+  const { to } = plan;
+  const { deadlineMs, timing } = limits;
   const answer = await callPeer(cluster, to, {
     method: "raft.tryToLeader",
     params: {},
     deadlineMs,
   });
-  if ("failed" in answer) {
-    if (isUnreachable(answer.failed)) await awaitTransfer(cluster, leader, timing);
-    const now = await awaitPrimary(cluster, timing);
-    if (!hasServingPrimary(now) || now.view.id !== to) {
-      const { message } = assessCluster(now);
-      throw new Refusal(
-        `Switchover from ${leader} to ${to} failed: ${answer.failed.message}. Now: ${message}`,
-        { next: `run xenon status, and try again only if ${leader} is still the primary` },
-      );
-    }
-  }
+  if ("failed" in answer) await awaitOutcome(cluster, plan, answer.failed.message, limits);
   const downtimeMs = await measuredDowntime(cluster, plan, timing);
   const downtime = downtimeMs === null || plan.readOnly
     ? ""
@@ -281,24 +278,43 @@ export async function runSwitchover(
   return { message: `Switchover complete: ${to} is the primary.${downtime}`, downtimeMs };
 }
 
-/** An election can outlast the request that started it. */
-async function awaitPrimary(cluster: Cluster, timing: Timing): Promise<ClusterView> {
-  const polling = { everyMs: electionPollMs, limitMs: transferWaitMs };
-  const settled = await pollUntil(timing, polling, async () => {
-    const gathered = await gatherCluster(cluster, roundDeadlineMs);
-    return hasServingPrimary(gathered) && gathered;
+/** A switchover can outlast the request that started it. Throws unless the target becomes the primary. */
+async function awaitOutcome(
+  cluster: Cluster,
+  { leader, to }: SwitchoverPlan,
+  failure: string,
+  { deadlineMs, timing }: Limits,
+): Promise<void> {
+  const roundMs = timeScaleOf(deadlineMs) * roundDeadlineMs;
+  const observe = async () => {
+    // Asked first, because the status may show a primary that resigns a moment later.
+    const transfers = await isTransferring(cluster, leader, to, roundMs);
+    return { transfers, now: await gatherCluster(cluster, roundMs) };
+  };
+  const polling = { everyMs: electionPollMs, limitMs: deadlineMs };
+  const { transfers, now } = await pollUntil(timing, polling, async () => {
+    const seen = await observe();
+    return !seen.transfers && hasServingPrimary(seen.now) && seen;
+  }) ?? await observe();
+  const isElected = now.view?.leader === to;
+  if (isElected && hasServingPrimary(now)) return;
+  const subject = `Switchover from ${leader} to ${to}`;
+  const { message } = assessCluster(now);
+  if (transfers || isElected) {
+    const next = "run xenon status --wait, or xenon why";
+    throw new Refusal(`${subject} is still in progress. Now: ${message}`, { next });
+  }
+  throw new Refusal(`${subject} failed: ${failure}. Now: ${message}`, {
+    next: `run xenon status, and try again only if ${leader} is still the primary`,
   });
-  return settled ?? await gatherCluster(cluster, roundDeadlineMs);
 }
 
-/** The leader continues a switchover whose target no longer answers. */
-async function awaitTransfer(cluster: Cluster, leader: string, timing: Timing): Promise<void> {
-  const call = { method: "raft.successors", params: {}, deadlineMs: roundDeadlineMs } as const;
-  await pollUntil(timing, { everyMs: pollMs, limitMs: transferWaitMs }, async () => {
-    const answer = await callPeer(cluster, leader, call);
-    return !("ok" in answer) ||
-      answer.ok.successors.every(({ refused }) => refused?.reasons[0]?.name !== "handover_pending");
-  });
+/** The leader continues a switchover whose target no longer waits or answers. */
+async function isTransferring(cluster: Cluster, leader: string, to: string, deadlineMs: number) {
+  const call = { method: "raft.successors", params: {}, deadlineMs } as const;
+  const answer = await callPeer(cluster, leader, call);
+  const reason = "ok" in answer ? answer.ok.successors[0]?.refused?.reasons[0] : undefined;
+  return reason?.name === "handover_pending" && reason.node === to;
 }
 
 /** The former leader records the downtime when it learns that the new primary is writable. */

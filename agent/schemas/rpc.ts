@@ -1,7 +1,8 @@
 /**
  * The envelope of every RPC call: JSON-RPC 2.0 (https://www.jsonrpc.org/specification) with extra members.
  * `xenon` is the envelope version, `from` the calling node, `cluster` its cluster id, `user` the account that
- * ran the command, and `sealed` marks encrypted params. The schemas of `params` and `result` are in methods.ts.
+ * ran the command, `sealed` marks encrypted params, and `deadlineMs` is how long the caller waits.
+ * The schemas of `params` and `result` are in methods.ts.
  */
 import { isRecord, parseJson } from "../../lib/json.ts";
 
@@ -18,6 +19,16 @@ export const RPC_CALL_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
 export const RPC_ANSWER_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
 
 const TEXT_CHARACTERS_MAX = 256;
+
+/** How long a method may run unless its caller waits longer. Work that grows with the data must be a job. */
+export const usualCallMs = 30_000;
+/** A method that hangs occupies one of a few slots, even after its caller has gone. */
+const timeScaleMax = 20;
+
+/** The factor by which a caller's deadline extends the time limits of the work that it asks for. */
+export function timeScaleOf(deadlineMs = usualCallMs): number {
+  return Math.min(Math.max(1, deadlineMs / usualCallMs), timeScaleMax);
+}
 
 /** The codes below -32099 are defined by JSON-RPC. */
 export const RPC_ERROR_CODES = {
@@ -72,6 +83,8 @@ export interface RpcCall {
   readonly cluster: string | null;
   /** "account@host" as the command reports it, for the audit log. Absent from agents and older commands. */
   readonly user?: string | undefined;
+  /** Sent only if it exceeds `usualCallMs`. Older agents ignore it. */
+  readonly deadlineMs?: number;
 }
 
 /** What a method learns about its caller besides the params. */
@@ -82,6 +95,8 @@ export interface RpcContext {
   readonly remote: string;
   /** Common name of the verified client certificate. */
   readonly peerName?: string | null;
+  /** See `timeScaleOf`; 1 if absent. */
+  readonly timeScale?: number;
   /** Aborted when the call ran out of time. */
   readonly signal: AbortSignal;
 }
@@ -111,7 +126,7 @@ export type DecodedAnswer =
   | { readonly kind: "undecodable"; readonly message: string };
 
 export function encodeCall(call: RpcCall): string {
-  const { id, method, params, from, cluster, user } = call;
+  const { id, method, params, from, cluster, user, deadlineMs = 0 } = call;
   const sealed = call.sealed ? { sealed: true } : {};
   return JSON.stringify({
     jsonrpc: "2.0",
@@ -123,6 +138,7 @@ export function encodeCall(call: RpcCall): string {
     from,
     cluster,
     user,
+    ...deadlineMs > usualCallMs && { deadlineMs },
   });
 }
 
@@ -131,7 +147,7 @@ export function decodeCall(text: string): DecodedCall {
   const document = parseJson(text);
   if (document === undefined) return invalid("parse", "Body is not JSON", null);
   if (!isRecord(document)) return invalid("invalidRequest", "Body is not one call", null);
-  const { xenon, method, params, from, cluster } = document;
+  const { xenon, method, params, from, cluster, deadlineMs } = document;
   const id = typeof document.id === "number" && Number.isSafeInteger(document.id)
     ? document.id
     : null;
@@ -150,7 +166,9 @@ export function decodeCall(text: string): DecodedCall {
   }
   const sealed = document.sealed === true;
   const user = isShortText(document.user) ? { user: document.user } : {};
-  return { kind: "call", call: { id, method, params, sealed, from, cluster, ...user } };
+  const deadline = typeof deadlineMs === "number" ? { deadlineMs } : {};
+  const call = { id, method, params, sealed, from, cluster, ...user, ...deadline };
+  return { kind: "call", call };
 }
 
 /** An absent result (a method that returns nothing) is sent as null. */

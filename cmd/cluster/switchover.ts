@@ -4,6 +4,8 @@ import type { SuccessorsAnswer } from "../../agent/schemas/cluster.ts";
 import { encodeKeys, toReleased } from "../../agent/schemas/released_keys.ts";
 import { callOrThrow } from "../../procedures/calls.ts";
 import { gatherWithLeader } from "../../procedures/gather.ts";
+import { timeScaleOf } from "../../agent/schemas/rpc.ts";
+import { withTimeScale } from "../../agent/transport/rpc/calls.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import type { ClusterView } from "../../agent/diagnosis/cluster/gather.ts";
 import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
@@ -80,34 +82,35 @@ async function switchOver(
 ): Promise<Output> {
   const { env } = context;
   const names = memberNamesOf(gathered);
+  const deadlineMs = changeDeadlineMs(context);
+  const scaled = { ...cluster, ...withTimeScale(cluster, timeScaleOf(deadlineMs)) };
   if (options.cancel) {
-    const { leader } = await askCandidates(cluster, gathered);
+    const { leader } = await askCandidates(scaled, gathered);
     return await cancelSwitchover(cluster, leader, context);
   }
   if (at !== undefined) {
-    const candidates = await askCandidates(cluster, gathered);
+    const candidates = await askCandidates(scaled, gathered);
     return await scheduleSwitchover(
       cluster,
       { ...candidates, to: options.to ?? null, at, warm: options.warm },
       context,
     );
   }
-  let plan = await planSwitchover(cluster, gathered, { target: options.to, timing: env });
+  let plan = await planSwitchover(scaled, gathered, { target: options.to, timing: env });
   if (options.dryRun) {
-    await askTarget(cluster, plan);
-    const cold = options.warm ? await measureTarget(cluster, plan.to) : [];
+    await askTarget(scaled, plan);
+    const cold = options.warm ? await measureTarget(scaled, plan.to) : [];
     return dryRunOutput({ ...plan, warnings: [...plan.warnings, ...cold] }, names, env.columns);
   }
   await confirmPlan(context, plan, names, options.yes);
-  const deadlineMs = changeDeadlineMs(context);
   const report = (line: string) => env.report(names.inText(line));
-  if (options.warm && await warmTarget(cluster, plan.to, { report })) {
+  if (options.warm && await warmTarget(scaled, plan.to, { report })) {
     const now = await gatherWithLeader(cluster, deadlineMs);
     if (now.view?.leader !== plan.leader) {
       const message = `Cannot switch over: ${plan.leader} is no longer the primary`;
       throw new CommandError(message, { next: "run xenon status" });
     }
-    plan = await planSwitchover(cluster, now, { target: plan.to, timing: env });
+    plan = await planSwitchover(scaled, now, { target: plan.to, timing: env });
   }
   const { message, downtimeMs } = await runSwitchover(cluster, plan, {
     deadlineMs,

@@ -42,6 +42,10 @@ interface Place {
   readonly targetDies?: boolean;
   /** After the request there is no leader for this time, and then the target leads. */
   readonly electionMs?: number;
+  /** The target's server is read-only for this time after that election. */
+  readonly promotionMs?: number;
+  /** Calls with a shorter deadline time out. */
+  readonly responseMs?: (id: string, method: string) => number;
 }
 
 async function switchover(words: string, place: Place = {}) {
@@ -88,6 +92,9 @@ async function switchover(words: string, place: Place = {}) {
   };
   let electedAt: number | null = null;
   const call: Cluster["call"] = (id, question, deadline) => {
+    if (deadline.deadlineMs < (place.responseMs?.(id, question.method) ?? 0)) {
+      return Promise.resolve({ failed: { kind: "timeout", message: "no answer in time" } });
+    }
     if (question.method === "raft.tryToLeader" && place.electionMs) {
       electedAt = env.now() + place.electionMs;
     }
@@ -95,7 +102,9 @@ async function switchover(words: string, place: Place = {}) {
       return cluster.call(id, question, deadline);
     }
     const elected = env.now() < electedAt ? "" : first;
-    const status = statusOf(id === elected ? leader : second, { id, leader: elected, term: 183 });
+    const isWritable = id === elected && env.now() >= electedAt + (place.promotionMs ?? 0);
+    const role = id === elected ? "LEADER" : "FOLLOWER";
+    const status = statusOf(isWritable ? leader : second, { id, role, leader: elected, term: 183 });
     return createFakeCluster({ [id]: { kind: "up", status } }).call(id, question, deadline);
   };
   const reported: string[] = [];
@@ -261,7 +270,10 @@ Deno.test("a failure to warm the target is a warning, and does not stop the swit
 });
 
 Deno.test("cluster switchover describes the cluster only after the leader has lost its target", async () => {
-  const refused = { sentence: "switching over", reasons: [{ name: "handover_pending" }] };
+  const refused = {
+    sentence: "switching over",
+    reasons: [{ name: "handover_pending", node: first }],
+  };
   const pending = [{ ...able(first), refused }];
   const outdated = [[able(first)], pending, pending];
   const { code, stderr, unanswered } = await switchover("--yes", { outdated, targetDies: true });
@@ -283,4 +295,29 @@ Deno.test("cluster switchover waits for an election that outlasts its request", 
   assert.match(late.stdout, /Switchover complete/);
   const open = await switchover("--yes", { refusal, electionMs: 60_000 });
   assert.match(open.stderr, /run xenon status, and try again only if/);
+});
+
+Deno.test("cluster switchover follows a slow promotion for --timeout, and does not call it failed", async () => {
+  const slow = { refusal: "the request timed out", electionMs: 1_000, promotionMs: 100_000 };
+  assert.match((await switchover("--yes --timeout 120", slow)).stdout, /Switchover complete/);
+  const { code, stderr } = await switchover("--yes", slow);
+  assert.equal(code, 1);
+  assert.match(stderr, /is still in progress.*xenon status --wait/);
+});
+
+Deno.test("cluster switchover does not call a slow demotion failed", async () => {
+  const reasons = [{ name: "handover_pending", node: first }];
+  const successors = [{ ...able(first), refused: { sentence: "switching over", reasons } }];
+  const slow = { refusal: "the request timed out", outdated: [[able(first)]], successors };
+  assert.match((await switchover("--yes", slow)).stderr, /is still in progress/);
+});
+
+Deno.test("--timeout extends the calls before and after a switchover", async () => {
+  const slow: Place = {
+    refusal: "the request timed out",
+    electionMs: 1_000,
+    responseMs: (id, method) => id === first || method === "raft.successors" ? 12_000 : 0,
+  };
+  assert.match((await switchover("--yes", slow)).stderr, /Cannot ask .* no answer in time/);
+  assert.match((await switchover("--yes --timeout 300", slow)).stdout, /Switchover complete/);
 });

@@ -18,13 +18,13 @@ import {
   type RpcCall,
   RpcError,
   type RpcMethods,
+  timeScaleOf,
+  usualCallMs,
 } from "../../schemas/rpc.ts";
 
 /** Methods that may run at the same time. Raft has its own share, so other calls cannot starve it. */
 const raftCallsMax = 64;
 const otherCallsMax = 32;
-/** Work that takes longer must be a job. */
-const methodMsMax = 30_000;
 /** It includes a switchover and a fence, and its caller waits 80 s. */
 const prestopMsMax = 73_000;
 const longerLimitsMs = new Map([["mysql.prestop", prestopMsMax], ["objects.read", readMs]]);
@@ -165,7 +165,8 @@ async function runWithTimeout(rpc: Rpc, call: RpcCall, request: HttpRequest): Pr
   const { methods, after, self } = rpc.options;
   let timeout: AbortController | null = null;
   const late = Promise.withResolvers<never>();
-  const limitMs = longerLimitsMs.get(call.method) ?? methodMsMax;
+  const timeScale = timeScaleOf(call.deadlineMs);
+  const limitMs = longerLimitsMs.get(call.method) ?? Math.round(timeScale * usualCallMs);
   const cancel = after(limitMs, () => {
     (timeout ??= new AbortController()).abort();
     late.reject(new RpcError("timeout", `Node ${self} did not finish within ${limitMs} ms`));
@@ -175,6 +176,7 @@ async function runWithTimeout(rpc: Rpc, call: RpcCall, request: HttpRequest): Pr
     cluster: call.cluster,
     remote: request.remote,
     peerName: request.peerName,
+    timeScale,
     // Created on demand, because few methods use it.
     get signal() {
       return (timeout ??= new AbortController()).signal;

@@ -76,6 +76,19 @@ export function callEach<M extends MethodName>(
   return Promise.all(ids.map(async (id) => ({ id, ...await callPeer(peers, id, call) })));
 }
 
+/** These find the members that are down, so a longer deadline would delay every operation. */
+const probes: ReadonlySet<string> = new Set<MethodName>(["node.introduce", "node.ping"]);
+
+/** Multiplies the deadlines of the calls that are steps of one operation; see `timeScaleOf`. */
+export function withTimeScale(peers: Peers, timeScale: number): Peers {
+  return {
+    call(id, request, deadline) {
+      const factor = probes.has(request.method) ? 1 : timeScale;
+      return peers.call(id, request, { ...deadline, deadlineMs: factor * deadline.deadlineMs });
+    },
+  };
+}
+
 /** Unknown keys are dropped, so an older caller can read the result of a newer agent. */
 export function decodeResult<M extends MethodName>(
   method: M,

@@ -126,7 +126,8 @@ async function callWithin(
   const reason = `Node ${endpoint} did not answer within ${Math.round(deadlineMs)} ms`;
   const cancelTimer = after(deadlineMs, () => abandon(failed("timeout", reason)));
   try {
-    const result = await Promise.race([ask(caller, request, stop.signal), end.promise]);
+    const answer = ask(caller, request, { deadlineMs, signal: stop.signal });
+    const result = await Promise.race([answer, end.promise]);
     // Closes the connection of an answer that was not read to its end.
     if ("failed" in result && result.failed.kind === "decode") stop.abort();
     return result;
@@ -139,7 +140,7 @@ async function callWithin(
 async function ask(
   caller: Caller,
   request: RpcRequest & { readonly endpoint: string },
-  signal: AbortSignal,
+  { deadlineMs, signal }: Required<CallDeadline>,
 ): Promise<CallResult> {
   const { endpoint, method } = request;
   const url = parseEndpoint(endpoint) === null ? null : new URL(`http://${endpoint}/rpc`);
@@ -153,7 +154,7 @@ async function ask(
   }
   const id = caller.nextId++;
   const sent = sendable(request, secret);
-  const call = { id, method, ...sent, from: self, cluster: clusterId?.() ?? null };
+  const call = { id, method, ...sent, from: self, cluster: clusterId?.() ?? null, deadlineMs };
   const body = new TextEncoder().encode(
     encodeCall({ ...call, ...user === undefined ? {} : { user } }),
   );

@@ -12,7 +12,7 @@ import { formatEndpoint } from "../../../config/endpoint.ts";
 import { hostAddresses } from "../../routing/vip/kernel_address.ts";
 import { connectAsAgent } from "../../mysql/server/database.ts";
 
-const queryMs = 5_000;
+const queryMsMin = 5_000;
 
 /** Never rejects: a server that cannot be read is reported in the answer. */
 export async function readNodeReplication(config: Config): Promise<NodeReplication> {
@@ -36,7 +36,8 @@ export async function readNodeReplication(config: Config): Promise<NodeReplicati
 
 async function readServer(config: Config): Promise<ReplicationState> {
   await using connection = await connectAsAgent(config, {});
-  return await readReplicationState((sql) => connection.query(sql, { deadlineMs: queryMs }));
+  const deadlineMs = Math.max(queryMsMin, config.mysql.statementMs);
+  return await readReplicationState((sql) => connection.query(sql, { deadlineMs }));
 }
 
 async function readVip({ vip }: Config): Promise<VipState | null> {

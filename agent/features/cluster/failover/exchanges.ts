@@ -14,6 +14,7 @@ import { inventory } from "../../../../raft/membership/forced_quorum.ts";
 import type { StateDirectoryCheck } from "../../monitoring/checks/state_directory.ts";
 import type { Counters } from "../../monitoring/status/counters.ts";
 import { probeAsSuccessor, type SuccessorProbeOptions } from "./successor_probe.ts";
+import { followCampaign } from "./campaign.ts";
 import { AutoEnable } from "./auto_enable.ts";
 import { type OperatorAnswer, Requests } from "../../../transport/rpc/requests.ts";
 import { effectOfDisabling } from "../../../diagnosis/cluster/prediction.ts";
@@ -39,6 +40,9 @@ export interface ExchangesOptions extends
 
 /** Added to the switchover timeout for an operator's command. */
 const operatorExtraMs = 5_000;
+
+/** Below the time limit of the call. */
+const campaignMs = 20_000;
 
 /** Longer than the successor's probe and the operator's check command may take. */
 const mayLeadMs = 15_000;
@@ -66,7 +70,7 @@ export class Exchanges {
   methods(): RpcMethods {
     return serve({
       "raft.message": (params) => this.#message(params),
-      "raft.tryToLeader": () => this.#campaign(),
+      "raft.tryToLeader": (_params, { timeScale = 1 }) => this.#campaign(timeScale * campaignMs),
       "raft.mayLead": async () => {
         refuseWith(promotionBlocker(this.#options.health.warnings));
         refuseWith(await probeAsSuccessor(this.#options));
@@ -149,10 +153,14 @@ export class Exchanges {
     return this.#command((request, at) => ({ kind: "pause", at, request, notice: word }), message);
   }
 
-  async #campaign(): Promise<Report> {
+  async #campaign(limitMs: number): Promise<Report> {
     const now = this.#options.state();
-    const campaign = () =>
-      this.#command((request, at) => ({ kind: "campaign", at, request }), "This node leads now");
+    const campaign = async () => {
+      const answer = this.operator((request, at) => ({ kind: "campaign", at, request }));
+      const refused = await followCampaign(this.#options, answer, limitMs);
+      if (refused !== null) throw new RpcError("refused", refused);
+      return { messages: ["This node leads now"] };
+    };
     if (now.role !== "follower" || now.leader === null) return await campaign();
     // Checked first, while writes and replication still run.
     refuseWith(switchoverBlocker(this.#options.health.warnings));

@@ -123,6 +123,10 @@ export class SwitchoverScheduler {
     // The switchover was cancelled or rescheduled meanwhile.
     if (store.current.memory.switchover !== order) return;
     if (refused === null) return await store.remember({ switchover: null });
+    if (state().role !== "leader") {
+      log.write("warning", `The scheduled switchover is not confirmed yet: ${refused}`, {});
+      return await store.remember({ switchover: null });
+    }
     await store.remember({ switchover: { ...order, refused } });
     log.write("warning", `The leader is unchanged: ${describeSchedule({ ...order, refused })}`, {});
   }

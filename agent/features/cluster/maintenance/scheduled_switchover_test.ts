@@ -1,5 +1,6 @@
 /** Scheduling, running and cancelling a switchover. */
 import assert from "node:assert/strict";
+import { wait } from "../../../../lib/clock.ts";
 import { FakeClock } from "../../../../tests/fakes/clock.ts";
 import { Store } from "../../../state/store.ts";
 import { SwitchoverScheduler, type SwitchoverSchedulerOptions } from "./scheduled_switchover.ts";
@@ -117,6 +118,19 @@ Deno.test("a failure stays in the status until the switchover is cancelled", asy
   );
   await leader.cancel();
   assert.equal(leader.kept(), null);
+});
+
+Deno.test("a switchover that outlasts its request is not recorded as failed", async () => {
+  const stage = new Stage();
+  const leader = await stage.start();
+  stage.answer = wait(stage.clock, minute + 25_000).then(() => {
+    stage.state = { ...stage.state, role: "follower", leader: null };
+    return { failed: { kind: "timeout", message: "no answer" } };
+  });
+  await leader.order(minute);
+  await stage.clock.advance(2 * minute);
+  assert.equal(leader.kept(), null);
+  assert.match(stage.said.at(-1) ?? "", /not confirmed yet: no answer/);
 });
 
 Deno.test("a leadership change or an operator cancels the schedule", async () => {

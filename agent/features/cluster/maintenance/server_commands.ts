@@ -238,6 +238,12 @@ export class ServerCommands {
       reason = failure ?? "the switchover timed out";
     }
     if (force) return false;
+    if (!leadership.leads()) {
+      throw new Error(
+        `MySQL keeps running, because the next primary may need it: ${reason}; ` +
+          'run "xenon status --wait", and repeat the command',
+      );
+    }
     throw new Error(
       `Nothing was changed: this node is the primary, and no switchover is possible: ${reason}; ` +
         'fix that first, or run "xenon mysql stop --force", which stops writes until another node is elected',

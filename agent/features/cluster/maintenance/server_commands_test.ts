@@ -242,6 +242,21 @@ Deno.test("a leader without a successor refuses a shutdown unless it is forced",
   }
 });
 
+Deno.test("a shutdown keeps the server running while its successor is still being promoted", async () => {
+  const world = new World();
+  world.leads = true;
+  const peers: Peers = {
+    call() {
+      world.leads = false;
+      return Promise.resolve({ failed: { kind: "timeout", message: "no answer" } });
+    },
+  };
+  const call = await world.commands({ peers });
+  await call("mysql.shutdown");
+  assert.match((await world.finish(call)).sentences.at(-1) ?? "", /MySQL keeps running/);
+  assert.ok(world.runs);
+});
+
 Deno.test("a server that cannot be fenced by SQL is killed instead of shut down", async () => {
   const world = new World();
   world.closes = { kind: "unsafe", reason: "XA transactions are pending" };

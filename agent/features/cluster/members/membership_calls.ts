@@ -10,7 +10,7 @@ import { prepareJoiner } from "./prepare_servers.ts";
 import { NotCaughtUp, verifyTables } from "./node_calls.ts";
 import { errantWarning } from "./plan_text.ts";
 import type { Clock } from "../../../ports.ts";
-import { noLeaderError, RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
+import { noLeaderError, type RpcContext, RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
 import type { KnownChange } from "./membership_messages.ts";
 import type { OperatorAnswer } from "../../../transport/rpc/requests.ts";
 import { addMembers } from "./formation.ts";
@@ -20,7 +20,7 @@ import { PreflightCalls, type PreflightCallsOptions } from "./preflight_node.ts"
 import { messageOf } from "../../../../lib/text.ts";
 import { pollUntil, wait } from "../../../../lib/clock.ts";
 import type { Params, Report, Returned } from "../../../schemas/methods.ts";
-import { callPeer, isError } from "../../../transport/rpc/calls.ts";
+import { callPeer, isError, withTimeScale } from "../../../transport/rpc/calls.ts";
 import { serve } from "../../../transport/rpc/serve.ts";
 
 export interface MembershipOptions
@@ -51,8 +51,7 @@ export class MembershipCalls {
   readonly #options: MembershipOptions & AddOptions;
   readonly #preflight: PreflightCalls;
 
-  constructor(options: MembershipOptions) {
-    const preflight = new PreflightCalls(options);
+  constructor(options: MembershipOptions, preflight = new PreflightCalls(options)) {
     this.#preflight = preflight;
     const checkNodes = (nodes: PreflightNodes) =>
       runPreflight({ ...options, own: preflight }, nodes);
@@ -63,16 +62,22 @@ export class MembershipCalls {
     return {
       ...this.#preflight.methods(),
       ...serve({
-        "cluster.add": (params) => this.#add(params),
-        "cluster.planAdd": (params) => this.#planAdd(params),
-        "cluster.addIdle": ({ nodes }) => this.#addIdle(nodes),
-        "cluster.remove": (params) => this.#remove(params),
-        "cluster.removeIdle": ({ nodes }) => this.#removeIdle(nodes),
+        "cluster.add": (params, call) => this.#scaled(call).#add(params),
+        "cluster.planAdd": (params, call) => this.#scaled(call).#planAdd(params),
+        "cluster.addIdle": ({ nodes }, call) => this.#scaled(call).#addIdle(nodes),
+        "cluster.remove": (params, call) => this.#scaled(call).#remove(params),
+        "cluster.removeIdle": ({ nodes }, call) => this.#scaled(call).#removeIdle(nodes),
         "cluster.examine": () => this.#examine(),
         // The brand of a node id exists only in the type.
         "cluster.change": (change) => this.#changeHere(change as KnownChange),
       }),
     };
+  }
+
+  /** If the caller waits longer than usual, so do the calls to other agents. */
+  #scaled({ timeScale = 1 }: RpcContext): MembershipCalls {
+    const peers = withTimeScale(this.#options.peers, timeScale);
+    return new MembershipCalls({ ...this.#options, peers }, this.#preflight);
   }
 
   async #planAdd(

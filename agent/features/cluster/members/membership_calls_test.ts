@@ -66,6 +66,14 @@ Deno.test("a node outside a cluster reports that, rather than a missing leader",
   await assert.rejects(node.remove(other), /there is no leader/);
 });
 
+Deno.test("a caller's longer deadline extends the steps, but not the search for a node", async () => {
+  const node = new Leader([]);
+  node.leader = other as NodeId;
+  await assert.rejects(node.call("cluster.remove", other, 4), /silent/);
+  await assert.rejects(node.call("cluster.add", other, 4));
+  assert.deepEqual(node.deadlines, { "cluster.change": 40_000, "node.introduce": deadlineMs });
+});
+
 const deadlineMs = 5_000;
 const done: OperatorAnswer = { refused: null, temporary: false };
 const temporary: OperatorAnswer = { refused: "the change of c is not finished", temporary: true };
@@ -83,6 +91,7 @@ class Leader {
   member = false;
   members: readonly string[] = [self, other];
   readonly asked: MemberChange[] = [];
+  readonly deadlines: Record<string, number> = {};
   readonly #answers: OperatorAnswer[];
   readonly #impact = "Two voters are left";
   readonly #always: OperatorAnswer;
@@ -93,10 +102,14 @@ class Leader {
   }
 
   remove(node: string): Promise<unknown> {
-    const method = new MembershipCalls(this.#options()).methods()["cluster.remove"];
+    return this.call("cluster.remove", node, 1);
+  }
+
+  call(name: string, node: string, timeScale: number): Promise<unknown> {
+    const method = new MembershipCalls(this.#options()).methods()[name];
     assert.ok(method !== undefined);
     const context = { from: null, cluster: null, remote: "", signal: new AbortController().signal };
-    return Promise.resolve(method({ nodes: [node] }, context));
+    return Promise.resolve(method({ nodes: [node] }, { ...context, timeScale }));
   }
 
   #options(): MembershipOptions {
@@ -116,13 +129,13 @@ class Leader {
           return () => {};
         },
       },
-      peers: { call: () => Promise.resolve({ failed: { kind: "timeout", message: "silent" } }) },
-      nodeInfo: () => {
-        if (this.asked.length > 0) {
-          return { members: this.members, idle: [] } as unknown as NodeInfo;
-        }
-        throw new Error("not asked for");
+      peers: {
+        call: (_id, { method }, { deadlineMs }) => {
+          this.deadlines[method] = deadlineMs;
+          return Promise.resolve({ failed: { kind: "timeout", message: "silent" } });
+        },
       },
+      nodeInfo: () => ({ members: this.members, idle: [] }) as unknown as NodeInfo,
       deliverLocally: () => Promise.reject(new Error("not asked for")),
       newUuid: () => "uuid",
       describePropagation: () => [],

@@ -4,14 +4,14 @@ import type { Config } from "../../../config/config_shape.ts";
 import type { Params } from "../../../schemas/methods.ts";
 import { runInWorker } from "./worker_process.ts";
 
-/** Below the deadline of the call. */
-const silenceMs = 25_000;
+/** Below the time limit of the call. */
+const usualSilenceMs = 25_000;
 
 /** The caller chooses no file name, and a credentials command is this host's own. */
 export async function checkAccess(
   config: Config,
   { location, files, create }: Params<"backup.test">,
-  signal: AbortSignal,
+  { signal, timeScale }: { readonly signal: AbortSignal; readonly timeScale: number },
 ): Promise<{ readonly repository: string | null }> {
   const directory = await Deno.makeTempDir({ dir: config.raft.stateDirectory, prefix: "access-" });
   try {
@@ -23,6 +23,7 @@ export async function checkAccess(
       });
     }
     const task = { task: "test", params: { create } } as const;
+    const silenceMs = timeScale * usualSilenceMs;
     return { repository: await runInWorker(settingsOf(options), task, { signal, silenceMs }) };
   } finally {
     await Deno.remove(directory, { recursive: true });

@@ -151,8 +151,10 @@ export class BackupService implements AsyncDisposable {
         format: formatVersion,
         retention: policyOf(this.#options.config.repository),
       }),
-      "backup.test": (params) =>
-        refusing(() => checkAccess(this.#options.config, params, this.#abort.signal)),
+      "backup.test": (params, { timeScale = 1 }) =>
+        refusing(() =>
+          checkAccess(this.#options.config, params, { signal: this.#abort.signal, timeScale })
+        ),
       "backup.start": (params) => refusing(() => this.#startJob(params)),
     });
   }
