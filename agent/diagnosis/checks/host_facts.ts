@@ -1,4 +1,5 @@
 /** The facts that the host checks evaluate. agent/features/monitoring/checks/ collects them. */
+import type { AgentUnit } from "../../host/agent_unit.ts";
 import type { VipPrivileges } from "./vip_privileges.ts";
 import type { OptionError, ServerOptions } from "../../../mysql/server/option_files.ts";
 import type { ServerInventory } from "../../../mysql/facts/inventory.ts";
@@ -102,18 +103,9 @@ export interface RebuildToolFacts {
 }
 
 /** The agent's systemd unit. */
-export interface UnitFacts {
-  /** It is running, but would not start at boot. */
-  readonly disabled?: boolean;
-  /** It is neither running nor enabled. */
-  readonly unused?: boolean;
-  /** It has NoNewPrivileges, or like the packaged unit a setting that implies it. */
-  readonly forbidsSudo?: boolean;
-  readonly after: readonly string[];
-  /** Empty for root. */
-  readonly user: string;
-  readonly capabilities: readonly string[];
-}
+export type UnitFacts =
+  & Pick<AgentUnit, "after" | "user" | "capabilities">
+  & Partial<Pick<AgentUnit, "disabled" | "unused" | "forbidsSudo">>;
 
 export type RewindCheck =
   | { readonly kind: "ready"; readonly binaryLog: string }

@@ -9,7 +9,8 @@ import { CommandError } from "../../exit.ts";
 import * as files from "../../install/system_files.ts";
 import { packagedConfig } from "../../lookup.ts";
 import type { Installation } from "../../ports.ts";
-import { type AgentUnit, readAgentUnit, systemctl } from "./agent_unit.ts";
+import { type AgentUnit, readAgentUnit } from "../../../agent/host/agent_unit.ts";
+import { systemctl } from "./systemctl.ts";
 import { chooseProgram, hasPackage, isOneFile, requireOnlyRoot } from "./program.ts";
 
 export const mysqlUnits = ["mysql.service", "mysqld.service"];

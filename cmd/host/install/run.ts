@@ -11,7 +11,8 @@ import * as files from "../../install/system_files.ts";
 import { lookForConfig, packagedConfig } from "../../lookup.ts";
 import type { CommandContext, Environment } from "../../ports.ts";
 import { restoreMysqlUnit, whyNoRemoval } from "../removal.ts";
-import { readAgentUnit, systemctl } from "./agent_unit.ts";
+import { readAgentUnit } from "../../../agent/host/agent_unit.ts";
+import { systemctl } from "./systemctl.ts";
 import { mysqlUnits, planInstall, readOwnFile, unitsWithStopHook } from "./plan.ts";
 import { hasPackage, isOneFile, localProgram, packagedProgram } from "./program.ts";
 

@@ -23,6 +23,7 @@ import type {
 } from "../../../diagnosis/checks/host_facts.ts";
 import { listensLocally } from "../../../diagnosis/checks/remedies.ts";
 import { hostAddresses } from "../../routing/vip/kernel_address.ts";
+import { readAgentUnit } from "../../../host/agent_unit.ts";
 import { confiningProfile } from "../../../host/apparmor.ts";
 import { agentPrivileges } from "../../routing/vip/privileges.ts";
 import type { VipPrivileges } from "../../../diagnosis/checks/vip_privileges.ts";
@@ -79,7 +80,7 @@ export async function readHostFacts(
       config.vip === null ? [] : missingHelpers(config.vip, run),
       isClockSynchronized(),
       checkPort(config),
-      readAgentUnit(),
+      loadedUnit(),
     ]);
   return {
     config,
@@ -109,7 +110,7 @@ export async function readHostFacts(
 }
 
 export async function readVipPrivileges(address: string): Promise<VipPrivileges> {
-  return await agentPrivileges(address, await readAgentUnit());
+  return await agentPrivileges(address, await loadedUnit());
 }
 
 const promotionCheckMs = 10_000;
@@ -259,23 +260,9 @@ async function agentAt(endpoint: Endpoint): Promise<string | null> {
 }
 
 /** Null if there is no systemd unit for the agent. */
-async function readAgentUnit(): Promise<UnitFacts | null> {
-  const properties = "--property=LoadState,ActiveState,UnitFileState,After,User," +
-    "AmbientCapabilities,NoNewPrivileges,LockPersonality";
-  const command = ["systemctl", "--no-ask-password", "show", properties, "--", "xenon"];
-  const result = await run(command, { deadlineMs: programMs });
-  const value = (name: string) =>
-    new RegExp(`^${name}=(.*)$`, "m").exec(result.stdoutTail)?.[1]?.trim() ?? "";
-  if (!succeeded(result) || value("LoadState") !== "loaded") return null;
-  return {
-    disabled: value("ActiveState") === "active" &&
-      /^(disabled|linked|.*-runtime)$/.test(value("UnitFileState")),
-    unused: value("ActiveState") === "inactive" && value("UnitFileState") !== "enabled",
-    forbidsSudo: [value("NoNewPrivileges"), value("LockPersonality")].includes("yes"),
-    after: value("After").split(/\s+/),
-    user: value("User"),
-    capabilities: value("AmbientCapabilities").split(/\s+/),
-  };
+async function loadedUnit(): Promise<UnitFacts | null> {
+  const unit = await readAgentUnit(programMs).catch(() => null);
+  return unit?.load === "loaded" ? unit : null;
 }
 
 async function readStopHook(service: string): Promise<HostFacts["stopHook"]> {
