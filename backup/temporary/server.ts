@@ -50,6 +50,7 @@ export const emptyServerMs = 1_800_000;
 const socketPathMax = 100;
 const connectMs = 5_000;
 const pollMs = 50;
+const pollMsMax = 1_000;
 const killedMs = 30_000;
 /** The cause of a failed start is followed by several general errors. */
 const startErrorsMax = 8;
@@ -124,7 +125,8 @@ export class TemporaryServer implements AsyncDisposable {
     process: ServerProcess | null,
     { signal, deadlineMs }: StartOptions,
   ): Promise<void> {
-    const endsAt = performance.now() + deadlineMs;
+    const startedAt = performance.now();
+    const endsAt = startedAt + deadlineMs;
     while (process !== null && checkProcess(process) !== "dead" && performance.now() < endsAt) {
       signal?.throwIfAborted();
       try {
@@ -133,7 +135,8 @@ export class TemporaryServer implements AsyncDisposable {
       } catch (error) {
         if (!(error instanceof DatabaseError) || error.kind === "denied") throw error;
       }
-      await pause(pollMs);
+      // Frequent attempts would slow down a start that is already short of CPU time.
+      await pause(Math.min(Math.max(pollMs, (performance.now() - startedAt) / 30), pollMsMax));
     }
     const end = performance.now() < endsAt ? "exited" : `was not ready after ${deadlineMs} ms`;
     const summary = "Cannot start the temporary MySQL server";

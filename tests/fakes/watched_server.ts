@@ -20,6 +20,10 @@ export class Stage {
   upgrading = false;
   stopped = false;
   glances = 0;
+  polls = 0;
+  searches = 0;
+  leads = false;
+  timing = { raft: {}, mysql: {} };
   startable = true;
   startError: Error | null = null;
   emptyDirectory: string | null = null;
@@ -35,10 +39,14 @@ export class Stage {
   look: PollResult = { kind: "failed", reason: "timeout", message: "slow" };
   readonly watch = new Watch({
     startBlocker: () => Promise.resolve(this.beforeStart()).then(() => null),
-    config: fakeConfig(() => ({ mysql: { diskTimeoutMs: this.stallMs } })),
+    config: fakeConfig(() => ({
+      raft: this.timing.raft,
+      mysql: { ...this.timing.mysql, diskTimeoutMs: this.stallMs },
+    })),
     clock: this.clock,
     database: {
       poll: async () => {
+        this.polls++;
         const refused = { kind: "failed", reason: "refused", message: "not running" } as const;
         const look = this.runs ? this.look : refused;
         if (this.lookMs > 0) {
@@ -48,7 +56,10 @@ export class Stage {
       },
     } as Partial<Database> as Database,
     server: {
-      identify: () => Promise.resolve(this.runs ? identity : null),
+      identify: () => {
+        this.searches++;
+        return Promise.resolve(this.runs ? identity : null);
+      },
       isPackageUpgrading: () => Promise.resolve(this.upgrading),
       checkProcess: () => {
         this.glances++;
@@ -80,7 +91,7 @@ export class Stage {
     },
     log: { write: (_, message) => void this.lines.push(message) },
     store: fakeStore(() => ({ stopped: this.stopped })),
-    state: memberState,
+    state: () => Object.assign(memberState(), this.leads && { role: "leader" }),
     cooldown: () => null,
     released: () => false,
     jobs: () => ({ ...noJobs, controlReason: this.controlReason }),

@@ -15,6 +15,7 @@ import { sameRun } from "../../../../raft/data/uncertain.ts";
 import { killReason } from "../../../../mysql/server/kill_decision.ts";
 import { Starter, type StarterOptions } from "./starter.ts";
 import { Exits, type ExitsOptions } from "./exits.ts";
+import { intervalsOf, usualSearchMs } from "./intervals.ts";
 import { describeStall, needsSample } from "./stalls.ts";
 import {
   detect,
@@ -48,10 +49,6 @@ const dataEveryMs = 1_000;
 const processCheckEveryMs = 20;
 /** No failover waits for the death of a replica. */
 const replicaCheckEveryMs = 200;
-/** How often to search for mysqld while it is not running. */
-const searchEveryMs = 100;
-/** MySQL is polled once per heartbeat, but at least four times a second. */
-const pollEveryMsMax = 250;
 /** A late poll is not abandoned sooner, because an overloaded server is slower still at a login. */
 const pollMsMax = 120_000;
 const binlogStalled =
@@ -112,11 +109,17 @@ export class Watch {
     const aligned = (intervalMs: number) => alignedDelayMs(options.clock, intervalMs);
     this.#tasks = {
       find: task(() => this.#findProcess(), null),
-      poll: task(() => this.#poll(), Math.min(options.config.raft.heartbeatMs, pollEveryMsMax)),
+      poll: task(() => this.#poll(), () => {
+        const { pollMs, leaderPollMs } = intervalsOf(options.config);
+        return options.state().role === "leader" ? leaderPollMs : pollMs;
+      }),
       data: task(() => this.#checkData(), () => aligned(dataEveryMs)),
       process: task(
         () => this.#checkProcess(),
-        () => options.following() ? aligned(replicaCheckEveryMs) : processCheckEveryMs,
+        () =>
+          options.following() || !intervalsOf(options.config).isUrgent
+            ? aligned(replicaCheckEveryMs)
+            : processCheckEveryMs,
       ),
     };
   }
@@ -286,11 +289,12 @@ export class Watch {
 
   #checkProcess(): void {
     if (this.#stopped) return;
-    const { clock, server } = this.#options;
+    const { clock, config, server } = this.#options;
     const now = this.#momentWithoutCooldown();
     this.#see({ kind: "awake" }, now);
     if (this.#identity === null) {
-      if (clock.now() - this.#searchedAt >= searchEveryMs) this.#tasks.find.runNow();
+      const searchMs = this.#facts === null ? intervalsOf(config).searchMs : usualSearchMs;
+      if (clock.now() - this.#searchedAt >= searchMs) this.#tasks.find.runNow();
       return;
     }
     const life = server.checkProcess(this.#identity);

@@ -224,3 +224,29 @@ Deno.test("a start is dropped if a job takes control during its checks", async (
   assert.deepEqual(stage.done, []);
   stage.watch.stop();
 });
+
+Deno.test("only a very long timing makes polls, checks and searches less frequent", async () => {
+  const cases = [
+    { heartbeatMs: 1_000, hungMs: 60_000, leads: false, expected: [60, 750, 150] },
+    { heartbeatMs: 5_000, hungMs: 2_000, leads: false, expected: [60, 750, 150] },
+    { heartbeatMs: 5_000, hungMs: 60_000, leads: false, expected: [10, 75, 3] },
+    { heartbeatMs: 5_000, hungMs: 60_000, leads: true, expected: [30, 75, 3] },
+  ];
+  for (const { heartbeatMs, hungMs, leads, expected } of cases) {
+    const timing = { raft: { heartbeatMs }, mysql: { hungMs } };
+    const look = { kind: "seen", facts: followerFacts };
+    const stage = Object.assign(new Stage(), { follows: false, leads, look, timing });
+    stage.watch.start();
+    await stage.clock.advance(3_000);
+    Object.assign(stage, { polls: 0, glances: 0 });
+    await stage.clock.advance(15_000);
+    const { polls, glances } = stage;
+    Object.assign(stage, { runs: false, stopped: true });
+    await stage.clock.advance(200);
+    assert.match(stage.watch.condition, /^dead/);
+    stage.searches = 0;
+    await stage.clock.advance(15_000);
+    assert.deepEqual([polls, glances, stage.searches], expected);
+    stage.watch.stop();
+  }
+});
