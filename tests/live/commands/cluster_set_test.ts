@@ -45,7 +45,7 @@ Deno.test("cluster set", async (t) => {
     await primary.xenonOk("config", "set", "mysql.applier-workers", "8", "--yes");
     assert.match(
       await replica.xenonOk("cluster", "status"),
-      /restart.*\(mysql\.applier-workers\)/,
+      /restart.*mysql\.applier-workers/,
     );
   });
   await cluster.assertNothingLost();

@@ -68,7 +68,7 @@ async function enableTls(fixture: Fixture): Promise<void> {
   const config = Deno.readTextFileSync(leader.configPath);
   Deno.writeTextFileSync(leader.configPath, config.replace('mode = "off"', 'mode = "require"'));
   leader.signalAgent("SIGHUP");
-  await leader.waitForLog(/tls\.mode.*xenon tls enable/);
+  await leader.waitForLog(/tls\.mode.*xenon tls enable.*tls\.ca-file/);
   Deno.writeTextFileSync(leader.configPath, config);
   await xenon(fixture, replica, "tls enable");
   assert.equal((await xenon(fixture, leader, "tls status")).match(/require/g)?.length, 3);
