@@ -111,12 +111,13 @@ function oldestNeeded(
 ): readonly Backup[] {
   return lineages.flatMap(({ history: { number, createdAt }, backups }) => {
     const lastBefore = (time: number) => backups.findLast(({ takenAt }) => takenAt <= time) ?? [];
-    if (!own.has(number)) {
-      return backups.some(({ history }) => history === number) ? [] : lastBefore(createdAt);
-    }
+    const first = backups.find(({ history }) => history === number);
+    if (!own.has(number)) return first ? [] : lastBefore(createdAt);
+    // The clock may have been ahead when the history was created.
+    const beganAt = Math.min(createdAt, first?.takenAt ?? Infinity);
     const next = lineages.find(({ history }) => history.number > number && own.has(history.number));
     const endedAt = next?.history.createdAt ?? Infinity;
-    return endedAt > cutoff ? lastBefore(Math.max(cutoff, createdAt)) : [];
+    return endedAt > cutoff ? lastBefore(Math.max(cutoff, beganAt)) : [];
   });
 }
 

@@ -40,6 +40,11 @@ Deno.test("keep-days keeps the backup before its oldest point", () => {
   assert.deepEqual(expired(steady, [0, 1]), ["b20", "b10", "s2-9", "s10-19", "s20-29"]);
 });
 
+Deno.test("keep-days also holds if the clock was ahead when the history began", () => {
+  const histories = [history(1, { createdAt: 400 * day })];
+  assert.deepEqual(expired({ ...steady, histories }, [1, 15]), ["b10", "s2-9", "s10-19"]);
+});
+
 Deno.test("a damaged backup does not count, and nothing expires without a usable one", () => {
   const damaged = backup(30, { damaged: true });
   assert.deepEqual(expired({ ...steady, backups: [backup(20), damaged] }, [1, 0]), [
