@@ -46,8 +46,9 @@ export class LeaderRetention {
   readonly #options: LeaderRetentionOptions;
   #guard: RetentionGuard | null = null;
   #members: MemberPolicies | null = null;
+  #membersReadAt = -Infinity;
   #policy: Policy | null = null;
-  readonly #differences = new Durations<string>();
+  readonly #durations = new Durations<string>();
   #dueAt = 0;
   #recorded = { at: -Infinity, settings: "" };
   #isClockSteady = true;
@@ -68,6 +69,7 @@ export class LeaderRetention {
 
   setMembers(members: MemberPolicies): void {
     this.#members = members;
+    this.#membersReadAt = performance.now();
   }
 
   /** The policy in force. A change of it is applied at once. */
@@ -77,14 +79,18 @@ export class LeaderRetention {
     return this.#policy = policy;
   }
 
-  get findings(): readonly Finding[] {
+  /** By the members' settings as they were last read, which may be outdated. */
+  get differences(): readonly Finding[] {
     if (this.#policy === null || this.#members === null) return [];
     const { server, repository } = this.#options.config;
-    const members = new Map([...this.#members, [server.id, repository]]);
-    const found = retentionFindings(members, this.#policy);
-    const now = performance.now();
-    const since = this.#differences.update(found.map(({ message }) => message), now);
-    return found.filter(({ message }) => now - since(message) >= settlesMs);
+    return retentionFindings(new Map([...this.#members, [server.id, repository]]), this.#policy);
+  }
+
+  /** The differences that a later reading of the members' settings has confirmed. */
+  get findings(): readonly Finding[] {
+    const found = this.differences;
+    const since = this.#durations.update(found.map(({ message }) => message), performance.now());
+    return found.filter(({ message }) => this.#membersReadAt - since(message) >= settlesMs);
   }
 
   runSoon(delayMs = soonMs): void {

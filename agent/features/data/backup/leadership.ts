@@ -71,9 +71,9 @@ export class Leadership {
   async runDuties(): Promise<void> {
     if (this.archive.current !== null) await this.scheduler.round(this.archive.current);
     const { clock, degraded, members } = this.#options;
-    // A warning about retention should end as soon as the settings are corrected.
+    // A difference in retention must be confirmed, and its warning should end as soon as it does.
     const due = clock.now() >= this.#memberCheck.nextAt ||
-      this.archive.retention.findings.length > 0;
+      this.archive.retention.differences.length > 0;
     if (!due && !degraded()) return;
     const all = await members();
     if (due) await this.#checkMembers(all);
