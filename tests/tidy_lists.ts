@@ -426,7 +426,7 @@ const impureFakes = [
 /** True for a file that must run without any permission. A test counts as the file that it tests. */
 export function isPure(path: string): boolean {
   const subject = path.replace(/_test\.ts$/, ".ts");
-  if (path.startsWith("tests/fakes/")) return !impureFakes.includes(path);
+  if (/^tests\/fakes\/\w+\.ts$/.test(path)) return !impureFakes.includes(path);
   return path.endsWith(".ts") &&
     !impureFiles.some((entry) => entry.endsWith("/") ? path.startsWith(entry) : subject === entry);
 }

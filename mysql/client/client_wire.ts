@@ -24,6 +24,7 @@ import {
   verifiesServer,
 } from "./transport.ts";
 import { afterRunning } from "../../lib/real_clock.ts";
+import { replaceable } from "../../lib/replaceable.ts";
 import { formatAddress } from "../../lib/text.ts";
 import { checkServerIdentity, type TLSSocket } from "node:tls";
 import { peerProblem } from "../../lib/certificate_chain.ts";
@@ -88,7 +89,7 @@ const tlsRequired = 3159;
 const withoutTls = new Set<string>();
 
 /** The driver is loaded at the first connection, so that commands without one start quickly. */
-export async function openWire(options: ConnectOptions): Promise<Wire> {
+export const openWire = replaceable(async (options: ConnectOptions): Promise<Wire> => {
   const { transport = preferTls } = options;
   const loaded = "caFile" in transport ? await loadTransport(transport) : transport;
   const attempt = new ConnectAttempt(options, loaded);
@@ -97,7 +98,7 @@ export async function openWire(options: ConnectOptions): Promise<Wire> {
   } finally {
     attempt.end();
   }
-}
+});
 
 /** One connection attempt. `end` closes any socket that was not returned. */
 class ConnectAttempt {

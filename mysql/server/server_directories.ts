@@ -3,6 +3,7 @@
  */
 import { dirname } from "node:path";
 import { makeOpenDirectory, mayExist, unlessMissingSync } from "../../lib/files.ts";
+import { replaceable } from "../../lib/replaceable.ts";
 import type { ServerPaths } from "./server_paths.ts";
 import { statfs } from "node:fs/promises";
 import type { DiskSpace } from "../plans/plan_purge.ts";
@@ -90,10 +91,10 @@ export async function freeBytes(directory: string): Promise<number> {
   return (await diskSpace(directory)).freeBytes;
 }
 
-export async function diskSpace(directory: string): Promise<DiskSpace> {
+export const diskSpace = replaceable(async (directory: string): Promise<DiskSpace> => {
   const { bavail, blocks, bsize } = await statfs(directory);
   return { freeBytes: Number(bavail) * Number(bsize), totalBytes: Number(blocks) * Number(bsize) };
-}
+});
 
 /**
  * Space that startup needs for temporary tablespaces and new logs. Without it mysqld stalls and

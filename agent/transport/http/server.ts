@@ -16,6 +16,7 @@ import { TurnScheduler } from "./scheduler.ts";
 import { createRequest } from "./request.ts";
 import { type ServerCredentials, tlsAcceptor } from "./handshake.ts";
 import { after } from "../../../lib/real_clock.ts";
+import { replaceable } from "../../../lib/replaceable.ts";
 
 const expiryCheckMs = 1_000;
 
@@ -35,14 +36,14 @@ export interface HttpOptions extends Endpoint {
 }
 
 /** Rejects with a message that names the fix if the address cannot be used. */
-export async function serveHttp(options: HttpOptions): Promise<Listener> {
+export const serveHttp = replaceable(async (options: HttpOptions): Promise<Listener> => {
   let accept = (socket: net.Socket): void => void socket.destroy();
   const listener = await TcpListener.open({ ...options, onConnection: (socket) => accept(socket) })
     .catch((error) => Promise.reject(listenError(options, error)));
   const server = new HttpServer(listener, options);
   accept = (socket) => server.accept(socket);
   return server;
-}
+});
 
 class HttpServer implements Listener {
   readonly endpoint: Endpoint;

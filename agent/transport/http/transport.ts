@@ -17,6 +17,7 @@ import {
 } from "node:tls";
 import { headerReader, type Message } from "./body.ts";
 import { peerProblem } from "../../../lib/certificate_chain.ts";
+import { replaceable } from "../../../lib/replaceable.ts";
 
 /** Shorter than the server's limit, so that the client closes an idle connection first. */
 const idleMsMax = 30_000;
@@ -77,7 +78,9 @@ interface Pool {
   readonly verify?: (socket: TLSSocket) => Promise<string | null>;
 }
 
-export function createHttpTransport({ tls }: { readonly tls?: ClientTls } = {}): HttpTransport {
+export const createHttpTransport = replaceable(openTransport);
+
+function openTransport({ tls }: { readonly tls?: ClientTls } = {}): HttpTransport {
   let plain: Pool | null = null;
   let secure: { readonly from: ClientCredentials; readonly pool: Pool } | null = null;
   const plainUntil = new Map<string, number>();

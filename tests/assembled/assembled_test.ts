@@ -1,0 +1,20 @@
+/** All cases run from this file, because each test file would load and compile the agent again. */
+import assert from "node:assert/strict";
+import { withCluster } from "./cluster.ts";
+import "./config_cases.ts";
+import "./operator_cases.ts";
+import "./retention_cases.ts";
+import "./variable_cases.ts";
+
+Deno.test("a failover repeats with the same logs, to the millisecond", async () => {
+  const failOver = () =>
+    withCluster(async ({ primary, replicas, members, writable, healthy }) => {
+      primary.signalServer("SIGKILL");
+      await writable(replicas);
+      await healthy();
+      return members.flatMap((member) =>
+        member.log().replaceAll(member.host.network.directory, "").split("\n")
+      );
+    });
+  assert.deepEqual(await failOver(), await failOver());
+});

@@ -1,0 +1,171 @@
+/** A fake host with a fake MySQL server, on which the real `xenon` runs as agent and as command. */
+import assert from "node:assert/strict";
+import { parse, stringify } from "smol-toml";
+import type { ReleasedStatus } from "../../agent/schemas/status.ts";
+import { runCommandLine } from "../../cmd/host/command_line.ts";
+import { Connection, type Row } from "../../mysql/client/client.ts";
+import manifest from "../../package.json" with { type: "json" };
+import { AgentClient } from "../../sandbox/agent_client.ts";
+import { nodeConfigText } from "../../sandbox/node_config.ts";
+import { runStatements } from "../../sandbox/sandbox.ts";
+import { backupWorker } from "../fakes/hosts/backup_worker.ts";
+import { FakeHost } from "../fakes/hosts/host.ts";
+import type { FakeNetwork } from "../fakes/hosts/network.ts";
+import type { FakeProcess } from "../fakes/hosts/process.ts";
+import { FakeInstallation, mysqlPort } from "../fakes/mysqld/installation.ts";
+import { waitFor } from "./wait.ts";
+
+// Commands import these on demand, and the fake clock would run on while the real disk is read.
+await import("../../cmd/host/agent.ts");
+await import("../../cmd/host/doctor.ts");
+await import("../../cmd/host/setup.ts");
+
+export type Settings = Readonly<Record<string, string | number | readonly string[]>>;
+
+const password = "0123456789abcdef0123456789abcdef";
+
+export class Member extends AgentClient {
+  readonly host: FakeHost;
+  readonly mysql: FakeInstallation;
+  readonly configPath: string;
+  readonly stateDirectory: string;
+  agent!: FakeProcess;
+
+  constructor(network: FakeNetwork, readonly number: number) {
+    const host = new FakeHost(network, `db${number}`, `192.0.2.${number}`);
+    super(`${host.address}:8801`);
+    host.programs.xenon = (args, process) =>
+      args[0] === "__backup-worker"
+        ? backupWorker(args, process)
+        : runCommandLine(args, manifest.version);
+    this.host = host;
+    this.mysql = new FakeInstallation(host, number);
+    this.mysql.storage.accounts.apply(`ALTER USER 'root'@'localhost' IDENTIFIED BY '${password}'`);
+    this.stateDirectory = `${host.root}/state`;
+    const config = nodeConfigText({
+      ...this.mysql.paths,
+      id: this.id,
+      stateDirectory: this.stateDirectory,
+      mysqlPort,
+      mysqlPasswordFile: this.writeFile("root.password", password),
+      replicationPasswordFile: this.writeFile("replication.password", password),
+      secretFile: this.writeFile("secret", password),
+      logFile: this.writeFile("xenon.log", ""),
+      timing: "standard",
+    });
+    this.configPath = this.writeFile("xenon.toml", config);
+    this.editConfig({ "mysql.service": "mysql", "log.format": "text" });
+  }
+
+  /** Runs a command, whose arguments are separated by spaces. */
+  async run(line: string): Promise<{ code: number; stdout: string; stderr: string }> {
+    const { exitCode, stdout, stderr } = this.#spawn(line);
+    return { code: await exitCode, stdout: stdout.text, stderr: stderr.text };
+  }
+
+  /** Runs a command that must succeed, and returns its output. */
+  async xenon(line: string): Promise<string> {
+    const { code, stdout, stderr } = await this.run(line);
+    assert.equal(code, 0, `${line}\n${stdout}${stderr}`);
+    return stdout;
+  }
+
+  /** Runs a command that must fail, and returns all that it prints. */
+  async refusal(line: string): Promise<string> {
+    const { code, stdout, stderr } = await this.run(line);
+    assert.notEqual(code, 0, `${line}\n${stdout}`);
+    return stdout + stderr;
+  }
+
+  /** The JSON output of a command, whatever its exit code. */
+  async json(line: string) {
+    const { stdout, stderr } = await this.run(`${line} -o json`);
+    return JSON.parse(stdout || assert.fail(stderr));
+  }
+
+  /** Doctor must report this check with a matching text, and not after `repair`, which gets the match. */
+  async repair(name: string, text: RegExp, repair: (match: string) => unknown): Promise<void> {
+    const found = await this.#findings(name);
+    await repair(text.exec(found)?.[0] ?? assert.fail(`${name} lacks ${text}: ${found}`));
+    assert.doesNotMatch(await this.#findings(name), text);
+  }
+
+  /** Runs statements as root in one session, and returns the rows of the last one. */
+  sql(...statements: readonly string[]): Promise<readonly Row[]> {
+    const login = { user: "root", password, socketPath: this.mysql.paths.socket };
+    return runStatements(Connection.connect({ ...login, connectMs: 1_000 }), ...statements);
+  }
+
+  /** The agent starts MySQL if necessary. */
+  async startAgent(): Promise<void> {
+    this.agent = this.#spawn("agent");
+    await this.waitForStatus(({ mysql }) => mysql.state === "ALIVE");
+  }
+
+  async stopAgent(signal: Deno.Signal = "SIGTERM"): Promise<void> {
+    this.agent.signal(signal);
+    await this.agent.exitCode;
+  }
+
+  async restartAgent(): Promise<void> {
+    await this.stopAgent();
+    await this.startAgent();
+  }
+
+  signalServer(signal: Deno.Signal): void {
+    assert.ok(this.mysql.process, "MySQL is not running");
+    this.mysql.process.signal(signal);
+  }
+
+  /** Sets keys such as "raft.zone" in the configuration file. The result undoes that. */
+  editConfig(settings: Settings): () => void {
+    const before = Deno.readTextFileSync(this.configPath);
+    const config = parse(before);
+    for (const [key, value] of Object.entries(settings)) {
+      const [section = "", name = ""] = key.split(".");
+      Object.assign(config[section] ??= {}, { [name]: value });
+    }
+    Deno.writeTextFileSync(this.configPath, stringify(config));
+    return () => Deno.writeTextFileSync(this.configPath, before);
+  }
+
+  /** Like `editConfig`, with a restart of the agent each time. */
+  async configure(settings: Settings): Promise<() => Promise<void>> {
+    const undo = this.editConfig(settings);
+    await this.restartAgent();
+    return () => (undo(), this.restartAgent());
+  }
+
+  /** Returns the path. */
+  writeFile(name: string, text: string, mode = 0o600): string {
+    const path = `${this.host.root}/${name}`;
+    Deno.writeTextFileSync(path, text, { mode });
+    return path;
+  }
+
+  waitForStatus(matches: (status: ReleasedStatus) => unknown): Promise<ReleasedStatus> {
+    return waitFor(async () => {
+      assert.ok(this.agent.isAlive, this.agent.stderr.text);
+      const status = await this.status();
+      return status !== null && matches(status) ? status : null;
+    }, `${this.id}: ${matches}`);
+  }
+
+  log(): string {
+    return Deno.readTextFileSync(`${this.host.root}/xenon.log`);
+  }
+
+  protected override secretFile(): string {
+    return `${this.host.root}/secret`;
+  }
+
+  async #findings(name: string): Promise<string> {
+    const rows = (await this.run("doctor -o tsv")).stdout.split("\n");
+    return rows.filter((row) => row.split("\t")[2] === name).join("\n");
+  }
+
+  #spawn(line: string): FakeProcess {
+    const args = line.replace(/^xenon /, "").split(" ");
+    return this.host.spawn(["xenon", "--config", this.configPath, ...args]);
+  }
+}

@@ -1,0 +1,57 @@
+/** What fake hosts share: the clock, a directory, and the addresses at which their processes listen. */
+import { isLoopback } from "../../../agent/config/endpoint.ts";
+import { FakeClock } from "../clock.ts";
+import { currentProcess, type FakeProcess } from "./process.ts";
+
+export type Address = { readonly host: string; readonly port: number } | { readonly path: string };
+
+interface Listening {
+  readonly process: FakeProcess;
+  /** An HTTP handler or a MySQL server. */
+  readonly service: unknown;
+}
+
+/** Of each request and each statement. */
+export const latencyMs = 0.25;
+
+export class FakeNetwork {
+  readonly clock = new FakeClock();
+  readonly directory = Deno.makeTempDirSync({ prefix: "xenon-fake-" });
+  readonly #listening = new Map<string, Listening>();
+  #stops = 0;
+
+  get isClockStopped(): boolean {
+    return this.#stops > 0;
+  }
+
+  /** For work that takes real time, and that waits for no timer. */
+  stopClockDuring(work: Promise<void>): Promise<void> {
+    this.#stops++;
+    return work.finally(() => this.#stops--);
+  }
+
+  /** Listens until the result is called, or the calling process ends. */
+  listen(address: Address, service: unknown): () => void {
+    const key = keyOf(address);
+    if (this.#listening.has(key)) throw new Deno.errors.AddrInUse(key);
+    const process = currentProcess();
+    const close = () => void (process.atExit.delete(close) && this.#listening.delete(key));
+    this.#listening.set(key, { process, service });
+    process.atExit.add(close);
+    return close;
+  }
+
+  find(address: Address): Listening | undefined {
+    return this.#listening.get(keyOf(address));
+  }
+}
+
+export function connectionError(code: "ECONNREFUSED" | "ECONNRESET"): Error {
+  return Object.assign(new Error(code), { code });
+}
+
+function keyOf(address: Address): string {
+  if ("path" in address) return address.path;
+  const { host, port } = address;
+  return `${isLoopback(host) ? currentProcess().host.address : host}:${port}`;
+}

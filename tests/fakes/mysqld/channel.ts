@@ -1,0 +1,131 @@
+/** A replication channel of a fake server. Its applier takes no time and never fails. */
+import { latencyMs } from "../hosts/network.ts";
+import { ServerError } from "./errors.ts";
+import type { Row } from "./select.ts";
+import type { FakeServer, Session } from "./server.ts";
+import { binlogName, gtidsOf, type StoredChannel } from "./storage.ts";
+
+export class Channel {
+  receives = false;
+  applies = false;
+  /** rpl_semi_sync_replica_enabled at the receiver's start. */
+  acknowledges = false;
+  /** The receiver's session on the source. */
+  #dump: Session | null = null;
+  #error: ServerError | null = null;
+  #sourceUuid = "";
+  readonly #position = { read: 4, applied: 4 };
+
+  constructor(readonly server: FakeServer, readonly stored: StoredChannel) {
+    server.process.atExit.add(() => this.stopReceiver());
+  }
+
+  change(options: StoredChannel["options"]): void {
+    if (this.receives) throw new ServerError(3021, "Stop the receiver first");
+    if (this.applies && "SOURCE_AUTO_POSITION" in options) this.assertStopped();
+    if (!this.applies) this.stored.relayLog = [];
+    Object.assign(this.stored.options, options);
+  }
+
+  assertStopped(): void {
+    if (this.receives || this.applies) throw new ServerError(3081, "Stop replication first");
+  }
+
+  startReceiver(): void {
+    if (this.receives) return;
+    this.receives = true;
+    this.acknowledges = this.server.isOn("rpl_semi_sync_replica_enabled");
+    this.#error = null;
+    this.#connectAfter(latencyMs);
+  }
+
+  stopReceiver(): void {
+    this.receives = this.acknowledges = false;
+    this.#dump?.server.close(this.#dump);
+  }
+
+  startApplier(): void {
+    this.applies = true;
+    this.#apply();
+  }
+
+  /** A row of SHOW REPLICA STATUS. */
+  status(name: string): Row {
+    const { options, relayLog } = this.stored;
+    const connected = this.#dump ? "Yes" : "Connecting";
+    return {
+      Channel_Name: name,
+      Source_Host: options.SOURCE_HOST ?? "",
+      Source_Port: options.SOURCE_PORT ?? 3306,
+      Source_User: options.SOURCE_USER ?? "",
+      Source_UUID: this.#sourceUuid,
+      Auto_Position: options.SOURCE_AUTO_POSITION ?? 0,
+      Replica_IO_Running: this.receives ? connected : "No",
+      Replica_SQL_Running: this.applies ? "Yes" : "No",
+      Last_IO_Errno: this.#error?.errno ?? 0,
+      Last_IO_Error: this.#error?.message ?? "",
+      Seconds_Behind_Source: this.#dump && this.applies ? 0 : null,
+      Retrieved_Gtid_Set: gtidsOf(relayLog),
+      Source_Log_File: binlogName,
+      Read_Source_Log_Pos: this.#position.read,
+      Relay_Source_Log_File: binlogName,
+      Exec_Source_Log_Pos: this.#position.applied,
+    };
+  }
+
+  #connectAfter(ms: number): void {
+    this.server.process.after(ms, () => {
+      try {
+        if (this.receives && this.#dump === null) this.#connect();
+      } catch (error) {
+        if (!(error instanceof ServerError)) throw error;
+        this.#error = error;
+        this.#connectAfter(1_000 * Number(this.stored.options.SOURCE_CONNECT_RETRY ?? 60));
+      }
+    });
+  }
+
+  #connect(): void {
+    const { process, storage } = this.server;
+    const { SOURCE_HOST: host = "", SOURCE_PORT: port = 3306 } = this.stored.options;
+    const { SOURCE_USER: user = "", SOURCE_PASSWORD: password = "" } = this.stored.options;
+    const found = process.host.network.find({ host, port: Number(port) });
+    if (!found?.process.isRunning) throw new ServerError(2003, `Cannot connect to ${host}:${port}`);
+    const dump = this.#dump = (found.service as FakeServer).logIn(
+      { user, password },
+      process.host.address,
+    );
+    dump.command = "Binlog Dump GTID";
+    dump.variables.set("@replica_uuid", storage.uuid);
+    if (this.acknowledges) dump.variables.set("@rpl_semi_sync_replica", "1");
+    dump.onLogged = () => process.after(latencyMs, () => this.#receive());
+    dump.onClose = () => {
+      this.#dump = null;
+      this.#connectAfter(latencyMs);
+    };
+    this.#error = null;
+    this.#sourceUuid = dump.server.storage.uuid;
+    this.#receive();
+  }
+
+  #receive(): void {
+    if (this.#dump === null) return;
+    const source = this.#dump.server;
+    const { binaryLog, binlogBytes } = source.storage;
+    const { relayLog } = this.stored;
+    relayLog.push(
+      ...binaryLog.filter((one) => !relayLog.includes(one) && !this.server.storage.has(one.gtid)),
+    );
+    this.#position.read = binlogBytes;
+    if (this.acknowledges) this.#dump.acknowledged = binaryLog.length;
+    source.process.after(latencyMs, () => source.endCommits());
+    if (this.applies) this.#apply();
+  }
+
+  #apply(): void {
+    const { server, stored } = this;
+    for (const one of stored.relayLog) if (!server.storage.has(one.gtid)) server.log(one);
+    this.#position.applied = this.#position.read;
+    server.endCommits();
+  }
+}

@@ -1,0 +1,72 @@
+/** What a fake server keeps across restarts. Only the files that an agent reads are on disk. */
+import { format, parse } from "../../../mysql/gtid.ts";
+import { fakeBinaryLog } from "../binary_log.ts";
+import { Accounts } from "./accounts.ts";
+
+export interface Transaction {
+  readonly gtid: string;
+  readonly serverId: number;
+  /** Empty for an empty transaction. */
+  readonly sql: string;
+}
+
+export interface StoredChannel {
+  /** Those of CHANGE REPLICATION SOURCE TO. */
+  readonly options: Record<string, string>;
+  relayLog: Transaction[];
+}
+
+export const binlogName = "binlog.000001";
+
+export class Storage {
+  readonly uuid = crypto.randomUUID();
+  readonly accounts = new Accounts();
+  readonly plugins = new Set<string>();
+  readonly persisted = new Map<string, string>();
+  readonly channels = new Map<string, StoredChannel>();
+  /** It is never rotated, purged or rewound. */
+  readonly binaryLog: Transaction[] = [];
+  /** Where each transaction starts, and where the log ends. */
+  readonly positions: number[] = [];
+
+  constructor(readonly directory: string) {
+    Deno.mkdirSync(directory);
+    Deno.writeTextFileSync(`${directory}/auto.cnf`, `[auto]\nserver-uuid=${this.uuid}\n`);
+    Deno.writeTextFileSync(`${directory}/binlog.index`, `./${binlogName}\n`);
+    for (const name of ["mysql.ibd", "ibtmp1"]) Deno.writeTextFileSync(`${directory}/${name}`, "");
+    this.#write();
+  }
+
+  has(gtid: string): boolean {
+    return this.binaryLog.some((logged) => logged.gtid === gtid);
+  }
+
+  get binlogBytes(): number {
+    return this.positions.at(-1)!;
+  }
+
+  append(transaction: Transaction): void {
+    this.binaryLog.push(transaction);
+    this.#write();
+  }
+
+  #write(): void {
+    const bytes = fakeBinaryLog({
+      transactions: this.binaryLog.map(({ gtid, sql }) => ({
+        gtid,
+        ends: sql ? "innodb" : "empty",
+      })),
+    });
+    Deno.writeFileSync(`${this.directory}/${binlogName}`, bytes);
+    this.positions.push(bytes.length);
+  }
+}
+
+const formatted = new Map<string, string>();
+
+/** Cached, because every poll asks for it. */
+export function gtidsOf(transactions: readonly Transaction[]): string {
+  const list = transactions.map(({ gtid }) => gtid).join();
+  if (!formatted.has(list)) formatted.set(list, format(parse(list)));
+  return formatted.get(list)!;
+}
