@@ -1,10 +1,11 @@
 /** Log files that are deleted while the server uses them. */
 import assert from "node:assert/strict";
 import { canAcknowledge } from "../../../agent/diagnosis/cluster/conditions.ts";
+import type { Loss } from "../../../agent/diagnosis/cluster/prediction.ts";
 import { dirname } from "node:path";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { decodeKeys } from "../../../agent/schemas/released_keys.ts";
-import { restartServer, type Steps } from "./steps.ts";
+import { restartServer, type Steps, why } from "./steps.ts";
 
 const reconnect = ["STOP REPLICA IO_THREAD", "START REPLICA IO_THREAD"];
 
@@ -16,8 +17,10 @@ export const deletedLogSteps: Steps = {
     await cluster.waitForPrimary({ except: primary });
     await assert.rejects(primary.xenonOk("switchover", "--to", primary.id), /was deleted/);
     await primary.waitForStatus((status) => canAcknowledge(decodeKeys(status)));
-    const why = await primary.xenonOk("why");
-    assert.match(why, /because its binary log was deleted[^]*but only with the unhealthy/);
+    const { lastChange, losses } = await why(primary);
+    assert.equal(lastChange.cause.automatic, true);
+    assert.match(lastChange.cause.sentence, /was deleted/);
+    assert.ok(losses.some(({ dependsOn }: Loss) => dependsOn?.includes(primary.id)));
     await follow(primary, "binlog_missing");
     await cluster.assertNothingLost();
     assert.equal(cluster.serverKills(), kills);

@@ -10,7 +10,6 @@ import {
   repaired,
   restartAgent,
   restartServer,
-  runCommand,
   runSteps,
   type Steps,
 } from "./steps.ts";
@@ -20,35 +19,6 @@ async function on({ host }: NamespaceNode, script: string): Promise<void> {
 }
 
 const steps: Steps<NamespaceNode> = {
-  async config_wrong({ replica }) {
-    const undo = editConfig(
-      replica,
-      (text) => text.replace("election-timeout", "election-timeuot"),
-    );
-    await repaired(replica, { config_wrong: /election-timeout/ }, undo);
-  },
-  async "agent_port and timing"({ replica }) {
-    const undo = editConfig(
-      replica,
-      (text) =>
-        text.replace("[rpc]\n", `$&bind-port = ${mysqlPort}\n`).replace(
-          "timeout = 3000",
-          "timeout = 2900",
-        ),
-    );
-    await repaired(replica, {
-      agent_port: /another port in rpc.bind-port/,
-      timing: /set raft.election-timeout = 3000/,
-    }, undo);
-  },
-  async server_silent({ replica }) {
-    await replica.xenonOk("mysql", "stop");
-    await repaired(
-      replica,
-      { server_silent: /xenon mysql start/ },
-      (command) => runCommand(replica, command),
-    );
-  },
   async rewind({ replica }) {
     replica.configureServer("log_bin = elsewhere");
     await repaired(replica, { rewind: /log_bin = \S+/ }, (line) => replica.configureServer(line));

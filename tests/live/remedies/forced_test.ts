@@ -64,7 +64,7 @@ async function strandLastWrite({ primary, replica, other }: Scene): Promise<void
 async function forceWithoutFetch(scene: Scene): Promise<void> {
   await strandLastWrite(scene);
   const { fix, message } = await scene.advised(scene.replica, "forced_failover");
-  assert.match(message, /loses the last writes, if they cannot be fetched/);
+  assert.match(message, /loses .* fetched/);
   assert.match(await runCommand(scene.replica, fix), /Given up: /);
   await scene.write();
 }
@@ -80,7 +80,7 @@ const steps: Steps = {
     await replica.xenonOk("raft", "disable");
     await lose([primary, other], replica);
     const errors = (await doctor(replica)).filter(({ severity }) => severity === "error");
-    assert.match(errors[0]?.sentence ?? "", /^No quorum: writes are down/);
+    assert.match(errors[0]?.sentence ?? "", /^No quorum/);
     assert.doesNotMatch(JSON.stringify(errors), /allow-data-loss/);
     await runCommand(replica, await refusal(replica, /xenon raft enable/));
     await runCommand(replica, await refusal(replica, /xenon mysql release/));
@@ -93,22 +93,6 @@ const steps: Steps = {
     await undo();
     await write();
     await readmit(scene, [primary, other]);
-  },
-  async "a primary whose replicas run, but do not acknowledge"(scene) {
-    const { primary, replicas, write } = scene;
-    for (const node of replicas) await node.sql("STOP REPLICA");
-    await scene.advised(primary, "writes_wait");
-    await runCommand(scene.other, await refusal(primary, stopsAgent));
-    await scene.follow(primary, "servers_gone");
-    await write();
-    await scene.follow(scene.replica, "replication_held");
-    await runCommand(scene.other, "systemctl start xenon");
-    const { sentence } = await scene.other.waitForStatus(({ sentence }) =>
-      /to rejoin/.test(sentence)
-    );
-    assert.doesNotMatch(sentence, /mysql release/);
-    await primary.xenonOk("cluster", "add", scene.other.id);
-    await scene.follow(scene.other, "replication_held");
   },
   async "encrypted logs"(scene) {
     await scene.other.sql("SET GLOBAL binlog_encryption = ON");

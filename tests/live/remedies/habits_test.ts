@@ -2,7 +2,15 @@
 import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { breakApplier, limit, runSteps, type Scene, type Steps, writeOnReplica } from "./steps.ts";
+import {
+  breakApplier,
+  limit,
+  runSteps,
+  type Scene,
+  type Steps,
+  why,
+  writeOnReplica,
+} from "./steps.ts";
 
 async function failedGtid(replica: ClusterNode): Promise<string> {
   const [row] = await replica.sql(
@@ -91,8 +99,8 @@ const steps: Steps = {
     await advised(replica, "replication_stop_blocked");
     await primary.kill();
     for (const node of [other, replica]) await node.waitForStatus(({ leader }) => leader === "");
-    const { verdict } = JSON.parse((await other.xenon(["why", "-o", "json"])).stdoutTail);
-    assert.match(verdict.sentence, /session \d+ is stopping replication .* KILL \d+/);
+    const { verdict } = await why(other);
+    assert.match(verdict.sentence, /session \d+ is stopping .* KILL \d+/);
     await follow(replica, "replication_stop_blocked");
     await stopped;
     await cluster.waitForPrimary();

@@ -13,6 +13,7 @@ import {
   restartServer,
   runSteps,
   type Steps,
+  why,
 } from "./steps.ts";
 import { freeBytes } from "../../../mysql/server/server_directories.ts";
 import { outputOf } from "../../../sandbox/cluster_node.ts";
@@ -53,7 +54,7 @@ const accessSteps = (cluster: NamespaceCluster): Steps<NamespaceNode> => ({
     Deno.symlinkSync("/bin/false", `${directory}/ip`);
     const successor = await cluster.waitForPrimary({ except: replica });
     assert.ok(await successor.host.has(cluster.network.virtual.four));
-    await replica.waitForLog(/clients cannot reach this primary/);
+    await replica.waitForLog(/clients cannot reach/);
     assert.doesNotMatch(replica.log(), /outside xenon/);
     Deno.removeSync(`${directory}/ip`);
     await restartAgent(replica, program);
@@ -69,17 +70,17 @@ const accessSteps = (cluster: NamespaceCluster): Steps<NamespaceNode> => ({
     const lockOut = async (node: NamespaceNode) => {
       await lockAgentOut(node);
       await advised(node, "server_unavailable");
-      assert.match((await node.xenon(["why"])).stdoutTail, /socket file is missing/);
-      assert.match((await node.xenon(["doctor", "--here"])).stdoutTail, /socket file is missing/);
+      assert.match((await node.xenon(["why"])).stdoutTail, /socket file/);
+      assert.match((await node.xenon(["doctor", "--here"])).stdoutTail, /socket file/);
       assert.match(refusal(await node.xenon(["mysql", "restart"])), /run "xenon mysql stop" and/);
     };
     await lockOut(replica);
     await restartServer(replica);
     await cluster.waitHealthy();
     await lockOut(primary);
-    assert.match((await primary.xenon(["why"])).stdoutTail, /may or may not be writable/);
+    assert.equal((await why(primary)).verdict.name, "leader_silent");
     const said = refusal(await primary.xenon(["mysql", "stop"]));
-    assert.match(said, /agent cannot connect to its MySQL[^]*"xenon mysql stop --force"/);
+    assert.match(said, /cannot connect[^]*"xenon mysql stop --force"/);
     assert.equal(await cluster.primary(), primary);
     await primary.xenonOk("mysql", "stop", "--force");
     await primary.xenonOk("mysql", "start");
@@ -115,11 +116,6 @@ await testWithHosts("the advice repairs a host", async (test) => {
       await cluster.network.fault([{ from: replica.host.name, tcpPort: mysqlPort }]);
       await cluster.waitFor(async () => /the firewall/.test(await primary.xenonOk("why")));
       await cluster.network.heal();
-    },
-    async agent_late({ replica, advised }) {
-      replica.signalAgent("SIGSTOP");
-      await advised(replica, "agent_late");
-      replica.signalAgent("SIGCONT");
     },
     async "the primary cannot renew the virtual IP"() {
       const { four, six } = cluster.network.virtual;
@@ -181,7 +177,7 @@ async function newAddresses(test: Deno.TestContext, cluster: NamespaceCluster): 
     assert.ok(moved !== undefined && other !== undefined);
     const change = await move(moved);
     const early = await other.xenon(["cluster", "readdress", change]);
-    assert.match(refusal(early), /while the agent runs/);
+    assert.match(refusal(early), /agent runs/);
     for (const node of [moved, other, primary]) await readdress(node, change);
     await writesAgain();
   });

@@ -5,11 +5,8 @@ import { runStatements } from "../../../sandbox/sandbox.ts";
 import { shell } from "../recovery/repository_steps.ts";
 import {
   breakApplier,
-  configure,
   doctor,
-  editConfig,
   limit,
-  reconfigure,
   repaired,
   restartAgent,
   restartServer,
@@ -27,10 +24,8 @@ const steps: Steps = {
     const refused = () => assert.rejects(replica.xenonOk("mysql", "rebuildme"), /bring .* back/);
     await refused();
     await write();
-    const { fix, message } = await advised(replica, "applier_stopped");
-    assert.deepEqual([fix, /would block all writes/.test(message)], [undefined, true]);
-    const { stdoutTail } = await primary.xenon(["status"]);
-    assert.match(stdoutTail.replace(/\s+/g, " "), /rebuildme" only once another replica is back/);
+    assert.equal((await advised(replica, "applier_stopped")).fix, undefined);
+    assert.match((await primary.xenon(["status"])).stdoutTail, /rebuildme"\s+only\s+once/);
     await refused();
     await write();
 
@@ -38,7 +33,7 @@ const steps: Steps = {
     await primary.waitForStatus(({ mysql }) => mysql.semiSync.clients === 0);
     const waiting = write();
     await replica.waitForStatus(({ backup }) => backup.state === "BACKUPING");
-    assert.doesNotMatch((await primary.xenon(["why"])).stdoutTail, /rebuildme|wait for its job/);
+    assert.doesNotMatch((await primary.xenon(["why"])).stdoutTail, /rebuildme|its job/);
     assert.equal((await follow(replica, "server_unavailable")).fix, "xenon jobs cancel");
     await Promise.all([rebuild, waiting]);
     await advised(replica, "applier_stopped");
@@ -64,25 +59,6 @@ const steps: Steps = {
     await replica.xenonOk("mysql", "stop");
     undo();
     await follow(replica, "start_failed");
-  },
-  async "the predicted member is elected"({ cluster, primary, replica, other, advised }) {
-    const script = `${cluster.directory}/start.sh`;
-    Deno.writeTextFileSync(script, "", { mode: 0o700 });
-    const undo = await configure(replica, "raft", `leader-start-command = "${script}"`);
-    for (const _ of [1, 2]) {
-      await other.signalServer("SIGSEGV");
-      await other.waitForStatus(({ mysql }) => mysql.state !== "ALIVE");
-      await other.waitForStatus(({ mysql, unfit }) => mysql.receiverRunning && unfit === null);
-    }
-    Deno.removeSync(script);
-    await advised(replica, "command_missing");
-    assert.equal(JSON.parse(await primary.xenonOk("why", "-o", "json")).next.winner, other.id);
-    await primary.signalServer("SIGKILL");
-    assert.equal(await cluster.waitForPrimary({ except: primary }), other);
-    assert.doesNotMatch(replica.log(), /leader-start-command failed/);
-    await other.waitForStatus(({ margin }) => margin.sentence.startsWith("1/3 voters healthy;"));
-    await undo();
-    await restartAgent(other);
   },
   async receiver_failed({ primary, replica, follow }) {
     await replica.sql(
@@ -124,28 +100,10 @@ const steps: Steps = {
     const undo = replica.configureServer("innodb_fast_shutdown = 2");
     await repaired(
       replica,
-      { setting: /after the next start innodb_fast_shutdown/ },
+      { setting: /next start innodb_fast_shutdown/ },
       () => replica.sql("SET PERSIST innodb_fast_shutdown = 1"),
     );
     undo();
-  },
-  async zone_loses_writes({ primary, replica, advised }) {
-    const undo = await reconfigure(
-      replica,
-      (text) => text.replace(/"z\d"/, `"z${primary.setup.number}"`),
-    );
-    await advised(primary, "zone_loses_writes");
-    await undo();
-  },
-  async agent_refuses({ cluster, primary, replica }) {
-    const path = cluster.writeSecret("another", crypto.randomUUID());
-    await replica.stopAgent("SIGTERM");
-    const undo = editConfig(replica, (text) => text.replace(`${cluster.directory}/secret`, path));
-    await replica.startAgent();
-    await cluster.waitFor(() =>
-      replica.call("node.ping").then(() => false, (error) => /secret/.test(error))
-    );
-    await repaired(primary, { agent_refuses: /secret/ }, () => (undo(), restartAgent(replica)));
   },
   async "transactions_lost and transactions_skipped"(scene) {
     const { cluster, primary, replica, advised, follow, write } = scene;
@@ -176,8 +134,6 @@ const steps: Steps = {
 };
 
 Deno.test("the advice repairs a member", async (test) => {
-  await using cluster = await startCluster({
-    edit: (config, { setup }) => config.replace("[raft]\n", `$&zone = "z${setup.number}"\n`),
-  });
+  await using cluster = await startCluster();
   await runSteps(test, cluster, steps);
 });

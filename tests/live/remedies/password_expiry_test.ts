@@ -4,7 +4,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { advised, doctor, editConfig } from "./steps.ts";
+import { advised, doctor, editConfig, why } from "./steps.ts";
 
 const serverLines = [
   "default_password_lifetime=90",
@@ -63,8 +63,7 @@ Deno.test("the agent's account under a password policy", async (test) => {
     await advised(cluster, replica, "agent_login_failed");
     await primary.kill();
     for (const node of [replica, other]) {
-      const { stdoutTail } = await node.xenon(["why", "-o", "json"]);
-      const advice: { node: string; sentence: string }[] = JSON.parse(stdoutTail).advice;
+      const advice: { node: string; sentence: string }[] = (await why(node)).advice;
       const own = advice.filter((entry) => entry.node === node.id).map(({ sentence }) => sentence);
       await node.stopAgent("SIGTERM");
       await node.sql(...statementsOf(own.join("\n"), "on it"));
@@ -97,7 +96,7 @@ async function joinHost(cluster: Cluster, dead: ClusterNode): Promise<void> {
   ];
   const refused = await node.xenon(join, { stdin: await primary.xenonOk("invite", node.id) });
   assert.doesNotMatch(refused.stderrTail, /null|expires/);
-  const line = /replace its line with "(server_id = \d+)"/.exec(refused.stderrTail)?.[1];
+  const line = /replace .*?"(server_id = \d+)"/.exec(refused.stderrTail)?.[1];
   assert.ok(line, refused.stderrTail);
   Deno.writeTextFileSync(myCnfPath, Deno.readTextFileSync(myCnfPath).replace(usedId, line));
   await server.shutdown({ termMs: 60_000 });

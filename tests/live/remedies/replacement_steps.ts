@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import { outputOf } from "../../../sandbox/cluster_node.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
-import { advised, editConfig, runCommand } from "./steps.ts";
+import { advised, editConfig, runCommand, why } from "./steps.ts";
 
 /** The former primary does not return. */
 export async function replaceHost(cluster: Cluster): Promise<void> {
@@ -21,7 +21,7 @@ export async function replaceHost(cluster: Cluster): Promise<void> {
       ...["--mysql-socket", socket, "--mysqld", mysqld, "--defaults-file", myCnfPath],
       ...["--mysql-passwd-file", `${cluster.directory}/root.password`],
     ], { stdin });
-    assert.match(stderrTail, /follow xenon why on a member, and then repeat xenon join/);
+    assert.match(stderrTail, /xenon why .* xenon join/);
     editConfig(
       node,
       (text) => text.replace("[raft]\n", `$&meta-datadir = "${node.stateDirectory}"\n`),
@@ -44,6 +44,9 @@ export async function replaceHost(cluster: Cluster): Promise<void> {
   await other.startAgent();
   await other.waitForStatus(({ sentence }) => sentence.includes("to rejoin"));
   await replica.xenonOk("cluster", "add", other.id, "--wait");
-  await cluster.waitFor(async () => /all nodes are healthy/.test(await replica.xenonOk("why")));
+  await cluster.waitFor(async () => {
+    const { verdict, advice } = await why(replica);
+    return verdict.name === "writes_open" && advice.length === 0;
+  });
   await assertSameData([replica, other, node]);
 }

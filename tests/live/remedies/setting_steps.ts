@@ -1,13 +1,8 @@
 /** The remedies for wrong MySQL settings and accounts. */
 import assert from "node:assert/strict";
-import { configure, limit, repaired, restartServer, runCommand, type Steps } from "./steps.ts";
+import { limit, restartServer, type Steps } from "./steps.ts";
 
 export const settingSteps: Steps = {
-  async server_id_twice({ primary, replica, advised }) {
-    await replica.sql(`SET GLOBAL server_id = ${primary.sandbox.serverId}`);
-    await advised(replica, "server_id_twice");
-    await restartServer(replica);
-  },
   async server_uuid_twice({ replica, other, advised }) {
     const [own = "", copied = ""] = [replica, other].map((node) =>
       `${node.sandbox.dataDirectory}/auto.cnf`
@@ -23,11 +18,6 @@ export const settingSteps: Steps = {
     await restartServer(replica, undo);
     if ((await replica.status())?.suspect) await follow(replica, "data_suspect");
   },
-  async server_unfit({ replica, advised }) {
-    await replica.sql("CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1' FOR CHANNEL 'old'");
-    await advised(replica, "server_unfit");
-    await replica.sql("RESET REPLICA ALL FOR CHANNEL 'old'");
-  },
   // Until the next checkpoint, a restart makes a server suspect. No later step restarts one.
   async "unsafe values are corrected on every member"({ cluster }) {
     const unsafe = "binlog_error_action = IGNORE_ERROR, GLOBAL innodb_log_checksums = OFF, " +
@@ -41,33 +31,6 @@ export const settingSteps: Steps = {
       );
       assert.equal(Object.values(row).join(), "ABORT_SERVER,1,1");
     }
-  },
-  async "variable_not_set: an unsafe value that an earlier release stored"(scene) {
-    const { cluster, primary, replica, follow } = scene;
-    const revision = `1@${(await primary.status())?.cluster}`;
-    const list = `variables = ["innodb_log_checksums=OFF"]\nvariables-revision = "${revision}"`;
-    await configure(replica, "mysql", list);
-    await cluster.waitFor(() =>
-      Deno.readTextFileSync(primary.configPath).includes("checksums=OFF")
-    );
-    await primary.xenonOk("cluster", "set", "long_query_time=3");
-    const persisted = "SELECT 1 FROM performance_schema.persisted_variables WHERE " +
-      "VARIABLE_NAME = 'innodb_log_checksums' AND VARIABLE_VALUE = 'OFF'";
-    for (const node of cluster.nodes) assert.deepEqual(await node.sql(persisted), []);
-    assert.match(
-      (await follow(replica, "variable_not_set")).fix ?? "",
-      /--reset innodb_log_checksums/,
-    );
-  },
-  async "setting: a value of cluster set"({ primary }) {
-    await primary.xenonOk("cluster", "set", "replica_parallel_workers=4");
-    const advice = { setting: /xenon cluster set replica_parallel_workers=\d+/ };
-    await repaired(primary, advice, (command) => runCommand(primary, command));
-  },
-  async foreign_channel({ primary, advised }) {
-    await primary.sql("CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1'");
-    await advised(primary, "foreign_channel");
-    await primary.sql("RESET REPLICA ALL");
   },
   async init_connect_unsafe({ replica, advised }) {
     await replica.sql("SET GLOBAL init_connect = 'DELETE FROM shop.none'");

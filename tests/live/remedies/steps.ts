@@ -76,6 +76,11 @@ async function adviceOf(cluster: Cluster): Promise<readonly Advice[]> {
   return assessWithAdvice({ nodes, view: newestOf(nodes) }).advice;
 }
 
+/** The JSON output of `xenon why`, whatever its exit code. */
+export async function why(host: ClusterNode) {
+  return JSON.parse((await host.xenon(["why", "-o", "json"])).stdoutTail);
+}
+
 export function advised(cluster: Cluster, node: ClusterNode, name: string): Promise<Advice> {
   return find(cluster, node, { name });
 }
@@ -91,7 +96,7 @@ function find(
     async () => {
       if (!(await adviceOf(cluster)).some(matches)) return null;
       const host = await cluster.primary() ?? node;
-      const { advice } = JSON.parse((await host.xenon(["why", "-o", "json"])).stdoutTail);
+      const { advice } = await why(host);
       return fromReleased(advice as Released<Advice>[]).find(matches) ?? null;
     },
     `no advice ${name} for ${node.id}`,
