@@ -113,11 +113,13 @@ export class Channel {
     const source = this.#dump.server;
     const { binaryLog, binlogBytes } = source.storage;
     const { relayLog } = this.stored;
-    relayLog.push(
-      ...binaryLog.filter((one) => !relayLog.includes(one) && !this.server.storage.has(one.gtid)),
+    const sent = binaryLog.filter((one) =>
+      !relayLog.includes(one) && !this.server.storage.has(one.gtid)
     );
+    relayLog.push(...sent);
     this.#position.read = binlogBytes;
-    if (this.acknowledges) this.#dump.acknowledged = binaryLog.length;
+    // What the replica already has is acknowledged only together with a later transaction.
+    if (this.acknowledges && sent.length > 0) this.#dump.acknowledged = binaryLog.length;
     source.process.after(latencyMs, () => source.endCommits());
     if (this.applies) this.#apply();
   }

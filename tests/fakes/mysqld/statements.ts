@@ -91,6 +91,8 @@ async function set(session: Session, list: string): Promise<void> {
     if (scope !== "GLOBAL") server.storage.persisted.set(name, value);
     if (scope === "PERSIST_ONLY") continue;
     if (name.endsWith("read_only") && value === "ON" && !server.isOn(name)) {
+      // MySQL shows super_read_only as ON while the statement still waits.
+      if (name === "super_read_only") variables.set(name, value);
       await pollFor({ everyMs: 5, limitMs: Infinity }, () => server.waiting.size === 0 || null);
       variables.set("read_only", "ON");
     }

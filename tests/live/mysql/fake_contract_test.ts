@@ -43,16 +43,17 @@ const operations: readonly (readonly ["source" | "replica", string])[] = [
   ["replica", `STOP REPLICA IO_THREAD; ${change} SOURCE_AUTO_POSITION = 1`],
   ["replica", `${change} SOURCE_PASSWORD = 'right'; START REPLICA`],
   ["source", `SET GLOBAL rpl_semi_sync_source_enabled = ON; ${insert}`],
-  ["source", "SET GLOBAL super_read_only = ON"],
   ["replica", "SET GLOBAL rpl_semi_sync_replica_enabled = ON"],
   ["replica", "STOP REPLICA; START REPLICA IO_THREAD"],
-  ["source", `SET GLOBAL read_only = OFF; ${insert}`],
+  ["source", insert],
   ["replica", "RESET REPLICA"],
   ["replica", "SET PERSIST_ONLY sync_relay_log = 5; SET GLOBAL init_connect = 'DO 1'"],
   ["replica", crash],
   ["replica", `${change} SOURCE_CONNECT_RETRY = 1`],
   ["source", insert],
+  ["source", "SET GLOBAL super_read_only = ON"],
   ["source", "SET GLOBAL rpl_semi_sync_source_enabled = OFF"],
+  ["source", "SET GLOBAL read_only = OFF"],
   ["source", `SET GLOBAL rpl_semi_sync_source_enabled = ON; ${insert}`],
   ["source", crash],
   ["replica", "START REPLICA"],
@@ -82,12 +83,13 @@ Deno.test("the fake server behaves like MySQL", async (test) => {
   await using second = await LabServer.start(2);
   for await (const { name, read } of perform(await real(first), await real(second))) {
     const state = expected.shift();
-    await test.step(name, async () => {
+    const isSame = await test.step(name, async () => {
       await nullOnTimeout(
         waitFor(async () => isDeepStrictEqual(await read(), state), name, 30_000),
       );
       assert.deepEqual(await read(), state);
     });
+    if (!isSame) break;
   }
 });
 
