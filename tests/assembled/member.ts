@@ -160,7 +160,8 @@ export class Member extends AgentClient {
   }
 
   async #findings(name: string): Promise<string> {
-    const rows = (await this.run("doctor -o tsv")).stdout.split("\n");
+    const { stdout, stderr } = await this.run("doctor -o tsv");
+    const rows = (stdout || assert.fail(stderr)).split("\n");
     return rows.filter((row) => row.split("\t")[2] === name).join("\n");
   }
 

@@ -17,6 +17,7 @@ export interface StoredChannel {
 }
 
 export const binlogName = "binlog.000001";
+const header = fakeBinaryLog({ transactions: [] });
 
 export class Storage {
   readonly uuid = crypto.randomUUID();
@@ -27,14 +28,14 @@ export class Storage {
   /** It is never rotated, purged or rewound. */
   readonly binaryLog: Transaction[] = [];
   /** Where each transaction starts, and where the log ends. */
-  readonly positions: number[] = [];
+  readonly positions = [header.length];
 
   constructor(readonly directory: string) {
     Deno.mkdirSync(directory);
     Deno.writeTextFileSync(`${directory}/auto.cnf`, `[auto]\nserver-uuid=${this.uuid}\n`);
     Deno.writeTextFileSync(`${directory}/binlog.index`, `./${binlogName}\n`);
     for (const name of ["mysql.ibd", "ibtmp1"]) Deno.writeTextFileSync(`${directory}/${name}`, "");
-    this.#write();
+    Deno.writeFileSync(`${directory}/${binlogName}`, header);
   }
 
   has(gtid: string): boolean {
@@ -47,18 +48,11 @@ export class Storage {
 
   append(transaction: Transaction): void {
     this.binaryLog.push(transaction);
-    this.#write();
-  }
-
-  #write(): void {
-    const bytes = fakeBinaryLog({
-      transactions: this.binaryLog.map(({ gtid, sql }) => ({
-        gtid,
-        ends: sql ? "innodb" : "empty",
-      })),
-    });
-    Deno.writeFileSync(`${this.directory}/${binlogName}`, bytes);
-    this.positions.push(bytes.length);
+    const { gtid, sql } = transaction;
+    const file = fakeBinaryLog({ transactions: [{ gtid, ends: sql ? "innodb" : "empty" }] });
+    const events = file.subarray(header.length);
+    Deno.writeFileSync(`${this.directory}/${binlogName}`, events, { append: true });
+    this.positions.push(this.binlogBytes + events.length);
   }
 }
 
