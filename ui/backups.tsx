@@ -3,11 +3,12 @@ import type { ClusterDocument, Job } from "../agent/api/schemas.ts";
 import type { Overview, RepositoryStatus } from "../agent/schemas/backup.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
-import { bytes, capitalize, dateTime, duration } from "./format.ts";
+import { capitalize, dateTime, duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { backup } from "./operations.ts";
 import { Card, Fact, Loaded, Problem, State } from "./widgets.tsx";
 import { memberName, sentence } from "./names.ts";
+import { formatBytes } from "../lib/units.ts";
 
 const refreshMs = 5_000;
 const recentJobs = 10;
@@ -67,7 +68,8 @@ function Repository(
         <Fact
           label="Last backup"
           value={last === undefined ? <State tone="warn">{none}</State> : ago(last.takenAt)}
-          note={last && `${bytes(last.storedBytes)} stored, from ${memberName(last.source)}`}
+          note={last &&
+            `${formatBytes(last.storedBytes)} stored, from ${memberName(last.source)}`}
         />
         <Fact
           label="Next backup"
@@ -130,7 +132,7 @@ function StoredBackups({ overview }: { readonly overview: Overview }) {
                   {stored.monthly ? "Monthly" : capitalize(stored.kind ?? "full")}
                 </td>
                 <td>{stored.base}</td>
-                <td>{bytes(stored.storedBytes)}</td>
+                <td>{formatBytes(stored.storedBytes)}</td>
                 <td>
                   <BackupState stored={stored} />
                 </td>

@@ -1,4 +1,4 @@
-/** Durations, sizes and times as text. Times are in the browser's time zone. */
+/** Durations and times as text. Times are in the browser's time zone. */
 
 export function duration(ms: number): string {
   if (ms < 10_000) return `${(ms / 1_000).toFixed(ms > 0 && ms < 1_000 ? 2 : 1)} s`;
@@ -8,12 +8,6 @@ export function duration(ms: number): string {
   if (minutes < 120) return `${minutes} min`;
   const hours = Math.round(minutes / 60);
   return hours < 48 ? `${hours} h` : `${Math.round(hours / 24)} days`;
-}
-
-export function bytes(count: number): string {
-  const power = Math.min(4, Math.floor(Math.log10(Math.max(1, count)) / 3));
-  const unit = ["B", "kB", "MB", "GB", "TB"][power];
-  return `${(count / 1_000 ** power).toFixed(power === 0 ? 0 : 1)} ${unit}`;
 }
 
 export function dateTime(time: number | string): string {

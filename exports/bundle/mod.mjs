@@ -213,8 +213,12 @@ async function callWithin(caller, request, { deadlineMs, signal }) {
   const reason = `Node ${endpoint} did not answer within ${Math.round(deadlineMs)} ms`;
   const cancelTimer = after(deadlineMs, () => abandon(failed("timeout", reason)));
   try {
+    const answer = ask(caller, request, {
+      deadlineMs,
+      signal: stop.signal
+    });
     const result = await Promise.race([
-      ask(caller, request, stop.signal),
+      answer,
       end.promise
     ]);
     if ("failed" in result && result.failed.kind === "decode") stop.abort();
@@ -224,7 +228,7 @@ async function callWithin(caller, request, { deadlineMs, signal }) {
     signal?.removeEventListener("abort", cancel);
   }
 }
-async function ask(caller, request, signal) {
+async function ask(caller, request, { deadlineMs, signal }) {
   const { endpoint, method } = request;
   const url = parseEndpoint(endpoint) === null ? null : new URL(`http://${endpoint}/rpc`);
   if (url === null) {
@@ -242,7 +246,8 @@ async function ask(caller, request, signal) {
     method,
     ...sent,
     from: self,
-    cluster: clusterId?.() ?? null
+    cluster: clusterId?.() ?? null,
+    deadlineMs
   };
   const body = new TextEncoder().encode(encodeCall({
     ...call,

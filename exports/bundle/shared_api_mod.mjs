@@ -337,6 +337,19 @@ function childrenOf(parent) {
   return parent instanceof Constructed ? parent.valueBlock.value : [];
 }
 
+// lib/replaceable.ts
+function replaceable(real) {
+  let current = real;
+  return Object.assign((...args) => current(...args), {
+    replace(fake) {
+      current = fake;
+      return {
+        [Symbol.dispose]: () => void (current = real)
+      };
+    }
+  });
+}
+
 // agent/transport/http/transport.ts
 var idleMsMax = 3e4;
 var connectionsPerPeerMax = 16;
@@ -347,7 +360,8 @@ var NotHttpError = class extends Error {
 var HandshakeError = class extends Error {
   name = "HandshakeError";
 };
-function createHttpTransport({ tls } = {}) {
+var createHttpTransport = replaceable(openTransport);
+function openTransport({ tls } = {}) {
   let plain2 = null;
   let secure = null;
   const plainUntil = /* @__PURE__ */ new Map();
@@ -2543,6 +2557,7 @@ var fixedQuery = `SELECT ${fixedColumns}`;
 
 // backup/physical/inventory.ts
 import * as v3 from "valibot";
+import { dirname } from "node:path";
 
 // mysql/sql/quote.ts
 function quoteString(text11) {
@@ -3062,6 +3077,7 @@ var RPC_VERSION = 1;
 var RPC_TEXT_CHARACTERS_MAX = 1024 * 1024;
 var RPC_CALL_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
 var RPC_ANSWER_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
+var usualCallMs = 3e4;
 var RPC_ERROR_CODES = {
   /** The body is not JSON. */
   parse: -32700,
@@ -3083,7 +3099,7 @@ var RPC_ERROR_CODES = {
   version: -32004
 };
 function encodeCall(call) {
-  const { id: id2, method, params, from, cluster, user } = call;
+  const { id: id2, method, params, from, cluster, user, deadlineMs = 0 } = call;
   const sealed = call.sealed ? {
     sealed: true
   } : {};
@@ -3096,7 +3112,10 @@ function encodeCall(call) {
     params,
     from,
     cluster,
-    user
+    user,
+    ...deadlineMs > usualCallMs && {
+      deadlineMs
+    }
   });
 }
 function decodeAnswer(text11, id2) {
@@ -3854,11 +3873,20 @@ var text4 = v16.pipe(v16.string(), v16.maxLength(RPC_TEXT_CHARACTERS_MAX));
 var name3 = v16.pipe(v16.string(), v16.maxLength(nameLengthMax));
 var names2 = v16.pipe(v16.array(name3), v16.maxLength(membersMax2), v16.readonly());
 var seconds = v16.pipe(v16.number(), v16.finite(), v16.minValue(0));
+var preconditionSchema = v16.object({
+  kind: name3,
+  /** For a rebuild: its options, and whether the command is `errant rebuild`. */
+  from: v16.exactOptional(name3),
+  force: v16.exactOptional(v16.boolean()),
+  errant: v16.exactOptional(v16.boolean())
+});
 var warningsMax = 64;
 var warnings = v16.pipe(v16.array(v16.object({
   name: name3,
   sentence: text4,
   fix: v16.exactOptional(text4),
+  /** The precondition of `fix`; null if it has none. */
+  needs: v16.exactOptional(v16.nullable(preconditionSchema)),
   sql: v16.exactOptional(text4),
   /** Nothing has to be done yet. */
   note: v16.exactOptional(v16.boolean()),
@@ -3923,6 +3951,8 @@ var electionSchema = v16.object({
   readOnly: v16.boolean(),
   needed: count5,
   uncertain: v16.boolean(),
+  /** The health warning by which the leader ranks it; null if none affects elections. */
+  healthWarning: v16.exactOptional(v16.nullable(name3)),
   promised: text4,
   bound: v16.exactOptional(text4),
   committed: v16.exactOptional(text4),
@@ -4060,7 +4090,7 @@ var nodeStatusSchema = v16.object({
   election: v16.exactOptional(electionSchema),
   /** Errant transactions, which elections ignore. */
   errant: v16.optional(text4, ""),
-  /** Health warnings: problems that would affect the next failover. */
+  /** Health warnings: the checks that fail on this node. */
   troubles: v16.optional(warnings, []),
   /** Replicas and other binary log readers that are not members; absent if there are none. */
   readers: v16.exactOptional(v16.pipe(v16.array(readerSchema), v16.readonly())),
@@ -4627,6 +4657,7 @@ var secretStepParams = v23.object({
 
 // agent/schemas/cluster.ts
 import * as v24 from "valibot";
+var pauseMsMax = 7 * 864e5;
 var lines = v24.optional(v24.array(v24.string()), []);
 var names3 = v24.pipe(v24.array(v24.string()), v24.readonly());
 var refusal = v24.nullable(v24.object({
@@ -6436,26 +6467,6 @@ function reasonsOf(failure) {
 // agent/api/routes.ts
 import * as v36 from "valibot";
 
-// agent/diagnosis/cluster/verdict.ts
-var verdictNames = [
-  "no_cluster",
-  "writes_open",
-  "writes_wait",
-  // The primary rejects writes on purpose.
-  "read_only",
-  // Elected, but its server is not writable yet.
-  "leader_opening",
-  // Only other members reach the leader, or its agent cannot connect to its server.
-  "leader_silent",
-  "majority_silent",
-  // Enough voters are reachable, but none is elected.
-  "leader_missing",
-  "nobody_answers"
-];
-
-// agent/operations/pause.ts
-var pauseMsMax = 7 * 864e5;
-
 // agent/api/schemas.ts
 var schemas_exports = {};
 __export(schemas_exports, {
@@ -6479,92 +6490,22 @@ __export(schemas_exports, {
 });
 import * as v35 from "valibot";
 
-// agent/diagnosis/cluster/advice.ts
-function remedy(what, fix) {
-  return {
-    message: `${what}: ${fix}`,
-    fix
-  };
-}
-
-// lib/member_names.ts
-var command = /\bxenon(?: (?!(?:on|here|there|and|or|if) )[^\s"';()]*[^\s"';(),:.])+/;
-var optionWithValue = /--[a-z-]+[ =]\S+/;
-var address2 = /(?<![\w.:/@='"`-])(?:\[[^\]\s]+\]|[\w.-]+):\d+\b/;
-var commandOrAddress = new RegExp([
-  command,
-  optionWithValue,
-  address2
-].map(({ source }) => source).join("|"), "g");
-
-// agent/config/endpoint.ts
-function parseEndpoint(text11) {
-  const match = /^(?:\[([0-9a-f:.]+)\]|([^:[\]\s/@]+)):(\d{1,5})$/i.exec(text11);
-  const host = match?.[1] ?? match?.[2];
-  const port2 = Number(match?.[3]);
-  if (host === void 0 || port2 < 1 || port2 > 65535) return null;
-  if (match?.[1] !== void 0) return host.includes(":") ? {
-    host,
-    port: port2
-  } : null;
-  return isAddressOrName(host) ? {
-    host,
-    port: port2
-  } : null;
-}
-var agentPort = 8801;
-function withPort(text11) {
-  const whole = `${text11}:${agentPort}`;
-  return parseEndpoint(text11) === null && parseEndpoint(whole) !== null ? whole : text11;
-}
-function isLoopback(address3) {
-  const plain2 = unmapped(address3);
-  return plain2 === "::1" || plain2 === "localhost" || /^127\.\d+\.\d+\.\d+$/.test(plain2);
-}
-function unmapped(address3) {
-  return address3.toLowerCase().replace(/^::ffff:(?=\d+\.)/, "");
-}
-function isIpv4(text11) {
-  const parts = text11.split(".");
-  return parts.length === 4 && parts.every((part2) => /^\d{1,3}$/.test(part2) && Number(part2) <= 255);
-}
-function isAddressOrName(host) {
-  if (/^[\d.]+$/.test(host)) return isIpv4(host);
-  return host === "*" || /^[a-z0-9_](?:[a-z0-9_.-]{0,251}[a-z0-9_])?$/i.test(host);
-}
-
-// agent/diagnosis/cluster/premature.ts
-var needPrimary = [
-  "add",
-  "remove",
-  "restart",
-  "set",
-  "switchover",
-  "verify"
-].map((verb) => `cluster ${verb}`);
-
-// agent/diagnosis/cluster/member_problems.ts
-var startMysql = remedy("start MySQL on that host", "xenon mysql start");
-var rebuild = remedy("rebuild it on that host, which saves its extra transactions to files", "xenon mysql rebuildme --force");
-var waitForJob = symptom("server_unavailable", [
-  "warn",
-  "Job running"
-], "wait for its job");
-var awaitVote = {
-  ...waitForJob,
-  message: 'wait for its job, whose progress "xenon jobs" shows on that host. It then votes again, and writes return by themselves if a replica has every acknowledged write'
-};
-function symptom(name5, state2, advice) {
-  return {
-    name: name5,
-    state: state2,
-    ...typeof advice === "string" ? {
-      message: advice
-    } : advice
-  };
-}
-
-// agent/diagnosis/cluster/assessment.ts
+// agent/schemas/assessment.ts
+var verdictNames = [
+  "no_cluster",
+  "writes_open",
+  "writes_wait",
+  // The primary rejects writes on purpose.
+  "read_only",
+  // Elected, but its server is not writable yet.
+  "leader_opening",
+  // Only other members reach the leader, or its agent cannot connect to its server.
+  "leader_silent",
+  "majority_silent",
+  // Enough voters are reachable, but none is elected.
+  "leader_missing",
+  "nobody_answers"
+];
 var ratingLevels = [
   "ok",
   "warn",
@@ -6599,6 +6540,15 @@ var warningSchema = v35.object({
   name: text10,
   message: text10,
   fix: about("The command that resolves it; null if the message has the remedy", v35.nullable(text10))
+});
+var problemSchema = v35.object({
+  title: text10,
+  nodes: about("Empty for the whole cluster", list3(nodeId)),
+  steps: list3(v35.object({
+    nodes: list3(nodeId),
+    message: text10,
+    fix: about("The command to run, if it can run now", v35.nullable(text10))
+  }))
 });
 var jobSchema = v35.object({
   node: nodeId,
@@ -6658,6 +6608,7 @@ var clusterSchema = v35.object({
     replication: v35.exactOptional(about("Also absent for the primary", ratingSchema))
   })),
   warnings: list3(warningSchema),
+  problems: v35.exactOptional(about("As in xenon status: each once, the worst first", list3(problemSchema))),
   jobs: about("The running jobs of all members", list3(jobSchema))
 });
 var whySchema = v35.object({
@@ -7050,6 +7001,42 @@ var routes = {
 };
 function pathParameters({ path: path3 }) {
   return path3.split("/").filter((part2) => part2.startsWith("{")).map((part2) => part2.slice(1, -1));
+}
+
+// agent/config/endpoint.ts
+function parseEndpoint(text11) {
+  const match = /^(?:\[([0-9a-f:.]+)\]|([^:[\]\s/@]+)):(\d{1,5})$/i.exec(text11);
+  const host = match?.[1] ?? match?.[2];
+  const port2 = Number(match?.[3]);
+  if (host === void 0 || port2 < 1 || port2 > 65535) return null;
+  if (match?.[1] !== void 0) return host.includes(":") ? {
+    host,
+    port: port2
+  } : null;
+  return isAddressOrName(host) ? {
+    host,
+    port: port2
+  } : null;
+}
+var agentPort = 8801;
+function withPort(text11) {
+  const whole = `${text11}:${agentPort}`;
+  return parseEndpoint(text11) === null && parseEndpoint(whole) !== null ? whole : text11;
+}
+function isLoopback(address2) {
+  const plain2 = unmapped(address2);
+  return plain2 === "::1" || plain2 === "localhost" || /^127\.\d+\.\d+\.\d+$/.test(plain2);
+}
+function unmapped(address2) {
+  return address2.toLowerCase().replace(/^::ffff:(?=\d+\.)/, "");
+}
+function isIpv4(text11) {
+  const parts = text11.split(".");
+  return parts.length === 4 && parts.every((part2) => /^\d{1,3}$/.test(part2) && Number(part2) <= 255);
+}
+function isAddressOrName(host) {
+  if (/^[\d.]+$/.test(host)) return isIpv4(host);
+  return host === "*" || /^[a-z0-9_](?:[a-z0-9_.-]{0,251}[a-z0-9_])?$/i.test(host);
 }
 
 // agent/api/client.ts

@@ -2,6 +2,7 @@
  * Reports binary logs that were deleted behind the server. Connected replicas keep reading a deleted
  * file, but none can connect again, so a primary switches over while they are connected.
  */
+import { basename } from "node:path";
 import type { DeletedLogs } from "../../../../mysql/binary_log/files.ts";
 import { quoteString } from "../../../../mysql/sql/quote.ts";
 import { isStarting } from "../../../../raft/model/reason_messages.ts";
@@ -105,7 +106,7 @@ export class BinaryLogCheck {
 }
 
 function findingOf({ kind, path }: DeletedLogs, leads: boolean): Finding {
-  const file = path.replace(/.*\//, "");
+  const file = basename(path);
   const next = file.replace(
     /\d+$/,
     (digits) => String(Number(digits) + 1).padStart(digits.length, "0"),
