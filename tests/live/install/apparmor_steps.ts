@@ -19,7 +19,8 @@ const reload = "apparmor_parser -r /etc/apparmor.d/usr.sbin.mysqld";
 const ownRules = "/srv/mysql/ r,\n/srv/mysql/** rwk,";
 const resetRules = `echo '${ownRules}' >${local}; ${reload}`;
 const waitMs = 900_000;
-const healthy = "xenon status --wait --timeout 900";
+/** Below the limit of a command on a host in a namespace, so that a failure shows the status. */
+const healthy = "xenon status --wait --timeout 540";
 /** An emulated host can be silent for many seconds. */
 const slowTiming = String.raw`/^election-timeout/d
 /^\[raft\]/a election-timeout = "120s"\nheartbeat-timeout = "5s"\nfence-timeout = "30s"
@@ -40,7 +41,7 @@ export const steps: Readonly<Record<string, (members: Members) => Promise<void>>
 };
 
 async function join({ confined, other, witness }: Members): Promise<void> {
-  await Promise.all([confined, other, witness].map((host) => host.must("dpkg -i xenon_*.deb")));
+  await Promise.all([other, witness].map((host) => host.must("dpkg -i xenon_*.deb")));
   await witness.must("systemctl disable --now mysql");
   await other.must(`(umask 077; echo 'Of-the-replicas-1' >/root/password)
     xenon init --address ${other.address} --replpwd-file /root/password
@@ -111,11 +112,10 @@ async function restore({ confined, other }: Members): Promise<void> {
 
 async function rewind(members: Members): Promise<void> {
   const { confined, other } = members;
-  const isPrimary = (host: Members["confined" | "other"]) => async () =>
+  const isWritable = async (host: Members["confined" | "other"]) =>
     await host.must(`mysql -Ne "SELECT @@read_only"`) === "0";
-  // An emulated promotion takes longer than the command waits.
-  await other.run(`xenon cluster switchover --to ${confined.address} --timeout 300`);
-  await waitFor(isPrimary(confined), "the confined member is promoted", waitMs);
+  await other.must(`xenon cluster switchover --to ${confined.address} --timeout 300`);
+  assert.ok(await isWritable(confined));
   const executed = await confined.must(`mysql --raw -Ne "SELECT @@gtid_executed"`);
   await other.must(`mysql -e "DO WAIT_FOR_EXECUTED_GTID_SET('${executed}', 300)"`);
   // The replica cannot log in again, so the commit waits for an acknowledgement.
@@ -127,7 +127,10 @@ async function rewind(members: Members): Promise<void> {
     until mysql -e 'SHOW PROCESSLIST' | grep -q 'semi-sync ACK.*INSERT'; do kill -0 $!; sleep 1; done
     systemctl kill --signal=KILL mysql`,
   );
-  await waitFor(isPrimary(other), "the other member is promoted", waitMs);
+  await waitFor(() => isWritable(other), "the other member is promoted", waitMs);
+  // The locked account would prevent the next failover, so the cluster would not become healthy.
+  await other.must(`mysql -Ne "SELECT CONCAT('ALTER USER ', QUOTE(user), ' ACCOUNT UNLOCK;')
+    FROM mysql.user WHERE user LIKE 'repl%'" | mysql`);
   await assertSameRows(members);
   assert.match(await confined.must("xenon mysql rewound --timeout 120 -o json"), /binlog\.\d+/);
 }

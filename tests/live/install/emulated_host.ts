@@ -1,12 +1,11 @@
 /**
  * A Debian host with its own kernel, in QEMU. AppArmor enforces the profile that Debian's mysql-server
  * installs. The host takes the place of a namespace in a test network, through a tap device, and
- * runs commands by ssh. The xenon package is in /root, not installed.
+ * runs commands by ssh. The xenon package is installed.
  *
  *     await using hosts = await DebianHosts.open(1);
  *     await using host = await EmulatedHost.open(hosts.network.client);
  */
-import { basename } from "node:path";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, type ProcessResult, run, succeeded } from "../../../lib/process.ts";
 import { type Host, hostInterface } from "../../lab/hosts/network.ts";
@@ -21,7 +20,7 @@ const packages =
 const commandMs = 1_800_000;
 const bootMs = 900_000;
 
-/** Writes disk.img and an ssh key to $2, from the system ($1), the address ($3) and the package ($4, named $5). */
+/** Writes disk.img and an ssh key to $2, from the system ($1), the address ($3) and the package ($4). */
 const prepareDisk = `set -e
 cd "$2"
 ssh-keygen -q -t ed25519 -N '' -f key
@@ -32,17 +31,27 @@ mkdir upper work root
 mount -t overlay overlay -o "lowerdir=$1,upperdir=upper,workdir=work" root
 cd root
 install -D -m 600 "$2/key.pub" root/.ssh/authorized_keys
-cp "$4" "root/$5"
+# Installing the package and filling the runtime's code cache are 15 times faster outside the emulator.
+cp "$4" root/xenon.deb
+unshare --mount-proc=proc --root=. sh -ec 'unset TMPDIR; dpkg -i /root/xenon.deb; /usr/bin/xenon --version'
+echo 'UsePAM no' >etc/ssh/sshd_config.d/quick.conf
 echo confined >etc/hostname
 printf '127.0.0.1 localhost\\n127.0.1.1 confined\\n' >etc/hosts
 tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
-for unit in timers.target getty.target ldconfig.service; do ln -s /dev/null etc/systemd/system/$unit; done
+for unit in timers.target getty.target ldconfig.service systemd-udev-trigger.service systemd-logind.service; do
+  ln -s /dev/null etc/systemd/system/$unit
+done
+touch etc/.updated var/.updated
+# Each switch between processes empties the emulator's caches.
+echo 'w- /sys/kernel/debug/sched/base_slice_ns - - - - 30000000' >etc/tmpfiles.d/slice.conf
 # Compiling the profiles of programs that are not installed would take minutes.
 find etc/apparmor.d -maxdepth 1 -type f ! -name usr.sbin.mysqld -delete
 printf '[mysqld]\\ninnodb_redo_log_capacity = 32M\\n' >etc/mysql/conf.d/small.cnf
 rm var/lib/mysql/auto.cnf
-printf '[Match]\\nName=eth0\\n[Network]\\nAddress=%s/24\\n' "$3" >etc/systemd/network/eth0.network
-ln -s /usr/lib/systemd/system/systemd-networkd.service etc/systemd/system/multi-user.target.wants
+# systemd-networkd would wait for udev.
+mkdir -p etc/systemd/system/ssh.service.d
+printf '[Service]\\nExecStartPre=\\nExecStartPre=ip address replace %s/24 dev eth0\\nExecStartPre=ip link set eth0 up\\n' \\
+  "$3" >etc/systemd/system/ssh.service.d/address.conf
 mke2fs -q -t ext4 -d . "$2/disk.img" 12G`;
 
 /** Turns a namespace into a bridge between its interface and a tap device. */
@@ -72,7 +81,7 @@ export class EmulatedHost implements AsyncDisposable {
     await using onFailure = new AsyncDisposableStack();
     const host = onFailure.use(new EmulatedHost(link.address));
     const { path } = host.#directory;
-    const values = [system, path, link.address, deb, basename(Deno.realPathSync(deb))];
+    const values = [system, path, link.address, deb];
     await outputOf(["unshare", "--mount", "sh", "-c", prepareDisk, "sh", ...values]);
     await outputOf(link.command(["sh", "-c", connectTap]));
     const [program = "", ...args] = link.command(emulatorCommand(system, path));
@@ -89,6 +98,7 @@ export class EmulatedHost implements AsyncDisposable {
     const options = [
       "BatchMode=yes",
       "ConnectTimeout=60",
+      "KexAlgorithms=curve25519-sha256",
       "LogLevel=ERROR",
       "StrictHostKeyChecking=accept-new",
       `UserKnownHostsFile=${this.#directory.path}/known_hosts`,
@@ -120,11 +130,14 @@ function emulatorCommand(system: string, directory: string): readonly string[] {
     machine: "accel=kvm:tcg",
     // The emulation of later vector instructions is slow.
     cpu: "Westmere",
-    smp: "2",
+    // A second CPU would add memory barriers to the translated code.
+    smp: "1",
     m: "3G",
     kernel: `${system}/vmlinuz`,
     initrd: `${system}/initrd.img`,
-    append: "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 mitigations=off",
+    // Fixed addresses let processes share translated code, and coarse timers save interrupts.
+    append: "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 " +
+      "mitigations=off norandmaps tsc=reliable init_on_alloc=0 highres=off",
     drive: `file=${directory}/disk.img,format=raw,if=virtio,cache=unsafe`,
     nic: "tap,ifname=tap0,script=no,downscript=no,model=virtio-net-pci",
     display: "none",
