@@ -1,5 +1,7 @@
 /** Writers, two failovers, a rewind, a rebuild, an S3 outage and a DROP TABLE; then the loss of all three hosts. */
 import assert from "node:assert/strict";
+import * as v from "valibot";
+import { rewindsSchema } from "../../../agent/schemas/node.ts";
 import { program } from "../../lab/checkout.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import { ClusterNode } from "../../../sandbox/cluster_node.ts";
@@ -12,7 +14,7 @@ import { tableName, Workload } from "../../../sandbox/workload.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { pause } from "../../../lib/real_clock.ts";
 import { Connection } from "../../../mysql/client/client.ts";
-import { contains, parse } from "../../../mysql/gtid.ts";
+import { contains, intersect, isEmpty, parse } from "../../../mysql/gtid.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { restoredAt } from "./recovery_lab.ts";
 import {
@@ -96,9 +98,9 @@ async function failOverWithRewind(scene: Scene): Promise<void> {
   const waiting = client.query(`INSERT INTO ${tableName} VALUES (${rewoundNumber})`, limits).catch(
     () => {},
   );
-  const gtid = await waitFor(async () => {
+  await waitFor(async () => {
     const [row] = await root.query("SELECT @@GLOBAL.gtid_owned AS owned", limits);
-    return /([0-9a-f-]{36}:\d+)/.exec(String(row?.["owned"]))?.[1] ?? null;
+    return row?.["owned"] !== "";
   });
   // Three rounds of the archiver see that transaction in the binary log.
   await pause(900);
@@ -107,13 +109,14 @@ async function failOverWithRewind(scene: Scene): Promise<void> {
   await waiting;
   await cluster.waitForPrimary({ except: former });
   const primary = await cluster.waitHealthy();
-  const rewinds = await former.call("node.takenBack");
-  assert.ok(JSON.stringify(rewinds).includes(gtid!.slice(0, 36)), "the commit was rewound");
+  // A replica may have received the first of the waiting commits, which is then not rewound.
+  const [rewind] = v.parse(rewindsSchema, await former.call("node.takenBack")).taken;
+  assert.ok(rewind, "nothing was rewound");
   await moreWrites(scene);
   const { overview } = await untilArchived(primary);
   assertSafe(
-    !contains(parse(overview!.covered), parse(gtid!)),
-    `The rewound ${gtid} is in the archive`,
+    isEmpty(intersect(parse(overview!.covered), parse(rewind.gtids))),
+    `The rewound ${rewind.gtids} is in the archive`,
   );
   assert.equal(overview?.history.number, 1);
 }
