@@ -23,7 +23,7 @@ const said = await Promise.all(releases.map(async (of) => ({ of, texts: await sa
 
 /** Human-readable messages that mention statements. */
 const advice =
-  /^(cmd|sandbox|agent\/diagnosis\/registry)\/|(client\/login|_troubles|eligibility|privileges|checks\/replication)\.ts$/;
+  /^(cmd|sandbox)\/|(client\/login|_troubles|eligibility|privileges|checks\/replication)\.ts$/;
 const verb =
   /^\(?(SELECT|SHOW|SET|START|STOP|RESET|CHANGE|ALTER|CREATE|DROP|GRANT|KILL|INSTALL|CLONE|PURGE|DELETE|BEGIN|COMMIT) |^@@/;
 /** A name that is only known at run time. */

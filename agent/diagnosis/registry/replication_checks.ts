@@ -7,7 +7,7 @@ export const replicationChecks = {
     severity: "error",
     title: "The receiver thread is stopped, without an error",
     election: "unhealthy",
-    remedy: "if the agent does not restart it, check SHOW REPLICA STATUS",
+    remedy: 'if the agent does not restart it, run "xenon cluster mysql -o wide"',
   },
   receiver_unconnected: {
     severity: "error",
