@@ -52,6 +52,7 @@ export function* checkData(config: Config, state: State, purged: string): Iterab
 
 function* checkReplicas(config: Config, state: Leader): Iterable<Finding> {
   const replicas = answering(config, state).filter((id) => {
+    if (memberOf(state.durable.membership, id)?.kind === "witness") return false;
     // An agent knows no GTID set until its server has responded once.
     const { serverDown, position } = state.replies[id] ?? {};
     return !serverDown || position !== EMPTY_POSITION;

@@ -34,6 +34,31 @@ Deno.test("the leader names replicas that need purged transactions", () => {
   );
 });
 
+Deno.test("a witness needs no binary log of a rebuilt replica", () => {
+  const findingsWith = (kind: string) => {
+    const members = ["a", "b", "c"].map((id) => ({
+      id,
+      member: id,
+      kind: id === "c" ? kind : "voter",
+    }));
+    const state = {
+      role: "leader",
+      stage: "leading",
+      durable: { membership: { cluster: "c", epoch: 1, members } },
+      server: { purged: "" },
+      heartbeatAt: 1_050,
+      acks: { b: 1_000, c: 1_000 },
+      replies: {
+        b: { position: ours, purged: ours, errant: false, ineligible: null },
+        c: { position: "", errant: false },
+      },
+    } as unknown as State;
+    return [...checkData(config, state, "")].map(({ name }) => name);
+  };
+  assert.deepEqual(findingsWith("voter"), ["transactions_out_of_reach"]);
+  assert.deepEqual(findingsWith("witness"), []);
+});
+
 Deno.test("a diverged node reports only the data that is in no binary log", () => {
   const state = {
     role: "follower",
