@@ -4,9 +4,12 @@ import {
   disableEvent,
   type EventRow,
   eventsQuery,
+  notesQuery,
   readEvents,
+  removeNote,
   setScheduler,
 } from "../plans/events.ts";
+import { readVersion } from "../version.ts";
 import { setLogBin } from "../sql/binary_logging.ts";
 import { flag, type Query, text } from "../sql/rows.ts";
 
@@ -43,6 +46,7 @@ async function disableAll(query: Query, events: readonly EventRow[]): Promise<vo
   await query(setLogBin(false));
   await query("SET GLOBAL super_read_only = OFF");
   try {
+    await removeNotes(query);
     for (const { sql } of events.flatMap(disableEvent)) await query(sql);
     const [left] = await readActiveEvents(query);
     if (left !== undefined) throw new Error(`Cannot disable the event ${quoteTable(left)}`);
@@ -50,4 +54,11 @@ async function disableAll(query: Query, events: readonly EventRow[]): Promise<vo
   } finally {
     if (flag(state, "super_read_only")) await query("SET GLOBAL super_read_only = ON");
   }
+}
+
+/** The first primary of the copy would enable the events that production has recorded as enabled. */
+async function removeNotes(query: Query): Promise<void> {
+  const notes = notesQuery(await readVersion(query));
+  if (notes === null) return;
+  for (const row of await query(notes)) await query(removeNote(row));
 }

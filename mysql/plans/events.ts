@@ -131,7 +131,7 @@ const attribute = "xenon_events";
 /** The query for all notes; null before 8.0.21, which has no account attributes. */
 export function notesQuery(version: Version): string | null {
   if (!has(version, "account attributes")) return null;
-  return `SELECT JSON_EXTRACT(ATTRIBUTE, '$.${attribute}') AS note ` +
+  return `SELECT USER AS user, JSON_EXTRACT(ATTRIBUTE, '$.${attribute}') AS note ` +
     `FROM information_schema.USER_ATTRIBUTES WHERE JSON_CONTAINS_PATH(ATTRIBUTE, 'one', '$.${attribute}')`;
 }
 
@@ -274,6 +274,12 @@ export function writeNote(user: string, note: EventNote): Statement {
     deadline: "acknowledged",
     connection: "marker",
   });
+}
+
+/** For a row of `notesQuery`. */
+export function removeNote(row: Row): string {
+  const account = quoteAccount(text(row, "user"), "%");
+  return `ALTER USER ${account} ATTRIBUTE '{"${attribute}": null}'`;
 }
 
 /** ER_EVENT_DOES_NOT_EXIST: the event was dropped meanwhile. */

@@ -5,6 +5,7 @@ import { outputOf } from "../../../sandbox/cluster_node.ts";
 import { killSandbox } from "../../../sandbox/sandbox.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { run, startDetached } from "../../../lib/process.ts";
+import { notesQuery, writeNote } from "../../../mysql/plans/events.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { findMysqld, program } from "../../lab/checkout.ts";
 import { codeBlocks } from "../install/manual.ts";
@@ -24,6 +25,8 @@ Deno.test("a staging copy is independent of production", async (t) => {
     "SET PERSIST event_scheduler = OFF",
     ...createTable,
     `CREATE EVENT shop.in_backup ${everySecond}`,
+    "CREATE USER repl",
+    writeNote("repl", { term: 1, number: 1, on: [["shop", "in_backup", 0]], off: [] }).sql,
     "CREATE USER admin@localhost IDENTIFIED BY 'of-production'",
     "GRANT ALL ON *.* TO admin@localhost",
     `CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = ${server.sandbox.port} FOR CHANNEL 'feed'`,
@@ -62,15 +65,19 @@ Deno.test("a staging copy is independent of production", async (t) => {
     },
   );
 
-  await t.step("init --staging disables the events, and changes nothing else", async () => {
-    await restore();
-    assert.doesNotMatch(await initStaging(server, gtids), /repository/);
-    const events = await server.sql("SELECT STATUS, DEFINER FROM information_schema.EVENTS");
-    assert.deepEqual(events.map(Object.values), Array(2).fill(["DISABLED", "root@localhost"]));
-    assert.deepEqual(await server.sql(eventRows), []);
-    assert.equal(await server.executed(), gtids);
-    await assert.rejects(server.sql(...inserts(1)), /super-read-only/);
-  });
+  await t.step(
+    "init --staging disables the events, and removes production's record of them",
+    async () => {
+      await restore();
+      assert.doesNotMatch(await initStaging(server, gtids), /repository/);
+      const events = await server.sql("SELECT STATUS, DEFINER FROM information_schema.EVENTS");
+      assert.deepEqual(events.map(Object.values), Array(2).fill(["DISABLED", "root@localhost"]));
+      assert.deepEqual(await server.sql(eventRows), []);
+      assert.deepEqual(await server.sql(notesQuery(server.sandbox.version)!), []);
+      assert.equal(await server.executed(), gtids);
+      await assert.rejects(server.sql(...inserts(1)), /super-read-only/);
+    },
+  );
   assert.equal(await listRepository(), objects);
 });
 
