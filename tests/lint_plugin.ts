@@ -51,7 +51,7 @@ const messageReaders = [
 ];
 
 /** The files in tests/live/ that are exempt from `no-prose-pattern`. */
-const withProsePatterns = /^(monitoring|install\/apparmor|recovery\/(undo|find_rows))/;
+const withProsePatterns = /^(monitoring\/(api|history)_test|recovery\/(undo|find_rows))/;
 /** Four words in a row. SQL keywords, options and names with an underscore are not words. */
 const prose = /(?<![\w-])[A-Za-z][a-z']*(?:[,:;]? [a-z][a-z']*(?![\w-])){3}/;
 /** Commands, and the messages of other programs. */
