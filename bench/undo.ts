@@ -6,6 +6,12 @@
  * For each of --gigabytes, it undoes 1,000 rows that are spread over a table of that size, --runs
  * times. Beside the first of these tables, it undoes an UPDATE without WHERE for each of --rows.
  *
+ *   make bench-undo BENCH='--case ratio --transactions 5000 --runs 3'
+ *   TMPDIR=/dev/shm make bench-undo BENCH='--case memory --transactions 1000000'
+ *
+ * These undo transactions that each update another row. The first compares that with the undo of one
+ * transaction that updates the same rows. On a disk, a million commits would take hours.
+ *
  * The data is the cached `wideGigabytes` of bench-jobs, and each member needs space for a copy. There
  * is no repository, which would start a backup, so the undo reads the primary's binary log.
  */
@@ -23,6 +29,7 @@ import { descendantsOf } from "./process_use.ts";
 
 interface Mistake {
   readonly update: string;
+  readonly transactions: number;
   /** Returns one value, which depends on every updated row. */
   readonly checksum: string;
 }
@@ -33,6 +40,8 @@ const spreadRows = 1_000;
 const { values } = parseArgs({
   args: Deno.args,
   options: {
+    case: { type: "string", default: "sizes" },
+    transactions: { type: "string" },
     gigabytes: { type: "string", default: "1,10" },
     rows: { type: "string", default: "100000,1000000" },
     runs: { type: "string", default: "3" },
@@ -45,26 +54,67 @@ const rowCounts = values.rows.split(",").map((text) => positiveInteger("--rows",
 const runs = positiveInteger("--runs", values.runs);
 const members = positiveInteger("--members", values.members);
 
-const columns = ["Data, GB", "Rows", "Mistake, s", "Undo, s", "Ratio"];
-print(table([...columns, "Command, MB", "Temporary server, MB"], []));
-for (const [index, gigabytes] of sizes.entries()) {
-  await using cluster = await startCluster({
-    size: members,
-    profile: { wideGigabytes: gigabytes },
-    serverLines: ["innodb_buffer_pool_size=256M", "loose_innodb_redo_log_capacity=100M"],
-  });
-  const primary = await cluster.waitForPrimary();
-  const results = [];
-  for (let run = 0; run < runs; run++) {
-    results.push(await measure(primary, cluster.nodes, await spreadMistake(primary, run)));
-  }
-  report(gigabytes, spreadRows, results);
-  for (const rows of index === 0 ? rowCounts : []) {
-    const mistake = await wholeTableMistake(primary, rows);
-    report(gigabytes, rows, [await measure(primary, cluster.nodes, mistake)]);
+const transactions = positiveInteger(
+  "--transactions",
+  values.transactions ?? (values.case === "memory" ? "1000000" : "5000"),
+);
+const serverLines = ["innodb_buffer_pool_size=256M", "loose_innodb_redo_log_capacity=100M"];
+const columns = ["Rows", "Mistake, s", "Undo, s", "Ratio", "Command, MB", "Temporary server, MB"];
+
+if (values.case === "sizes") await measureSizes();
+else if (values.case === "ratio" || values.case === "memory") {
+  await measureScript(values.case === "ratio");
+} else throw new RangeError("--case must be sizes, ratio or memory");
+print(await conditions(await findMysqld(), Deno.args.join(" ")));
+
+async function measureSizes(): Promise<void> {
+  print(table(["Data, GB", ...columns], []));
+  for (const [index, gigabytes] of sizes.entries()) {
+    await using cluster = await startCluster({
+      size: members,
+      profile: { wideGigabytes: gigabytes },
+      serverLines,
+    });
+    const primary = await cluster.waitForPrimary();
+    const results = [];
+    for (let run = 0; run < runs; run++) {
+      results.push(await measure(primary, cluster.nodes, await spreadMistake(primary, run)));
+    }
+    report(gigabytes, spreadRows, results);
+    for (const rows of index === 0 ? rowCounts : []) {
+      const mistake = await wholeTableMistake(primary, rows);
+      report(gigabytes, rows, [await measure(primary, cluster.nodes, mistake)]);
+    }
   }
 }
-print(await conditions(await findMysqld(), `--members ${members} --runs ${runs}`));
+
+async function measureScript(compares: boolean): Promise<void> {
+  print(table(["Transactions", ...columns], []));
+  await using cluster = await startCluster({ size: members, serverLines });
+  const primary = await cluster.waitForPrimary();
+  await primary.sql(
+    "CREATE DATABASE production",
+    `CREATE PROCEDURE production.script() BEGIN
+      DECLARE n INT DEFAULT 0;
+      WHILE n < ${transactions} DO
+        UPDATE customers SET email = 'nobody@example.com' WHERE id = n;
+        SET n = n + 1;
+      END WHILE;
+    END`,
+  );
+  const single = await wholeTableMistake(primary, transactions);
+  const script = { ...single, update: "CALL production.script()", transactions };
+  const ofScript = [];
+  const ofSingle = [];
+  for (let run = 0; run < (compares ? runs : 1); run++) {
+    ofScript.push(await measure(primary, cluster.nodes, script));
+    if (compares) ofSingle.push(await measure(primary, cluster.nodes, single));
+  }
+  const scriptMs = report(transactions, transactions, ofScript);
+  if (!compares) return;
+  const ratio = (scriptMs / report(1, transactions, ofSingle)).toFixed(2);
+  print(`The undo of ${transactions} transactions takes ${ratio} times as long as that of one.`);
+}
 
 /** Returns the first value of the result. */
 async function query(node: ClusterNode, sql: string): Promise<unknown> {
@@ -79,6 +129,7 @@ async function spreadMistake(primary: ClusterNode, run: number): Promise<Mistake
   const step = Math.floor(total / spreadRows);
   const ids = Array.from({ length: spreadRows }, (_, at) => (at * step + run) % total);
   return {
+    transactions: 1,
     update: `UPDATE production.wide SET body = REVERSE(body) WHERE id IN (${ids})`,
     checksum: `SELECT SUM(CRC32(CONCAT(id, body))) FROM production.wide WHERE id IN (${ids})`,
   };
@@ -100,6 +151,7 @@ async function wholeTableMistake(primary: ClusterNode, rows: number): Promise<Mi
     );
   }
   return {
+    transactions: 1,
     update: `UPDATE ${name} SET email = 'nobody@example.com'`,
     checksum: `SELECT SUM(CRC32(CONCAT_WS(',', id, name, email, balance, changed))) FROM ${name}`,
   };
@@ -112,7 +164,9 @@ async function measure(primary: ClusterNode, nodes: readonly ClusterNode[], mist
   await query(primary, mistake.update);
   const mistakeMs = elapsed();
   const committed = subtract(parse(await primary.executed()), before);
-  if (count(committed) !== 1n) throw new Error("Another transaction committed with the mistake");
+  if (count(committed) !== BigInt(mistake.transactions)) {
+    throw new Error("Another transaction committed with the mistake");
+  }
   await catchUp(primary.sandbox, nodes.map(({ sandbox }) => sandbox), limits.deadlineMs / 1_000);
   const use = await runUndo(primary, formatLine(committed));
   assertSafe(await query(primary, mistake.checksum) === checksum, "the restored rows differ");
@@ -137,16 +191,16 @@ async function runUndo(primary: ClusterNode, gtid: string) {
   }
 }
 
-/** The median times, and the highest memory. */
+/** Prints the median times and the highest memory, and returns the time of the undo. */
 function report(
-  gigabytes: number,
+  label: number,
   rows: number,
   results: readonly Awaited<ReturnType<typeof measure>>[],
-): void {
+): number {
   const mistakeMs = median(results.map(({ mistakeMs }) => mistakeMs));
   const undoMs = median(results.map(({ undoMs }) => undoMs));
   const cells = [
-    gigabytes,
+    label,
     rows,
     (mistakeMs / 1_000).toFixed(2),
     (undoMs / 1_000).toFixed(1),
@@ -155,4 +209,5 @@ function report(
     Math.max(...results.map(({ serverMb }) => serverMb)).toFixed(0),
   ];
   print(`| ${cells.join(" | ")} |`);
+  return undoMs;
 }

@@ -13,6 +13,7 @@ import type { FindOptions, RepositoryFlags, SetupOptions } from "./backup/reposi
 import type { Outcome } from "./exit.ts";
 import type { Output, OutputFormat } from "./output/formats.ts";
 import type { RestoreOptions } from "./restore/options.ts";
+import type { Selection } from "../backup/undo/selection.ts";
 import type { UndoFlags } from "./undo/options.ts";
 import type { InviteRequest, JoinRequest } from "./join/options.ts";
 
@@ -102,7 +103,7 @@ export interface RestoreCommand {
 }
 
 export interface UndoCommand {
-  undo(context: CommandContext, flags: UndoFlags, gtid: string): Promise<Output>;
+  undo(context: CommandContext, flags: UndoFlags, selection: Selection): Promise<Output>;
 }
 
 export interface JoinCommands {

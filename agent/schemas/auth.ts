@@ -91,6 +91,8 @@ export type AuditEntry = Readonly<v.InferOutput<typeof auditEntrySchema>>;
 /** What `xenon undo` writes to the audit log. The numbers count rows. */
 export const undoRecordParams = v.object({
   gtid: v.string(),
+  /** As options of the command. */
+  filters: v.exactOptional(v.string()),
   phase: v.picklist(["started", "stopped", "finished"]),
   pending: v.number(),
   restored: v.number(),

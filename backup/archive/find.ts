@@ -11,18 +11,17 @@ import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { recordsOf } from "../repository/segments.ts";
 import { mapAhead } from "../repository/streams.ts";
-import { gtidOf, holds } from "../../mysql/binary_log/log_file.ts";
+import { gtidOf, holds, type LogFile } from "../../mysql/binary_log/log_file.ts";
 import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
-import { type OpenPiece, openPieces, piecesIn, type ReadRecord, SegmentReader } from "./pieces.ts";
+import { openPieces, piecesIn, type ReadRecord, SegmentReader } from "./pieces.ts";
 import { indexedStatements } from "./statement_index.ts";
+import { removesData, type Statement, touchesTable } from "./statement_text.ts";
 import {
   type CountedStatement,
-  type Statement,
   statementsMax,
   statementsOf,
   summarizeStatements,
   totalRows,
-  touchesTable,
 } from "./statements.ts";
 
 export interface Search {
@@ -34,6 +33,7 @@ export interface Search {
   readonly since: number;
   readonly until: number;
   readonly limit: number;
+  /** `bytesTotal` is infinite if it is unknown. */
   readonly progress?: (bytesDone: number, bytesTotal: number, matches: number) => void;
 }
 
@@ -49,7 +49,8 @@ export interface RowCounts {
 export interface Match {
   readonly gtid: string;
   readonly at: number;
-  readonly history: number;
+  /** Null if it is not archived. */
+  readonly history: number | null;
   readonly statement: string;
   readonly rows: RowCounts;
   /** The number of tables with row events. */
@@ -70,7 +71,7 @@ export interface Found {
 }
 
 /** How far the search continues at its limit, to learn whether these are all matches. */
-const lookAheadBytes = 2 ** 26;
+export const lookAheadBytes = 2 ** 26;
 const recordsInFlight = 16;
 const problemsMax = 100;
 
@@ -126,7 +127,7 @@ export async function findTransactions(
       const pieces = [...piecesIn(record, subtract(segment.gtids, searched))];
       for await (const opened of openPieces(repository, pieces.filter(inTime).reverse())) {
         if (matches.length === search.limit) bytesAhead += opened.piece.bytes;
-        matches = [...await matchesIn(opened, segment.history, search), ...matches];
+        matches = [...await matchesIn(opened.file, opened.piece, search), ...matches];
         if (matches.length > search.limit || bytesAhead > lookAheadBytes) {
           return { matches: matches.slice(-search.limit), limited: true, damage };
         }
@@ -149,21 +150,23 @@ function mayMatch(repository: Repository, record: ReadRecord, search: Search): b
   let sqlCount = 0;
   return index.some((statement) => {
     const mayBeIncomplete = statement.table === null && ++sqlCount >= statementsMax;
+    // Indexes up to 0.7.0 count no rows for DROP COLUMN.
+    const rows = statement.table === null && removesData(statement.text) ? null : statement.rowsMax;
     return mayBeIncomplete ||
-      (hasEnoughRows(statement.rowsMax, search) && matching([statement], search) !== null);
+      (hasEnoughRows(rows, search) && matching([statement], search) !== null);
   });
 }
 
 /** Keeps one match more than the limit, which shows that there are earlier ones. */
-async function matchesIn(
-  { piece, file }: OpenPiece,
-  history: number,
+export async function matchesIn(
+  file: LogFile,
+  { gtids, history }: Pick<Match, "history"> & { readonly gtids: GtidSet },
   search: Search,
 ): Promise<readonly Match[]> {
   const found: Match[] = [];
   for (const transaction of file.transactions()) {
     const { at } = transaction;
-    if (at < search.since || at > search.until || !holds(piece.gtids, transaction)) continue;
+    if (at < search.since || at > search.until || !holds(gtids, transaction)) continue;
     const all = await statementsOf(file, transaction, (one) => matching([one], search) !== null);
     // Comparing names costs more than this.
     if (!hasEnoughRows(totalRows(all), search)) continue;

@@ -7,7 +7,8 @@ import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
 import { jsonSlices } from "../repository/part_list.ts";
 import type { SegmentRecord } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
-import { rowsText, type Statement, statementsOf, totalRows } from "./statements.ts";
+import type { Statement } from "./statement_text.ts";
+import { rowsText, statementsOf, totalRows } from "./statements.ts";
 
 /** With binlog_rows_query_log_events, nearly every statement differs. Such a segment gets no index. */
 const sqlLengthMax = 2 ** 17;

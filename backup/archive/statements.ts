@@ -14,17 +14,8 @@ import {
   tableIdOf,
   type TableMap,
 } from "../../mysql/binary_log/row_events.ts";
-import { readingsOf } from "../../mysql/sql/tokens.ts";
+import { removesData, type Statement } from "./statement_text.ts";
 import { type EventPart, visitEvents } from "./transaction_events.ts";
-
-export interface Statement {
-  /** The SQL text, or a summary such as "DELETE rows in shop.orders" for row events. */
-  readonly text: string;
-  /** The table of a row event. */
-  readonly table: string | null;
-  /** The default database of an SQL statement, or the database of `table`. */
-  readonly database: string;
-}
 
 export interface CountedStatement extends Statement {
   /** Null for SQL. */
@@ -39,8 +30,6 @@ export interface CountedStatement extends Statement {
 const accountStatement = /^\s*(CREATE USER|ALTER USER|GRANT)\b.*\bIDENTIFIED\b/is;
 /** The server writes these itself, so their spelling is fixed. */
 const controlStatement = /^(SAVEPOINT|ROLLBACK|XA)\b/;
-const removesRows =
-  /^(truncate|drop (tables?|database|schema)|alter .* ((drop|truncate|exchange) partition|discard))\b/;
 const unknownTable: TableMap = { database: "", table: "", columns: null };
 /** The number of SQL statements from which the list of a transaction may be incomplete. */
 export const statementsMax = 1_000;
@@ -134,7 +123,7 @@ class Collector {
   }
 
   #mayChangeRows(sql: string): boolean {
-    if (!this.#begun) return readingsOf(sql).some((one) => removesRows.test(withoutQuotes(one)));
+    if (!this.#begun) return removesData(sql);
     // The rows of CREATE TABLE ... SELECT follow as row events.
     return !controlStatement.test(sql) && !sql.startsWith("CREATE TABLE");
   }
@@ -154,24 +143,4 @@ export function summarizeStatements(statements: readonly Statement[], lengthMax 
   const text = statements.map((statement) => withoutPasswords(statement.text)).join("; ")
     .replace(/[\s\p{Cc}\p{Cf}]+/gu, " ").trim() || "(empty transaction)";
   return text.length > lengthMax ? `${text.slice(0, lengthMax - 3)}...` : text;
-}
-
-/** Quotes depend on the client's sql_mode. */
-function withoutQuotes(sql: string): string {
-  return sql.replace(/[`"]*\.[`"]*/g, ".").replace(/[`"]+/g, " ")
-    .replace(/\s+/g, " ").trim().toLowerCase();
-}
-
-/** `name` is TABLE or DATABASE.TABLE. SQL is matched by words, so a column of that name matches too. */
-export function touchesTable({ text, table, database }: Statement, name: string): boolean {
-  const plain = withoutQuotes(name);
-  const [schema, wanted = ""] = plain.includes(".") ? plain.split(/\.(.*)/s) : [undefined, plain];
-  const inSchema = schema === undefined || schema === withoutQuotes(database);
-  if (table !== null) return inSchema && withoutQuotes(table) === wanted;
-  const sql = readingsOf(text).map(withoutQuotes).join(" ; ");
-  const word = (pattern: string) => new RegExp(`(?<![\\w$.])${pattern}(?![\\w$])`).test(sql);
-  if (schema === undefined) return word(`(?:[\\w$]*\\.)?${RegExp.escape(wanted)}`);
-  return word(`${RegExp.escape(schema)} ?\\. ?${RegExp.escape(wanted)}`) ||
-    (inSchema && word(RegExp.escape(wanted))) ||
-    word(`drop (database|schema) (if exists )?${RegExp.escape(schema)}`);
 }

@@ -6,7 +6,8 @@ import { fakeBinaryLog, insertEvents, payloadEvent, query } from "../../tests/fa
 import { uuid } from "../../tests/fakes/catalog.ts";
 import { openLogFile } from "../../mysql/binary_log/files.ts";
 import { gtidOf, LogFile } from "../../mysql/binary_log/log_file.ts";
-import { statementsOf, summarizeStatements, touchesTable } from "./statements.ts";
+import { removesData, touchesTable } from "./statement_text.ts";
+import { statementsOf, summarizeStatements } from "./statements.ts";
 
 function open(content: Uint8Array): LogFile {
   const path = Deno.makeTempFileSync();
@@ -91,3 +92,9 @@ for (const series of ["5.7", "8.0", "8.4", "9.7"]) {
     ]);
   });
 }
+
+Deno.test("dropping a column removes data, and dropping an index or a default does not", () => {
+  const removes = (clause: string) => removesData(`ALTER TABLE t ${clause}`);
+  assert.ok(["DROP COLUMN a", "ADD b INT, drop a", "DROP`key`", "DROP key_id"].every(removes));
+  assert.ok(!["DROP KEY a", "ALTER a DROP DEFAULT", "ADD dropped INT"].some(removes));
+});

@@ -2,7 +2,7 @@
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import { writeMs } from "../table_import/session.ts";
-import { tableOf } from "./changes.ts";
+import { sizeOf, tableOf } from "./changes.ts";
 import { inspect } from "./inspect.ts";
 import { markerStatements } from "./markers.ts";
 import { halves } from "./order.ts";
@@ -41,8 +41,7 @@ export function* pendingBatches({ order, states, tables }: Plan) {
       batch = { changes: [], percent: Math.floor(100 * at / order.changes.length) };
       bytes = 0;
     }
-    const { first, sizes, oldImages, newImages } = tableOf(tables, change);
-    bytes += sizes.at(oldImages.at(change - first)) + sizes.at(newImages.at(change - first));
+    bytes += sizeOf(tableOf(tables, change), change);
     batch.changes.push(change);
   }
   if (batch.changes.length > 0) yield batch;
@@ -61,6 +60,12 @@ export async function previewBatch(plan: Plan, batch: readonly number[]): Promis
  * the gap before it, and an insert into that gap would be a deadlock.
  */
 export async function restoreBatch(plan: Plan, batch: readonly number[]): Promise<void> {
+  // Little is then left to read while rows are locked.
+  for (let bytes = Infinity; bytes > batchBytes;) {
+    const earlier = bytes;
+    bytes = await plan.readLaterWork();
+    if (bytes > earlier) break;
+  }
   await plan.primary.query(limitIdleTime);
   const isPlain = (change: number) => plan.plainUpdates[change] === 1;
   for (const part of [batch.filter(isPlain), batch.filter((change) => !isPlain(change))]) {
@@ -98,7 +103,7 @@ async function restoreOrDivide(plan: Plan, batch: readonly number[]): Promise<vo
 }
 
 async function commitChanges(plan: Plan, changes: readonly number[], waits: boolean) {
-  const { gtid, primary, states, tables, fingerprints } = plan;
+  const { primary, states, tables } = plan;
   await primary.query("START TRANSACTION");
   const findings = await inspect(
     plan,
@@ -107,11 +112,11 @@ async function commitChanges(plan: Plan, changes: readonly number[], waits: bool
   );
   // From here on, the transaction's metadata locks keep DDL out.
   for (const table of new Set(changes.map((change) => tableOf(tables, change)))) {
-    if (await readFingerprint(primary, table) === fingerprints[tables.indexOf(table)]) continue;
+    if (await readFingerprint(primary, table) === table.fingerprint) continue;
     throw new UndoRefusal("ddl", `DDL has changed ${tableLabel(table)} during the undo`);
   }
   await writeRows(plan, findings, waits);
-  for (const sql of markerStatements(gtid, [...findings.keys()])) await primary.query(sql);
+  for (const sql of markerStatements(plan, [...findings.keys()])) await primary.query(sql);
   await primary.query("COMMIT", writeMs);
   for (const change of findings.keys()) states.set(change, "restored");
 }

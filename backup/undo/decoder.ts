@@ -1,5 +1,6 @@
 /** The temporary server that turns row images into rows. */
 import type { Buffer } from "node:buffer";
+import { columnType } from "../../mysql/binary_log/row_events.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { versionOf } from "../../mysql/server/server.ts";
@@ -9,16 +10,22 @@ import type { RestoreHost } from "../restore/restore_checks.ts";
 import { runDdlBytes } from "../table_import/session.ts";
 import { isolateServer } from "../temporary/isolation.ts";
 import { emptyServerMs, initializeServer, TemporaryServer } from "../temporary/server.ts";
+import type { ChangedTable } from "./changes.ts";
 import { imageSchema } from "./images.ts";
 import { UndoRefusal } from "./refusal.ts";
 import { longMs, numberColumn } from "./sql.ts";
-import type { Table } from "./tables.ts";
 import { checkSpaceForCopy, type WorkDirectory } from "./work_files.ts";
 
 /** ER_UNKNOWN_ERROR, which BINLOG returns if the column types of an event differ from its table's. */
 const conversionError = 1105;
+const integerTypes: Readonly<Record<number, string>> = {
+  [columnType.tiny]: "tinyint",
+  [columnType.short]: "smallint",
+  [columnType.int24]: "mediumint",
+  [columnType.long]: "int",
+};
 
-/** The BINLOG statements of a transaction, one in each file. */
+/** The BINLOG statements of an undo, one in each file. */
 export class StatementFiles {
   readonly #directory: string;
   #count = 0;
@@ -52,6 +59,7 @@ export class StatementFiles {
 export async function startDecoder(
   { host, signal }: { readonly host: RestoreHost; readonly signal: AbortSignal },
   { path, owner }: WorkDirectory,
+  widens = false,
 ): Promise<TemporaryServer> {
   const place = { workDirectory: path, owner };
   const isolation = await isolateServer(host.variables, { ...place, sharesKeys: false });
@@ -66,6 +74,9 @@ export async function startDecoder(
     "--max-allowed-packet=1G",
     "--temptable-max-ram=64M",
     "--join-buffer-size=32M",
+    ...(widens ? ["slave", "replica"] : []).map((name) =>
+      `--loose-${name}-type-conversions=ALL_NON_LOSSY`
+    ),
   ];
   const server = {
     ...place,
@@ -84,18 +95,23 @@ export async function startDecoder(
   });
 }
 
-/** MyISAM numbers the images without gaps. */
+/** MyISAM numbers the images without gaps. With `widens`, a column may have got a larger type. */
 export async function decodeImages(
   decoder: TableReader,
-  tables: readonly Table[],
+  tables: readonly ChangedTable[],
   statements: StatementFiles,
-  progress: (line: string) => void,
+  { progress, widens }: { readonly progress: (line: string) => void; readonly widens: boolean },
 ): Promise<void> {
   await decoder.query(`CREATE DATABASE ${imageSchema}`);
-  for (const { images, columns } of tables) {
+  for (const { images, columns, layout } of tables) {
+    // MySQL would convert an unsigned number as a signed one.
+    const definitions = columns.map(({ definition }, at) => {
+      const logged = widens ? integerTypes[layout.columns[at]!.type] : undefined;
+      return logged ? definition.replace(/(?<=` )[a-z]*int\b(?=[^`]*$)/, logged) : definition;
+    });
     await runDdlBytes(
       decoder,
-      `CREATE TABLE ${quoteTable(images)} (${columns.map(({ definition }) => definition)}, ` +
+      `CREATE TABLE ${quoteTable(images)} (${definitions}, ` +
         `${numberColumn} INT UNSIGNED AUTO_INCREMENT PRIMARY KEY) ` +
         "ENGINE=MyISAM ROW_FORMAT=DYNAMIC DELAY_KEY_WRITE=1",
     );
@@ -108,7 +124,7 @@ export async function decodeImages(
     const [row = {}] = await decoder.query(
       `SELECT COUNT(*) AS count, MAX(${numberColumn}) AS last FROM ${quoteTable(table.images)}`,
     );
-    if ([row.count, row.last].every((count) => Number(count) === table.roles.length - 1)) continue;
+    if ([row.count, row.last].every((count) => Number(count) === table.sizes.length - 1)) continue;
     throw new UndoRefusal("value", `MySQL did not decode all rows of ${tableLabel(table)}`);
   }
 }

@@ -2,14 +2,13 @@
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { type ChangedTable, isOldImage, kindOf } from "./changes.ts";
+import { type ChangedTable, isOldImage, updatesAny } from "./changes.ts";
 import { Dependencies, type Obstacle } from "./order.ts";
-import { UndoRefusal } from "./refusal.ts";
+import { type Refuse, UndoRefusal } from "./refusal.ts";
 import { numberColumn, same } from "./sql.ts";
-import type { States } from "./states.ts";
 import { type Column, columnsNamed } from "./tables.ts";
 
-/** The values of a key that the transaction took from rows ("old"), or gave to rows ("new"). */
+/** The values of a key that the selection took from rows ("old"), or gave to rows ("new"). */
 interface KeyValues {
   readonly table: ChangedTable;
   readonly columns: readonly Column[];
@@ -21,10 +20,12 @@ interface KeyValues {
 const insertedRowsMax = 10_000;
 
 export async function findDependencies(
-  matcher: KeyMatcher,
+  decoder: TableReader,
   tables: readonly ChangedTable[],
   changes: number,
+  refuse: Refuse,
 ): Promise<Dependencies> {
+  const matcher = new KeyMatcher(decoder);
   const dependencies = new Dependencies(changes);
   const add = async (obstacle: Obstacle, waiting: KeyValues, needed: KeyValues) => {
     for await (const [one, change] of matcher.matches(waiting, needed)) {
@@ -40,16 +41,22 @@ export async function findDependencies(
       const newParent = { table, columns, side: "new" } as const;
       for await (const [from, to] of matcher.matches(oldParent, newParent)) {
         if (from === to) continue;
-        throw new UndoRefusal(
-          "movedKey",
-          `it moved a key from one row of ${tableLabel(table)} to another, ` +
-            `so rows of ${tableLabel(other)} could get the wrong parent`,
-          [other],
+        refuse(
+          new UndoRefusal(
+            "movedKey",
+            `it moved a key from one row of ${tableLabel(table)} to another, ` +
+              `so rows of ${tableLabel(other)} could get the wrong parent`,
+            [other],
+          ),
         );
       }
       const changed = tables.find((one) => quoteTable(one) === quoteTable(other));
       if (changed === undefined) continue;
-      const child = { table: changed, columns: columnsNamed(changed.columns, otherColumns) };
+      const child = {
+        table: changed,
+        columns: columnsNamed(changed.log.table.columns, otherColumns),
+      };
+      if (child.columns.some((column) => changed.added.includes(column))) continue;
       await add("parent", { ...child, side: "old" }, oldParent);
       await add("children", newParent, { ...child, side: "new" });
     }
@@ -57,24 +64,7 @@ export async function findDependencies(
   return dependencies;
 }
 
-/**
- * If an earlier run has restored a row under the new key of another change, the row of that change
- * was gone. The restored one must not be taken for it.
- */
-export async function markDisplaced(
-  matcher: KeyMatcher,
-  table: ChangedTable,
-  states: States,
-): Promise<void> {
-  const key = { table, ...table.key };
-  const pairs = matcher.matches({ ...key, side: "old" }, { ...key, side: "new" });
-  for await (const [one, other] of pairs) {
-    if (states.of(one) !== "alreadyRestored" || states.of(other) !== "pending") continue;
-    states.set(other, kindOf(table, other) === "inserted" ? "alreadyRestored" : "missing");
-  }
-}
-
-export class KeyMatcher {
+class KeyMatcher {
   readonly #decoder: TableReader;
   readonly #paired = new Set<ChangedTable>();
 
@@ -90,7 +80,7 @@ export class KeyMatcher {
       `FROM (${await this.#select(one)}) AS a ` +
       `JOIN (${await this.#select(other)}) AS b ON ${equal.join(" AND ")}`;
     for await (const [a, b] of this.#decoder.connection.streamBytes(sql)) {
-      yield [one.table.changeOf[Number(a)]!, other.table.changeOf[Number(b)]!];
+      yield [one.table.changeOf.at(Number(a)), other.table.changeOf.at(Number(b))];
     }
   }
 
@@ -120,18 +110,19 @@ export class KeyMatcher {
       `CREATE TABLE ${pairs} (image INT UNSIGNED PRIMARY KEY, is_old BOOL, other INT UNSIGNED) ENGINE=MyISAM`,
     );
     for (let start = 1; start < changeOf.length; start += insertedRowsMax) {
-      const rows = [...changeOf.subarray(start, start + insertedRowsMax)].flatMap((change, at) => {
-        if (change === -1) return [];
-        const isOld = isOldImage(table, start + at);
-        return `(${start + at},${isOld},${(isOld ? newImages : oldImages).at(change - first)})`;
-      });
-      if (rows.length > 0) await this.#decoder.query(`INSERT INTO ${pairs} VALUES ${rows}`);
+      const rows = [...changeOf.view().subarray(start, start + insertedRowsMax)].map(
+        (change, at) => {
+          const isOld = isOldImage(table, start + at);
+          return `(${start + at},${isOld},${(isOld ? newImages : oldImages).at(change - first)})`;
+        },
+      );
+      await this.#decoder.query(`INSERT INTO ${pairs} VALUES ${rows}`);
     }
     return pairs;
   }
 }
 
 function mayExist({ table, columns, side }: KeyValues): boolean {
-  return table.verbs.has(side === "old" ? "DELETE" : "INSERT") ||
-    columns.some(({ isUpdated }) => isUpdated);
+  return table.log.verbs.has(side === "old" ? "DELETE" : "INSERT") ||
+    updatesAny(table.log, columns);
 }

@@ -1,7 +1,6 @@
-/** Reads one transaction and the statements after it: from the archive, and the rest from the primary. */
+/** Reads every transaction from a range on, in order: from the archive, and the rest from the primary. */
 import {
   GtidCollector,
-  gtidOf,
   holds,
   type LogFile,
   type Transaction,
@@ -19,197 +18,200 @@ import {
   subtract,
   union,
 } from "../../mysql/gtid.ts";
+import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import {
-  type OpenPiece,
-  openPieces,
-  piecesOf,
-  recordsWith,
-  SegmentReader,
-} from "../archive/pieces.ts";
+import { openPieces, piecesIn, recordsWith, SegmentReader } from "../archive/pieces.ts";
+import { firstCommit, readGtidSets, ServerLog } from "../archive/server_log.ts";
 import { indexedStatements } from "../archive/statement_index.ts";
-import { type Statement, statementsOf } from "../archive/statements.ts";
+import type { Statement } from "../archive/statement_text.ts";
+import { statementsMax } from "../archive/statements.ts";
 import { isReadable, originOf, type Segment } from "../repository/catalog.ts";
 import { readCatalog } from "../repository/catalog_reader.ts";
 import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
-import { LogDownload } from "./primary_log.ts";
-import { UndoRefusal } from "./refusal.ts";
+import { archivedBefore, loggedBefore, mayOverlap } from "./log_start.ts";
+import { type Refuse, UndoRefusal } from "./refusal.ts";
+import type { Selection } from "./selection.ts";
 
 export interface HistoryOptions {
-  readonly gtid: string;
+  readonly selection: Selection;
   readonly repository: Repository | null;
   readonly primary: TableReader;
   readonly connect: () => Promise<Connection>;
   readonly directory: string;
   readonly signal: AbortSignal;
+  readonly refuse: Refuse;
 }
 
-export interface LaterStatement extends Statement {
-  readonly gtid: string;
+export interface LogReader {
+  /** Whether a transaction outside the range must be read for this statement. */
+  needs(statement: Statement): boolean;
+  read(file: LogFile, transaction: Transaction): Promise<void>;
 }
 
-export class History {
+/** Only a dump shows when a file begins, and each one needs a connection. */
+export const timeProbesMax = 10;
+
+export class History implements Disposable {
   readonly #options: HistoryOptions;
-  readonly #segments: readonly Segment[];
+  readonly #query = (sql: string) => this.#options.primary.query(sql);
+  #segments: readonly Segment[] = [];
   /** By history: the transactions from before archiving began. */
-  readonly #origins: ReadonlyMap<number, GtidSet>;
-  /** The transactions that precede the wanted one, or have been read. */
+  #origins: ReadonlyMap<number, GtidSet> = new Map();
+  /** Transactions that precede the range. */
+  #start = emptySet;
+  /** Those, and the ones that have been read. */
   #covered = emptySet;
+  #log: ServerLog | null = null;
 
-  private constructor(
-    options: HistoryOptions,
-    segments: readonly Segment[],
-    origins: ReadonlyMap<number, GtidSet>,
-  ) {
+  private constructor(options: HistoryOptions) {
     this.#options = options;
-    this.#segments = segments;
-    this.#origins = origins;
   }
 
   static async open(options: HistoryOptions): Promise<History> {
-    const { repository } = options;
-    if (repository === null) return new History(options, [], new Map());
+    const history = new History(options);
+    if (options.repository !== null) await history.#readCatalog(options.repository);
+    await history.#findStart();
+    return history;
+  }
+
+  [Symbol.dispose](): void {
+    this.#log?.[Symbol.dispose]();
+  }
+
+  /** Begins before the range, and reads up to the present. */
+  async readAll(reader: LogReader): Promise<void> {
+    const { connect, directory, refuse, selection: { range } } = this.#options;
+    this[Symbol.dispose]();
+    this.#covered = this.#start;
+    await this.#readArchive(reader);
+    const { executed, purged } = await readGtidSets(this.#query);
+    const missing = subtract(purged, this.#covered);
+    if (!isEmpty(missing)) {
+      const selected = "from" in range ? emptySet : intersect(missing, range);
+      refuse(gap(isEmpty(selected) ? missing : selected));
+    }
+    this.#covered = union(intersect(this.#covered, executed), purged);
+    const request = { excluded: this.#covered, follows: true, directory };
+    this.#log = await ServerLog.open(await connect(), request);
+    await this.readNew(reader);
+  }
+
+  /**
+   * Continues up to the present, and returns the number of bytes. It goes by the position, because a
+   * commit releases its row locks before it appears in gtid_executed.
+   */
+  async readNew(reader: LogReader): Promise<number> {
+    const { executed } = await readGtidSets(this.#query);
+    const [row = {}] = await this.#query(
+      dialectOf(this.#options.primary.version).showBinaryLogStatus,
+    );
+    const received = new GtidCollector();
+    let bytes = 0;
+    for await (
+      const file of this.#log!.readTo({
+        file: text(row, "File"),
+        offset: Number(text(row, "Position")),
+      })
+    ) {
+      bytes += file.size;
+      for (const transaction of file.transactions()) {
+        received.add(transaction);
+        await reader.read(file, transaction);
+      }
+    }
+    this.#covered = union(this.#covered, received.set);
+    if (!contains(this.#covered, executed)) throw gap(subtract(executed, this.#covered));
+    return bytes;
+  }
+
+  async #readCatalog(repository: Repository): Promise<void> {
     const catalog = await readCatalog(repository);
-    const origins = new Map(catalog.histories.map((one) => [one.number, originOf(catalog, one)]));
-    const usable = catalog.segments.filter((segment) =>
-      !segment.damaged && origins.has(segment.history) && isReadable(segment, repository.recipients)
-    );
-    return new History(options, usable.toSorted((a, b) => b.history - a.history), origins);
+    this.#origins = new Map(catalog.histories.map((one) => [one.number, originOf(catalog, one)]));
+    this.#segments = catalog.segments.filter((one) =>
+      !one.damaged && this.#origins.has(one.history) && isReadable(one, repository.recipients)
+    ).sort((a, b) => b.history - a.history);
   }
 
-  async readTransaction<T>(read: (file: LogFile, found: Transaction) => Promise<T>): Promise<T> {
-    const { gtid } = this.#options;
-    const wanted = parse(gtid);
-    const executed = await this.#gtids("executed");
-    if (!contains(executed, wanted)) {
-      throw new UndoRefusal("unknown", "the primary has not executed this transaction");
+  async #findStart(): Promise<void> {
+    const { connect, selection: { range } } = this.#options;
+    const { executed, purged } = await readGtidSets(this.#query);
+    if (!("from" in range) && !contains(executed, range)) {
+      const unknown = formatLine(subtract(range, executed));
+      throw new UndoRefusal("unknown", `the primary has not executed ${unknown}`);
     }
-    for (const segment of this.#segments) {
-      const origin = this.#origins.get(segment.history)!;
-      if (!contains(segment.gtids, wanted)) {
-        const through = union(origin, union(segment.before, segment.gtids));
-        if (!contains(through, wanted)) this.#cover(through);
+    const probe = async (file: string) => {
+      const before = union(parse(await readPreviousGtids(this.#query, file) ?? ""), purged);
+      const isEarlier = "from" in range
+        ? (await firstCommit(await connect(), before) ?? Infinity) < range.from
+        : isEmpty(intersect(before, range));
+      return isEarlier ? before : null;
+    };
+    const files = (await this.#query("SHOW BINARY LOGS")).map((row) => text(row, "Log_name"));
+    this.#start = union(
+      archivedBefore(this.#segments, range, (segment) => this.#before(segment)),
+      await loggedBefore(files, probe, "from" in range ? timeProbesMax : Infinity),
+    );
+  }
+
+  /** Ends at a gap or a damaged piece, whose transactions the primary may still have. */
+  async #readArchive(reader: LogReader): Promise<void> {
+    const { executed } = await readGtidSets(this.#query);
+    const unread = new Set(this.#segments);
+    for (let size = Infinity; unread.size < size;) {
+      size = unread.size;
+      for (const segment of unread) {
+        if (!contains(this.#covered, intersect(this.#before(segment), executed))) continue;
+        unread.delete(segment);
+        await this.#readSegment(segment, subtract(executed, this.#covered), reader).catch(
+          (error) => {
+            if (!(error instanceof DamagedObject)) throw error;
+          },
+        );
+      }
+    }
+  }
+
+  async #readSegment(run: Segment, unread: GtidSet, reader: LogReader): Promise<void> {
+    const { directory, signal, selection } = this.#options;
+    const repository = this.#options.repository!;
+    const records = new SegmentReader(repository);
+    for (const segment of recordsWith([run], unread)) {
+      signal.throwIfAborted();
+      const wanted = subtract(intersect(segment.gtids, unread), this.#covered);
+      const record = await records.read(segment);
+      let sqlCount = 0;
+      const isNeeded = (statement: Statement) =>
+        statement.table === null && ++sqlCount >= statementsMax || reader.needs(statement);
+      if (
+        !mayOverlap(segment, selection.range) &&
+        indexedStatements(repository, record)?.some(isNeeded) === false
+      ) {
+        this.#covered = union(this.#covered, wanted);
         continue;
       }
-      for await (const { piece, file } of this.#pieces(segment, wanted)) {
-        const found = this.#locate(file);
-        if (found === null) continue;
-        this.#cover(union(origin, piece.before));
-        return await read(file, found);
+      for await (
+        const { piece, file } of openPieces(repository, piecesIn(record, wanted), directory)
+      ) {
+        signal.throwIfAborted();
+        for (const transaction of file.transactions()) {
+          if (holds(piece.gtids, transaction)) await reader.read(file, transaction);
+        }
+        this.#covered = union(this.#covered, piece.gtids);
       }
     }
-    this.#cover(await this.#beforeFileOf(wanted));
-    const download = await this.#download(subtract(executed, this.#covered), gtid);
-    for (const file of download.files()) {
-      const found = this.#locate(file);
-      if (found !== null) return await read(file, found);
-    }
-    throw gap(wanted);
   }
 
-  /** Those that the primary has executed since the transaction, or since the previous call. */
-  async *laterStatements(
-    matches: (statement: Statement) => boolean,
-  ): AsyncGenerator<LaterStatement> {
-    const { repository } = this.#options;
-    const executed = await this.#gtids("executed");
-    const reader = repository && new SegmentReader(repository);
-    for (const segment of recordsWith(this.#segments, subtract(executed, this.#covered))) {
-      const wanted = subtract(intersect(segment.gtids, executed), this.#covered);
-      if (isEmpty(wanted)) continue;
-      const record = await reader!.read(segment).catch((error) => {
-        if (!(error instanceof DamagedObject)) throw error;
-      });
-      if (record === undefined) continue;
-      if (indexedStatements(repository!, record)?.some(matches) === false) {
-        this.#cover(wanted);
-        continue;
-      }
-      for await (const { piece, file } of this.#pieces(segment, wanted)) {
-        yield* statementsIn(file, piece.gtids, matches);
-        this.#cover(piece.gtids);
-      }
-    }
-    const rest = subtract(executed, this.#covered);
-    if (isEmpty(rest)) return;
-    const download = await this.#download(rest, null);
-    if (!contains(download.received, rest)) throw gap(subtract(rest, download.received));
-    for (const file of download.files()) yield* statementsIn(file, rest, matches);
-  }
-
-  /** Stops at a damaged piece, whose transactions the primary may still have. */
-  async *#pieces(segment: Segment, wanted: GtidSet): AsyncGenerator<OpenPiece> {
-    const { repository, directory, signal } = this.#options;
-    signal.throwIfAborted();
-    try {
-      yield* openPieces(repository!, piecesOf(repository!, [segment], wanted), directory);
-    } catch (error) {
-      if (!(error instanceof DamagedObject)) throw error;
-    }
-  }
-
-  #locate(file: LogFile): Transaction | null {
-    const through = new GtidCollector();
-    for (const transaction of file.transactions()) {
-      through.add(transaction);
-      if (gtidOf(transaction) !== this.#options.gtid) continue;
-      this.#cover(through.set);
-      return transaction;
-    }
-    return null;
-  }
-
-  async #beforeFileOf(wanted: GtidSet): Promise<GtidSet> {
-    const query = (sql: string) => this.#options.primary.query(sql);
-    const purged = await this.#gtids("purged");
-    if (contains(purged, wanted)) throw gap(wanted);
-    for (const row of (await query("SHOW BINARY LOGS")).toReversed()) {
-      const previous = parse(await readPreviousGtids(query, text(row, "Log_name")) ?? "");
-      if (!contains(previous, wanted)) return union(previous, purged);
-    }
-    throw gap(wanted);
-  }
-
-  async #download(wanted: GtidSet, target: string | null): Promise<LogDownload> {
-    const { connect, directory } = this.#options;
-    const purged = intersect(wanted, await this.#gtids("purged"));
-    if (!isEmpty(purged)) throw gap(purged);
-    const download = await LogDownload.run(await connect(), { directory, wanted, target });
-    this.#cover(download.received);
-    return download;
-  }
-
-  #cover(gtids: GtidSet): void {
-    this.#covered = union(this.#covered, gtids);
-  }
-
-  async #gtids(which: "executed" | "purged"): Promise<GtidSet> {
-    const [row = {}] = await this.#options.primary.query(
-      "SELECT @@GLOBAL.gtid_executed AS executed, @@GLOBAL.gtid_purged AS purged",
-    );
-    return parse(text(row, which));
-  }
-}
-
-async function* statementsIn(
-  file: LogFile,
-  wanted: GtidSet,
-  matches: (statement: Statement) => boolean,
-): AsyncGenerator<LaterStatement> {
-  for (const transaction of file.transactions()) {
-    if (!holds(wanted, transaction)) continue;
-    for (const statement of await statementsOf(file, transaction)) {
-      if (matches(statement)) yield { ...statement, gtid: gtidOf(transaction) };
-    }
+  #before({ history, before }: Segment): GtidSet {
+    return union(this.#origins.get(history)!, before);
   }
 }
 
 function gap(missing: GtidSet): UndoRefusal {
   return new UndoRefusal(
     "gap",
-    "the transaction and all later ones must be read, but neither the archive nor the primary's " +
+    "all transactions since its start must be read, but neither the archive nor the primary's " +
       `binary log has ${formatLine(missing)}`,
   );
 }

@@ -5,73 +5,87 @@
 import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
 import { eventType, headerBytes } from "../../mysql/binary_log/events.ts";
-import type { LoggedColumn } from "../../mysql/binary_log/row_events.ts";
+import {
+  columnType,
+  hasBit,
+  integerAt,
+  type LoggedColumn,
+  partialJsonOption,
+  partialUpdate,
+  rowVerbOf,
+} from "../../mysql/binary_log/row_events.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
+import { nullValue, type Row, type RowChange, type Value } from "./rows.ts";
 
 /** The table ID and the flags, with which Table_map events and row events begin. */
-const prefixBytes = 8;
+export const prefixBytes = 8;
 const writeRows = 30;
 const noForeignKeyChecks = 0x2;
 /** From MySQL 9.6 on, the server runs cascades itself and logs their rows. */
 const loggedCascades = 0x10;
 
 /** Whether InnoDB may have cascaded the changes of this row event without logging that. */
-export function hidesCascades(body: Buffer): boolean {
-  return (body.readUInt16LE(prefixBytes - 2) & (noForeignKeyChecks | loggedCascades)) === 0;
+export function hidesCascades(body: Uint8Array): boolean {
+  return (integerAt(body, prefixBytes - 2, 2) & (noForeignKeyChecks | loggedCascades)) === 0;
 }
 
-/** The part of a row event after its column bitmaps, of which an update has two. */
-export function imagesOf(type: number, body: Buffer, width: number, bitmaps: number): Buffer {
-  const extraBytes = type >= writeRows ? body.readUInt16LE(prefixBytes) : 0;
-  const bitmapsAt = prefixBytes + extraBytes + packed(width).length;
-  return body.subarray(bitmapsAt + bitmaps * Math.ceil(width / 8));
+/** Where the columns of a logged table are in the table as it is now. */
+export interface Layout {
+  readonly columns: readonly LoggedColumn[];
+  readonly positions: readonly number[];
+  /** The number of columns that the table has now. */
+  readonly width: number;
 }
 
-/** Fills `offsets` with the start of each value of a full image, and then its end. NULL has no bytes. */
-export function locateValues(
-  images: Buffer,
-  start: number,
-  columns: readonly LoggedColumn[],
-  offsets: Uint32Array,
-): number {
-  let at = start + Math.ceil(columns.length / 8);
-  for (let index = 0; index < columns.length; index++) {
-    offsets[index] = at;
-    if (images[start + (index >> 3)]! >> (index & 7) & 1) continue;
-    const { fixedBytes, lengthBytes } = columns[index]!;
-    at += lengthBytes === 0 ? fixedBytes : lengthBytes + images.readUIntLE(at, lengthBytes);
+/** The rows refer to the bytes of `body`. */
+export function* changesIn(type: number, body: Uint8Array, layout: Layout): Generator<RowChange> {
+  const { columns, positions, width } = layout;
+  const verb = rowVerbOf(type);
+  const extraBytes = type >= writeRows ? integerAt(body, prefixBytes, 2) : 0;
+  let at = prefixBytes + extraBytes + packed(columns.length).length;
+  const skipBits = (count: number) => (at += Math.ceil(count / 8)) - Math.ceil(count / 8);
+  const readPresent = () => {
+    const bitmap = skipBits(columns.length);
+    return columns.map((_, index) => index).filter((index) => hasBit(body, bitmap, index));
+  };
+  const readRow = (present: readonly number[]) => {
+    const row = Array<Value>(width).fill(undefined);
+    const nulls = skipBits(present.length);
+    present.forEach((index, bit) => {
+      const { fixedBytes, lengthBytes } = columns[index]!;
+      row[positions[index]!] = hasBit(body, nulls, bit)
+        ? nullValue
+        : body.subarray(at, at += fixedBytes + lengthBytes + integerAt(body, at, lengthBytes));
+    });
+    return row;
+  };
+  const inBefore = verb === "INSERT" ? null : readPresent();
+  const inAfter = verb === "DELETE" ? null : readPresent();
+  while (at < body.length) {
+    const start = at;
+    const before = inBefore && readRow(inBefore);
+    if (type === partialUpdate && body[at++]! & partialJsonOption) {
+      skipBits(columns.filter((column) => column.type === columnType.json).length);
+    }
+    const after = inAfter && readRow(inAfter);
+    if (at === start || at > body.length) throw new SyntaxError("Cannot read a row event");
+    yield { before, after };
   }
-  offsets[columns.length] = at;
-  return at;
 }
 
-/** The first value of an image, read as an integer. Equal values of any type give equal numbers. */
-export function firstNumber(images: Buffer, offsets: Uint32Array): number {
-  const bytes = Math.min(6, offsets[1]! - offsets[0]!);
-  return bytes === 0 ? 0 : images.readUIntLE(offsets[0]!, bytes);
-}
-
-/** Compares a column of two images that `locateValues` has read. */
-export function isSameValue(
-  images: Buffer,
-  one: Uint32Array,
-  other: Uint32Array,
-  column: number,
-): boolean {
-  const end = one[column + 1]!;
-  const distance = other[column]! - one[column]!;
-  if (other[column + 1] !== end + distance) return false;
-  for (let at = one[column]!; at < end; at++) {
-    if (images[at] !== images[at + distance]) return false;
-  }
-  return true;
+/** A full image. A value that the row lacks becomes NULL. */
+export function imageOf(row: Row, { positions }: Layout): Uint8Array {
+  const values = positions.map((position) => row[position] ?? nullValue);
+  const nulls = new Uint8Array(Math.ceil(values.length / 8));
+  values.forEach(({ length }, index) => nulls[index >> 3]! |= Number(length === 0) << (index & 7));
+  return Buffer.concat([nulls, ...values]);
 }
 
 /** Table ID 1, and flag 1: exact BIT lengths in a Table_map event, the end of a statement in a row event. */
 const prefix = Uint8Array.of(1, 0, 0, 0, 0, 0, 1, 0);
 
 /** The body of a Table_map event with the same columns. `table` has ASCII names. */
-export function renamedMap(map: Buffer, table: TableName): Buffer {
+export function renamedMap(map: Uint8Array, table: TableName): Buffer {
   const tableAt = prefixBytes + map[prefixBytes]! + 2;
   const names = [table.schema, table.name].map((name) =>
     Buffer.from(`${String.fromCharCode(name.length)}${name}\0`)

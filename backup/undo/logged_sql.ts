@@ -1,16 +1,14 @@
-/** Recognizes the tables that a logged SQL statement changes. */
+/** Recognizes the tables that a logged SQL statement changes. Pure. */
 import { bodyBytesMax } from "../../mysql/binary_log/log_file.ts";
 import { firstWord, readingsOf, withoutComments } from "../../mysql/sql/tokens.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
-import { type Statement, touchesTable } from "../archive/statements.ts";
+import { type Statement, touchesTable } from "../archive/statement_text.ts";
+import { type Alteration, readAlteration } from "./alterations.ts";
 
 const name = '(?:`[^`]*`|"[^"]*"|[\\w$\\P{ASCII}])+';
 const qualified = `${name}(?: ?\\. ?${name})?`;
-/** Changes of rows are found by their values. The others change no table. */
-const noDdl = new Set(
-  `INSERT UPDATE DELETE REPLACE LOAD SELECT WITH DO CALL SAVEPOINT ROLLBACK XA SET GRANT REVOKE
-    FLUSH ANALYZE OPTIMIZE`.split(/\s+/),
-);
+const dml = /^(INSERT|UPDATE|DELETE|REPLACE|LOAD|SELECT|WITH|DO|CALL)$/;
+const withoutEffect = /^(SAVEPOINT|ROLLBACK|XA|SET|GRANT|REVOKE|FLUSH|ANALYZE|OPTIMIZE)$/;
 const otherObjects = "USER|ROLE|VIEW|TRIGGER|EVENT|FUNCTION|PROCEDURE|LIBRARY|TEMPORARY";
 const harmlessDdl = new RegExp(
   `^(?:CREATE(?! UNIQUE\\b)|(?:ALTER|DROP|RENAME) (?:${otherObjects})|` +
@@ -20,29 +18,51 @@ const harmlessDdl = new RegExp(
 const tableDdl =
   /^(ALTER TABLE|DROP (TABLES?|INDEX|DATABASE|SCHEMA)|RENAME TABLES?|TRUNCATE|CREATE UNIQUE)\b/i;
 const alteredTable = new RegExp(`^ALTER TABLE ?${qualified}`, "iu");
-const harmlessClause = [
-  `ADD (?:INDEX|KEY)\\b ?(?:${name})? ?\\((?:[^()]|\\(\\d+\\))*\\)`,
-  "(?:ALGORITHM|LOCK|AUTO_INCREMENT) ?=? ?\\w+",
-].join("|");
-const harmlessClauses = new RegExp(`^(?: ?(?:${harmlessClause}) ?(?:,|$))+$`, "iu");
 /** A longer statement may have been cut, because a character has up to three bytes. */
 const wholeLengthMax = bodyBytesMax / 4;
 
-/** In case of doubt, a statement counts as a change. */
-export function changesTable(statement: Statement, table: TableName): boolean {
-  if (statement.table !== null || noDdl.has(firstWord(statement.text))) return false;
+/** "rows" is a change in statement format, and "ddl" may change what the logged values mean. */
+export type Effect = "rows" | "ddl" | Alteration;
+
+/** Null if the statement leaves the table alone. In case of doubt, it counts as a change. */
+export function effectOn(statement: Statement, table: TableName): Effect | null {
+  const word = firstWord(statement.text);
+  if (statement.table !== null || withoutEffect.test(word)) return null;
   const isWhole = statement.text.length <= wholeLengthMax;
-  return readingsOf(statement.text).some((sql) => {
+  // A search would divide the name at the schema's dot.
+  const isIn = (text: string) =>
+    table.schema.includes(".")
+      ? mentions(text, table)
+      : touchesTable({ ...statement, text }, `${table.schema}.${table.name}`);
+  const readings = readingsOf(statement.text);
+  if (dml.test(word)) return readings.some((sql) => isIn(targetsOf(sql))) ? "rows" : null;
+  const isChanged = readings.some((sql) => {
     if (harmlessDdl.test(sql)) return false;
     if (!tableDdl.test(sql)) return !isWhole || mentions(statement.text, table);
     const head = alteredTable.exec(sql)?.[0];
-    if (head === undefined && !isWhole) return true;
-    if (head !== undefined && isWhole && harmlessClauses.test(sql.slice(head.length))) return false;
-    const text = head === undefined || /\b(RENAME|EXCHANGE)\b/i.test(sql) ? sql : head;
-    // A search would divide the name at the schema's dot.
-    if (table.schema.includes(".")) return mentions(text, table);
-    return touchesTable({ ...statement, text }, `${table.schema}.${table.name}`);
+    if (head === undefined) return !isWhole || isIn(sql);
+    return isIn(head) ||
+      /\b(RENAME|EXCHANGE)\b/i.test(sql) && isIn(sql) && readAlteration(statement.text) === null;
   });
+  if (!isChanged) return null;
+  return isWhole && readAlteration(statement.text) || "ddl";
+}
+
+/** Whether the statement may have changed the data of any table. */
+export function changesData({ text }: Statement): boolean {
+  return dml.test(firstWord(text)) ||
+    readingsOf(text).some((sql) => tableDdl.test(sql)) && readAlteration(text) === null;
+}
+
+const singleTarget = new RegExp(
+  `^(?:(?:INSERT|REPLACE)(?: IGNORE)? INTO ${qualified}|UPDATE ${qualified} SET\\b|` +
+    `DELETE FROM ${qualified} WHERE\\b)`,
+  "iu",
+);
+
+/** Checksum tools read a table in statement format, and write to another. */
+function targetsOf(sql: string): string {
+  return singleTarget.exec(sql)?.[0] ?? sql;
 }
 
 /** A run of quotes counts as one space, because a name doubles those that it contains. */

@@ -1,7 +1,8 @@
 /**
- * Each batch of an undo names its rows in a SAVEPOINT, which MySQL writes to the binary log. That record
- * commits with the rows, survives a failover and needs no table. It is a stored format. Pure.
+ * Each batch of an undo names what it undoes in a SAVEPOINT, which MySQL writes to the binary log. That
+ * record commits with the rows, survives a failover and needs no table. It is a stored format. Pure.
  */
+import { type GtidSet, parse } from "../../mysql/gtid.ts";
 
 export interface NumberRange {
   readonly first: number;
@@ -21,19 +22,25 @@ export function rangesOf(numbers: readonly number[]): readonly NumberRange[] {
   return ranges;
 }
 
-export function* markerStatements(gtid: string, numbers: readonly number[]): Generator<string> {
-  const ranges = rangesOf(numbers).map(({ first, last }) => `${first}-${last}`);
+/** For one whole transaction, they also list the changes, by which xenon 0.7.0 continues an undo. */
+export function* markerStatements(
+  { gtid, isOneTransaction }: { readonly gtid: string; readonly isOneTransaction: boolean },
+  changes: readonly number[],
+): Generator<string> {
+  if (changes.length === 0) return;
+  if (!isOneTransaction) return yield `SAVEPOINT \`xenon_undo_set:${gtid}\``;
+  const ranges = rangesOf(changes).map(({ first, last }) => `${first}-${last}`);
   while (ranges.length > 0) {
     yield `SAVEPOINT \`xenon_undo:${gtid}:${ranges.splice(0, rangesPerMarker)}\``;
   }
 }
 
-/** Empty unless the logged statement is a marker for this transaction. */
-export function markedRanges(gtid: string, sql: string): readonly NumberRange[] {
-  const [, marked, ranges = ""] = /^SAVEPOINT [`"]xenon_undo:(.+):([\d,-]+)[`"]$/.exec(sql) ?? [];
-  if (marked !== gtid) return [];
-  return ranges.split(",").map((range) => {
-    const [first = 0, last = 0] = range.split("-").map(Number);
-    return { first, last };
-  });
+/** Null unless the logged statement is a marker. */
+export function markedGtids(sql: string): GtidSet | null {
+  const found = /^SAVEPOINT [`"]xenon_undo(?::(.+):[\d,-]+|_set:(.+))[`"]$/.exec(sql);
+  try {
+    return found && parse(found[1] ?? found[2]!);
+  } catch {
+    return null;
+  }
 }

@@ -10,6 +10,8 @@ export type RefusalReason =
   | "gap"
   | "empty"
   | "statement"
+  | "laterStatement"
+  | "name"
   | "xa"
   | "partialImage"
   | "size"
@@ -23,11 +25,16 @@ export type RefusalReason =
   | "movedKey"
   | "value";
 
-/** The transaction cannot be undone exactly. */
+/** Throws the refusal, unless SQL for a review is written, which lists it instead. */
+export type Refuse = (refusal: UndoRefusal | null) => void;
+
+/** The selection cannot be undone exactly. */
 export class UndoRefusal extends Error {
   readonly reason: RefusalReason;
   /** The tables to restore instead. */
   readonly tables: readonly TableName[];
+  /** The transaction before which to restore them, if it is known. */
+  firstGtid: string | null = null;
 
   /** `message` completes "Cannot undo GTID: ". */
   constructor(reason: RefusalReason, message: string, tables: readonly TableName[] = []) {
@@ -36,10 +43,12 @@ export class UndoRefusal extends Error {
     this.tables = tables;
   }
 
-  withTables(more: readonly TableName[]): UndoRefusal {
-    const all = [...more, ...this.tables].map(({ schema, name }) => ({ schema, name }));
+  within({ tables, firstGtid }: Pick<UndoRefusal, "tables" | "firstGtid">): UndoRefusal {
+    const all = [...tables, ...this.tables].map(({ schema, name }) => ({ schema, name }));
     const distinct = new Map(all.map((table) => [JSON.stringify(table), table]));
-    return new UndoRefusal(this.reason, this.message, [...distinct.values()]);
+    return Object.assign(new UndoRefusal(this.reason, this.message, [...distinct.values()]), {
+      firstGtid,
+    });
   }
 }
 

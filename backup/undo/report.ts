@@ -3,13 +3,15 @@ import { Buffer } from "node:buffer";
 import { writeAllSync } from "../../lib/files.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
-import { type ChangeKind, changesOf, kindOf } from "./changes.ts";
-import { stagedRows } from "./inspect.ts";
-import type { Plan } from "./plan.ts";
-import { hasNumber, numberColumn, rowWithKey, same } from "./sql.ts";
+import { type ChangedTable, changesOf, kindOf } from "./changes.ts";
+import type { Changes, Plan } from "./plan.ts";
+import type { ChangeKind } from "./rows.ts";
+import { hasNumber, numberColumn, rowWithKey, same, stagedRows } from "./sql.ts";
 import type { StagedTable } from "./staging.ts";
 import { type ConflictReason, isConflict } from "./states.ts";
+import type { ChangeGroup } from "./table_log.ts";
 import type { Column } from "./tables.ts";
+import { createPrivateFile } from "./work_files.ts";
 
 export interface TableCounts extends TableName, Readonly<Record<ChangeKind, number>> {
   /** The rows that can be restored, and have not been yet. */
@@ -18,6 +20,9 @@ export interface TableCounts extends TableName, Readonly<Record<ChangeKind, numb
   readonly alreadyRestored: number;
   readonly conflicts: number;
   readonly reasons: Readonly<Partial<Record<ConflictReason, number>>>;
+  readonly groups: readonly ChangeGroup[];
+  /** The columns that are newer than the rows. A deleted row gets their defaults. */
+  readonly addedColumns: readonly string[];
 }
 
 export interface SampleValue {
@@ -44,7 +49,7 @@ const sampleCharacters = 100;
 const readChangesMax = 1_000;
 const partBytes = 2 ** 18;
 
-export function countChanges({ tables, states }: Plan): readonly TableCounts[] {
+export function countChanges({ tables, states }: Changes): readonly TableCounts[] {
   return tables.map((table) => {
     const totals = { pending: 0, restored: 0, alreadyRestored: 0, conflicts: 0 };
     const reasons: Partial<Record<ConflictReason, number>> = {};
@@ -53,7 +58,15 @@ export function countChanges({ tables, states }: Plan): readonly TableCounts[] {
       totals[isConflict(state) ? "conflicts" : state]++;
       if (isConflict(state)) reasons[state] = (reasons[state] ?? 0) + 1;
     }
-    return { schema: table.schema, name: table.name, ...table.counts, ...totals, reasons };
+    return {
+      schema: table.schema,
+      name: table.name,
+      ...table.counts,
+      ...totals,
+      reasons,
+      groups: [...table.log.groups.values()].sort((one, other) => other.count - one.count),
+      addedColumns: table.added.map(({ label }) => label),
+    };
   });
 }
 
@@ -101,9 +114,10 @@ async function readLaterValues(
   change: number,
 ): Promise<ReadonlyMap<Column, string | null>> {
   const kind = kindOf(table, change);
+  if (kind === "deleted" || table.compared.length === 0) return new Map();
   const selected = table.compared.flatMap((column, at) => {
     const accepted = [same([column], "t", "n")];
-    if (kind === "updated") accepted.push(same([column], "o", "n"), same([column], "t", "o"));
+    if (kind === "updated") accepted.push(same([column], "o", "n"));
     return [
       `${accepted.join(" OR ")} AS accepted${at}`,
       `LEFT(${readable(column, "t")}, ${sampleCharacters}) AS value${at}`,
@@ -117,14 +131,15 @@ async function readLaterValues(
   await primary.query(settings);
   const values = new Map<Column, string | null>();
   for (const [at, column] of table.compared.entries()) {
-    if (column.isAutomatic || String(row[`accepted${at}`]) !== "0") continue;
+    if (column.isIgnored || String(row[`accepted${at}`]) !== "0") continue;
     values.set(column, row[`value${at}`]?.toString() ?? null);
   }
   return values;
 }
 
-/** One line of JSON for each conflict, with the whole row before and after the transaction. */
-export async function writeConflicts({ tables, states, decoder }: Plan, file: Deno.FsFile) {
+/** One line of JSON for each conflict, with the whole row before and after the selection. */
+export async function writeConflicts({ tables, states, decoder }: Changes, path: string) {
+  using file = createPrivateFile(path);
   let buffered = "";
   const write = (text: string) => {
     buffered += text;
@@ -193,8 +208,8 @@ function readable({ name, type, collation }: Column, alias: string): string {
 }
 
 /** Selects the number of each change, and then these expressions. */
-function imagesQuery(
-  { images, first, oldImages, newImages }: StagedTable,
+export function imagesQuery(
+  { images, first, oldImages, newImages }: ChangedTable,
   changes: readonly number[],
   selected: readonly string[],
 ): string {

@@ -1,16 +1,17 @@
 /**
  * Parts of the statements of an undo. They use these aliases: `t` is the row on the primary, `o` has its
- * old values from before the transaction, and `n` its new ones from after it. Pure.
+ * old values from before the selection, and `n` its new ones from after it. Pure.
  */
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { jsonTypes } from "../table_import/json.ts";
 import { importedValue } from "../table_import/sql.ts";
 import { rangesOf } from "./markers.ts";
-import type { Column, Reference, Table } from "./tables.ts";
+import type { ChangeKind } from "./rows.ts";
+import type { Column, Definition, Reference } from "./tables.ts";
 
 /** The column that numbers the images on the decoder, and the changes on the primary. */
 export const numberColumn = "xenon_undo_number";
-/** For a statement whose time grows with the transaction. */
+/** For a statement whose time grows with the selection. */
 export const longMs = 24 * 3_600_000;
 
 /** Expressions that are equal only for identical values, whatever the collation and time zone. */
@@ -63,11 +64,22 @@ export function hasNoNull(columns: readonly Column[], alias: string): string {
   return columns.map(({ name }) => `${alias}.${name} IS NOT NULL`).join(" AND ");
 }
 
-/** Follows JOIN. A scan would lock rows that the transaction has not changed. */
-export function rowWithKey(table: Table, keyOf: string, alias = "t"): string {
+/** Follows JOIN. A scan would lock rows that the selection has not changed. */
+export function rowWithKey(table: Definition, keyOf: string, alias = "t"): string {
   const { name, columns } = table.key;
   return `${quoteTable(table)} AS ${alias} FORCE INDEX (${name}) ` +
     `ON ${equal(columns, alias, keyOf)}`;
+}
+
+/** Follows FROM. */
+export function stagedRows(
+  { oldRows, newRows }: Record<"oldRows" | "newRows", string>,
+  kind: ChangeKind,
+): string {
+  const ofOld = `${oldRows} AS o FORCE INDEX (PRIMARY)`;
+  const ofNew = `${newRows} AS n FORCE INDEX (PRIMARY)`;
+  if (kind !== "updated") return kind === "deleted" ? ofOld : ofNew;
+  return `${ofNew} STRAIGHT_JOIN ${ofOld} ON o.${numberColumn} = n.${numberColumn}`;
 }
 
 export function hasNumber(alias: string, numbers: readonly number[]): string {

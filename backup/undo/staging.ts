@@ -11,7 +11,7 @@ import { toBytes } from "../table_import/sql.ts";
 import { type ChangedTable, isOldImage } from "./changes.ts";
 import { UndoRefusal } from "./refusal.ts";
 import { exactForms, hasExactOrder, longMs, numberColumn } from "./sql.ts";
-import type { Column, Table } from "./tables.ts";
+import type { Column } from "./tables.ts";
 
 export interface StagedTable extends ChangedTable {
   /** The columns that the undo may set back. */
@@ -35,19 +35,19 @@ export interface StagingOptions {
 
 const diskCheckBytes = 2 ** 24;
 
-/** The keys of which the transaction may have changed a column. Their columns are staged. */
+/** The keys of which the selection may have changed a column. Their columns are staged. */
 export function affected<Key extends { readonly columns: readonly Column[] }>(
-  table: Table,
+  table: ChangedTable,
   keys: readonly Key[],
 ): readonly Key[] {
   return keys.filter(({ columns }) => columns.some((column) => mayDiffer(table, column)));
 }
 
-function mayDiffer({ verbs }: Table, { isUpdated }: Column): boolean {
-  return isUpdated || verbs.has("INSERT") || verbs.has("DELETE");
+function mayDiffer({ log: { verbs, updated } }: ChangedTable, column: Column): boolean {
+  return updated.has(column) || verbs.has("INSERT") || verbs.has("DELETE");
 }
 
-export function writableColumns({ columns }: Table): readonly Column[] {
+export function writableColumns({ columns }: Pick<ChangedTable, "columns">): readonly Column[] {
   return columns.filter(({ isGenerated }) => !isGenerated);
 }
 
@@ -75,13 +75,13 @@ export async function stageTable(
     compared,
     oldRows: await create("old", columns),
     newRows: await create("new", columns),
-    movedRows: await create("moved", writableColumns(table)),
+    movedRows: await create("moved", writableColumns(table.log.table)),
   };
   const read = [{ name: numberColumn, type: "int" }, ...columns];
   let inserting: Promise<unknown> = Promise.resolve();
   let uncheckedBytes = 0;
   for await (const batch of readLiterals({ source: decoder, primary }, table.images, read)) {
-    const percent = Math.floor(100 * imageOf(batch[0]!) / table.roles.length);
+    const percent = Math.floor(100 * imageOf(batch[0]!) / table.sizes.length);
     progress(`Sending the values of ${tableLabel(table)} to the primary: ${percent}%`);
     for (const row of batch) uncheckedBytes += table.sizes.at(imageOf(row));
     if (uncheckedBytes >= diskCheckBytes) {
@@ -108,7 +108,7 @@ function insertImages(primary: TableReader, table: StagedTable, batch: readonly 
   const targetOf = (row: string) => isOldImage(table, imageOf(row)) ? table.oldRows : table.newRows;
   return Promise.all([...Map.groupBy(batch, targetOf)].map(([target, rows]) => {
     const numbered = rows.map((row) =>
-      `(${table.changeOf[imageOf(row)]}${row.slice(row.indexOf(","))}`
+      `(${table.changeOf.at(imageOf(row))}${row.slice(row.indexOf(","))}`
     );
     return primary.query(`INSERT INTO ${target} VALUES ${numbered}`, writeMs);
   }));

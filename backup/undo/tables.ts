@@ -1,4 +1,4 @@
-/** Reads the columns, keys and triggers that the tables of a transaction have on the primary. */
+/** Reads the columns, keys and triggers that the tables of an undo have on the primary. */
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { systemSchemas } from "../../mysql/facts/tables.ts";
 import { quoteIdentifier, quoteString } from "../../mysql/sql/quote.ts";
@@ -13,9 +13,10 @@ import {
   readColumnRows,
   readExactType,
 } from "../table_import/definition.ts";
+import { withSettings } from "../table_import/session.ts";
 import { masked, nameOf, splitAtList, splitDefinition, toBytes } from "../table_import/sql.ts";
-import type { LoggedTable } from "./images.ts";
-import { UndoRefusal } from "./refusal.ts";
+import { type RefusalReason, UndoRefusal } from "./refusal.ts";
+import { listsColumn } from "./selection.ts";
 
 export interface Column extends DefinedColumn {
   /** Without quotes. */
@@ -26,8 +27,11 @@ export interface Column extends DefinedColumn {
   readonly isNullable: boolean;
   /** It has ON UPDATE CURRENT_TIMESTAMP. */
   readonly isAutomatic: boolean;
-  /** An update of the transaction has changed it. */
-  readonly isUpdated: boolean;
+  /** Other work on it is kept, and is no conflict. */
+  readonly isIgnored: boolean;
+  readonly collationId: number;
+  /** What an INSERT without it stores. */
+  readonly fallback: "null" | "constant" | "other";
 }
 
 export interface UniqueKey {
@@ -50,9 +54,9 @@ export interface Reference {
   readonly actions: string;
 }
 
-export interface Table extends LoggedTable {
+export interface Definition extends TableName {
   readonly columns: readonly Column[];
-  /** Identifies a row. */
+  /** Identifies a row. It has no columns if the table has no such key. */
   readonly key: UniqueKey;
   readonly uniqueKeys: readonly UniqueKey[];
   readonly parents: readonly Reference[];
@@ -60,33 +64,44 @@ export interface Table extends LoggedTable {
   /** A generated column, functional index or CHECK constraint uses a TIMESTAMP column. */
   readonly needsLocalTime: boolean;
   readonly triggers: readonly { readonly name: string; readonly event: string }[];
+  readonly fingerprint: string;
+  /** They apply if a change of this table is selected. */
+  readonly refusals: readonly UndoRefusal[];
 }
 
-export async function readTable(primary: TableReader, logged: LoggedTable): Promise<Table> {
-  const label = tableLabel(logged);
-  if (systemSchemas.includes(logged.schema)) {
-    throw new UndoRefusal("system", `${label} is one of MySQL's own tables`);
-  }
+const noKey: UniqueKey = { name: "", columns: [], parts: [], isPlain: false };
+const binaryCollation = 63;
+
+/** Null if it does not exist. `settings` are those of the later fingerprints. */
+export async function readTable(
+  primary: TableReader,
+  logged: TableName,
+  { settings, ignored }: { readonly settings: string; readonly ignored: readonly string[] },
+): Promise<Definition | null> {
+  // DDL before the fingerprint is in the binary log, and DDL after it changes it.
+  const fingerprint = await withSettings(primary, settings, () => readFingerprint(primary, logged));
   const described = await primary.describe(logged);
-  if (described === null) throw new UndoRefusal("ddl", `${label} no longer exists`);
-  if (described.engine !== "InnoDB") {
-    throw new UndoRefusal("engine", `${label} uses ${described.engine} instead of InnoDB`);
-  }
-  const columns = await readColumns(primary, logged);
-  if (columns.some((column) => column.label === "FTS_DOC_ID")) {
-    throw new UndoRefusal(
-      "documentId",
-      `${label} has an FTS_DOC_ID column, whose values a full-text index cannot use again`,
-    );
-  }
+  if (described === null) return null;
+  const columns = await readColumns(primary, logged, ignored);
   const created = await showCreate(primary, logged);
   const uniqueKeys = uniqueKeysOf(created, columns);
-  const key = uniqueKeys.find(({ isPlain, columns }) =>
-    isPlain && !columns.some(({ isNullable }) => isNullable)
-  );
-  if (key === undefined) {
-    const keys = "neither a primary key nor a unique key of NOT NULL columns";
-    throw new UndoRefusal("key", `${label} has ${keys}`);
+  const key =
+    uniqueKeys.find(({ isPlain, columns }) =>
+      isPlain && !columns.some(({ isNullable }) => isNullable)
+    ) ?? noKey;
+  const refusals: UndoRefusal[] = [];
+  const refuse = (reason: RefusalReason, problem: string) =>
+    refusals.push(new UndoRefusal(reason, `${tableLabel(logged)} ${problem}`, [logged]));
+  if (systemSchemas.includes(logged.schema)) refuse("system", "is one of MySQL's own tables");
+  if (described.engine !== "InnoDB") refuse("engine", `uses ${described.engine} instead of InnoDB`);
+  if (columns.some(({ label }) => label === "FTS_DOC_ID")) {
+    refuse(
+      "documentId",
+      "has an FTS_DOC_ID column, whose values a full-text index cannot use again",
+    );
+  }
+  if (key === noKey) {
+    refuse("key", "has neither a primary key nor a unique key of NOT NULL columns");
   }
   const parents = splitDefinition(created, logged.schema).foreignKeys.map((foreign) => ({
     columns: columnsNamed(columns, foreign.columns),
@@ -100,7 +115,18 @@ export async function readTable(primary: TableReader, logged: LoggedTable): Prom
     expressionStart.test(masked(item)) &&
     columns.some(({ name, type }) => type.startsWith("timestamp") && item.includes(name))
   );
-  return { ...logged, columns, key, uniqueKeys, parents, children, triggers, needsLocalTime };
+  return {
+    ...logged,
+    columns,
+    key,
+    uniqueKeys,
+    parents,
+    children,
+    triggers,
+    needsLocalTime,
+    fingerprint,
+    refusals,
+  };
 }
 
 /** Changes with any DDL that affects `readTable`. It depends on the session's time zone. */
@@ -143,10 +169,19 @@ async function showCreate(primary: TableReader, table: TableName): Promise<strin
   return text(row, "Create Table", "");
 }
 
-async function readColumns(primary: TableReader, table: LoggedTable): Promise<readonly Column[]> {
+async function readColumns(
+  primary: TableReader,
+  table: TableName,
+  ignored: readonly string[],
+): Promise<readonly Column[]> {
   const rows = await readColumnRows(primary, table);
   const columns: Column[] = [];
-  for (const [index, row] of rows.entries()) {
+  const collations = await primary.query(
+    "SELECT ID AS id, COLLATION_NAME AS name FROM information_schema.COLLATIONS " +
+      `WHERE COLLATION_NAME IN (${rows.map((row) => quoteString(text(row, "collation", "")))})`,
+  );
+  for (const row of rows) {
+    const isAutomatic = text(row, "extra", "").includes("on update");
     const column = columnOf(row);
     // MySQL would round the values of FLOAT(M,D) again.
     const type = (await readExactType(primary, table, { row, rows }))
@@ -158,11 +193,21 @@ async function readColumns(primary: TableReader, table: LoggedTable): Promise<re
       definition: `${toBytes(column.name)} ${type} ${collate} NULL`,
       isVirtual: text(row, "extra", "").includes("VIRTUAL"),
       isNullable: text(row, "nullable") === "YES",
-      isAutomatic: text(row, "extra", "").includes("on update"),
-      isUpdated: table.updated[index] ?? false,
+      isAutomatic,
+      isIgnored: isAutomatic || listsColumn(ignored, text(row, "name")),
+      collationId: Number(
+        collations.find(({ name }) => name === column.collation)?.id ?? binaryCollation,
+      ),
+      fallback: fallbackOf(row),
     });
   }
   return columns;
+}
+
+function fallbackOf(row: Row): Column["fallback"] {
+  if (text(row, "extra", "").includes("GENERATED")) return "other";
+  if (row.fallback !== null) return "constant";
+  return text(row, "nullable") === "YES" ? "null" : "other";
 }
 
 /** The primary key comes first. A multi-valued index has no expression to compare, and is left out. */

@@ -6,18 +6,21 @@ import { quoteTable } from "../../mysql/facts/engines.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { writeMs } from "../table_import/session.ts";
-import { type Finding, stagedRows } from "./inspect.ts";
+import { updatesAny } from "./changes.ts";
+import type { Finding } from "./findings.ts";
 import type { Obstacle } from "./order.ts";
 import type { Plan } from "./plan.ts";
 import {
   copied,
   equal,
+  exactForms,
   hasNoNull,
   hasNumber,
   numberColumn,
   references,
   rowWithKey,
   same,
+  stagedRows,
 } from "./sql.ts";
 import { affected, writableColumns } from "./staging.ts";
 import type { Column, Reference } from "./tables.ts";
@@ -51,6 +54,8 @@ export async function writeRows(
         numbers,
       }));
     });
+  const all = stepsOf(findings.keys());
+  const kept = await Array.fromAsync(all, (step) => sumKeptColumns(primary, step, "n"));
   const levels = Map.groupBy(findings.keys(), (change) => order.levels[change]!);
   for (const [, changes] of [...levels].sort(([one], [other]) => one - other)) {
     const steps = stepsOf(changes);
@@ -64,13 +69,14 @@ export async function writeRows(
       } else await updateRows(plan, step);
     }
   }
-  for (const step of stepsOf(findings.keys())) {
+  for (const [at, step] of all.entries()) {
+    if (await sumKeptColumns(primary, step, "o") !== kept[at]) throw unexpectedRows(step);
     if (step.kind !== "inserted") await readBack(primary, step);
     await checkForeignKeys(primary, step, waitsForLocks ? "" : "NOWAIT");
   }
 }
 
-/** Joins the staged values with the rows as the transaction left them. */
+/** Joins the staged values with the rows as the selection left them. */
 function currentRows({ table, kind }: Step): string {
   return `${stagedRows(table, kind)} STRAIGHT_JOIN ${rowWithKey(table, "n")}`;
 }
@@ -82,7 +88,7 @@ function rowsWithOldKey({ table }: Step): string {
 /** The saved rows are compared too, because the read-back relies on them. */
 async function saveRows(primary: TableReader, step: Step): Promise<void> {
   const { table, numbers } = step;
-  const columns = writableColumns(table);
+  const columns = writableColumns(table.log.table);
   const sourceOf = (column: Column) => step.columns.includes(column) ? "o" : "t";
   const values = columns.map((column) => copied(column, sourceOf(column)));
   await primary.query(
@@ -107,20 +113,23 @@ async function deleteRows(primary: TableReader, step: Step): Promise<void> {
 }
 
 function insertStatement({ table, moves, numbers }: Step): string {
-  const names = writableColumns(table).map(({ name }) => name);
-  const values = writableColumns(table).map((column) => copied(column, "o"));
+  const columns = writableColumns(moves ? table.log.table : table);
+  const names = columns.map(({ name }) => name);
+  const values = columns.map((column) => copied(column, "o"));
   return `INSERT INTO ${quoteTable(table)} (${names}) SELECT ${values} ` +
     `FROM ${moves ? table.movedRows : table.oldRows} AS o WHERE ${hasNumber("o", numbers)}`;
 }
 
 async function updateRows({ primary, settings }: Plan, step: Step): Promise<void> {
   const { table, columns, numbers } = step;
-  const kept = table.columns.filter((column) => column.isAutomatic && !columns.includes(column));
+  const kept = table.log.table.columns.filter((column) =>
+    column.isAutomatic && !columns.includes(column)
+  );
   const assignments = [
     ...columns.map((column) => `t.${column.name} = ${copied(column, "o")}`),
     ...kept.map(({ name }) => `t.${name} = t.${name}`),
   ];
-  const rows = table.key.columns.some(({ isUpdated }) => isUpdated)
+  const rows = updatesAny(table.log, table.key.columns)
     ? `${currentRows(step)} SET ${assignments} WHERE ${hasNumber("n", numbers)}`
     : `${rowsWithOldKey(step)} SET ${assignments} WHERE ${hasNumber("o", numbers)}`;
   // Unlike INSERT, an UPDATE with a join validates dates, and converts a TIMESTAMP to local time and back.
@@ -138,13 +147,35 @@ async function updateRows({ primary, settings }: Plan, step: Step): Promise<void
   }
 }
 
+/** A checksum of the columns that an UPDATE must leave alone, in the rows with the new or the old key. */
+async function sumKeptColumns(primary: TableReader, step: Step, side: "n" | "o"): Promise<string> {
+  const { table, kind, moves, columns, numbers } = step;
+  if (kind !== "updated" || moves) return "";
+  const values = writableColumns(table.log.table).filter((column) => !columns.includes(column))
+    .map((column) => `IFNULL(CRC32(${exactForms(column, "t")[0]}), '')`);
+  const rows = side === "n" ? currentRows(step) : rowsWithOldKey(step);
+  const [row = {}] = await primary.query(
+    `SELECT SUM(CRC32(CONCAT_WS(',', ${[`o.${numberColumn}`, ...values]}))) AS sum ` +
+      `FROM ${rows} WHERE ${hasNumber(side, numbers)}`,
+    writeMs,
+  );
+  return String(row.sum);
+}
+
 /** Before the commit, because clients may change the rows as soon as the locks are released. */
 async function readBack(primary: TableReader, step: Step): Promise<void> {
   const { table, kind, moves, numbers } = step;
-  const columns = moves || kind === "deleted" ? writableColumns(table) : step.columns;
+  const written = kind === "deleted" ? writableColumns(table) : step.columns;
+  const defaults = table.added.filter(({ fallback }) => kind === "deleted" && fallback !== "other");
+  const expected = [
+    moves ? same(writableColumns(table.log.table), "t", "m") : same(written, "t", "o"),
+    ...defaults.map(({ name, fallback }) =>
+      `t.${name} <=> ${fallback === "null" ? "NULL" : `DEFAULT(t.${name})`}`
+    ),
+  ];
   const moved = moves ? joinSaved(step) : "";
   const rows = `${rowsWithOldKey(step)} ${moved} WHERE ${hasNumber("o", numbers)} ` +
-    `AND IF(${same(columns, "t", moves ? "m" : "o")}, TRUE, FALSE)`;
+    `AND IF(${expected.join(" AND ")}, TRUE, FALSE)`;
   if (await countRows(primary, rows) !== numbers.length) throw unexpectedRows(step);
 }
 

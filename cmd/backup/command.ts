@@ -41,7 +41,7 @@ export const backupCommand = group({
     }),
     command({
       name: "find",
-      description: "Find archived transactions, and print their GTID, time and row counts",
+      description: "Find logged transactions, and print their GTID, time and row counts",
       examples: [
         "xenon backup find --table shop.orders --text drop --since 2h",
         "xenon backup find --table shop.customers --min-rows 1000",

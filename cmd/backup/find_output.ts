@@ -16,8 +16,15 @@ const changes = ["inserted", "updated", "deleted"] as const;
 const fullListMax = 50;
 const groupSizeMin = 5;
 
-export function findOutput(found: Found, catalog: Catalog, now: number): Output {
-  const { matches, limited, damage } = found;
+export interface Sources {
+  /** Null without a repository. */
+  readonly catalog: Catalog | null;
+  /** Null if only the archive was meant to be searched. */
+  readonly primary: "searched" | { readonly problem: string } | null;
+}
+
+function describeArchive(catalog: Catalog | null, now: number) {
+  if (catalog === null) return { history: null, endsAt: 0, notes: [] };
   const history = catalog.histories.at(-1);
   const gaps = history === undefined ? "" : formatLine(gapsOf(lineageOf(catalog, history)));
   const present = presentOf(catalog, now);
@@ -27,12 +34,24 @@ export function findOutput(found: Found, catalog: Catalog, now: number): Output 
       Math.max(latest, ...[firstAt, lastAt].filter((at) => !isFuture(at, present))),
     0,
   );
+  const notes = [
+    ...gaps === "" ? [] : [`the archive lacks these transactions: ${gaps}`],
+    ...future === undefined ? [] : [describeJump(future.lastAt)],
+  ];
+  return { history: history?.number ?? null, endsAt, notes };
+}
+
+export function findOutput(found: Found, { catalog, primary }: Sources, now: number): Output {
+  const { matches, limited, damage } = found;
+  const { endsAt, ...archive } = describeArchive(catalog, now);
+  const isCurrent = primary === "searched";
   const transactions = matches.map(({ at, gtid, history, statement, rows }) => ({
     time: formatTime(at),
     gtid,
-    history,
+    history: history ?? archive.history,
     statement,
     rows,
+    archived: history !== null,
   }));
   return {
     table: {
@@ -40,25 +59,35 @@ export function findOutput(found: Found, catalog: Catalog, now: number): Output 
       rows: transactions.map(({ time, gtid, history, statement, rows }) => [
         time,
         gtid,
-        String(history),
+        String(history ?? ""),
         statement,
         ...changes.map((change) => rows.complete ? String(rows[change]) : "unknown"),
       ]),
     },
     // A GTID must stay on one line so that it can be copied.
     text: joinLines([
-      ...matches.length === 0 ? ["No archived transaction matches."] : [...listOf(matches), ""],
-      describeEnd(endsAt, now),
-      ...hintsFor(found, history?.number),
+      ...matches.length === 0 ? ["No transaction matches."] : [...listOf(matches), ""],
+      ...catalog === null ? [] : [describeEnd(endsAt, now)],
+      isCurrent
+        ? "The search includes the primary's binary log."
+        : "Later commits were not searched.",
+      ...hintsFor(found, archive.history),
     ]),
     notes: [
       ...damage.map((message) => `part of the archive was not searched: ${message}`),
-      ...gaps === "" ? [] : [`the archive lacks these transactions: ${gaps}`],
-      ...future === undefined ? [] : [describeJump(future.lastAt)],
+      ...archive.notes,
+      ...primary === null || isCurrent
+        ? []
+        : [`the primary's binary log was not searched: ${primary.problem}`],
       ...limited ? ["there may be earlier matches: use --min-rows, --until or --limit"] : [],
     ],
     complete: damage.length === 0,
-    value: { transactions, limited, archivedUntil: endsAt === 0 ? null : formatTime(endsAt) },
+    value: {
+      transactions,
+      limited,
+      primarySearched: isCurrent,
+      archivedUntil: endsAt === 0 ? null : formatTime(endsAt),
+    },
   };
 }
 
@@ -106,7 +135,7 @@ function describeEnd(endsAt: number, now: number): string {
   if (endsAt === 0) return "The archive has no transactions yet.";
   const age = formatDuration(Math.max(0, Math.round(now - endsAt)));
   const time = formatTime(endsAt);
-  return `The archive ends at ${time} (${age} ago). Later commits are not archived yet.`;
+  return `The archive ends at ${time} (${age} ago).`;
 }
 
 /** As far as the binary log shows. The undo itself also checks the tables. */
@@ -116,18 +145,21 @@ function suitsUndo({ reversible, serverVersion }: Match): boolean {
 }
 
 /** Only a single match is named, because the last of several is rarely the mistake. */
-function hintsFor({ matches, limited }: Found, history: number | undefined): readonly string[] {
+function hintsFor({ matches, limited }: Found, history: number | null): readonly string[] {
   const [first] = matches;
   if (first === undefined) return [];
   const isSingle = matches.length === 1 && !limited;
   const gtid = isSingle ? first.gtid : "GTID";
   // The cluster may have abandoned the transactions of an earlier history.
-  const canUndo = matches.some((match) => suitsUndo(match) && match.history === history);
+  const canUndo = matches.some((match) =>
+    suitsUndo(match) && (match.history ?? history) === history
+  );
+  const canRestore = matches.some((match) => match.history !== null);
   return [
     ...isSingle
       ? []
       : ["Choose a transaction, or narrow the search with --min-rows, --table or --text."],
     ...canUndo ? [`To reverse its changes: xenon undo ${gtid}`] : [],
-    `To restore the state before it: xenon restore --before ${gtid}`,
+    ...canRestore ? [`To restore the state before it: xenon restore --before ${gtid}`] : [],
   ];
 }

@@ -19,7 +19,11 @@ function update(number: number, updated: number, more: Partial<Match> = {}): Mat
 
 function outputOf(matches: readonly Match[], limited = false) {
   const archive = catalog({ segments: [segment(2, 3), segment(5, 5)] });
-  return findOutput({ matches, limited, damage: [] }, archive, 5 * day + 4_000);
+  return findOutput(
+    { matches, limited, damage: [] },
+    { catalog: archive, primary: null },
+    5 * day + 4_000,
+  );
 }
 
 function hintsOf(matches: readonly Match[], limited = false) {
@@ -31,6 +35,7 @@ Deno.test("the hint names a transaction only if no other matches", () => {
   assert.deepEqual(hintsOf([update(7, 9)]), [`xenon undo ${uuid}:7`, restore]);
   assert.deepEqual(hintsOf([update(7, 9, { reversible: false })]), [restore]);
   assert.deepEqual(hintsOf([update(7, 9, { serverVersion: "5.7.44-log" })]), [restore]);
+  assert.deepEqual(hintsOf([update(7, 9, { history: null })]), [`xenon undo ${uuid}:7`]);
   const general = ["xenon undo GTID", "xenon restore --before GTID"];
   assert.deepEqual(hintsOf([update(7, 9), update(8, 1)]), general);
   assert.deepEqual(hintsOf([update(7, 9)], true), general);

@@ -1,15 +1,18 @@
 /** The `xenon backup` commands that open the repository themselves, so they work when the cluster is gone. */
+import { repositorySettings } from "../../agent/config/config_shape.ts";
 import { callPeer } from "../../agent/transport/rpc/calls.ts";
 import type { RepositoryStatus } from "../../agent/schemas/backup.ts";
 import { contentsOf } from "../../agent/operations/backup/overview.ts";
 import { describeReason } from "../../backup/archive/choose_history.ts";
-import { findTransactions } from "../../backup/archive/find.ts";
+import { findTransactions, type Search } from "../../backup/archive/find.ts";
+import { findOnServer } from "../../backup/archive/find_on_server.ts";
 import { formatTime } from "../../backup/restore/target.ts";
 import {
   type Catalog,
   type Damage,
   gapsOf,
   lineageOf,
+  unionOf,
   withDamage,
 } from "../../backup/repository/catalog.ts";
 import {
@@ -24,8 +27,9 @@ import { type ColdListing, sampleColdData } from "../../backup/repository/cold_s
 import { observedClaim } from "../../backup/repository/ownership.ts";
 import { type Drill, keys } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
+import type { RepositorySettings } from "../../backup/repository/settings.ts";
 import { messageOf, plural } from "../../lib/text.ts";
-import { formatLine } from "../../mysql/gtid.ts";
+import { emptySet, formatLine } from "../../mysql/gtid.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Output } from "../output/formats.ts";
@@ -34,6 +38,7 @@ import type { CommandContext, Screen } from "../ports.ts";
 import { resolveWhen } from "../when.ts";
 import { damageAdvice } from "./damage_advice.ts";
 import { findOutput } from "./find_output.ts";
+import { replicationLogin } from "./primary_log.ts";
 import { type FindOptions, type RepositoryFlags, settingsFor } from "./repository_options.ts";
 import { optionalConfig } from "../lookup.ts";
 import { applierErrorsOf } from "../../backup/restore/ranges.ts";
@@ -66,15 +71,44 @@ export async function list(context: CommandContext, flags: RepositoryFlags): Pro
 }
 
 export async function find(context: CommandContext, options: FindOptions): Promise<Output> {
-  const settings = settingsFor(options, await optionalConfig(context, options));
+  const config = await optionalConfig(context, options);
+  const search = searchOf(options, context);
+  // A repository that is named may belong to another cluster.
+  const member = options.repository === undefined ? config : null;
+  const archive = member !== null && repositorySettings(member) === null
+    ? { catalog: null, searched: emptySet, found: { matches: [], limited: false, damage: [] } }
+    : await searchArchive(context, settingsFor(options, config), search);
+  const { catalog, found } = archive;
+  if (member === null) return findOutput(found, { catalog, primary: null }, context.env.date());
+  try {
+    const all = await findOnServer(await replicationLogin(context, member), archive, search);
+    return findOutput(all, { catalog, primary: "searched" }, context.env.date());
+  } catch (cause) {
+    const primary = { problem: messageOf(cause) };
+    if (catalog !== null) return findOutput(found, { catalog, primary }, context.env.date());
+    throw new CommandError("Cannot search the primary's binary log", {
+      cause,
+      next: "run the command as root on a member, or name an archive with --repository",
+    });
+  }
+}
+
+async function searchArchive(
+  context: CommandContext,
+  settings: RepositorySettings,
+  search: Search,
+) {
   const repository = await Repository.open(settings, { withoutMarker: true });
   reportMarker(context, repository);
   const { catalog } = await checkedCatalog(repository, { searchesLogs: true });
   const segments = catalog.segments.toSorted((a, b) =>
     a.history - b.history || (a.name < b.name ? -1 : 1)
   );
-  const found = await findTransactions(repository, segments, searchOf(options, context));
-  return findOutput(found, catalog, context.env.date());
+  return {
+    catalog,
+    searched: unionOf(segments),
+    found: await findTransactions(repository, segments, search),
+  };
 }
 
 function reportMarker({ env }: CommandContext, { markerProblem }: Repository): void {
@@ -95,7 +129,10 @@ function searchOf(options: FindOptions, { env }: CommandContext) {
   const progress = (bytesDone: number, bytesTotal: number, matches: number) => {
     if (env.date() - reportedAt < progressEveryMs) return;
     reportedAt = env.date();
-    const searched = `${formatBytes(bytesDone)} of up to ${formatBytes(bytesTotal)}`;
+    const total = bytesTotal === Infinity
+      ? "on the primary"
+      : `of up to ${formatBytes(bytesTotal)}`;
+    const searched = `${formatBytes(bytesDone)} ${total}`;
     const found = plural(matches, "match", "matches");
     env.report(`Searched ${searched}: ${found} so far. --since shortens the search`);
   };

@@ -60,13 +60,13 @@ export function restoreOptions(line: CommandLine) {
 
 export type RestoreOptions = OptionsOf<typeof restoreOptions>;
 
-export function parseGtid(argument: string): string {
+function parseGtid(argument: string): string {
   const gtid = parseSingleGtid(argument);
   if (gtid !== null) return gtid;
   throw new InvalidArgumentError("Expected one GTID as UUID:NUMBER; xenon backup find prints it.");
 }
 
-function addGtids(argument: string, earlier: GtidSet = emptySet): GtidSet {
+export function addGtids(argument: string, earlier: GtidSet = emptySet): GtidSet {
   try {
     return union(earlier, parse(argument));
   } catch {
@@ -74,7 +74,7 @@ function addGtids(argument: string, earlier: GtidSet = emptySet): GtidSet {
   }
 }
 
-function addPatterns(
+export function addPatterns(
   argument: string,
   earlier: readonly TablePattern[] = [],
 ): readonly TablePattern[] {

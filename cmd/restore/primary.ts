@@ -30,13 +30,8 @@ type LagRule = (replicas: readonly NodeStatus[]) => readonly NodeStatus[];
 const lagSecondsMax = 2;
 const lagCheckMs = 1_000;
 
-/** The account is locked after these logins, in case this process cannot drop it. */
-export async function connectToPrimary(
-  context: Writing,
-  cluster: Cluster,
-  resources: AsyncDisposableStack,
-  count: number,
-): Promise<Connection[]> {
+/** `route` leads from this host to its server. */
+export async function findPrimary(context: CommandContext, cluster: Cluster) {
   const config = readConfig(await findConfig(context.env, context.config));
   const { nodes, view } = await gather(cluster, queryDeadlineMs(context));
   const primary = statusesOf(nodes).find(({ id }) => id === view.leader);
@@ -44,6 +39,25 @@ export async function connectToPrimary(
   if (primary === undefined || address === null) {
     throw new CommandError("The cluster has no primary", { next: "see xenon why" });
   }
+  const own = primary.id === config.server.id && hasAgent(config)
+    ? await ownServerRoute(config)
+    : null;
+  const { transport } = own === null ? config.replication : config.mysql;
+  return {
+    primary,
+    view,
+    route: { ...own ?? address, transport, connectMs: changeDeadlineMs(context) },
+  };
+}
+
+/** The account is locked after these logins, in case this process cannot drop it. */
+export async function connectToPrimary(
+  context: Writing,
+  cluster: Cluster,
+  resources: AsyncDisposableStack,
+  count: number,
+): Promise<Connection[]> {
+  const { primary, view, route } = await findPrimary(context, cluster);
   if (primary.mysql.option === "READONLY") {
     throw new CommandError(`The primary ${primary.id} accepts no writes`, {
       next: "see xenon why; a standby cluster gets its changes from its upstream",
@@ -76,11 +90,7 @@ export async function connectToPrimary(
       context.screen.line(`Warning: the account ${user} remains until the next copy or undo`);
     }
   });
-  const own = primary.id === config.server.id && hasAgent(config)
-    ? await ownServerRoute(config)
-    : null;
-  const { transport } = own === null ? config.replication : config.mysql;
-  const login = { ...own ?? address, user, password, transport, connectMs: deadlineMs };
+  const login = { ...route, user, password };
   const connect = async () => resources.use(await Connection.connect(login));
   const connections = await Array.fromAsync({ length: count }, connect);
   await connections[0]!.query(`ALTER USER ${quoteAccount(user, "%")} ACCOUNT LOCK`, { deadlineMs });

@@ -1,18 +1,22 @@
 /** What `xenon undo` prints. Only `planLines` contains row values. */
 import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 import { formatTime } from "../../backup/restore/target.ts";
-import type { UndoRefusal } from "../../backup/undo/refusal.ts";
+import type { RefusalReason, UndoRefusal } from "../../backup/undo/refusal.ts";
 import type { Sample, SampleValue, TableCounts } from "../../backup/undo/report.ts";
+import type { Review } from "../../backup/undo/review.ts";
+import { changeKinds } from "../../backup/undo/rows.ts";
+import type { Extent } from "../../backup/undo/scan.ts";
+import type { Selection } from "../../backup/undo/selection.ts";
+import type { ChangeGroup } from "../../backup/undo/table_log.ts";
 import { type ConflictReason, conflictReasons } from "../../backup/undo/states.ts";
 import { plural, quoteShell, truncate } from "../../lib/text.ts";
 import { systemSchemas } from "../../mysql/facts/tables.ts";
+import { count, formatLine } from "../../mysql/gtid.ts";
 import { quoteIdentifier } from "../../mysql/sql/quote.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { Output } from "../output/formats.ts";
 
-export interface UndoResult {
-  readonly gtid: string;
-  readonly committedAt: number;
+export interface UndoResult extends Extent {
   readonly dryRun: boolean;
   readonly tables: readonly TableCounts[];
   readonly conflictsFile: string | null;
@@ -20,12 +24,21 @@ export interface UndoResult {
 
 const reasonTexts: Readonly<Record<ConflictReason, string>> = {
   changed: "changed again later",
-  missing: "deleted later",
+  missing: "deleted or given another key later",
   duplicate: "another row has the unique value",
   parent: "the parent row is missing",
   children: "other rows reference it",
   rejected: "MySQL does not accept the old values",
 };
+const verbs = { inserted: "insert", updated: "update", deleted: "delete" };
+/** The binary log may lack all rows after these. */
+const withoutRows: readonly RefusalReason[] = [
+  "version",
+  "gap",
+  "statement",
+  "partialImage",
+  "value",
+];
 /** An error line has no room for a longer list of tables. */
 const listCharactersMax = 300;
 const shownColumnsMax = 5;
@@ -38,11 +51,38 @@ export function total(
   return tables.reduce((sum, table) => sum + table[count], 0);
 }
 
+export function describeRange({ range }: Selection): string {
+  return "from" in range
+    ? `${formatTime(range.from)} to ${formatTime(range.to)}`
+    : formatLine(range);
+}
+
+/** A placeholder unless the range is one transaction. */
+export function onlyGtid({ range }: Selection): string {
+  return "from" in range || count(range) > 1n ? "GTID" : formatLine(range);
+}
+
+/** As they are typed on the command line. */
+export function describeFilters({ tables, verbs, columns, ignored }: Selection): string {
+  const lists = {
+    "--table": tables.map(typedTable),
+    "--change": verbs.map((verb) => verb.toLowerCase()),
+    "--column": columns,
+    "--ignore-column": ignored,
+  };
+  return Object.entries(lists).filter(([, list]) => list.length > 0)
+    .map(([option, list]) => `${option} ${quoteShell(list.join())}`).join(" ");
+}
+
 export function planLines(
-  { gtid, committedAt, tables }: Pick<UndoResult, "gtid" | "committedAt" | "tables">,
+  plan: Extent & Pick<UndoResult, "tables">,
   samples: readonly Sample[],
 ): readonly string[] {
-  const lines = [`Transaction ${gtid} of ${formatTime(committedAt)}`];
+  const { gtid, transactions, firstGtid, tables, otherTables } = plan;
+  const [from, to] = [plan.committedAt, plan.lastCommittedAt].map(formatTime);
+  const lines = transactions === 1
+    ? [`Transaction ${firstGtid} of ${from}`]
+    : [`${transactions} transactions of ${gtid}`, `Committed from ${from} to ${to}`];
   for (const table of tables) {
     const own = samples.filter(({ schema, name }) =>
       schema === table.schema && name === table.name
@@ -51,16 +91,35 @@ export function planLines(
       if (count > 0) lines.push(`  ${title}: ${plural(count, "row")}`);
       lines.push(...own.filter((sample) => sample.conflict === conflict).map(sampleLine));
     };
-    const changes = (["inserted", "updated", "deleted"] as const).filter((kind) => table[kind] > 0)
+    const changes = changeKinds.filter((kind) => table[kind] > 0)
       .map((kind) => `${plural(table[kind], "row")} ${kind}`);
     lines.push(`${tableLabel(table)}: ${changes.join(", ") || "no lasting change"}`);
+    if (transactions > 1 || table.groups.length > 1) lines.push(...table.groups.map(groupLine));
+    if (table.deleted > 0 && table.addedColumns.length > 0) {
+      lines.push(
+        `  Deleted rows get the default of these new columns: ${table.addedColumns.join(", ")}`,
+      );
+    }
     section("To restore", table.pending, null);
     section("Already restored", table.alreadyRestored);
     for (const reason of conflictReasons) {
       section(`Conflict, ${reasonTexts[reason]}`, table.reasons[reason], reason);
     }
   }
-  return lines;
+  if (otherTables.length > 0) {
+    lines.push(`Kept: all changes of ${otherTables.map(tableLabel).join(", ")}`);
+  }
+  return lines.map(printable);
+}
+
+function printable(line: string): string {
+  return line.replace(/[\p{Cc}\p{Cf}]/gu, "?");
+}
+
+function groupLine({ change, columns, selected, count }: ChangeGroup): string {
+  const names = columns?.join(", ") ?? "other columns";
+  const changes = plural(count, verbs[change]) + (names && ` of ${names}`);
+  return `  ${selected ? "Selected" : "Kept"}: ${changes}`;
 }
 
 function sampleLine(sample: Sample): string {
@@ -71,7 +130,7 @@ function sampleLine(sample: Sample): string {
   const verb = { inserted: "delete", updated: "update", deleted: "insert" }[kind];
   const action = conflict === null ? verb : `cannot ${verb}`;
   const line = [`${action} ${key}`, details.join(", ")].filter(Boolean).join(": ");
-  return `    ${line.replace(/[\p{Cc}\p{Cf}]/gu, "?")}`;
+  return `    ${line}`;
 }
 
 function detailsOf(sample: Sample): string[] {
@@ -100,7 +159,7 @@ function shown(column: SampleValue, time: "before" | "after" | "later"): string 
 }
 
 export function resultOutput(result: UndoResult): Output {
-  const { committedAt, dryRun, tables, conflictsFile } = result;
+  const { dryRun, tables, conflictsFile } = result;
   const conflicts = total(tables, "conflicts");
   const rows = plural(total(tables, dryRun ? "pending" : "restored"), "row");
   const lines = [
@@ -118,26 +177,62 @@ export function resultOutput(result: UndoResult): Output {
       rows: tables.map((table) => [tableLabel(table), ...counts.map((count) => `${table[count]}`)]),
     },
     text: joinLines(lines),
-    value: { ...result, committedAt: formatTime(committedAt), complete: conflicts === 0 },
+    value: { ...result, ...timesOf(result), complete: conflicts === 0 },
     complete: conflicts === 0,
   };
 }
 
+function timesOf({ committedAt, lastCommittedAt }: Extent) {
+  return { committedAt: formatTime(committedAt), lastCommittedAt: formatTime(lastCommittedAt) };
+}
+
+export function reviewOutput(
+  review: Review,
+  files: { readonly sqlFile: string; readonly conflictsFile: string | null },
+): Output {
+  const result = { ...review, ...files, dryRun: true };
+  const complete = review.caveats.length === 0;
+  const lines = [
+    ...planLines(review, []),
+    `Wrote ${plural(review.statements, "statement")} to ${files.sqlFile}. No row was changed.`,
+    ...review.caveats.map(({ message }) => printable(`Caveat: ${message}.`)),
+    ...files.conflictsFile === null
+      ? []
+      : [`The old values of the conflicts are in ${files.conflictsFile}`],
+  ];
+  const value = { ...result, ...timesOf(review), complete };
+  return { ...resultOutput(result), text: joinLines(lines), value, complete };
+}
+
 /** The next step after a refusal. */
-export function adviceFor({ reason, tables }: UndoRefusal, gtid: string): string {
+export function adviceFor(
+  { reason, tables, firstGtid }: UndoRefusal,
+  selection: Selection,
+): string {
   if (reason === "readOnly") return "see xenon status";
   if (reason === "running") {
     return "wait for it, or KILL that session if its command no longer runs";
   }
-  if (reason === "unknown" || reason === "empty") return "look the GTID up with xenon backup find";
+  if (reason === "unknown" || reason === "empty") {
+    return "look the changes up with xenon backup find";
+  }
+  if (reason === "name") return "correct the name";
+  if (reason === "gap" && "from" in selection.range && firstGtid === null) {
+    return "give the GTIDs from xenon backup find, or a later --from";
+  }
   if (reason === "gap" && tables.length === 0) {
     return "choose an earlier time from xenon backup list, and copy the old rows into another schema: " +
       "xenon restore --time TIME --copy SCHEMA.TABLE --into OTHER_SCHEMA";
   }
-  const restore = restoreAdvice(gtid, tables);
-  if (reason !== "trigger") return restore;
+  const restore = restoreAdvice(firstGtid ?? onlyGtid(selection), tables);
+  if (reason === "statement" && onlyGtid(selection) === "GTID") {
+    return `leave that transaction out, add --sql FILE for the others, or ${restore}`;
+  }
+  if (withoutRows.includes(reason)) return restore;
+  const other = `add --sql FILE to get statements to review, or ${restore}`;
+  if (reason !== "trigger") return other;
   return "stop the table's writers, save SHOW CREATE TRIGGER, and drop the trigger until the undo " +
-    `has finished, or ${restore}`;
+    `has finished, or ${other}`;
 }
 
 /** One command for each schema, because tables of different schemas may have the same name. */
@@ -146,14 +241,21 @@ export function restoreAdvice(gtid: string, tables: readonly TableName[]): strin
   if (tables.some(({ schema }) => systemSchemas.includes(schema))) {
     return `read the old rows on a temporary server: ${restore}`;
   }
-  const quoted = (name: string) => /^[\w$]+$/.test(name) ? name : quoteIdentifier(name);
   const suffix = `before_${gtid.split(":").at(-1)}`;
   const commands = [...Map.groupBy(tables, ({ schema }) => schema)].map(([schema, own]) => {
-    const names = own.map(({ name }) => `${quoted(schema)}.${quoted(name)}`).join();
-    const copied = names.length > listCharactersMax ? quoted(schema) : names;
+    const names = own.map(typedTable).join();
+    const copied = names.length > listCharactersMax ? typedName(schema) : names;
     const into = `${schema.slice(0, 63 - suffix.length)}_${suffix}`;
     return `${restore} --copy ${quoteShell(copied)} --into ${quoteShell(into)}`;
   });
   const general = `${restore} --copy SCHEMA.TABLE --into ${suffix}`;
   return `copy the old rows into another schema: ${commands.join(" && ") || general}`;
+}
+
+function typedTable({ schema, name }: TableName): string {
+  return `${typedName(schema)}.${typedName(name)}`;
+}
+
+function typedName(name: string): string {
+  return /^[\w$]+$/.test(name) ? name : quoteIdentifier(name);
 }

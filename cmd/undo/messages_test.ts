@@ -23,11 +23,23 @@ Deno.test("names and values cannot control the terminal", () => {
     before: text,
     after: null,
   }];
+  const extent = {
+    gtid: "a:1-2",
+    firstGtid: "a:1",
+    transactions: 2,
+    committedAt: 0,
+    lastCommittedAt: 0,
+    otherTables: [name],
+  };
+  const groups = [{ change: "updated", columns: [text], selected: true, count: 2 } as const];
   const lines = planLines(
-    { gtid: "a:1", committedAt: 0, tables: [{ ...name, ...counts, conflicts: 0, reasons: {} }] },
+    {
+      ...extent,
+      tables: [{ ...name, ...counts, conflicts: 0, reasons: {}, groups, addedColumns: [] }],
+    },
     [{ ...name, kind: "updated", conflict: null, values }],
   );
-  assert.equal(lines.length, 4);
+  assert.equal(lines.length, 7);
   assert.doesNotMatch(lines.join(), /[\p{Cc}\p{Cf}]/u);
 });
 

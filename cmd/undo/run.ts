@@ -7,7 +7,10 @@ import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
 import { UndoRefusal } from "../../backup/undo/refusal.ts";
-import { connectionsMax, Undo } from "../../backup/undo/undo.ts";
+import { connectionsFor, type UndoOptions } from "../../backup/undo/preparation.ts";
+import { writeReview } from "../../backup/undo/review.ts";
+import type { Selection } from "../../backup/undo/selection.ts";
+import { Undo } from "../../backup/undo/undo.ts";
 import { checkNewFile } from "../../backup/undo/work_files.ts";
 import { messageOf, plural } from "../../lib/text.ts";
 import { settingsFor } from "../backup/repository_options.ts";
@@ -26,11 +29,21 @@ import {
   type Writing,
 } from "../restore/primary.ts";
 import { hostFor } from "../restore/run.ts";
-import { adviceFor, planLines, restoreAdvice, resultOutput, total } from "./messages.ts";
+import {
+  adviceFor,
+  describeFilters,
+  describeRange,
+  onlyGtid,
+  planLines,
+  restoreAdvice,
+  resultOutput,
+  reviewOutput,
+  total,
+} from "./messages.ts";
 import type { UndoFlags } from "./options.ts";
 
 interface Undoing extends Writing {
-  readonly gtid: string;
+  readonly selection: Selection;
   readonly flags: UndoFlags;
   readonly cluster: Cluster;
 }
@@ -38,7 +51,7 @@ interface Undoing extends Writing {
 export async function undo(
   context: CommandContext,
   flags: UndoFlags,
-  gtid: string,
+  selection: Selection,
 ): Promise<Output> {
   const cluster = await openLocalCluster(context);
   const interrupt = new AbortController();
@@ -49,20 +62,23 @@ export async function undo(
   const screen = isForPrograms(context.format) ? quiet : terminal;
   const { signal } = interrupt;
   try {
-    return { ...await run({ ...context, gtid, flags, cluster, screen, signal }), notes };
+    return { ...await run({ ...context, selection, flags, cluster, screen, signal }), notes };
   } catch (error) {
     if (error instanceof Refusal) throw error;
     const repeat = signal.aborted
       ? "repeat the command"
-      : `correct that and repeat the command, or ${restoreAdvice(gtid, [])}`;
-    throw new CommandError(`Cannot undo ${gtid}: ${messageOf(error)}. No row was changed`, {
-      next: error instanceof UndoRefusal ? adviceFor(error, gtid) : repeat,
-    });
+      : `correct that and repeat the command, or ${restoreAdvice(onlyGtid(selection), [])}`;
+    throw new CommandError(
+      `Cannot undo ${describeRange(selection)}: ${messageOf(error)}. No row was changed`,
+      {
+        next: error instanceof UndoRefusal ? adviceFor(error, selection) : repeat,
+      },
+    );
   }
 }
 
 async function run(context: Undoing): Promise<Output> {
-  const { env, gtid, flags, cluster, screen, signal } = context;
+  const { env, selection, flags, cluster, screen, signal } = context;
   const { dryRun } = flags;
   const config = readConfig(await findConfig(env, context.config));
   const directory = resolve(env.workingDirectory, flags.dir ?? `${workDirectoryOf(config)}/undo`);
@@ -72,14 +88,21 @@ async function run(context: Undoing): Promise<Output> {
     flags.conflicts ?? `${directory}/conflicts-${stamp}.jsonl`,
   );
   if (flags.conflicts !== undefined) checkNewFile(file);
+  const sqlFile = flags.sql === undefined ? null : resolve(env.workingDirectory, flags.sql);
+  if (sqlFile !== null) checkNewFile(sqlFile);
   const hasRepository = flags.repository !== undefined || repositorySettings(config) !== null;
   const repository = hasRepository ? await openArchive(context, settingsFor(flags, config)) : null;
   const host = await hostFor(flags, config, env);
 
   await using resources = new AsyncDisposableStack();
-  const connections = await connectToPrimary(context, cluster, resources, connectionsMax);
-  const prepared = await Undo.prepare({
-    gtid,
+  const connections = await connectToPrimary(
+    context,
+    cluster,
+    resources,
+    connectionsFor(selection),
+  );
+  const options: UndoOptions = {
+    selection,
     repository,
     connect: () => Promise.resolve(connections.shift()!),
     host,
@@ -87,14 +110,23 @@ async function run(context: Undoing): Promise<Output> {
     signal,
     progress: (line) => screen.progress(line),
     checkPrimaryDisk: () => checkPrimaryDisk(context, cluster),
-  });
+  };
+  if (sqlFile !== null) {
+    const review = await writeReview(options, { sql: sqlFile, conflicts: file });
+    return reviewOutput(review, {
+      sqlFile,
+      conflictsFile: total(review.tables, "conflicts") > 0 ? file : null,
+    });
+  }
+  const prepared = await Undo.prepare(options);
+  for (const unused of connections) await unused.close();
   // An error would hide what the undo has changed.
   resources.defer(() =>
     prepared[Symbol.asyncDispose]().catch((error) =>
       screen.line(`Warning: cannot remove the temporary server: ${messageOf(error)}`)
     )
   );
-  const plan = { gtid, committedAt: prepared.committedAt, dryRun, tables: prepared.counts() };
+  const plan = { ...prepared.extent, dryRun, tables: prepared.counts() };
   if (!isForPrograms(context.format)) {
     for (const line of planLines(plan, await prepared.samples())) screen.line(line);
   }
@@ -134,11 +166,14 @@ async function confirm(context: Undoing, rows: number): Promise<void> {
 
 /** Nothing is changed without an entry in the audit log. */
 async function apply(context: Undoing, prepared: Undo): Promise<void> {
-  const { gtid, cluster, screen } = context;
+  const { selection, cluster, screen } = context;
+  const { gtid } = prepared.extent;
+  const filters = describeFilters(selection);
   const record = (phase: "started" | "stopped" | "finished") => {
     const tables = prepared.counts();
     const params = {
       gtid,
+      ...filters !== "" && { filters },
       phase,
       pending: total(tables, "pending"),
       restored: total(tables, "restored"),
@@ -158,10 +193,10 @@ async function apply(context: Undoing, prepared: Undo): Promise<void> {
     const stopped = record("stopped");
     await callPeer(cluster, cluster.local, stopped);
     const rows = plural(stopped.params.restored, "restored row");
-    const again = `run "xenon undo ${gtid}" again`;
+    const again = `run "xenon undo ${[gtid, filters].join(" ").trim()}" again`;
     throw new CommandError(`The undo stopped after ${rows}: ${messageOf(error)}`, {
       next: error instanceof UndoRefusal
-        ? `${again}; if that is refused, ${adviceFor(error, gtid)}`
+        ? `${again}; if that is refused, ${adviceFor(error, selection)}`
         : `${again}, which continues with the remaining rows`,
     });
   }

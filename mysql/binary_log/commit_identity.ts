@@ -30,8 +30,7 @@ export interface CommitIdentity {
 /** The server may have to read one whole file, and sends a heartbeat every second meanwhile. */
 const limits = { deadlineMs: 300_000, silenceMs: 10_000 };
 const comBinlogDumpGtid = 0x1e;
-/** BINLOG_DUMP_NON_BLOCK | BINLOG_THROUGH_GTID */
-const dumpFlags = 5;
+const dumpFlag = { nonBlocking: 1, throughGtid: 4 };
 /** The log was purged or is unreadable, or the account lacks REPLICATION SLAVE. */
 const unavailable = [1236, 1227, 1045];
 
@@ -92,8 +91,8 @@ export async function prepareDump(connection: Connection): Promise<GtidSet> {
   return parse(text(row, "executed"));
 }
 
-/** Requests everything except `excluded`. With server ID 0, it displaces no replica. */
-export function dumpRequest({ sources }: GtidSet): Uint8Array {
+/** Requests everything except `excluded`. Only with a server ID does the dump wait for new events. */
+export function dumpRequest({ sources }: GtidSet, serverId = 0): Uint8Array {
   const long = (value: bigint) => new Uint8Array(BigUint64Array.of(value).buffer);
   const tagged = sources.keys().some((source) => source.includes(":"));
   const size = BigInt(sources.size);
@@ -107,7 +106,8 @@ export function dumpRequest({ sources }: GtidSet): Uint8Array {
   }
   // Command, flags, server ID, length of the file name, position, and length of the set.
   const request = Buffer.concat([Buffer.alloc(23), ...parts]);
-  request.set([comBinlogDumpGtid, dumpFlags]);
+  request.set([comBinlogDumpGtid, dumpFlag.throughGtid | (serverId ? 0 : dumpFlag.nonBlocking)]);
+  request.writeUInt32LE(serverId, 3);
   request.writeUInt32LE(4, 11);
   request.writeUInt32LE(request.length - 23, 19);
   return request;

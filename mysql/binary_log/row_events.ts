@@ -19,8 +19,8 @@ export interface LoggedColumn {
 /** From this type on, a row event has extra data in its header. */
 const firstVersion2 = 30;
 /** Logged with binlog_row_value_options = PARTIAL_JSON. */
-const partialUpdate = 39;
-const partialJsonOption = 0x1;
+export const partialUpdate = 39;
+export const partialJsonOption = 0x1;
 const rowVerbs: Readonly<Record<number, RowVerb>> = {
   23: "INSERT",
   24: "UPDATE",
@@ -31,7 +31,7 @@ const rowVerbs: Readonly<Record<number, RowVerb>> = {
   [partialUpdate]: "UPDATE",
 };
 
-const columnType = {
+export const columnType = {
   tiny: 1,
   short: 2,
   long: 3,
@@ -131,7 +131,9 @@ function readColumn(type: number, metadata: Cursor): LoggedColumn | null {
     case columnType.string: {
       const realType = metadata.integer(1);
       const bytes = metadata.integer(1);
-      if (realType === columnType.enum || realType === columnType.set) return fixed(type, bytes);
+      if (realType === columnType.enum || realType === columnType.set) {
+        return fixed(realType, bytes);
+      }
       // A CHAR of more than 255 bytes has the high bits of its size in the real type.
       return variable(type, realType === columnType.string ? 1 : 2);
     }
@@ -255,7 +257,7 @@ export class RowCounter {
 /** The first byte of a packed integer, with the number of bytes that follow it. */
 const packedBytes: Readonly<Record<number, number>> = { 252: 2, 253: 3, 254: 8 };
 
-class Cursor {
+export class Cursor {
   readonly #bytes: Uint8Array;
   at: number;
 
@@ -288,7 +290,7 @@ class Cursor {
 }
 
 /** The lowest byte first. Bytes past the end count as 0. */
-function integerAt(bytes: Uint8Array, at: number, count: number): number {
+export function integerAt(bytes: Uint8Array, at: number, count: number): number {
   let value = 0;
   for (let index = at + count - 1; index >= at; index--) value = value * 256 + (bytes[index] ?? 0);
   return value;
@@ -298,6 +300,6 @@ function bitmapBytes(bits: number): number {
   return Math.ceil(bits / 8);
 }
 
-function hasBit(bytes: Uint8Array, bitmapAt: number, index: number): boolean {
+export function hasBit(bytes: Uint8Array, bitmapAt: number, index: number): boolean {
   return ((bytes[bitmapAt + (index >> 3)] ?? 0) >> (index & 7) & 1) === 1;
 }

@@ -208,6 +208,13 @@ export class Connection implements AsyncDisposable {
     );
   }
 
+  /** Makes the server wait during `readDump`. */
+  pauseDump(isPaused: boolean): void {
+    const { stream } = this.#wire as WireConnection & { readonly stream: Socket };
+    if (isPaused) stream.pause();
+    else stream.resume();
+  }
+
   /** Closes the socket immediately. Pending statements are rejected as lost. */
   destroy(): void {
     // First, so that pending statements get this error instead of a TLS error.

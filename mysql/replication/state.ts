@@ -149,6 +149,9 @@ const readersQuery = "SELECT session.ID AS id, session.HOST AS host, session.USE
   "FROM information_schema.PROCESSLIST AS session WHERE session.COMMAND LIKE 'Binlog Dump%' " +
   "ORDER BY session.ID";
 
+/** Starts the UUID with which a command of xenon reads the binary log. No server generates it. */
+export const commandUuidPrefix = "78656e6f-6e00-0000-";
+
 function showReplicas(version: Version): string {
   return has(version, "SHOW REPLICAS") ? "SHOW REPLICAS" : "SHOW SLAVE HOSTS";
 }
@@ -185,12 +188,15 @@ export async function readReaders(
 }
 
 /**
- * All except those of the shutdown guard. A session that ends during the query has lost its
- * variables, so one without a UUID counts only if a second query finds it too.
+ * All except those of the shutdown guard and of commands. A session that ends during the query has
+ * lost its variables, so one without a UUID counts only if a second query finds it too.
  */
 async function readDumpSessions(query: Query): Promise<readonly Row[]> {
   const list = async () =>
-    (await query(readersQuery)).filter((row) => text(row, "semi_sync", "") !== guardMarker);
+    (await query(readersQuery)).filter((row) =>
+      text(row, "semi_sync", "") !== guardMarker &&
+      !text(row, "uuid", "").startsWith(commandUuidPrefix)
+    );
   const hasUuid = (row: Row) => text(row, "uuid", "") !== "";
   const sessions = await list();
   if (sessions.every(hasUuid)) return sessions;

@@ -56,7 +56,7 @@ Deno.test(skippable("the tutorial works, and shows real output", whyNoDebianHost
 async function run(command: string, hosts: DebianHosts, operator: Operator): Promise<string> {
   const line = command.replace(/10\.0\.0\.(?=100|%)/, subnetOf(hosts));
   const members = line.endsWith("# on the primary") ? [await primaryOf(hosts.all)] : hosts.all;
-  // The tutorial tells the reader to repeat a search that comes too early.
+  // The tutorial shows the search of a reader, who is slower than the archiver.
   return await waitFor(async () => {
     const screen = await operator.enter(line, members);
     return (!line.includes("xenon backup find") || screen.includes("--before")) && screen;

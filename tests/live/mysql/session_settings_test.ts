@@ -1,6 +1,7 @@
 /** xenon's sessions, and its search of logged statements, on a server with unusual global values. */
 import assert from "node:assert/strict";
-import { statementsOf, touchesTable } from "../../../backup/archive/statements.ts";
+import { touchesTable } from "../../../backup/archive/statement_text.ts";
+import { statementsOf } from "../../../backup/archive/statements.ts";
 import { openForWrites, runStatements, type Sandbox } from "../../../sandbox/sandbox.ts";
 import { openLogFile } from "../../../mysql/binary_log/files.ts";
 import { Connection } from "../../../mysql/client/client.ts";

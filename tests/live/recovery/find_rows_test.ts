@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { deflateRawSync } from "node:zlib";
 import { findTransactions, type Match, type Search } from "../../../backup/archive/find.ts";
+import { findOnServer } from "../../../backup/archive/find_on_server.ts";
 import { indexedStatements } from "../../../backup/archive/statement_index.ts";
-import { piecesPerSegment } from "../../../backup/repository/catalog.ts";
+import { piecesPerSegment, unionOf } from "../../../backup/repository/catalog.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { keys, segmentSchema } from "../../../backup/repository/records.ts";
 import type { Repository } from "../../../backup/repository/repository.ts";
@@ -11,6 +12,7 @@ import { quoteString } from "../../../mysql/sql/quote.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
+import { connectAsXenon } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";
 import { RecoveryLab } from "./recovery_lab.ts";
 import { find } from "./synthetic_archive.ts";
@@ -102,6 +104,7 @@ async function showUnknownCounts(site: Site): Promise<void> {
     [true, asStatement, ...xa("DELETE FROM t")],
     [true, asStatement, `LOAD DATA INFILE ${quoteString(file)} INTO TABLE t`],
     [false, "ALTER TABLE t ADD b INT"],
+    [true, "ALTER TABLE t DROP b"],
     [true, "ALTER TABLE t TRUNCATE PARTITION p0"],
     [true, "/* job */ -- nightly\n truncate t"],
     [true, "DROP TABLE t"],
@@ -167,6 +170,37 @@ async function filterByRows(site: Site): Promise<void> {
   }
 }
 
+async function findUnarchived(site: Site): Promise<void> {
+  const { server, repository } = site;
+  const remove = (rows: number) => `DELETE FROM shop.a LIMIT ${rows}`;
+  const { at } = await commit(site, remove(2));
+  await server.sql(remove(3), "FLUSH BINARY LOGS", "FLUSH BINARY LOGS", remove(4), remove(5));
+  const searched = unionOf((await readCatalog(repository)).segments);
+  const counts = async (more: Partial<Search>) => {
+    const search = {
+      table: "shop.a",
+      text: null,
+      minRows: 2,
+      since: 0,
+      until: Infinity,
+      limit: 9,
+      ...more,
+    };
+    const found = await find(repository, search);
+    const { matches, limited } = await findOnServer(() => connectAsXenon(server.sandbox), {
+      found,
+      searched,
+    }, search);
+    return { deleted: matches.map(({ rows }) => rows.deleted), limited };
+  };
+  assert.deepEqual(await counts({}), { deleted: [0, 2, 3, 4, 5], limited: false });
+  assert.deepEqual(await counts({ limit: 2 }), { deleted: [4, 5], limited: true });
+  assert.deepEqual(await counts({ since: at, text: "delete" }), {
+    deleted: [2, 3, 4, 5],
+    limited: false,
+  });
+}
+
 async function countRows(t: Deno.TestContext, mysqld: string): Promise<void> {
   await using lab = new RecoveryLab(mysqld);
   const server = await lab.server();
@@ -176,6 +210,7 @@ async function countRows(t: Deno.TestContext, mysqld: string): Promise<void> {
     "a transaction with unknown counts passes the filter": showUnknownCounts,
     "a table is found after 1,000 other statements": findLateStatement,
     "the filter skips segments by their index, and reads those of 0.6.0": filterByRows,
+    "the server's log adds what precedes and follows the archive": findUnarchived,
   };
   for (const [name, step] of Object.entries(steps)) {
     const repository = await lab.repository();

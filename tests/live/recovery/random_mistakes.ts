@@ -7,6 +7,8 @@ import { type RandomTable, randomTable, seedStatements, some } from "./random_ta
 export interface Change {
   readonly setup: readonly string[];
   readonly mistake: readonly string[];
+  /** Correct work on the same rows, which may follow each mistaken UPDATE. */
+  readonly between?: string;
   readonly later?: readonly string[];
   /** A statement that clients repeat during the undo. */
   readonly concurrent?: string;
@@ -23,7 +25,6 @@ export interface Mistake {
 /** Each change has this many values of `id` and `code`. The upper half starts unused. */
 const rangeSize = 10_000;
 const unused = rangeSize / 2;
-/** The second column of a composite key. */
 
 /** Builds the statements for one range. */
 class Rows {
@@ -105,7 +106,7 @@ type Kind = (rows: Rows) => Omit<Change, "setup"> & Partial<Change>;
 const wrong = "mark = 'wrong'";
 
 const underWrites: Kind = (rows) => ({
-  mistake: [rows.updateMistaken(wrong)],
+  mistake: [rows.updateMistaken(wrong), rows.updateMistaken()],
   concurrent: rows.incrementFirst(),
 });
 
@@ -142,6 +143,8 @@ const withConflict: readonly Kind[] = [
     later: [rows.update(`mark = ${value}`)],
   })),
   (rows) => ({ mistake: [rows.updateMistaken(wrong)], later: [rows.delete()] }),
+  (rows) => ({ mistake: [rows.update(wrong)], later: [rows.delete(), rows.insert("wrong")] }),
+  (rows) => ({ mistake: [rows.update(wrong)], later: [rows.update("mark = 'right'")] }),
   (rows) => ({ mistake: [rows.delete()], later: [rows.insert("later", { code: unused })] }),
   (rows) => ({
     mistake: [rows.update(`id = id + ${unused}`)],
@@ -206,7 +209,11 @@ export function randomMistake(random: Random, cascades: boolean): Mistake {
     for (const kind of kinds) {
       const rows = new Rows(random, table, (changes.length + 1) * rangeSize);
       const conflicts = withConflict.includes(kind) ? rows.count : 0;
-      changes.push({ setup: [rows.insert("right")], conflicts, ...kind(rows) });
+      const change = { setup: [rows.insert("right")], conflicts, ...kind(rows) };
+      changes.push({
+        ...change,
+        ...change.setup.length > 0 && { between: rows.update("hits = hits + 1") },
+      });
     }
   };
   const kinds = random.chance(0.75) ? [...withoutConflict, ...withConflict] : withoutConflict;

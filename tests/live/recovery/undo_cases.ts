@@ -57,6 +57,36 @@ export const undoCases: Readonly<Record<string, UndoCase>> = {
     later: `UPDATE t SET a = 'a' WHERE id = 1; INSERT INTO t VALUES (2, 'b', 2, 2);
       UPDATE t SET id = 3 WHERE id = 8; DELETE FROM t WHERE id = 9`,
     expected: "DO 0",
+    conflicts: ["changed", "missing"],
+  },
+  stranger_with_the_key: {
+    setup: plain,
+    mistake: "UPDATE t SET b = 0; INSERT INTO t (id) VALUES (9)",
+    later: "DELETE FROM t WHERE id IN (1, 9); INSERT INTO t (id, b) VALUES (1, 0), (9, NULL)",
+    conflicts: ["missing"],
+  },
+  stranger_after_cascade: {
+    setup: `${family("ON DELETE CASCADE")}; ALTER TABLE c ADD admin INT DEFAULT 1`,
+    mistake: "UPDATE c SET admin = 0",
+    later: "DELETE FROM p WHERE id = 2; INSERT INTO c VALUES (3, 3, 0)",
+    conflicts: ["missing"],
+  },
+  old_value_by_chance: {
+    setup: plain,
+    mistake: "UPDATE t SET b = b + 1",
+    later: "UPDATE t SET b = b - 1 WHERE id < 3; UPDATE t SET b = b + 1 WHERE id = 2",
+    expected: "UPDATE t SET b = 3 WHERE id = 2",
+    conflicts: ["changed", "changed"],
+  },
+  later_partial_images: {
+    setup:
+      `${plain}; ALTER TABLE t ADD j JSON AFTER id; UPDATE t SET j = JSON_ARRAY(1, REPEAT('x', 99))`,
+    mistake: "UPDATE t SET b = 0",
+    later: `SET binlog_row_value_options = PARTIAL_JSON; UPDATE t SET j = JSON_SET(j, '$[0]', 2);
+      SET binlog_row_image = MINIMAL; UPDATE t SET a = 'later', j = JSON_SET(j, '$[0]', 3);
+      UPDATE t SET b = 7 WHERE id = 1; UPDATE t SET b = 0 WHERE id = 1;
+      DELETE FROM t WHERE id = 2; INSERT INTO t (id, b) VALUES (2, 0)`,
+    conflicts: ["changed", "missing"],
   },
   deleted_types: { setup: typed, mistake: "DELETE FROM t" },
   updated_types: {
@@ -98,7 +128,8 @@ export const undoCases: Readonly<Record<string, UndoCase>> = {
     mistake: `UPDATE t SET id = 'A ' WHERE id = 'a'; DELETE FROM t WHERE id IN ('b', 'c');
       INSERT INTO t VALUES ('B', 2); UPDATE t SET a = 0 WHERE id = 'd'`,
     later: "REPLACE INTO t VALUES ('C ', 3); UPDATE t SET id = 'D' WHERE id = 'd'",
-    conflicts: ["duplicate"],
+    expected: "REPLACE INTO t VALUES ('C ', 3), ('D', 0)",
+    conflicts: ["duplicate", "missing"],
   },
   automatic_timestamp: {
     setup:
@@ -196,7 +227,32 @@ export const undoCases: Readonly<Record<string, UndoCase>> = {
   harmless_ddl: {
     setup: plain,
     mistake: "UPDATE t SET b = 0",
-    later: "CREATE TABLE saved LIKE t; ALTER TABLE t ADD INDEX (b); ALTER TABLE saved ADD t INT",
+    later: `CREATE TABLE saved LIKE t; ALTER TABLE t ADD INDEX (b); ALTER TABLE saved ADD t INT;
+      ALTER TABLE t COMMENT 'rename', ALTER b SET DEFAULT 7, DROP INDEX u, ADD UNIQUE (a), ENGINE = InnoDB;
+      ALTER TABLE t MODIFY a VARCHAR(9) COMMENT 'a', CHANGE b b INT DEFAULT 8`,
+  },
+  commented_columns: {
+    setup: typed,
+    mistake: "DELETE FROM t",
+    later: `SET sql_mode = ''; ALTER TABLE t MODIFY w VARCHAR(9) CHARSET utf16 COMMENT 'w',
+      MODIFY bin BINARY(3) COMMENT 'b', MODIFY big BIGINT UNSIGNED COMMENT 'u', MODIFY tm TIME(2) COMMENT 't'`,
+  },
+  added_columns: {
+    setup: plain,
+    mistake:
+      `UPDATE t SET u = -u WHERE id < 3; UPDATE t SET u = 3 + u WHERE id < 3; UPDATE t SET b = 0;
+      DELETE FROM t WHERE id = 3; INSERT INTO t (id) VALUES (9)`,
+    later:
+      `ALTER TABLE t ADD x INT NOT NULL DEFAULT 7 AFTER a; UPDATE t SET x = id WHERE id IN (1, 4);
+      ALTER TABLE t ADD y TEXT FIRST, ADD (at DATETIME ON UPDATE NOW(), f FLOAT DEFAULT 0.1);
+      UPDATE t SET y = 'later', at = at WHERE id = 2`,
+  },
+  added_partition: {
+    setup:
+      `CREATE TABLE t (id INT PRIMARY KEY) PARTITION BY RANGE (id) (PARTITION p0 VALUES LESS THAN (9));
+      INSERT INTO t VALUES (1)`,
+    mistake: "DELETE FROM t",
+    later: "ALTER TABLE t ADD PARTITION (PARTITION p1 VALUES LESS THAN (99))",
   },
   parents_and_children: {
     setup: family(),

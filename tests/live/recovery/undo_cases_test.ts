@@ -1,12 +1,9 @@
 /** Undoes one transaction with many kinds of mistakes, and compares each with a schema that never had it. */
 import assert from "node:assert/strict";
-import { planLines } from "../../../cmd/undo/messages.ts";
-import { quoteIdentifier } from "../../../mysql/sql/quote.ts";
 import { has } from "../../../mysql/capabilities.ts";
-import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { labZone } from "./copy_steps.ts";
 import { undoCases } from "./undo_cases.ts";
-import { commit, testUndo, undo } from "./undo_steps.ts";
+import { commit, contentOf, testUndo, undo } from "./undo_steps.ts";
 
 const inSchema = (schema: string, sql = "DO 0") => [`USE ${schema}`, ...sql.split(";")];
 
@@ -51,9 +48,14 @@ await testUndo("mistakes are undone exactly", ["8.0", "8.4"], async ({ t, lab, s
   });
 
   await t.step("the preview has the later value of a conflict, and marks UTC", () => {
-    const lines = planLines({ gtid, committedAt: 0, tables: first.planned }, first.samples);
-    assert.ok(lines.includes('    cannot update id 1: a is now "X"'));
-    assert.ok(lines.includes('    update id "2020-09-13 21:30:00" UTC: a 0 -> 1'));
+    const valuesIn = (name: string) =>
+      first.samples.filter(({ schema }) => schema === name).flatMap(({ values }) => values);
+    assert.deepEqual(valuesIn("compared_by_bytes").flatMap(({ later }) => later ?? []), [
+      "X",
+      "x ",
+    ]);
+    const [key] = valuesIn("timestamp_key");
+    assert.deepEqual([key?.before, key?.isUtc], ["2020-09-13 21:30:00", true]);
   });
 
   await t.step("a second run keeps later work that equals the mistake", async () => {
@@ -63,20 +65,3 @@ await testUndo("mistakes are undone exactly", ["8.0", "8.4"], async ({ t, lab, s
     assert.equal(await server.executed(), executed);
   });
 });
-
-async function contentOf(server: ArchivedServer, schema: string) {
-  const columns = await server.sql(
-    "SELECT TABLE_NAME AS owner, COLUMN_NAME AS name, DATA_TYPE AS type FROM information_schema.COLUMNS " +
-      `WHERE TABLE_SCHEMA = '${schema}' ORDER BY 1, 2`,
-  );
-  return await Array.fromAsync(Map.groupBy(columns, ({ owner }) => owner), async ([owner, own]) => {
-    const values = own.map(({ name, type }) => {
-      const column = quoteIdentifier(String(name));
-      if (type === "json") return `${column}, JSON_TYPE(${column}), JSON_STORAGE_SIZE(${column})`;
-      return type === "float" ? `CONCAT(${column} * 1e0)` : `HEX(CAST(${column} AS BINARY))`;
-    });
-    const select = `SELECT ${values} FROM ${schema}.${quoteIdentifier(String(owner))}`;
-    const rows = await server.sql("SET time_zone = '+00:00'", select);
-    return rows.map((row) => JSON.stringify(Object.values(row))).sort();
-  });
-}

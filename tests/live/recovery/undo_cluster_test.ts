@@ -27,10 +27,7 @@ Deno.test("an undo waits for a replica, and continues after Ctrl-C and a failove
   await blocker.query("LOCK TABLES xenon_demo.probes READ", limits);
   await primary.sql("INSERT INTO xenon_demo.probes VALUES ()");
   await other.waitForStatus(({ mysql }) => Number(mysql.secondsBehind) > 2);
-  assert.match(
-    await interruptWhileWaiting(replica, command),
-    /after 0 restored rows: .*interrupted/,
-  );
+  await interruptWhileWaiting(replica, command);
   assert.equal(await restoredOn(primary), 0);
   await blocker.query("UNLOCK TABLES", limits);
 
@@ -41,13 +38,19 @@ Deno.test("an undo waits for a replica, and continues after Ctrl-C and a failove
   await cluster.waitFor(async () => await restoredOn(primary) === 5_000);
   await cluster.waitApplied();
   await primary.signalServer("SIGKILL");
-  assert.match((await running).stderrTail, /The undo stopped .* again/);
+  const { ended, stderrTail } = await running;
+  assert.deepEqual(ended, { how: "exit", code: 1 });
+  assert.ok(stderrTail.includes(`xenon undo ${gtid}`), stderrTail);
   const successor = await cluster.waitForPrimary({ except: primary });
   await cluster.waitHealthy();
   await successor.waitForStatus(({ mysql }) => mysql.option === "READWRITE");
 
   await successor.sql("UPDATE shop.t SET a = 0 WHERE id = 7");
-  assert.match(await other.xenonOk(...command), /Already restored: 5000 rows[^]*is complete/);
+  const follower = successor === other ? replica : other;
+  const search = ["backup", "find", "--text", "UPDATE", "--min-rows", "10000", "-o", "json"];
+  assert.equal(JSON.parse(await follower.xenonOk(...search)).transactions[0].gtid, gtid);
+  const { complete, tables: [table] } = JSON.parse(await other.xenonOk(...command, "-o", "json"));
+  assert.deepEqual([complete, table.alreadyRestored, table.restored], [true, 5_000, 5_000]);
   assert.deepEqual(await successor.sql("SELECT id FROM shop.t WHERE a <> id"), [{ id: 7 }]);
   assert.deepEqual(
     await successor.sql("SELECT 1 FROM mysql.user WHERE User LIKE 'xenon_copy%'"),
@@ -58,8 +61,7 @@ Deno.test("an undo waits for a replica, and continues after Ctrl-C and a failove
   await assertSameData(cluster.nodes);
 });
 
-/** Returns the command's error. */
-async function interruptWhileWaiting(node: ClusterNode, words: readonly string[]): Promise<string> {
+async function interruptWhileWaiting(node: ClusterNode, words: readonly string[]): Promise<void> {
   const [program, ...args] = commandOn(node, words);
   const signal = AbortSignal.timeout(patienceMs);
   const child = new Deno.Command(program!, { args, stdout: "piped", stderr: "piped", signal })
@@ -67,10 +69,10 @@ async function interruptWhileWaiting(node: ClusterNode, words: readonly string[]
   let printed = "";
   for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
     printed += text;
-    if (text.includes("waiting for the replicas")) child.kill("SIGINT");
+    if (text.includes("waiting")) child.kill("SIGINT");
   }
   const error = await new Response(child.stderr).text();
   assert.equal((await child.status).code, 1, printed);
-  assert.match(printed + error, /waiting for the replicas/);
-  return error;
+  assert.match(error, /interrupted/);
+  assert.match(printed, /waiting/);
 }

@@ -41,10 +41,9 @@ Deno.test("an operator undoes an UPDATE without WHERE", async (t) => {
     const { complete, conflictsFile, tables: [{ pending }] } = JSON.parse(dry.stdoutTail);
     assert.deepEqual([complete, conflictsFile, pending], [false, null, 9_999]);
     assert.doesNotMatch(dry.stdoutTail, /example/);
-    assert.match(
-      (await node.xenon(["undo", gtid], limits)).stderrTail,
-      /Nothing was changed.*--yes/,
-    );
+    const { ended, stderrTail } = await node.xenon(["undo", gtid], limits);
+    assert.deepEqual(ended, { how: "exit", code: 1 });
+    assert.match(stderrTail, /--yes/);
     assert.deepEqual(await node.sql("CHECKSUM TABLE shop.customers"), before);
   });
 
@@ -58,7 +57,7 @@ Deno.test("an operator undoes an UPDATE without WHERE", async (t) => {
   });
 
   await t.step("the advice of a refusal works", async () => {
-    await node.sql("ALTER TABLE shop.customers ADD note TEXT");
+    await node.sql("ALTER TABLE shop.customers DROP credit");
     const { ended, stderrTail } = await node.xenon(["undo", gtid, "--yes"], limits);
     assert.deepEqual(ended, { how: "exit", code: 1 });
     const [, advice, into] = /xenon (restore .* --into (\w+))$/m.exec(stderrTail) ?? [];
@@ -71,10 +70,9 @@ Deno.test("an operator undoes an UPDATE without WHERE", async (t) => {
   await t.step("a read-only cluster is refused", async () => {
     await node.xenonOk("cluster", "read-only", "--reason", "test");
     await node.waitForStatus(({ mysql }) => mysql.option === "READONLY");
-    assert.match(
-      (await node.xenon(["undo", gtid, "--yes"], limits)).stderrTail,
-      /accepts no writes/,
-    );
+    const { ended, stderrTail } = await node.xenon(["undo", gtid, "--yes"], limits);
+    assert.deepEqual(ended, { how: "exit", code: 1 });
+    assert.match(stderrTail, /xenon why/);
   });
 });
 
@@ -90,9 +88,9 @@ async function followManual(node: ClusterNode, gtid: string): Promise<void> {
     node.setup.mysqld,
   );
   assert.match(printed, /exit code 3/);
-  const shown = /^Transaction .*\n([^]*?)\nThe old values/m.exec(manual)![1]!;
+  const shown = /^Transaction .*\n([^]*?)\n.*\.jsonl$/m.exec(manual)![1]!;
   for (const line of shown.split(/(?: yes)?\n/)) assert.ok(printed.includes(line), printed);
-  const saved = await Deno.readTextFile(/ are in (\S+)/.exec(printed)![1]!);
+  const saved = await Deno.readTextFile(/(\S+\.jsonl)/.exec(printed)![1]!);
   assert.deepEqual(JSON.parse(saved), JSON.parse(/```json\n([^`]*)/.exec(manual)![1]!));
   assert.deepEqual(
     await node.sql(

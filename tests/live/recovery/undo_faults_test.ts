@@ -14,6 +14,7 @@ await testUndo("an undo does no harm", ["8.0"], async (scene) => {
   const steps = {
     "it keeps the work of clients that hold locks": besideClients,
     "it causes no deadlock for a client that locks a range": besideRange,
+    "it notices a row that is replaced just before it is locked": replacedMeanwhile,
     "it continues on another server after an interruption": afterFailover,
     "it releases its locks if the command hangs": whileSuspended,
     "it stops at DDL": duringDdl,
@@ -101,6 +102,21 @@ async function besideRange({ lab, server }: Scene): Promise<void> {
   await undo(lab, server, gtid, { connect });
   assert.equal(await client, "committed");
   assert.deepEqual(await wrongRows(server), []);
+}
+
+async function replacedMeanwhile({ lab, server }: Scene): Promise<void> {
+  const gtid = await commit(server, mistake);
+  const ids = [1, 1_001, 2_001];
+  const left = [...ids];
+  const connect = pausingAt(server, "START TRANSACTION", () =>
+    server.sql(
+      `DELETE FROM shop.t WHERE id = ${left[0]}`,
+      "FLUSH BINARY LOGS",
+      `INSERT INTO shop.t (id, a) VALUES (${left.shift()}, 0)`,
+    ));
+  const { tables: [table] } = await undo(lab, server, gtid, { connect });
+  assert.deepEqual(table?.reasons, { missing: 3 });
+  assert.deepEqual(await wrongRows(server), ids);
 }
 
 async function afterFailover({ lab, server }: Scene): Promise<void> {

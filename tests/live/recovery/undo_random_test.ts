@@ -1,7 +1,8 @@
 /**
  * Undoes generated mistakes while clients write, and compares the rows by bytes with a twin schema.
  * The twin gets all later work, but the mistake only in the rows that are meant to conflict, because
- * those must stay as they are.
+ * those must stay as they are. Every second mistake is a set of transactions, with correct work on the
+ * same rows and a failover between them.
  *
  * XENON_MISTAKES sets the number of mistakes for each MySQL series, and XENON_SEED their content.
  */
@@ -23,7 +24,7 @@ import {
   type Mistake,
   randomMistake,
 } from "./random_mistakes.ts";
-import { RecoveryLab } from "./recovery_lab.ts";
+import { catchUp, RecoveryLab } from "./recovery_lab.ts";
 import { gtidsOf, undo } from "./undo_steps.ts";
 
 const seed = Number(Deno.env.get("XENON_SEED") ?? 1);
@@ -32,7 +33,12 @@ const schemas = ["shop", "twin"] as const;
 const limits = { deadlineMs: 120_000 };
 const writeEveryMs = 50;
 /** Fixed times give both schemas the same automatic timestamps. */
-const timestamps = { setup: 1_700_000_000, mistake: 1_700_000_100, later: 1_700_000_200 };
+const timestamps = {
+  setup: 1_700_000_000,
+  mistake: 1_700_000_100,
+  between: 1_700_000_150,
+  later: 1_700_000_200,
+};
 
 const globalSettings = [
   "time_zone = 'Lab', GLOBAL binlog_row_metadata = MINIMAL",
@@ -62,7 +68,8 @@ const obstacles: readonly Obstacle[] = [
 
 interface Site {
   readonly lab: RecoveryLab;
-  readonly server: ArchivedServer;
+  server: ArchivedServer;
+  replica: ArchivedServer;
   readonly repository: Repository;
 }
 
@@ -79,7 +86,12 @@ await testWithSeries(
     const random = new Random(seed);
     for (const mysqld of [await findMysqld(), older!]) {
       await using lab = new RecoveryLab(mysqld);
-      const site = { lab, server: await lab.server(), repository: await lab.repository() };
+      const site = {
+        lab,
+        server: await lab.server(),
+        replica: await lab.server(),
+        repository: await lab.repository(),
+      };
       const { major, minor } = site.server.sandbox.version;
       await site.server.sql(...labZone);
       await site.server.archive(site.repository);
@@ -88,7 +100,13 @@ await testWithSeries(
         const obstacle = number % 3 === 0 ? random.pick(obstacles) : null;
         await t.step(
           `MySQL ${major}.${minor}, mistake ${number}`,
-          () => undoAndCompare(site, random.fork(), obstacle),
+          () =>
+            undoAndCompare(
+              site,
+              random.fork(),
+              obstacle,
+              number % 2 === 0 ? commitScript : commitTransaction,
+            ),
         );
       }
     }
@@ -99,12 +117,7 @@ function session(schema: string, phase: keyof typeof timestamps): readonly strin
   return [`USE ${schema}`, `SET timestamp = ${timestamps[phase]}`];
 }
 
-/** Creates both schemas, and returns the GTID of the mistake. */
-async function commitMistake(
-  server: ArchivedServer,
-  { setup, changes }: Mistake,
-  logSetting: string,
-) {
+async function createSchemas(server: ArchivedServer, { setup }: Mistake): Promise<void> {
   for (const schema of schemas) {
     await server.sql(
       `DROP DATABASE IF EXISTS ${schema}`,
@@ -113,6 +126,10 @@ async function commitMistake(
       ...setup,
     );
   }
+}
+
+/** Returns the GTIDs of the mistake. */
+async function commitTransaction({ server }: Site, { changes }: Mistake, logSetting: string) {
   const kept = changes.filter(({ conflicts }) => conflicts).flatMap(({ mistake }) => mistake);
   await server.sql(...session("twin", "mistake"), ...kept);
   const all = changes.flatMap(({ mistake }) => mistake);
@@ -126,6 +143,30 @@ async function commitMistake(
   );
 }
 
+/** Each statement is a transaction. The first ones of all changes precede the failover. */
+async function commitScript(site: Site, { changes }: Mistake, logSetting: string) {
+  const gtids: string[] = [];
+  const run = async ({ conflicts, between }: Change, statements: readonly string[]) => {
+    const { server } = site;
+    const transaction = ["BEGIN", ...statements, "COMMIT"];
+    gtids.push(
+      await gtidsOf(server, ...session("shop", "mistake"), `SET ${logSetting}`, ...transaction),
+    );
+    if (conflicts) await server.sql(...session("twin", "mistake"), ...transaction);
+    if (between === undefined || !statements[0]!.startsWith("UPDATE")) return;
+    await server.sql(...schemas.flatMap((schema) => [...session(schema, "between"), between]));
+  };
+  const partsOf = ({ mistake }: Change) =>
+    mistake[0]!.startsWith("SAVEPOINT") ? [mistake] : mistake.map((sql) => [sql]);
+  for (const change of changes) await run(change, partsOf(change)[0]!);
+  await catchUp(site.replica, site.server);
+  [site.server, site.replica] = [site.replica, site.server];
+  for (const change of changes) {
+    for (const part of partsOf(change).slice(1)) await run(change, part);
+  }
+  return gtids.join();
+}
+
 async function writeLater(server: ArchivedServer, changes: readonly Pick<Change, "later">[]) {
   const statements = changes.flatMap(({ later = [] }) => later);
   if (statements.length === 0) return;
@@ -136,17 +177,18 @@ async function undoAndCompare(
   site: Site,
   random: Random,
   obstacle: Obstacle | null,
+  commitMistake: typeof commitTransaction,
 ): Promise<void> {
-  const { lab, server, repository } = site;
-  const logsCascades = server.sandbox.version.major >= 9;
+  const logsCascades = site.server.sandbox.version.major >= 9;
   const mistake = randomMistake(random, obstacle?.cascades ?? (logsCascades && random.chance(0.5)));
   const { changes } = mistake;
-  await server.sql(`SET GLOBAL ${random.pick(globalSettings)}`);
-  const gtid = await commitMistake(
-    server,
-    mistake,
-    obstacle?.logSetting ?? random.pick(logSettings),
-  );
+  // The replica computes generated columns with the settings that the primary had.
+  await catchUp(site.replica, site.server);
+  const settings = `SET GLOBAL ${random.pick(globalSettings)}`;
+  for (const server of [site.server, site.replica]) await server.sql(settings);
+  await createSchemas(site.server, mistake);
+  const gtid = await commitMistake(site, mistake, obstacle?.logSetting ?? random.pick(logSettings));
+  const { lab, server, repository } = site;
   if (random.chance(0.5)) await server.archive(repository);
   const afterPlan = changes.filter(() => random.chance(0.4));
   await writeLater(server, changes.filter((change) => !afterPlan.includes(change)));

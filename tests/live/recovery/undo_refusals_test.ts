@@ -69,6 +69,31 @@ const refusals: Readonly<Record<string, Refused>> = {
     mistake: "DELETE FROM t",
     later: "--\n-- note\n--\nALTER TABLE t MODIFY state ENUM('new', 'paid', 'sent') NOT NULL",
   },
+  "another sign": { reason: "ddl", later: "ALTER TABLE t MODIFY a INT UNSIGNED" },
+  "another character set": {
+    reason: "ddl",
+    later: "ALTER TABLE t MODIFY note TEXT CHARSET latin1",
+  },
+  "a new NOT NULL": { reason: "ddl", later: "ALTER TABLE t MODIFY a INT NOT NULL" },
+  "another precision": {
+    reason: "ddl",
+    setup: "ALTER TABLE t MODIFY a DECIMAL(4,1)",
+    later: "ALTER TABLE t MODIFY a DECIMAL(4,3)",
+  },
+  "a new column that has lost its default": {
+    reason: "ddl",
+    mistake: "DELETE FROM t",
+    later: "ALTER TABLE t ADD b INT NOT NULL DEFAULT 7; ALTER TABLE t ALTER b DROP DEFAULT",
+  },
+  "a new column between two deletes": {
+    reason: "ddl",
+    mistake: "DELETE FROM t WHERE id = 1; ALTER TABLE t ADD b INT; DELETE FROM t",
+  },
+  "DDL within a set": { reason: "statement", mistake: `${update}; ALTER TABLE t DROP j` },
+  "later work in statement format": {
+    reason: "laterStatement",
+    later: "SET binlog_format = STATEMENT; UPDATE t SET a = a + 1",
+  },
   "DDL of an unknown kind": { reason: "ddl", later: "REPAIR TABLE t" },
   "a later TRUNCATE": { reason: "ddl", later: "FLUSH BINARY LOGS; TRUNCATE t" },
   "a replaced table": {
@@ -147,5 +172,5 @@ await testUndo("an inexact undo is refused", ["8.0"], async (scene) => {
 
 await testWithSeries("MySQL 5.7 is refused", { series: ["5.7"] }, async (t, [mysqld]) => {
   await using lab = new RecoveryLab(mysqld!);
-  await assertRefused({ t, lab, server: await lab.server() }, { reason: "version" });
+  await assertRefused({ t, lab, server: await lab.server() }, { reason: "version", tables: [] });
 });

@@ -1,8 +1,11 @@
 /** Shared by the tests of `xenon undo` that run without agents. */
 import assert from "node:assert/strict";
-import { Undo, type UndoOptions } from "../../../backup/undo/undo.ts";
+import type { UndoOptions } from "../../../backup/undo/preparation.ts";
+import { type Selection, type TimeRange, unfiltered } from "../../../backup/undo/selection.ts";
+import { Undo } from "../../../backup/undo/undo.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { formatLine, parse, subtract } from "../../../mysql/gtid.ts";
+import { quoteIdentifier } from "../../../mysql/sql/quote.ts";
 import { type ArchivedServer, labRestoreHost } from "../../lab/archived_server.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import { connectAsXenon } from "../support/lab.ts";
@@ -10,6 +13,7 @@ import { type Series, testWithSeries } from "../support/series.ts";
 import { RecoveryLab } from "./recovery_lab.ts";
 
 export interface UndoSteps extends Partial<UndoOptions> {
+  readonly filters?: Partial<Selection>;
   readonly dryRun?: boolean;
   /** Runs between the plan and its execution. */
   readonly confirm?: () => Promise<unknown>;
@@ -26,14 +30,18 @@ export interface Conflict {
   readonly after: Readonly<Record<string, string | null>> | null;
 }
 
-export async function undo(
+export async function optionsFor(
   lab: RecoveryLab,
   server: ArchivedServer,
-  gtid: string,
+  range: string | TimeRange,
   steps: UndoSteps = {},
-) {
-  await using prepared = await Undo.prepare({
-    gtid,
+): Promise<UndoOptions> {
+  return {
+    selection: {
+      ...unfiltered,
+      range: typeof range === "string" ? parse(range) : range,
+      ...steps.filters,
+    },
     repository: null,
     connect: () => connectAsXenon(server.sandbox),
     host: await labRestoreHost(lab.mysqld),
@@ -42,7 +50,16 @@ export async function undo(
     progress() {},
     checkPrimaryDisk: () => Promise.resolve(),
     ...steps,
-  });
+  };
+}
+
+export async function undo(
+  lab: RecoveryLab,
+  server: ArchivedServer,
+  range: string | TimeRange,
+  steps: UndoSteps = {},
+) {
+  await using prepared = await Undo.prepare(await optionsFor(lab, server, range, steps));
   const planned = prepared.counts();
   const samples = await prepared.samples();
   await steps.confirm?.();
@@ -53,7 +70,7 @@ export async function undo(
   assert.equal((await Deno.stat(path)).mode! & 0o777, 0o600);
   const lines = (await Deno.readTextFile(path)).split("\n").slice(0, -1);
   const conflicts = lines.map((line): Conflict => JSON.parse(line));
-  return { planned, samples, tables: prepared.counts(), conflicts };
+  return { ...prepared.extent, planned, samples, tables: prepared.counts(), conflicts };
 }
 
 /** Returns the GTIDs of these statements. Nothing else may write meanwhile. */
@@ -68,6 +85,18 @@ export async function gtidsOf(
 
 export function commit(server: ArchivedServer, ...statements: readonly string[]): Promise<string> {
   return gtidsOf(server, "BEGIN", ...statements, "COMMIT");
+}
+
+/** Returns the times around `work`. The servers have this host's clock. */
+export async function timesOf(work: () => Promise<unknown>): Promise<TimeRange> {
+  const nextMillisecond = () => {
+    const next = Date.now() + 1;
+    while (Date.now() < next);
+    return next;
+  };
+  const from = nextMillisecond();
+  await work();
+  return { from, to: nextMillisecond() };
 }
 
 /** For a command that needs a terminal or a signal. */
@@ -99,4 +128,22 @@ export async function testUndo(
       (t, [path]) => run(t, path!),
     );
   }
+}
+
+/** The rows of all tables, by their bytes. */
+export async function contentOf(server: ArchivedServer, schema: string) {
+  const columns = await server.sql(
+    "SELECT TABLE_NAME AS owner, COLUMN_NAME AS name, DATA_TYPE AS type FROM information_schema.COLUMNS " +
+      `WHERE TABLE_SCHEMA = '${schema}' ORDER BY 1, 2`,
+  );
+  return await Array.fromAsync(Map.groupBy(columns, ({ owner }) => owner), async ([owner, own]) => {
+    const values = own.map(({ name, type }) => {
+      const column = quoteIdentifier(String(name));
+      if (type === "json") return `${column}, JSON_TYPE(${column}), JSON_STORAGE_SIZE(${column})`;
+      return type === "float" ? `CONCAT(${column} * 1e0)` : `HEX(CAST(${column} AS BINARY))`;
+    });
+    const select = `SELECT ${values} FROM ${schema}.${quoteIdentifier(String(owner))}`;
+    const rows = await server.sql("SET time_zone = '+00:00'", select);
+    return rows.map((row) => JSON.stringify(Object.values(row))).sort();
+  });
 }

@@ -1,0 +1,101 @@
+/** Recognizes DDL that keeps the rows of a table, and the order of its columns. Pure. */
+import { quotings, type Token, tokensOf } from "../../mysql/sql/tokens.ts";
+
+/** A step whose effect depends on the table. `redefine` may also have changed the column's type. */
+export type Step =
+  | { readonly action: "add" | "redefine" | "default"; readonly column: string }
+  | { readonly action: "unique" };
+export type Alteration = readonly Step[];
+
+/** A token, or a list in parentheses. */
+interface Term {
+  /** A word in upper case, a symbol, "?" for quoted text, or "()". */
+  readonly shape: string;
+  readonly name: string;
+  readonly inner: readonly Term[];
+}
+
+const options = "ALGORITHM|LOCK|AUTO_INCREMENT|COMMENT|ROW_FORMAT|KEY_BLOCK_SIZE|COMPRESSION|" +
+  "ENCRYPTION|TABLESPACE|AUTOEXTEND_SIZE|STATS_\\w+|(DEFAULT )?(CHARSET|CHARACTER SET|COLLATE)";
+const repartitioning = "PARTITION BY .*|REMOVE PARTITIONING ";
+const harmless = new RegExp(
+  `^((${options}) (= )?\\S+ |ENGINE (= )?INNODB |FORCE )*(${repartitioning})?$|` +
+    "^(ADD (INDEX|KEY|FULLTEXT|SPATIAL|(CONSTRAINT (\\S+ )?)?(FOREIGN KEY|CHECK))|" +
+    "(ALTER|RENAME) (INDEX|KEY)|(ALTER|DROP) CHECK|DROP FOREIGN KEY|(DISABLE|ENABLE) KEYS) ",
+);
+/** Nothing but the names of further partitions can follow. */
+const keepsPartitionRows = /^(ADD|REORGANIZE|COALESCE|REBUILD|OPTIMIZE|ANALYZE) PARTITION /;
+
+/** Null for any other statement, and in case of doubt. */
+export function readAlteration(sql: string): Alteration | null {
+  const [first = null, ...others] = quotings.map((quoting) =>
+    stepsOf(termsOf(tokensOf(sql, quoting)))
+  );
+  return others.every((other) => JSON.stringify(other) === JSON.stringify(first)) ? first : null;
+}
+
+function stepsOf(terms: readonly Term[]): Alteration | null {
+  const shape = shapeOf(terms);
+  if (shape.startsWith("CREATE UNIQUE ")) return [{ action: "unique" }];
+  if (shape.startsWith("DROP INDEX ")) return stepsOfClause(terms);
+  if (!shape.startsWith("ALTER TABLE ")) return null;
+  const clauses = split(terms.slice(terms[3]?.shape === "." ? 5 : 3));
+  const end = clauses.findIndex((clause) => keepsPartitionRows.test(shapeOf(clause)));
+  return joined(clauses.slice(0, end < 0 ? Infinity : end).map(stepsOfClause));
+}
+
+function stepsOfClause(clause: readonly Term[]): Alteration | null {
+  const shape = shapeOf(clause);
+  if (harmless.test(shape)) return [];
+  if (/^DROP (INDEX|KEY) /.test(shape)) return /^primary$/i.test(clause[2]?.name ?? "") ? null : [];
+  if (/^ADD (CONSTRAINT (\S+ )?)?UNIQUE /.test(shape)) return [{ action: "unique" }];
+  const [verb, target, ...rest] = clause.filter((term) => term.shape !== "COLUMN");
+  if (verb === undefined || target === undefined) return null;
+  if (verb.shape === "ADD" && target.shape === "()") {
+    return joined(split(target.inner).map((item) => stepsOfClause([verb, ...item])));
+  }
+  // In the definition of a column, KEY alone means PRIMARY KEY.
+  if (/ (PRIMARY|(?<!UNIQUE )KEY) /.test(shape)) return null;
+  const column = target.name;
+  const isRenamed = verb.shape === "CHANGE" && rest.shift()?.name !== column;
+  const definition = ` ${shapeOf(rest)}`;
+  const unique: Alteration = definition.includes(" UNIQUE ") ? [{ action: "unique" }] : [];
+  if (isRenamed || / (AUTO_INCREMENT|SERIAL) /.test(definition)) return null;
+  if (verb.shape === "ADD") return [{ action: "add", column }, ...unique];
+  if (verb.shape === "ALTER") {
+    return / DEFAULT /.test(definition) ? [{ action: "default", column }] : [];
+  }
+  const isInPlace = /^(MODIFY|CHANGE)$/.test(verb.shape) && !/ (FIRST|AFTER|AS) /.test(definition);
+  return isInPlace ? [{ action: "redefine", column }, ...unique] : null;
+}
+
+function joined(parts: readonly (Alteration | null)[]): Alteration | null {
+  return parts.every((part) => part !== null) ? parts.flat() : null;
+}
+
+/** Reads up to the parenthesis that closes the current list. */
+function termsOf(tokens: Iterator<Token>): readonly Term[] {
+  const terms: Term[] = [];
+  for (let next = tokens.next(); !next.done && next.value.text !== ")"; next = tokens.next()) {
+    const { kind, text } = next.value;
+    if (text === "(") terms.push({ shape: "()", name: "", inner: termsOf(tokens) });
+    else if (kind === "quoted") {
+      const name = text.slice(1, -1).replaceAll(text[0]!.repeat(2), text[0]!);
+      terms.push({ shape: "?", name, inner: [] });
+    } else if (kind !== "space") terms.push({ shape: text.toUpperCase(), name: text, inner: [] });
+  }
+  return terms;
+}
+
+function split(terms: readonly Term[]): readonly (readonly Term[])[] {
+  const items: Term[][] = [[]];
+  for (const term of terms) {
+    if (term.shape === ",") items.push([]);
+    else items.at(-1)!.push(term);
+  }
+  return items;
+}
+
+function shapeOf(terms: readonly Term[]): string {
+  return terms.map(({ shape }) => `${shape} `).join("");
+}

@@ -1,0 +1,160 @@
+/** The steps from a selection to its ordered changes, and the resources that they need. */
+import type { Connection } from "../../mysql/client/client.ts";
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import type { TableName } from "../../mysql/verify/table.ts";
+import { TableReader } from "../../mysql/verify/table_reader.ts";
+import type { Repository } from "../repository/repository.ts";
+import type { RestoreHost } from "../restore/restore_checks.ts";
+import { dropLeftoverAccounts } from "../table_import/import_tables.ts";
+import { prepareSource } from "../table_import/session.ts";
+import { checkLogged, checkVersion, lockPrimary, withStoredNames } from "./checks.ts";
+import { decodeImages, startDecoder, StatementFiles } from "./decoder.ts";
+import { History, timeProbesMax } from "./history.ts";
+import { writeImages } from "./images.ts";
+import { orderChanges, prepareSession } from "./plan.ts";
+import { type Refuse, UndoRefusal, withoutValues } from "./refusal.ts";
+import { RowFile } from "./row_file.ts";
+import { alterationRefusal } from "./rules.ts";
+import { Scan } from "./scan.ts";
+import type { Selection } from "./selection.ts";
+import { type Definition, readTable } from "./tables.ts";
+import { openWorkDirectory, type WorkDirectory } from "./work_files.ts";
+
+export interface UndoOptions {
+  readonly selection: Selection;
+  /** Without one, the primary's binary log must still have the selection. */
+  readonly repository: Repository | null;
+  /** Opens a connection to the primary with all privileges, at most `connectionsFor` times. */
+  readonly connect: () => Promise<Connection>;
+  readonly host: RestoreHost;
+  /** For the temporary server. */
+  readonly directory: string;
+  readonly signal: AbortSignal;
+  /** The lines contain no row values. */
+  readonly progress: (line: string) => void;
+  /** Is called repeatedly while large temporary tables grow, and throws if their disk is nearly full. */
+  readonly checkPrimaryDisk: () => Promise<void>;
+}
+
+/** One for the statements, and one for each pass over the binary log. */
+export function connectionsFor({ range }: Selection): number {
+  return 3 + ("from" in range ? timeProbesMax : 0);
+}
+
+export class Preparation implements AsyncDisposable {
+  /** For a review: the first refusal for each reason and table. */
+  readonly refusals = new Map<string, UndoRefusal>();
+  readonly #options: UndoOptions;
+  readonly #isForReview: boolean;
+  readonly #resources = new AsyncDisposableStack();
+  #scan: Scan | null = null;
+
+  constructor(options: UndoOptions, purpose: "undo" | "review") {
+    this.#options = options;
+    this.#isForReview = purpose === "review";
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#resources.disposeAsync();
+  }
+
+  /** Changes and locks no row. */
+  async readChanges() {
+    const options = this.#options;
+    const refuse = this.#refuse;
+    const connect = async () => this.#adopt(await options.connect());
+    const primary = await TableReader.open(await connect());
+    await lockPrimary(primary);
+    await dropLeftoverAccounts(primary);
+    checkVersion(primary);
+    const settings = await prepareSession(primary);
+    const selection = await withStoredNames(primary, options.selection);
+    const work = await openWorkDirectory(options.directory, options.host, this.#resources);
+    const definitions = new Map<string, Definition | null>();
+    const define = async (table: TableName) => {
+      const key = quoteTable(table);
+      if (!definitions.has(key)) {
+        definitions.set(
+          key,
+          await readTable(primary, table, { settings, ignored: selection.ignored }),
+        );
+      }
+      return definitions.get(key) ?? null;
+    };
+    const store = this.#resources.use(new RowFile(work.path));
+    const parts = {
+      ...options,
+      selection,
+      primary,
+      connect,
+      refuse,
+      define,
+      store,
+      directory: work.path,
+    };
+
+    options.progress("Reading the binary log");
+    const history = this.#resources.use(await History.open(parts));
+    await history.readAll(this.#scan = new Scan(parts));
+    const added = this.#scan.addedColumns();
+    if (added.size > 0) await history.readAll(this.#scan = new Scan(parts, added));
+    const scan = this.#scan;
+    for (const log of scan.selected) await checkLogged(primary, log, refuse);
+    const [refusal] = this.refusals.values();
+    if (refusal && ![...scan.selected].some(({ layouts }) => layouts.size > 0)) throw refusal;
+    const extent = scan.close();
+    const readLaterWork = async () => {
+      const bytes = await history.readNew(scan);
+      for (const log of scan.selected) refuse(alterationRefusal(log));
+      return bytes;
+    };
+    return { ...await this.#decode(scan, work), extent, primary, settings, readLaterWork };
+  }
+
+  /** Removes row values from an error of `work`, and tells a refusal what to restore instead. */
+  async reporting<T>(work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      this.#options.signal.throwIfAborted();
+      if (!(error instanceof UndoRefusal)) throw withoutValues(error);
+      throw this.#scan === null ? error : error.within(this.#scan.known);
+    }
+  }
+
+  readonly #refuse: Refuse = (refusal) => {
+    if (refusal === null) return;
+    if (!this.#isForReview) throw refusal;
+    const key = `${refusal.reason} ${refusal.tables.map(quoteTable)}`;
+    if (!this.refusals.has(key)) this.refusals.set(key, refusal);
+  };
+
+  async #decode(scan: Scan, work: WorkDirectory) {
+    const { progress } = this.#options;
+    const statements = new StatementFiles(work.path);
+    const logs = [...scan.selected].filter(({ layouts }) => layouts.size > 0);
+    const tables = writeImages(logs, scan.format!, (sql) => statements.add(sql));
+    const widens = this.refusals.values().some(({ reason }) => reason === "ddl");
+    progress("Starting a temporary server");
+    const server = this.#resources.use(await startDecoder(this.#options, work, widens));
+    // Row events change the settings of the session that applies them.
+    const applier = await TableReader.open(this.#adopt(await server.connect()));
+    await decodeImages(applier, tables, statements, { progress, widens });
+    const decoder = await TableReader.open(this.#adopt(await server.connect()));
+    await prepareSource(decoder);
+    await decoder.query("SET SESSION sort_buffer_size = 33554432");
+    progress("Ordering the rows");
+    return await orderChanges(decoder, tables, this.#refuse);
+  }
+
+  /** An interruption closes the connection, and MySQL then rolls the open batch back. */
+  #adopt(connection: Connection): Connection {
+    const { signal } = this.#options;
+    const destroy = () => connection.destroy();
+    this.#resources.use(connection);
+    signal.throwIfAborted();
+    signal.addEventListener("abort", destroy);
+    this.#resources.defer(() => signal.removeEventListener("abort", destroy));
+    return connection;
+  }
+}

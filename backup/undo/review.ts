@@ -1,0 +1,121 @@
+/** Writes the statements of an undo to a file, also if the undo itself would be refused. */
+import { Buffer } from "node:buffer";
+import { writeAllSync } from "../../lib/files.ts";
+import { plural } from "../../lib/text.ts";
+import { type ChangedTable, changesOf, kindOf, sizeOf, tableOf } from "./changes.ts";
+import type { Changes } from "./plan.ts";
+import { Preparation, type UndoOptions } from "./preparation.ts";
+import { countChanges, imagesQuery, type TableCounts, writeConflicts } from "./report.ts";
+import {
+  type Caveat,
+  caveatOf,
+  reversal,
+  scriptEnd,
+  scriptStart,
+  selectValue,
+} from "./review_sql.ts";
+import type { Extent } from "./scan.ts";
+import { createPrivateFile } from "./work_files.ts";
+
+export interface Review extends Extent {
+  readonly tables: readonly TableCounts[];
+  readonly statements: number;
+  readonly caveats: readonly Caveat[];
+}
+
+/** A statement must fit the heap and the mysql client. */
+const rowMegabytesMax = 4;
+const listChangesMax = 1_000;
+
+/** Creates `files.conflicts` only if there are some. */
+export async function writeReview(
+  options: UndoOptions,
+  files: { readonly sql: string; readonly conflicts: string },
+): Promise<Review> {
+  await using preparation = new Preparation(options, "review");
+  return await preparation.reporting(async () => {
+    const { extent, ...changes } = await preparation.readChanges();
+    const tables = countChanges(changes);
+    const conflicts = tables.reduce((sum, table) => sum + table.conflicts, 0);
+    const caveats = [
+      ...preparation.refusals.values().map(caveatOf),
+      ...ownCaveats(changes, conflicts),
+    ];
+    if (conflicts > 0) await writeConflicts(changes, files.conflicts);
+    options.progress("Writing the statements");
+    using file = createPrivateFile(files.sql);
+    const write = (text: string) => writeAllSync(file, Buffer.from(text));
+    const needsUtc = changes.tables.some(({ columns }) =>
+      columns.some(({ type }) => type.startsWith("timestamp"))
+    );
+    write(scriptStart(extent.gtid, caveats, needsUtc));
+    let statements = 0;
+    for await (const sql of reversals(changes)) {
+      write(sql);
+      statements++;
+    }
+    write(scriptEnd(statements));
+    await file.sync();
+    return { ...extent, tables, statements, caveats };
+  });
+}
+
+function* ownCaveats({ tables, order }: Changes, conflicts: number): Generator<Caveat> {
+  if (conflicts > 0) {
+    yield {
+      reason: "conflicts",
+      message: `it leaves out ${plural(conflicts, "row")} with later work`,
+    };
+  }
+  if (tables.some((table) => changesOf(table).some((change) => isTooLarge(table, change)))) {
+    yield { reason: "size", message: `it leaves out changes of more than ${rowMegabytesMax} MB` };
+  }
+  if (order.largestGroup > 1) {
+    yield {
+      reason: "order",
+      message: "some rows need each other's keys, so their statements may fail",
+    };
+  }
+}
+
+function isTooLarge(table: ChangedTable, change: number): boolean {
+  return sizeOf(table, change) > rowMegabytesMax * 2 ** 20;
+}
+
+async function* reversals(changes: Changes): AsyncGenerator<string> {
+  for (const list of pendingLists(changes)) {
+    const table = tableOf(changes.tables, list[0]!);
+    const columns = table.columns.filter(({ isVirtual }) => !isVirtual);
+    const selected = ["o", "n"].flatMap((alias) => columns.map((one) => selectValue(one, alias)));
+    for await (
+      const [number, ...row] of changes.decoder.connection.streamBytes(
+        imagesQuery(table, list, selected),
+      )
+    ) {
+      const kind = kindOf(table, Number(number));
+      const values = (start: number) =>
+        new Map(columns.map((one, at) => [one, row[start + at] ?? null]));
+      const old = kind === "inserted" ? null : values(0);
+      const sql = reversal(
+        table.log.table,
+        old,
+        kind === "deleted" ? null : values(columns.length),
+      );
+      if (sql !== null) yield sql;
+    }
+  }
+}
+
+/** Each list has changes of one table. */
+function* pendingLists({ tables, order, states }: Changes): Generator<readonly number[]> {
+  const list: number[] = [];
+  for (const change of order.changes) {
+    const table = tableOf(tables, change);
+    if (states.of(change) !== "pending" || isTooLarge(table, change)) continue;
+    if (list.length === listChangesMax || table !== tableOf(tables, list[0] ?? change)) {
+      yield list.splice(0);
+    }
+    list.push(change);
+  }
+  if (list.length > 0) yield list;
+}

@@ -1,0 +1,161 @@
+/** The text of the SQL file that an operator can review and run in place of an undo. Pure. */
+import { type Buffer, isAscii, isUtf8 } from "node:buffer";
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import { jsonExpression, selectJson, splitJson } from "../table_import/json.ts";
+import { hexLiteral, importedValue, isNumbered } from "../table_import/sql.ts";
+import type { RefusalReason } from "./refusal.ts";
+import { hasExactOrder } from "./sql.ts";
+import type { Column, Definition } from "./tables.ts";
+
+/** Why the statements are not an exact undo. */
+export interface Caveat {
+  readonly reason: RefusalReason | "conflicts" | "order";
+  readonly message: string;
+}
+
+/** The results of `selectValue`, by column. Null if the row did not exist. */
+export type Values = ReadonlyMap<Column, Buffer | null> | null;
+
+const consequences: Readonly<Partial<Record<Caveat["reason"], string>>> = {
+  gap: "The changes of those transactions are unknown",
+  statement: "Check what that transaction did",
+  laterStatement: "Only the guards protect its changes",
+  xa: "Check that it was committed",
+  partialImage: "Those changes are left out",
+  size: "Rows that are too large are left out, and the file is one transaction",
+  ddl: "Values are matched to today's columns by position, and rows that do not fit are left out",
+  system: "Prefer the statements that MySQL has for that table",
+  engine: "ROLLBACK may not work there",
+  key: "Each change is reversed on any row with equal values, and a second run repeats it",
+  documentId: "Rebuild the full-text index afterwards",
+  trigger: "The triggers of that table fire for these statements",
+  cascade: "Those rows are left out, and need a backup",
+  movedKey: "Check the parents of those rows",
+};
+
+export function caveatOf({ reason, message }: Caveat): Caveat {
+  return { reason, message: [message, consequences[reason]].filter(Boolean).join(". ") };
+}
+
+export function scriptStart(gtid: string, caveats: readonly Caveat[], needsUtc: boolean): string {
+  const comments = [
+    `Reverses row changes of ${gtid}`,
+    "A statement has no effect if its row has other values than those changes left.",
+    "A row that is replaced or changed back after this file was written passes that guard.",
+    ...needsUtc ? ["Triggers and generated columns are computed in UTC."] : [],
+    ...caveats.map(({ reason, message }) => `Caveat (${reason}): ${message}.`),
+  ];
+  return [
+    ...comments.map((line) => `-- ${line.replace(/\p{Cc}/gu, "?")}`),
+    "SET NAMES utf8mb4;",
+    "SET SESSION sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', @restored = 0;",
+    ...needsUtc ? ["SET SESSION time_zone = '+00:00';"] : [],
+    "START TRANSACTION;\n",
+  ].join("\n");
+}
+
+export function scriptEnd(statements: number): string {
+  return `COMMIT;\nSELECT @restored AS restored, ${statements} - @restored AS skipped;\n`;
+}
+
+export function selectValue({ name, type }: Column, alias: string): string {
+  return type === "json"
+    ? selectJson(`${alias}.${name}`)
+    : importedValue(`${alias}.${name}`, type).select;
+}
+
+/** Null if the row has no lasting change. `table` has all of today's columns. */
+export function reversal(table: Definition, old: Values, latest: Values): string | null {
+  const sql = latest === null ? insertion(table, old!) : change(table, old, latest);
+  return sql && `${sql};\nSET @restored = @restored + ROW_COUNT();\n`;
+}
+
+function insertion(table: Definition, old: NonNullable<Values>): string {
+  const columns = [...old.keys()].filter(({ isGenerated }) => !isGenerated);
+  const insert =
+    `INSERT INTO ${quoteTable(table)} (${columns.map(({ name }) => name).join(", ")})\n` +
+    `  SELECT ${columns.map((column) => literal(column, old)).join(", ")}`;
+  if (table.key.columns.length === 0) return insert;
+  const hasKey = table.key.columns.map((column) => equals(column, old)).join(" AND ");
+  const existing = `SELECT 1 FROM ${quoteTable(table)} WHERE ${hasKey}`;
+  return `${insert}\n  FROM DUAL WHERE NOT EXISTS (${existing})`;
+}
+
+function change(table: Definition, old: Values, latest: NonNullable<Values>): string | null {
+  const key = table.key.columns;
+  const columns = [...latest.keys()].filter(({ isGenerated }) => !isGenerated);
+  const changed = columns.filter((one) =>
+    old === null || literal(one, old) !== literal(one, latest)
+  );
+  const guarded = key.length === 0
+    ? columns
+    : [...key, ...changed.filter(({ isIgnored }) => !isIgnored)];
+  const guards = [
+    ...key.map((one) => equals(one, latest)),
+    ...guarded.map((one) => holds(one, latest)),
+  ];
+  if (old === null) guards.push(...hasNoChildren(table, latest));
+  const limit = key.length === 0 ? " LIMIT 1" : "";
+  const where = `\n  WHERE ${[...new Set(guards)].join(" AND ")}${limit}`;
+  if (old === null) return `DELETE FROM ${quoteTable(table)}${where}`;
+  if (changed.length === 0) return null;
+  const valueOf = (one: Column) => {
+    if (!changed.includes(one)) return one.name;
+    return one.isIgnored
+      ? `IF(${holds(one, latest)}, ${literal(one, old)}, ${kept(one)})`
+      : literal(one, old);
+  };
+  const assignments = table.columns.filter((one) => one.isAutomatic || changed.includes(one))
+    .map((one) => `${one.name} = ${valueOf(one)}`);
+  return `UPDATE ${quoteTable(table)} SET ${assignments.join(", ")}${where}`;
+}
+
+function kept({ name, type }: Column): string {
+  return isNumbered(type) ? `CAST(${name} AS UNSIGNED)` : name;
+}
+
+/** A cascade would change later rows. Only a derived table can read the table of a DELETE. */
+function hasNoChildren({ children }: Definition, row: Values): readonly string[] {
+  return children.map(({ columns, other, otherColumns }) => {
+    const references = columns.map((column, at) => `${otherColumns[at]} = ${literal(column, row)}`);
+    return `NOT EXISTS (SELECT 1 FROM (SELECT 1 FROM ${quoteTable(other)} ` +
+      `WHERE ${references.join(" AND ")} LIMIT 1) AS child)`;
+  });
+}
+
+/** Can use an index. */
+function equals(column: Column, row: Values): string {
+  return `${column.name} = ${literal(column, row)}`;
+}
+
+/** Compares the bytes. */
+function holds(column: Column, row: Values): string {
+  const { name, type } = column;
+  const value = row?.get(column) ?? null;
+  if (value === null) return `${name} <=> NULL`;
+  if (hasExactOrder(type)) return equals(column, row);
+  const bytes = type === "json" ? splitJson(value).text : value;
+  return `${importedValue(name, type).select} = ${quoted(bytes)}`;
+}
+
+function literal(column: Column, row: Values): string {
+  const { name, type, collation } = column;
+  const value = row?.get(column) ?? null;
+  if (value === null) return "NULL";
+  if (type === "json") {
+    const { text, types } = splitJson(value);
+    return `CAST(${jsonExpression(quoted(text), text, types)} AS JSON)`;
+  }
+  // MySQL may compare a number with a string as a DOUBLE.
+  if (/^((tiny|small|medium|big)?int|decimal)/.test(type)) return String(value);
+  const isReadable = collation.startsWith("utf8") ||
+    /^(latin1|ascii)/.test(collation) && isAscii(value);
+  return isReadable && !isNumbered(type) ? quoted(value) : importedValue(name, type).literal(value);
+}
+
+/** Text that a terminal or the mysql client would interpret is in hexadecimal. */
+function quoted(value: Buffer): string {
+  const text = value.toString();
+  if (!isUtf8(value) || /[\p{C}\p{Zl}\p{Zp}\\]/u.test(text)) return hexLiteral(value);
+  return `'${text.replaceAll("'", "''")}'`;
+}

@@ -1,0 +1,316 @@
+/**
+ * Follows the selected rows of one table through the binary log. Each has a record with its old values,
+ * which it would have without the selected changes, and its new values, which those changes left. Other
+ * work on a column in which these differ is a conflict, whatever value it wrote. Pure.
+ */
+import { Buffer } from "node:buffer";
+import { hash } from "node:crypto";
+import type { Gtid } from "../../mysql/binary_log/events.ts";
+import { gtidOf, holds } from "../../mysql/binary_log/log_file.ts";
+import { KeyNumbers } from "./key_numbers.ts";
+import { NumberList } from "./number_list.ts";
+import { isSame, type Row, type RowChange, type RowStore } from "./rows.ts";
+import type { Undone } from "./selection.ts";
+import type { State } from "./states.ts";
+
+export interface TrackedColumn {
+  readonly isKey: boolean;
+  /** Other work on it is kept, and is no conflict. */
+  readonly isIgnored: boolean;
+  readonly isGenerated: boolean;
+  /** Equal documents may have different bytes. */
+  readonly isJson: boolean;
+}
+
+/** The transaction of a change. */
+export interface Origin {
+  readonly gtid: Gtid;
+  /** Set for a batch of an undo. */
+  readonly undone: Undone | null;
+  /** Its logged changes may have been rolled back. */
+  readonly isUncertain: boolean;
+}
+
+/** `reverted`: the row was restored, and that was undone in part. */
+const conflicts = [null, "changed", "missing", "duplicate", "reverted"] as const;
+type Conflict = typeof conflicts[number];
+type Side = "old" | "new";
+
+const keyBytesMax = 32;
+
+export class RowTracker {
+  readonly #columns: readonly TrackedColumn[];
+  readonly #store: RowStore;
+  readonly #keys = new KeyNumbers();
+  readonly #gtids = new KeyNumbers();
+  /** By key: the record of the row that has it now, and of the last ones with it as the old or new key. */
+  readonly #owners = { now: new NumberList(), old: new NumberList(), new: new NumberList() };
+  /** These lists are by record. Records are numbered from 1. */
+  readonly #rows = { old: new NumberList(), new: new NumberList() };
+  readonly #exists = new NumberList();
+  readonly #isRestored = new NumberList();
+  readonly #conflicts = new NumberList();
+  /** The transaction that restored the row or began its conflict; 0 if no undo can end the conflict. */
+  readonly #causes = new NumberList();
+  #count = 0;
+  /** The keys of the inserted and deleted rows that the current transaction has changed. */
+  #replaceable = new NumberList();
+  #lastCause = { origin: null as Origin | null, number: 0 };
+
+  /** Without a key column, each change gets its own record, and `records` lists the newest first. */
+  constructor(columns: readonly TrackedColumn[], store: RowStore) {
+    this.#columns = columns;
+    this.#store = store;
+  }
+
+  /** Adds a change to be undone, which has full images. */
+  select({ before, after }: RowChange): void {
+    let record = this.#leave(before);
+    if (record === 0 || this.#sideOf(record) === "old") record = this.#create(before);
+    else this.#keepOtherWork(record, before!);
+    this.#rows.new.set(record, this.#store.add(after));
+    const key = this.#arrive(after, record);
+    if (key !== 0) this.#owners.new.set(key, record);
+    if (after === null) this.#replaceable.push(this.#keyOf(this.row(record, "old"), "find"));
+    else if (this.#rows.old.at(record) === 0) this.#replaceable.push(key);
+  }
+
+  /** A row that was deleted, and inserted with the same key, counts as updated. */
+  endTransaction(): void {
+    if (this.#replaceable.length === 0) return;
+    for (const key of this.#replaceable.view()) {
+      const deleted = this.#owners.old.at(key);
+      const inserted = this.#owners.now.at(key);
+      if (this.#rows.new.at(deleted) !== 0 || this.#rows.old.at(inserted) !== 0) continue;
+      if ([deleted, inserted].some((one) => one === 0 || this.stateOf(one) !== "pending")) continue;
+      this.#rows.new.set(deleted, this.#rows.new.at(inserted));
+      this.#rows.new.set(inserted, 0);
+      this.#exists.set(deleted, 1);
+      this.#owners.now.set(key, deleted);
+      this.#owners.new.set(key, deleted);
+    }
+    this.#replaceable = new NumberList();
+  }
+
+  /** Adds any other change. Its images may be partial, but `before` must have the key. */
+  observe({ before, after: logged }: RowChange, origin: Origin): void {
+    const after = logged && logged.map((value, at) => value ?? before?.[at]);
+    const change = { before, after };
+    const record = before === null ? this.#reinserted(change, origin) : this.#leave(before);
+    this.#arrive(after, record);
+    if (record === 0) return;
+    const side = this.#sideAfterUndo(record, change, origin);
+    if (side === null) return this.#judge(record, change, origin);
+    this.#isRestored.set(record, Number(side === "old"));
+    this.#conflicts.set(record, 0);
+    this.#causes.set(record, this.#causeOf(origin));
+  }
+
+  /**
+   * The records with a lasting change: rows that existed by their first change, then inserted rows by
+   * their last. Markers refer to this order, so every release must keep it.
+   */
+  records(): Uint32Array {
+    const { old, new: latest } = this.#rows;
+    if (!this.#columns.some(({ isKey }) => isKey)) {
+      return Uint32Array.from({ length: this.#count }, (_, at) => this.#count - at);
+    }
+    const existing = new NumberList();
+    const inserted = new BigUint64Array(this.#count);
+    let count = 0;
+    for (let record = 1; record <= this.#count; record++) {
+      if (old.at(record) !== 0) existing.push(record);
+      else if (latest.at(record) !== 0) {
+        inserted[count++] = BigInt(latest.at(record)) << 32n | BigInt(record);
+      }
+    }
+    for (const entry of inserted.subarray(0, count).sort()) {
+      existing.push(Number(BigInt.asUintN(32, entry)));
+    }
+    return existing.view();
+  }
+
+  row(record: number, side: Side): Row | null {
+    return this.#store.get(this.#rows[side].at(record));
+  }
+
+  stateOf(record: number): State {
+    const conflict = this.#conflictOf(record);
+    if (conflict === "reverted") return "changed";
+    const isRemoved = conflict === "missing" && this.#rows.old.at(record) === 0;
+    return isRemoved || this.#sideOf(record) === "old" ? "alreadyRestored" : conflict ?? "pending";
+  }
+
+  #create(before: Row | null): number {
+    const record = ++this.#count;
+    this.#rows.old.set(record, this.#store.add(before));
+    const key = this.#keyOf(before, "add");
+    if (key === 0) return record;
+    // Other work has given this row the key that an earlier one needs.
+    const earlier = this.#owners.old.at(key);
+    if (earlier !== 0 && this.stateOf(earlier) === "pending") {
+      this.#setConflict(earlier, "duplicate", null);
+    }
+    this.#owners.old.set(key, record);
+    return record;
+  }
+
+  /** What others have written since the last selected change becomes part of the old values. */
+  #keepOtherWork(record: number, current: Row): void {
+    const old = this.row(record, "old");
+    const latest = this.row(record, "new")!;
+    const isKept = (at: number) => isSame(latest[at], current[at]);
+    this.#causes.set(record, 0);
+    if (current.every((_, at) => isKept(at))) return;
+    // A cascade or a session without binary logging leaves no event.
+    if (this.#guarded(old, latest).some((at) => latest[at] !== undefined && !isKept(at))) {
+      this.#setConflict(record, "changed", null);
+    }
+    const merged = old &&
+      old.map((value, at) =>
+        isSame(value, latest[at]) || this.#columns[at]!.isIgnored && !isKept(at)
+          ? current[at]
+          : value
+      );
+    this.#rows.old.set(record, this.#store.add(merged));
+  }
+
+  #judge(record: number, { before, after }: RowChange, origin: Origin): void {
+    const { undone, isUncertain } = origin;
+    const old = this.row(record, "old");
+    const latest = this.row(record, "new");
+    if (undone?.includesUndo && this.#sideOf(record) === "old") {
+      return this.#setConflict(record, "reverted", origin);
+    }
+    const guarded = this.#guarded(old, latest);
+    const changed = guarded.filter((at) => !isSame(before?.[at], after?.[at]));
+    if (changed.length === 0) return;
+    const hasLostKey = changed.some((at) => this.#columns[at]!.isKey);
+    const isPending = this.stateOf(record) === "pending";
+    if (isPending && old && latest && guarded.every((at) => isSame(old[at], latest[at]))) {
+      this.#isRestored.set(record, 1);
+    } else if (isPending && undone?.isWithinSelection && !hasLostKey) {
+      const rest = latest!.map((value, at) =>
+        value === undefined || isSame(value, old?.[at]) || isSame(before![at], after![at])
+          ? value
+          : after![at]
+      );
+      this.#rows.new.set(record, this.#store.add(rest));
+    } else {
+      // An undo also deletes a row in order to insert it again.
+      const isGone = old === null ? after === null && undone === null && !isUncertain : hasLostKey;
+      this.#setConflict(record, isGone ? "missing" : "changed", origin);
+    }
+  }
+
+  /** The values to which an undo has returned the row. Null if the change counts as other work. */
+  #sideAfterUndo(record: number, { before, after }: RowChange, origin: Origin): Side | null {
+    const { undone } = origin;
+    if (undone === null) return null;
+    const hasConflict = this.#conflictOf(record) !== null;
+    const cause = this.#causes.at(record);
+    const endsConflict = hasConflict && cause !== 0 && holds(undone.gtids, this.#gtidOf(cause));
+    if (hasConflict && !endsConflict && cause !== this.#causeOf(origin)) return null;
+    const rows = { old: this.row(record, "old"), new: this.row(record, "new") };
+    const has = (side: Side, columns = this.#guarded(rows.old, rows.new)) => {
+      const row = rows[side];
+      if (row === null || after === null) return row === after;
+      // The primary compares the new values again.
+      const isWritten = (at: number) =>
+        side === "new" || undone.coversSelection && !isSame(before?.[at], after[at]);
+      return columns.every((at) =>
+        row[at] === undefined || isSame(row[at], after[at]) ||
+        this.#columns[at]!.isJson && isWritten(at)
+      );
+    };
+    const side = this.#sideOf(record);
+    const other = side === "old" ? "new" : "old";
+    const isRelated = undone.includesUndo || side === "new" && undone.overlapsSelection;
+    if (isRelated && has(other)) return other;
+    // Only the whole row shows that an inserted one is the same.
+    const compared = before === null ? this.#guarded(null, null) : undefined;
+    return endsConflict && has(side, compared) ? side : null;
+  }
+
+  /** Only an undo brings a deleted row back. Any other insert of its key is another row. */
+  #reinserted(change: RowChange, origin: Origin): number {
+    if (origin.undone === null) return 0;
+    const key = this.#keyOf(change.after, "find");
+    const absent = [this.#owners.old.at(key), this.#owners.new.at(key)]
+      .filter((record) => record !== 0 && this.#exists.at(record) === 0);
+    const found = absent.find((record) => this.#sideAfterUndo(record, change, origin) !== null);
+    for (const record of found === undefined ? absent : []) {
+      const isReverted = origin.undone.includesUndo ||
+        this.#causes.at(record) === this.#causeOf(origin);
+      if (isReverted && this.#sideOf(record) === "old") this.#setConflict(record, "reverted", null);
+    }
+    return found ?? 0;
+  }
+
+  /** The columns that other work must leave alone. */
+  #guarded(old: Row | null, latest: Row | null): readonly number[] {
+    const guarded: number[] = [];
+    this.#columns.forEach(({ isKey, isIgnored, isGenerated }, at) => {
+      const differs = old === null || latest === null || !isSame(old[at], latest[at]);
+      if (isKey || differs && !isIgnored && !isGenerated) guarded.push(at);
+    });
+    return guarded;
+  }
+
+  /** Takes the key from its row, and returns the record of that, or 0. */
+  #leave(row: Row | null): number {
+    const key = this.#keyOf(row, "find");
+    const record = this.#owners.now.at(key);
+    this.#owners.now.set(key, 0);
+    this.#exists.set(record, 0);
+    return record;
+  }
+
+  /** Gives the key to this record, or to an unselected row, and returns its number. */
+  #arrive(row: Row | null, record: number): number {
+    const key = this.#keyOf(row, record === 0 ? "find" : "add");
+    if (key === 0) return 0;
+    // Its deletion was not logged.
+    const replaced = this.#owners.now.at(key);
+    if (replaced !== 0) this.#setConflict(replaced, "missing", null);
+    this.#owners.now.set(key, record);
+    this.#exists.set(record, 1);
+    return key;
+  }
+
+  #keyOf(row: Row | null, action: "find" | "add"): number {
+    const values = row?.filter((_, at) => this.#columns[at]!.isKey) ?? [];
+    if (values.length === 0 || !values.every((value) => value !== undefined)) return 0;
+    const key = values.length === 1 ? values[0]! : Buffer.concat(values);
+    return this.#keys[action](key.length < keyBytesMax ? key : hash("sha256", key, "buffer"));
+  }
+
+  #setConflict(record: number, conflict: Conflict, origin: Origin | null): void {
+    const earlier = this.#conflictOf(record);
+    if (origin === null) this.#causes.set(record, 0);
+    else if (earlier === null) this.#causes.set(record, this.#causeOf(origin));
+    if (earlier !== "reverted") this.#conflicts.set(record, conflicts.indexOf(conflict));
+  }
+
+  #conflictOf(record: number): Conflict {
+    return conflicts[this.#conflicts.at(record)] ?? null;
+  }
+
+  #sideOf(record: number): Side {
+    return this.#isRestored.at(record) === 1 ? "old" : "new";
+  }
+
+  #causeOf(origin: Origin): number {
+    if (this.#lastCause.origin !== origin) {
+      this.#lastCause = { origin, number: this.#gtids.add(Buffer.from(gtidOf(origin.gtid))) };
+    }
+    return this.#lastCause.number;
+  }
+
+  #gtidOf(cause: number): Gtid {
+    const [source = "", number = ""] = String.fromCharCode(...this.#gtids.keyOf(cause)).split(
+      /:(?=\d)/,
+    );
+    return { source, number: BigInt(number) };
+  }
+}

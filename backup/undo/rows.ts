@@ -1,0 +1,34 @@
+/** Rows as the binary log encodes their values. Pure. */
+
+/** Undefined if the image lacks the column. */
+export type Value = Uint8Array | undefined;
+/** By the positions that the columns have now. */
+export type Row = readonly Value[];
+
+export const nullValue: Uint8Array = new Uint8Array();
+
+/** Null where the row did not exist. */
+export interface RowChange {
+  readonly before: Row | null;
+  readonly after: Row | null;
+}
+
+export const changeKinds = ["inserted", "updated", "deleted"] as const;
+export type ChangeKind = typeof changeKinds[number];
+
+/** Keeps rows outside the heap. Their numbers rise, and 0 stands for null. */
+export interface RowStore {
+  add(row: Row | null): number;
+  get(number: number): Row | null;
+}
+
+export function isSame(one: Value, other: Value): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  if (one.length !== other.length) return false;
+  for (let at = 0; at < one.length; at++) if (one[at] !== other[at]) return false;
+  return true;
+}
+
+export function bytesOf(row: Row | null): number {
+  return row?.reduce((sum, value) => sum + (value?.length ?? 0), 0) ?? 0;
+}

@@ -1,0 +1,108 @@
+/** Which changes an undo reverses, and how earlier undos relate to them. Pure. */
+import type { Gtid, GtidEvent } from "../../mysql/binary_log/events.ts";
+import { GtidCollector, holds } from "../../mysql/binary_log/log_file.ts";
+import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
+import {
+  contains,
+  count,
+  emptySet,
+  fromInterval,
+  type GtidSet,
+  intersect,
+  isEmpty,
+  union,
+} from "../../mysql/gtid.ts";
+import type { TableName } from "../../mysql/verify/table.ts";
+
+/** Commit times in milliseconds since 1970, both included. */
+export interface TimeRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** An empty list selects everything. */
+export interface Filters {
+  readonly tables: readonly TableName[];
+  readonly verbs: readonly RowVerb[];
+  /** Selects only updates, and only these columns of them. */
+  readonly columns: readonly string[];
+}
+
+export interface Selection extends Filters {
+  readonly range: GtidSet | TimeRange;
+  /** Other work on these columns is kept, and is no conflict. */
+  readonly ignored: readonly string[];
+}
+
+export const unfiltered: Omit<Selection, "range"> = {
+  tables: [],
+  verbs: [],
+  columns: [],
+  ignored: [],
+};
+
+/** What the batch of an undo has reversed. */
+export interface Undone {
+  readonly gtids: GtidSet;
+  readonly overlapsSelection: boolean;
+  readonly coversSelection: boolean;
+  readonly isWithinSelection: boolean;
+  /** It includes a batch that had undone the selection, directly or through further undos. */
+  readonly includesUndo: boolean;
+}
+
+export function isOneTransaction({ range, tables, verbs, columns }: Selection): boolean {
+  return !("from" in range) && count(range) === 1n &&
+    [...tables, ...verbs, ...columns].length === 0;
+}
+
+export function selectsVerb({ verbs, columns }: Filters, verb: RowVerb): boolean {
+  return (verbs.length === 0 || verbs.includes(verb)) &&
+    (columns.length === 0 || verb === "UPDATE");
+}
+
+export function listsColumn(names: readonly string[], column: string): boolean {
+  return names.some((name) => name.toLowerCase() === column.toLowerCase());
+}
+
+/** Gets the transactions in the order of the log. */
+export class RangeMatcher {
+  readonly #range: Selection["range"];
+  readonly #matched = new GtidCollector();
+  #undos = emptySet;
+
+  constructor(range: Selection["range"]) {
+    this.#range = range;
+  }
+
+  /** Those that have matched so far. */
+  get gtids(): GtidSet {
+    return this.#matched.set;
+  }
+
+  match(transaction: GtidEvent): boolean {
+    const range = this.#range;
+    const matches = "from" in range
+      ? range.from <= transaction.at && transaction.at <= range.to
+      : holds(range, transaction);
+    if (matches) this.#matched.add(transaction);
+    return matches;
+  }
+
+  /** For a batch whose marker names `gtids`. */
+  relate({ source, number }: Gtid, gtids: GtidSet): Undone {
+    const selected = this.gtids;
+    const overlapsSelection = !isEmpty(intersect(gtids, selected));
+    const includesUndo = !isEmpty(intersect(gtids, this.#undos));
+    if (overlapsSelection || includesUndo) {
+      this.#undos = union(this.#undos, fromInterval(source, { first: number, last: number }));
+    }
+    return {
+      gtids,
+      overlapsSelection,
+      includesUndo,
+      coversSelection: contains(gtids, selected),
+      isWithinSelection: contains(selected, gtids),
+    };
+  }
+}

@@ -1,0 +1,204 @@
+/** Divides the row events of one table into selected changes and other work, and counts them. Pure. */
+import {
+  type LoggedColumn,
+  readTableMap,
+  RowCounter,
+  type RowVerb,
+  rowVerbOf,
+} from "../../mysql/binary_log/row_events.ts";
+import { tableLabel } from "../../mysql/verify/table.ts";
+import type { Step } from "./alterations.ts";
+import { changesIn, hidesCascades, type Layout, prefixBytes } from "./image_events.ts";
+import { type RefusalReason, type Refuse, UndoRefusal } from "./refusal.ts";
+import { type Origin, RowTracker } from "./row_tracker.ts";
+import { bytesOf, type ChangeKind, isSame, type RowChange, type RowStore } from "./rows.ts";
+import { listsColumn, type Selection, selectsVerb } from "./selection.ts";
+import type { Column, Definition } from "./tables.ts";
+
+/** Row changes in the range. A row that changed twice counts twice. */
+export interface ChangeGroup {
+  readonly change: ChangeKind;
+  /** Those that the updates changed. Null for the rest, if a table has too many groups. */
+  readonly columns: readonly string[] | null;
+  readonly selected: boolean;
+  count: number;
+}
+
+export interface RowEvent {
+  readonly type: number;
+  /** The bodies of its Table_map event and of itself. */
+  readonly map: Uint8Array;
+  readonly body: Uint8Array;
+}
+
+export interface MappedLayout extends Layout {
+  readonly map: Uint8Array;
+}
+
+interface TableLogOptions {
+  readonly selection: Selection;
+  readonly store: RowStore;
+  readonly refuse: Refuse;
+  /** The columns that DDL adds in the course of the log, in that order. */
+  readonly added: readonly string[];
+}
+
+const kinds = { INSERT: "inserted", UPDATE: "updated", DELETE: "deleted" } as const;
+const groupsMax = 100;
+const rowMegabytesMax = 32;
+
+export class TableLog {
+  readonly table: Definition;
+  readonly tracker: RowTracker;
+  readonly groups = new Map<string, ChangeGroup>();
+  /** The DDL since the first selected change. */
+  readonly steps: Step[] = [];
+  /** These describe the selected changes. */
+  readonly layouts = new Set<MappedLayout>();
+  readonly verbs = new Set<RowVerb>();
+  readonly updated = new Set<Column>();
+  hidesCascades = false;
+  /** An event had columns that cannot be matched with those of the table. */
+  hasOtherColumns = false;
+  readonly #options: TableLogOptions;
+  readonly #known: MappedLayout[] = [];
+  /** By column. */
+  readonly #isChosen: readonly boolean[];
+  readonly #types: LoggedColumn[] = [];
+
+  constructor(table: Definition, options: TableLogOptions) {
+    const { columns } = options.selection;
+    this.table = table;
+    this.#options = options;
+    this.#isChosen = table.columns.map(({ label }) =>
+      columns.length === 0 || listsColumn(columns, label)
+    );
+    const tracked = table.columns.map((column) => ({
+      ...column,
+      isKey: table.key.columns.includes(column),
+      isJson: column.type === "json",
+    }));
+    this.tracker = new RowTracker(tracked, options.store);
+  }
+
+  /** Whether the rest of the log matters for this table. */
+  get isAffected(): boolean {
+    return this.verbs.size > 0 || this.hasOtherColumns;
+  }
+
+  /** Returns whether the event may have a selected change. */
+  add(event: RowEvent, origin: Origin, isInRange: boolean): boolean {
+    const verb = rowVerbOf(event.type)!;
+    const isCandidate = isInRange && selectsVerb(this.#options.selection, verb) &&
+      this.#isChosen.includes(true);
+    const layout = this.#layoutOf(event.map);
+    if (layout === null) {
+      this.hasOtherColumns ||= isCandidate || this.isAffected;
+      return isCandidate;
+    }
+    let hasSelected = false;
+    const isFull = isCandidate &&
+      new RowCounter(event.type, layout.columns, event.body, event.body.length).hasFullImages;
+    for (const change of changesIn(event.type, event.body, layout)) {
+      const changed = isInRange ? this.#changedColumns(change) : [];
+      const isSelected = isCandidate &&
+        (this.#options.selection.columns.length === 0 || changed.some((at) => this.#isChosen[at]));
+      if (isInRange) this.#count(kinds[verb], changed, isSelected);
+      hasSelected ||= isSelected;
+      if (isSelected && this.#isReversible(change, isFull)) {
+        this.layouts.add(layout);
+        this.verbs.add(verb);
+        this.hidesCascades ||= verb !== "INSERT" && hidesCascades(event.body);
+        this.#select(change, changed, origin);
+      } else if (this.isAffected) this.#observe(change, origin);
+    }
+    if (this.isAffected) this.#compareTypes(layout);
+    return hasSelected;
+  }
+
+  #select({ before, after }: RowChange, changed: readonly number[], origin: Origin): void {
+    const { columns } = this.table;
+    const isUndone = (at: number) => this.#isChosen[at] || columns[at]!.isGenerated;
+    for (const at of changed.filter(isUndone)) this.updated.add(columns[at]!);
+    if (changed.every(isUndone)) return this.tracker.select({ before, after });
+    const between = before!.map((value, at) => isUndone(at) ? value : after![at]);
+    this.tracker.observe({ before, after: between }, origin);
+    this.tracker.select({ before: between, after });
+  }
+
+  #observe(change: RowChange, origin: Origin): void {
+    const { columns, key } = this.table;
+    if (
+      change.before?.some((value, at) => value === undefined && key.columns.includes(columns[at]!))
+    ) {
+      this.#refuse("partialImage", "has a later change whose key the binary log lacks");
+    }
+    this.tracker.observe(change, origin);
+  }
+
+  #isReversible({ before, after }: RowChange, isFull: boolean): boolean {
+    if (!isFull) {
+      const settings = "binlog_row_image or binlog_row_value_options";
+      this.#refuse(
+        "partialImage",
+        `has rows that were logged only in part, because of ${settings}`,
+      );
+      return false;
+    }
+    if (Math.max(bytesOf(before), bytesOf(after)) <= rowMegabytesMax * 2 ** 20) return true;
+    this.#refuse("size", `has a row of more than ${rowMegabytesMax} MB`);
+    return false;
+  }
+
+  #changedColumns({ before, after }: RowChange): readonly number[] {
+    const changed: number[] = [];
+    after?.forEach((value, at) => {
+      if (before !== null && value !== undefined && !isSame(before[at], value)) changed.push(at);
+    });
+    return changed;
+  }
+
+  #count(change: ChangeKind, changed: readonly number[], selected: boolean): void {
+    const { columns } = this.table;
+    const written = changed.filter((at) => !columns[at]!.isGenerated);
+    const own = `${change} ${selected} ${written}`;
+    const fits = change !== "updated" || this.groups.size < groupsMax || this.groups.has(own);
+    const key = fits ? own : `${selected}`;
+    if (!this.groups.has(key)) {
+      const labels = fits ? written.map((at) => columns[at]!.label) : null;
+      this.groups.set(key, { change, columns: labels, selected, count: 0 });
+    }
+    this.groups.get(key)!.count++;
+  }
+
+  /** Columns are only added, so their number shows which of them an event has. */
+  #layoutOf(map: Uint8Array): MappedLayout | null {
+    const described = map.subarray(prefixBytes);
+    const known = this.#known.findLast((one) => isSame(one.map.subarray(prefixBytes), described));
+    if (known !== undefined) return known;
+    const { columns } = readTableMap(map);
+    if (columns === null) return null;
+    const width = this.table.columns.length;
+    const lacking = this.#options.added.toReversed().slice(0, width - columns.length);
+    const positions = this.table.columns.flatMap(({ label }, at) =>
+      listsColumn(lacking, label) ? [] : at
+    );
+    if (positions.length !== columns.length) return null;
+    this.#known.push({ map, columns, positions, width });
+    return this.#known.at(-1)!;
+  }
+
+  #compareTypes({ columns, positions }: Layout): void {
+    columns.forEach((column, index) => {
+      const { type, fixedBytes, lengthBytes } = this.#types[positions[index]!] ??= column;
+      this.hasOtherColumns ||= type !== column.type || fixedBytes !== column.fixedBytes ||
+        lengthBytes !== column.lengthBytes;
+    });
+  }
+
+  #refuse(reason: RefusalReason, problem: string): void {
+    this.#options.refuse(
+      new UndoRefusal(reason, `${tableLabel(this.table)} ${problem}`, [this.table]),
+    );
+  }
+}

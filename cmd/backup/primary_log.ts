@@ -1,0 +1,24 @@
+/** Lets `backup find` read the primary's binary log. It uses a replication account, so it writes nothing. */
+import type { Config } from "../../agent/config/config_shape.ts";
+import { loadPasswords } from "../../agent/credentials/secrets.ts";
+import { readStored } from "../../agent/features/mysql/server/database.ts";
+import { replicationAccount } from "../../mysql/accounts/replication_account.ts";
+import { Connection } from "../../mysql/client/client.ts";
+import { replicas } from "../../raft/model/quorum.ts";
+import { openLocalCluster } from "../calls/connect.ts";
+import type { CommandContext } from "../ports.ts";
+import { findPrimary } from "../restore/primary.ts";
+
+/** Returns a function that logs in. */
+export async function replicationLogin(
+  context: CommandContext,
+  config: Config,
+): Promise<() => Promise<Connection>> {
+  const { membership } = (await readStored(config)).durable;
+  const own = membership && replicas(membership).find(({ id }) => id === config.server.id);
+  if (!own) throw new Error("this host is no member with MySQL");
+  const passwords = await loadPasswords(config.replication.password, "replication.passwd-file");
+  const { route } = await findPrimary(context, await openLocalCluster(context));
+  const user = replicationAccount(config.replication.user, own);
+  return () => Connection.connect({ ...route, user, password: passwords.inUse, passwords });
+}

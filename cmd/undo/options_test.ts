@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { Command } from "@commander-js/extra-typings";
+import { uuid } from "../../tests/fakes/catalog.ts";
+import { describeFilters, describeRange } from "./messages.ts";
+import { selectionOf, undoOptions } from "./options.ts";
+
+function selection(words: string) {
+  const line = undoOptions(new Command().exitOverride().configureOutput({ writeErr() {} }))
+    .parse(words.split(" "), { from: "user" });
+  return selectionOf(line.processedArgs[0], line.opts(), Date.UTC(2026, 6, 31, 15));
+}
+
+const times = (from: string, to: string) => `--from 2026-07-31T${from}Z --to 2026-07-31T${to}Z`;
+
+Deno.test("a selection is printed as it was typed", () => {
+  const filters = "--table a.b,a.c --change update,delete --ignore-column at";
+  assert.equal(describeFilters(selection(`${uuid}:7-9 ${filters}`)), filters);
+  assert.equal(
+    describeRange(selection(`${times("14:02:00.000001", "14:15")} --table a.b`)),
+    "2026-07-31T14:02:00.000001Z to 2026-07-31T14:15:00Z",
+  );
+});
+
+Deno.test("a selection that is incomplete, or could grow, is a usage error", () => {
+  const wrong = [
+    "--table a.b",
+    ",",
+    times("14:02", "14:15"),
+    `${times("14:15", "14:02")} --table a.b`,
+    `${times("14:02", "15:01")} --table a.b`,
+    `${times("14:02", "14:15")} --table a.b ${uuid}:7`,
+    "--from 10m --to 5m --table a.b",
+    `${uuid}:7 --table a`,
+    `${uuid}:7 --change drop`,
+    `${uuid}:7 --column ,`,
+  ];
+  for (const words of wrong) {
+    assert.throws(() => selection(words), { code: "commander.invalidArgument" }, words);
+  }
+});
