@@ -70,6 +70,11 @@ export interface Found {
   readonly damage: readonly string[];
 }
 
+export interface FoundInArchive extends Found {
+  /** The archived transactions, except those that the search needed and could not read. */
+  readonly covered: GtidSet;
+}
+
 /** How far the search continues at its limit, to learn whether these are all matches. */
 export const lookAheadBytes = 2 ** 26;
 const recordsInFlight = 16;
@@ -80,7 +85,7 @@ export async function findTransactions(
   repository: Repository,
   segments: readonly Segment[],
   search: Search,
-): Promise<Found> {
+): Promise<FoundInArchive> {
   const inTime = ({ firstAt, lastAt }: Pick<Segment, "firstAt" | "lastAt">) =>
     lastAt >= search.since && firstAt <= search.until;
   let matches: Match[] = [];
@@ -98,7 +103,10 @@ export async function findTransactions(
   let bytesTotal = totalBytes(recordsOf(candidates).filter(inTime));
   let bytesDone = 0;
   let bytesAhead = 0;
-  const note = (problem: string) => {
+  let unreadable = emptySet;
+  const covered = () => union(subtract(unionOf(segments), unreadable), searched);
+  const note = ({ gtids }: Segment, problem: string) => {
+    unreadable = union(unreadable, gtids);
     if (damage.length < problemsMax && !damage.includes(problem)) damage.push(problem);
   };
   const reader = new SegmentReader(repository);
@@ -119,7 +127,7 @@ export async function findTransactions(
   }));
   for await (const { segment, record } of readAhead) {
     if (record === null || typeof record === "string") {
-      if (record !== null) note(record);
+      if (record !== null) note(segment, record);
       search.progress?.(bytesDone, bytesTotal -= segment.bytes, matches.length);
       continue;
     }
@@ -128,18 +136,23 @@ export async function findTransactions(
       for await (const opened of openPieces(repository, pieces.filter(inTime).reverse())) {
         if (matches.length === search.limit) bytesAhead += opened.piece.bytes;
         matches = [...await matchesIn(opened.file, opened.piece, search), ...matches];
-        if (matches.length > search.limit || bytesAhead > lookAheadBytes) {
-          return { matches: matches.slice(-search.limit), limited: true, damage };
-        }
         searched = union(searched, opened.piece.gtids);
+        if (matches.length > search.limit || bytesAhead > lookAheadBytes) {
+          return {
+            matches: matches.slice(-search.limit),
+            limited: true,
+            damage,
+            covered: covered(),
+          };
+        }
         search.progress?.(bytesDone += opened.piece.bytes, bytesTotal, matches.length);
       }
     } catch (error) {
       if (!(error instanceof DamagedObject)) throw error;
-      note(error.message);
+      note(segment, error.message);
     }
   }
-  return { matches, limited: false, damage };
+  return { matches, limited: false, damage, covered: covered() };
 }
 
 /** False if the index of the record rules out a match. */

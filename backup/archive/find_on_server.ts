@@ -1,23 +1,30 @@
 /** Continues a search in the binary log of a running server, for the transactions that the archive lacks. */
 import { readPreviousGtids } from "../../mysql/binary_log/previous_gtids.ts";
 import type { Connection } from "../../mysql/client/client.ts";
-import { type GtidSet, intersect, isEmpty, parse, subtract } from "../../mysql/gtid.ts";
-import { type Found, lookAheadBytes, type Match, matchesIn, type Search } from "./find.ts";
+import { intersect, isEmpty, parse, subtract } from "../../mysql/gtid.ts";
+import {
+  type Found,
+  type FoundInArchive,
+  lookAheadBytes,
+  type Match,
+  matchesIn,
+  type Search,
+} from "./find.ts";
 import { firstCommit, firstFile, readGtidSets, ServerLog } from "./server_log.ts";
 
 const limits = { deadlineMs: 60_000 };
 
-/** Adds to what was `found` among the `searched` transactions. The account needs only REPLICATION SLAVE. */
+/** Adds to what was found in the archive. The account needs only REPLICATION SLAVE. */
 export async function findOnServer(
   connect: () => Promise<Connection>,
-  { found, searched }: { readonly found: Found; readonly searched: GtidSet },
+  { covered, ...found }: FoundInArchive,
   search: Search,
 ): Promise<Found> {
   await using connection = await connect();
   const query = (sql: string) => connection.query(sql, limits);
   const { executed, purged } = await readGtidSets(query);
   let { matches, limited } = found;
-  let rest = subtract(subtract(executed, purged), searched);
+  let rest = subtract(subtract(executed, purged), covered);
   let bytesDone = 0;
   let bytesAhead = 0;
   let name = isEmpty(rest) ? "" : await firstFile(await connect(), executed) ?? "";

@@ -11,6 +11,7 @@ import { UndoRefusal } from "./refusal.ts";
 import type { ConflictReason } from "./states.ts";
 import { readFingerprint } from "./tables.ts";
 import { ForeignKeyViolation, writeRows } from "./write.ts";
+import { whenCaughtUp } from "./backlog.ts";
 
 const batchRows = 1_000;
 const batchBytes = 4 * 2 ** 20;
@@ -60,18 +61,18 @@ export async function previewBatch(plan: Plan, batch: readonly number[]): Promis
  * the gap before it, and an insert into that gap would be a deadlock.
  */
 export async function restoreBatch(plan: Plan, batch: readonly number[]): Promise<void> {
-  // Little is then left to read while rows are locked.
-  for (let bytes = Infinity; bytes > batchBytes;) {
-    const earlier = bytes;
-    bytes = await plan.readLaterWork();
-    if (bytes > earlier) break;
-  }
-  await plan.primary.query(limitIdleTime);
+  const { primary } = plan;
   const isPlain = (change: number) => plan.plainUpdates[change] === 1;
-  for (const part of [batch.filter(isPlain), batch.filter((change) => !isPlain(change))]) {
-    if (part.length > 0) await restoreOrDivide(plan, part);
-  }
-  await plan.primary.query(resetIdleTime);
+  await whenCaughtUp(plan.readLaterWork, async () => {
+    await primary.query(limitIdleTime);
+    try {
+      for (const part of [batch.filter(isPlain), batch.filter((change) => !isPlain(change))]) {
+        if (part.length > 0) await restoreOrDivide(plan, part);
+      }
+    } finally {
+      if (primary.connection.usable) await primary.query(resetIdleTime);
+    }
+  });
 }
 
 /**

@@ -1,5 +1,11 @@
 /** Compares a column with what a Table_map event says beyond its type. The decoder compares the type. Pure. */
-import { columnType, Cursor, hasBit, readTableMap } from "../../mysql/binary_log/row_events.ts";
+import {
+  columnType,
+  Cursor,
+  hasBit,
+  type LoggedColumn,
+  readTableMap,
+} from "../../mysql/binary_log/row_events.ts";
 import { prefixBytes } from "./image_events.ts";
 import type { Column } from "./tables.ts";
 
@@ -16,7 +22,21 @@ const numericTypes: readonly number[] = [
   double,
 ];
 const stringTypes: readonly number[] = [varchar, string, blob];
+const timeTypes: readonly number[] = [columnType.time, columnType.datetime, columnType.timestamp];
 const field = { signedness: 1, defaultCollation: 2, collations: 3 };
+
+/** The decoder would take a logged precision of 0 for that of the column, and compares times by size. */
+export function hasLoggedPrecision(logged: LoggedColumn, { type }: Pick<Column, "type">): boolean {
+  const isCompared = timeTypes.includes(logged.type) ||
+    logged.type === varchar && logged.precision === 0;
+  return !isCompared || logged.precision === Number(/\((\d+)/.exec(type)?.[1] ?? 0);
+}
+
+export function hasSameEncoding(one: LoggedColumn, other: LoggedColumn): boolean {
+  return one.type === other.type && one.fixedBytes === other.fixedBytes &&
+    one.lengthBytes === other.lengthBytes &&
+    (one.type === varchar || one.precision === other.precision);
+}
 
 /** Whether the logged values at `index` mean the same in this column. False in case of doubt. */
 export function hasLoggedMeaning(

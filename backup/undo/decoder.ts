@@ -25,13 +25,15 @@ const integerTypes: Readonly<Record<number, string>> = {
   [columnType.long]: "int",
 };
 
-/** The BINLOG statements of an undo, one in each file. */
+/** The BINLOG statements of a table, one in each file. */
 export class StatementFiles {
   readonly #directory: string;
+  readonly #table: number;
   #count = 0;
   #bytes = 0;
 
-  constructor(directory: string) {
+  constructor(directory: string, table: number) {
+    this.#table = table;
     this.#directory = directory;
   }
 
@@ -51,7 +53,7 @@ export class StatementFiles {
   }
 
   #path(index: number): string {
-    return `${this.#directory}/statement-${index}`;
+    return `${this.#directory}/statement-${this.#table}-${index}`;
   }
 }
 
@@ -98,33 +100,33 @@ export async function startDecoder(
 /** MyISAM numbers the images without gaps. With `widens`, a column may have got a larger type. */
 export async function decodeImages(
   decoder: TableReader,
-  tables: readonly ChangedTable[],
+  table: ChangedTable,
   statements: StatementFiles,
   { progress, widens }: { readonly progress: (line: string) => void; readonly widens: boolean },
 ): Promise<void> {
-  await decoder.query(`CREATE DATABASE ${imageSchema}`);
-  for (const { images, columns, layout } of tables) {
-    // MySQL would convert an unsigned number as a signed one.
-    const definitions = columns.map(({ definition }, at) => {
-      const logged = widens ? integerTypes[layout.columns[at]!.type] : undefined;
-      return logged ? definition.replace(/(?<=` )[a-z]*int\b(?=[^`]*$)/, logged) : definition;
-    });
-    await runDdlBytes(
-      decoder,
-      `CREATE TABLE ${quoteTable(images)} (${definitions}, ` +
-        `${numberColumn} INT UNSIGNED AUTO_INCREMENT PRIMARY KEY) ` +
-        "ENGINE=MyISAM ROW_FORMAT=DYNAMIC DELAY_KEY_WRITE=1",
-    );
-  }
+  await decoder.query(`CREATE DATABASE IF NOT EXISTS ${imageSchema}`);
+  const { images, columns, layout } = table;
+  // MySQL would convert an unsigned number as a signed one.
+  const definitions = columns.map(({ definition }, at) => {
+    const logged = widens ? integerTypes[layout.columns[at]!.type] : undefined;
+    return logged ? definition.replace(/(?<=` )[a-z]*int\b(?=[^`]*$)/, logged) : definition;
+  });
+  await runDdlBytes(
+    decoder,
+    `CREATE TABLE ${quoteTable(images)} (${definitions}, ` +
+      `${numberColumn} INT UNSIGNED AUTO_INCREMENT PRIMARY KEY) ` +
+      "ENGINE=MyISAM ROW_FORMAT=DYNAMIC DELAY_KEY_WRITE=1",
+  );
   await statements.runOn(decoder, progress).catch((error) => {
     if (!(error instanceof DatabaseError && error.errno === conversionError)) throw error;
-    throw new UndoRefusal("ddl", "a column has another type than in the binary log");
-  });
-  for (const table of tables) {
-    const [row = {}] = await decoder.query(
-      `SELECT COUNT(*) AS count, MAX(${numberColumn}) AS last FROM ${quoteTable(table.images)}`,
+    throw new UndoRefusal(
+      "ddl",
+      `a column of ${tableLabel(table)} has another type than in the binary log`,
     );
-    if ([row.count, row.last].every((count) => Number(count) === table.sizes.length - 1)) continue;
-    throw new UndoRefusal("value", `MySQL did not decode all rows of ${tableLabel(table)}`);
-  }
+  });
+  const [row = {}] = await decoder.query(
+    `SELECT COUNT(*) AS count, MAX(${numberColumn}) AS last FROM ${quoteTable(images)}`,
+  );
+  if ([row.count, row.last].every((count) => Number(count) === table.sizes.length - 1)) return;
+  throw new UndoRefusal("value", `MySQL did not decode all rows of ${tableLabel(table)}`);
 }

@@ -22,7 +22,7 @@ import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { openPieces, piecesIn, recordsWith, SegmentReader } from "../archive/pieces.ts";
-import { firstCommit, readGtidSets, ServerLog } from "../archive/server_log.ts";
+import { firstCommit, type LogPosition, readGtidSets, ServerLog } from "../archive/server_log.ts";
 import { indexedStatements } from "../archive/statement_index.ts";
 import type { Statement } from "../archive/statement_text.ts";
 import { statementsMax } from "../archive/statements.ts";
@@ -33,6 +33,7 @@ import type { Repository } from "../repository/repository.ts";
 import { archivedBefore, loggedBefore, mayOverlap } from "./log_start.ts";
 import { type Refuse, UndoRefusal } from "./refusal.ts";
 import type { Selection } from "./selection.ts";
+import { bytesBetween, LargeBacklog } from "./backlog.ts";
 
 export interface HistoryOptions {
   readonly selection: Selection;
@@ -64,6 +65,7 @@ export class History implements Disposable {
   /** Those, and the ones that have been read. */
   #covered = emptySet;
   #log: ServerLog | null = null;
+  #position: LogPosition = { file: "", offset: 0 };
 
   private constructor(options: HistoryOptions) {
     this.#options = options;
@@ -102,19 +104,17 @@ export class History implements Disposable {
    * Continues up to the present, and returns the number of bytes. It goes by the position, because a
    * commit releases its row locks before it appears in gtid_executed.
    */
-  async readNew(reader: LogReader): Promise<number> {
+  async readNew(reader: LogReader, bytesMax = Infinity): Promise<number> {
     const { executed } = await readGtidSets(this.#query);
     const [row = {}] = await this.#query(
       dialectOf(this.#options.primary.version).showBinaryLogStatus,
     );
+    const end = { file: text(row, "File"), offset: Number(text(row, "Position")) };
+    if (bytesMax < Infinity && await this.#bytesUpTo(end) > bytesMax) throw new LargeBacklog();
+    this.#position = end;
     const received = new GtidCollector();
     let bytes = 0;
-    for await (
-      const file of this.#log!.readTo({
-        file: text(row, "File"),
-        offset: Number(text(row, "Position")),
-      })
-    ) {
+    for await (const file of this.#log!.readTo(end)) {
       bytes += file.size;
       for (const transaction of file.transactions()) {
         received.add(transaction);
@@ -124,6 +124,15 @@ export class History implements Disposable {
     this.#covered = union(this.#covered, received.set);
     if (!contains(this.#covered, executed)) throw gap(subtract(executed, this.#covered));
     return bytes;
+  }
+
+  async #bytesUpTo(end: LogPosition): Promise<number> {
+    const rows = end.file === this.#position.file ? [] : await this.#query("SHOW BINARY LOGS");
+    const ends = rows.map((row) => ({
+      file: text(row, "Log_name"),
+      offset: Number(text(row, "File_size")),
+    }));
+    return bytesBetween(this.#position, end, ends);
   }
 
   async #readCatalog(repository: Repository): Promise<void> {

@@ -8,6 +8,7 @@ import { UndoRefusal } from "./refusal.ts";
 import type { Row } from "./rows.ts";
 import type { TableLog } from "./table_log.ts";
 import type { Column } from "./tables.ts";
+import { hasSameEncoding } from "./column_metadata.ts";
 
 export interface LogFormat {
   /** The format description. */
@@ -24,19 +25,32 @@ export const imageSchema = "images";
 /** The time that MySQL needs for a BINLOG statement grows faster than its size. */
 const statementBytes = 2 ** 18;
 
+/** `index` numbers the table, and `first` its first change. */
 export function writeImages(
-  logs: readonly TableLog[],
+  log: TableLog,
+  { index, first }: { readonly index: number; readonly first: number },
   { event, hasChecksums }: LogFormat,
   write: Target["write"],
-): readonly ChangedTable[] {
+): ChangedTable {
+  const table = describeTable(log, index, first);
+  if (!hasOneEncoding(table)) throw alteredWithin(table, "another column type");
   write(binlogStatement(Buffer.from(event)));
-  let first = 0;
-  return logs.map((log, index) => {
-    const table = describeTable(log, index, first);
-    writeRows(table, { hasChecksums, write });
-    first += table.records.length;
-    return table;
-  });
+  writeRows(table, { hasChecksums, write });
+  return table;
+}
+
+function hasOneEncoding({ log, layout }: ChangedTable): boolean {
+  return log.layouts.values().every(({ columns, positions }) =>
+    columns.every((column, index) => {
+      const last = layout.columns[layout.positions.indexOf(positions[index]!)];
+      return last !== undefined && hasSameEncoding(column, last);
+    })
+  );
+}
+
+function alteredWithin(table: ChangedTable, what: string): UndoRefusal {
+  const parts = "so the changes after and before that need separate undos";
+  return new UndoRefusal("ddl", `${tableLabel(table)} got ${what} within the range, ${parts}`);
 }
 
 /** It has the columns of the last selected change, and the keys that consist of those. */
@@ -93,10 +107,7 @@ function writeRows(table: ChangedTable, { hasChecksums, write }: Target): void {
   records.forEach((record, index) => {
     const old = tracker.row(record, "old");
     const latest = tracker.row(record, "new");
-    if (lacking(old) !== lacking(latest)) {
-      const parts = "so the changes after and before that need separate undos";
-      throw new UndoRefusal("ddl", `${tableLabel(table)} got a column within the range, ${parts}`);
-    }
+    if (lacking(old) !== lacking(latest)) throw alteredWithin(table, "a column");
     table.oldImages.push(add(old, first + index));
     table.newImages.push(add(latest, first + index));
     table.counts[kindOf(table, first + index)]++;

@@ -18,6 +18,7 @@ import {
 } from "./sql.ts";
 import { affected, type StagedTable } from "./staging.ts";
 import type { Column } from "./tables.ts";
+import { lockedBytesMax } from "./backlog.ts";
 
 export type Locking = "" | "FOR UPDATE OF t" | "FOR UPDATE OF t NOWAIT";
 
@@ -41,7 +42,7 @@ export async function inspect(
     }
   }
   // Whatever has changed these rows before they were locked is in the binary log by now.
-  await plan.readLaterWork();
+  await plan.readLaterWork(locking === "" ? Infinity : lockedBytesMax);
   for (const [change, { table }] of findings) takeLoggedState(table, plan.states, change);
   return settle(plan, new Map(changes.map((change) => [change, findings.get(change)!])));
 }

@@ -25,8 +25,8 @@ export interface Plan extends Changes {
   /** The GTID set for the markers. */
   readonly gtid: string;
   readonly isOneTransaction: boolean;
-  /** Reads the primary's new transactions, and returns their size. */
-  readonly readLaterWork: () => Promise<number>;
+  /** Reads the primary's new transactions, and returns their size. Above `bytesMax`, it throws instead. */
+  readonly readLaterWork: (bytesMax?: number) => Promise<number>;
   /** The statement that has set the time zone and SQL mode of the session on the primary. */
   readonly settings: string;
   readonly tables: readonly StagedTable[];

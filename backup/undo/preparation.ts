@@ -14,11 +14,13 @@ import { writeImages } from "./images.ts";
 import { orderChanges, prepareSession } from "./plan.ts";
 import { type Refuse, UndoRefusal, withoutValues } from "./refusal.ts";
 import { RowFile } from "./row_file.ts";
-import { alterationRefusal } from "./rules.ts";
+import { alterationRefusal, redefinitionRefusal } from "./rules.ts";
 import { Scan } from "./scan.ts";
 import type { Selection } from "./selection.ts";
 import { type Definition, readTable } from "./tables.ts";
-import { openWorkDirectory, type WorkDirectory } from "./work_files.ts";
+import { checkSpaceForCopy, openWorkDirectory, type WorkDirectory } from "./work_files.ts";
+import { cascadingAncestors } from "./cascades.ts";
+import type { ChangedTable } from "./changes.ts";
 
 export interface UndoOptions {
   readonly selection: Selection;
@@ -42,7 +44,7 @@ export function connectionsFor({ range }: Selection): number {
 }
 
 export class Preparation implements AsyncDisposable {
-  /** For a review: the first refusal for each reason and table. */
+  /** For a review: one refusal for each reason and table. */
   readonly refusals = new Map<string, UndoRefusal>();
   readonly #options: UndoOptions;
   readonly #isForReview: boolean;
@@ -89,6 +91,7 @@ export class Preparation implements AsyncDisposable {
       connect,
       refuse,
       define,
+      ancestors: await cascadingAncestors(selection.tables, define),
       store,
       directory: work.path,
     };
@@ -99,12 +102,16 @@ export class Preparation implements AsyncDisposable {
     const added = this.#scan.addedColumns();
     if (added.size > 0) await history.readAll(this.#scan = new Scan(parts, added));
     const scan = this.#scan;
-    for (const log of scan.selected) await checkLogged(primary, log, refuse);
+    for (const log of scan.selected) {
+      await checkLogged(primary, log, refuse);
+      if (this.#isForReview) refuse(redefinitionRefusal(log));
+    }
+    await scan.checkKeptCascades();
     const [refusal] = this.refusals.values();
     if (refusal && ![...scan.selected].some(({ layouts }) => layouts.size > 0)) throw refusal;
     const extent = scan.close();
-    const readLaterWork = async () => {
-      const bytes = await history.readNew(scan);
+    const readLaterWork = async (bytesMax?: number) => {
+      const bytes = await history.readNew(scan, bytesMax);
       for (const log of scan.selected) refuse(alterationRefusal(log));
       return bytes;
     };
@@ -125,21 +132,41 @@ export class Preparation implements AsyncDisposable {
   readonly #refuse: Refuse = (refusal) => {
     if (refusal === null) return;
     if (!this.#isForReview) throw refusal;
-    const key = `${refusal.reason} ${refusal.tables.map(quoteTable)}`;
+    const key = keyOf(refusal);
     if (!this.refusals.has(key)) this.refusals.set(key, refusal);
   };
 
   async #decode(scan: Scan, work: WorkDirectory) {
     const { progress } = this.#options;
-    const statements = new StatementFiles(work.path);
-    const logs = [...scan.selected].filter(({ layouts }) => layouts.size > 0);
-    const tables = writeImages(logs, scan.format!, (sql) => statements.add(sql));
     const widens = this.refusals.values().some(({ reason }) => reason === "ddl");
+    checkSpaceForCopy(work.path, 0);
     progress("Starting a temporary server");
     const server = this.#resources.use(await startDecoder(this.#options, work, widens));
     // Row events change the settings of the session that applies them.
     const applier = await TableReader.open(this.#adopt(await server.connect()));
-    await decodeImages(applier, tables, statements, { progress, widens });
+    const logs = [...scan.selected].filter(({ layouts }) => layouts.size > 0);
+    const tables: ChangedTable[] = [];
+    let first = 0;
+    for (const [index, log] of logs.entries()) {
+      try {
+        const statements = new StatementFiles(work.path, index);
+        const table = writeImages(
+          log,
+          { index, first },
+          scan.format!,
+          (sql) => statements.add(sql),
+        );
+        await decodeImages(applier, table, statements, { progress, widens });
+        tables.push(table);
+        first += table.records.length;
+      } catch (error) {
+        const hasOthers = tables.length > 0 || log !== logs.at(-1);
+        if (!(error instanceof UndoRefusal && this.#isForReview && hasOthers)) throw error;
+        const message = `${error.message}. No row of that table is included`;
+        const refusal = new UndoRefusal(error.reason, message, [log.table]);
+        this.refusals.set(keyOf(refusal), refusal);
+      }
+    }
     const decoder = await TableReader.open(this.#adopt(await server.connect()));
     await prepareSource(decoder);
     await decoder.query("SET SESSION sort_buffer_size = 33554432");
@@ -157,4 +184,8 @@ export class Preparation implements AsyncDisposable {
     this.#resources.defer(() => signal.removeEventListener("abort", destroy));
     return connection;
   }
+}
+
+function keyOf({ reason, tables }: UndoRefusal): string {
+  return `${reason} ${tables.map(quoteTable)}`;
 }

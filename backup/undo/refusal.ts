@@ -47,7 +47,7 @@ export class UndoRefusal extends Error {
     const all = [...tables, ...this.tables].map(({ schema, name }) => ({ schema, name }));
     const distinct = new Map(all.map((table) => [JSON.stringify(table), table]));
     return Object.assign(new UndoRefusal(this.reason, this.message, [...distinct.values()]), {
-      firstGtid,
+      firstGtid: this.firstGtid ?? firstGtid,
     });
   }
 }

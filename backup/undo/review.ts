@@ -16,6 +16,7 @@ import {
 } from "./review_sql.ts";
 import type { Extent } from "./scan.ts";
 import { createPrivateFile } from "./work_files.ts";
+import { isConflict } from "./states.ts";
 
 export interface Review extends Extent {
   readonly tables: readonly TableCounts[];
@@ -35,6 +36,7 @@ export async function writeReview(
   await using preparation = new Preparation(options, "review");
   return await preparation.reporting(async () => {
     const { extent, ...changes } = await preparation.readChanges();
+    findKeyConflicts(changes);
     const tables = countChanges(changes);
     const conflicts = tables.reduce((sum, table) => sum + table.conflicts, 0);
     const caveats = [
@@ -60,6 +62,25 @@ export async function writeReview(
   });
 }
 
+/** An undo finds these on the primary. A later row with the key of a parent is not that parent. */
+function findKeyConflicts(changes: Changes): void {
+  const { tables, order, states } = changes;
+  for (const change of order.changes) {
+    if (states.of(change) !== "pending") continue;
+    const { log, records, first } = tableOf(tables, change);
+    const state = log.tracker.stateByOldKey(records[change - first]!);
+    const lacksParent = parentsOf(changes, change).some((one) => isConflict(states.of(one)));
+    states.set(change, state === "pending" && lacksParent ? "parent" : state);
+  }
+}
+
+/** The other changes that must restore a parent of this row. */
+function parentsOf({ dependencies, states }: Changes, child: number): readonly number[] {
+  return dependencies.needsOf(child).filter(({ obstacle }) => obstacle === "parent")
+    .map(({ change }) => change)
+    .filter((parent) => parent !== child && states.of(parent) !== "alreadyRestored").toArray();
+}
+
 function* ownCaveats({ tables, order }: Changes, conflicts: number): Generator<Caveat> {
   if (conflicts > 0) {
     yield {
@@ -73,7 +94,7 @@ function* ownCaveats({ tables, order }: Changes, conflicts: number): Generator<C
   if (order.largestGroup > 1) {
     yield {
       reason: "order",
-      message: "some rows need each other's keys, so their statements may fail",
+      message: "some rows need each other's keys, so their statements may fail or be skipped",
     };
   }
 }
@@ -83,6 +104,10 @@ function isTooLarge(table: ChangedTable, change: number): boolean {
 }
 
 async function* reversals(changes: Changes): AsyncGenerator<string> {
+  const isParent = new Uint8Array(changes.order.changes.length);
+  for (const change of changes.order.changes) {
+    for (const parent of parentsOf(changes, change)) isParent[parent] = 1;
+  }
   for (const list of pendingLists(changes)) {
     const table = tableOf(changes.tables, list[0]!);
     const columns = table.columns.filter(({ isVirtual }) => !isVirtual);
@@ -92,7 +117,8 @@ async function* reversals(changes: Changes): AsyncGenerator<string> {
         imagesQuery(table, list, selected),
       )
     ) {
-      const kind = kindOf(table, Number(number));
+      const change = Number(number);
+      const kind = kindOf(table, change);
       const values = (start: number) =>
         new Map(columns.map((one, at) => [one, row[start + at] ?? null]));
       const old = kind === "inserted" ? null : values(0);
@@ -100,6 +126,7 @@ async function* reversals(changes: Changes): AsyncGenerator<string> {
         table.log.table,
         old,
         kind === "deleted" ? null : values(columns.length),
+        { own: isParent[change] === 1 ? change : null, parents: parentsOf(changes, change) },
       );
       if (sql !== null) yield sql;
     }

@@ -16,6 +16,13 @@ export interface Caveat {
 /** The results of `selectValue`, by column. Null if the row did not exist. */
 export type Values = ReadonlyMap<Column, Buffer | null> | null;
 
+/** A user variable tells the statement of a child whether its parent was restored. */
+export interface Family {
+  /** The number of the change, if it restores a parent. */
+  readonly own: number | null;
+  readonly parents: readonly number[];
+}
+
 const consequences: Readonly<Partial<Record<Caveat["reason"], string>>> = {
   gap: "The changes of those transactions are unknown",
   statement: "Check what that transaction did",
@@ -65,23 +72,39 @@ export function selectValue({ name, type }: Column, alias: string): string {
 }
 
 /** Null if the row has no lasting change. `table` has all of today's columns. */
-export function reversal(table: Definition, old: Values, latest: Values): string | null {
-  const sql = latest === null ? insertion(table, old!) : change(table, old, latest);
-  return sql && `${sql};\nSET @restored = @restored + ROW_COUNT();\n`;
+export function reversal(
+  table: Definition,
+  old: Values,
+  latest: Values,
+  { own, parents }: Family = { own: null, parents: [] },
+): string | null {
+  const guards = parents.map((parent) => `@parent_${parent} = 1`);
+  const sql = latest === null ? insertion(table, old!, guards) : change(table, old, latest, guards);
+  const forChildren = own === null ? "" : `, @parent_${own} = ROW_COUNT()`;
+  return sql && `${sql};\nSET @restored = @restored + ROW_COUNT()${forChildren};\n`;
 }
 
-function insertion(table: Definition, old: NonNullable<Values>): string {
+function insertion(
+  table: Definition,
+  old: NonNullable<Values>,
+  ofParents: readonly string[],
+): string {
   const columns = [...old.keys()].filter(({ isGenerated }) => !isGenerated);
   const insert =
     `INSERT INTO ${quoteTable(table)} (${columns.map(({ name }) => name).join(", ")})\n` +
     `  SELECT ${columns.map((column) => literal(column, old)).join(", ")}`;
-  if (table.key.columns.length === 0) return insert;
   const hasKey = table.key.columns.map((column) => equals(column, old)).join(" AND ");
   const existing = `SELECT 1 FROM ${quoteTable(table)} WHERE ${hasKey}`;
-  return `${insert}\n  FROM DUAL WHERE NOT EXISTS (${existing})`;
+  const guards = hasKey === "" ? ofParents : [`NOT EXISTS (${existing})`, ...ofParents];
+  return guards.length === 0 ? insert : `${insert}\n  FROM DUAL WHERE ${guards.join(" AND ")}`;
 }
 
-function change(table: Definition, old: Values, latest: NonNullable<Values>): string | null {
+function change(
+  table: Definition,
+  old: Values,
+  latest: NonNullable<Values>,
+  ofParents: readonly string[],
+): string | null {
   const key = table.key.columns;
   const columns = [...latest.keys()].filter(({ isGenerated }) => !isGenerated);
   const changed = columns.filter((one) =>
@@ -93,6 +116,7 @@ function change(table: Definition, old: Values, latest: NonNullable<Values>): st
   const guards = [
     ...key.map((one) => equals(one, latest)),
     ...guarded.map((one) => holds(one, latest)),
+    ...ofParents,
   ];
   if (old === null) guards.push(...hasNoChildren(table, latest));
   const limit = key.length === 0 ? " LIMIT 1" : "";

@@ -18,3 +18,11 @@ Deno.test("an update sets and guards only the changed columns", () => {
 Deno.test("a name in a caveat cannot end its comment", () => {
   assert.doesNotMatch(scriptStart("", [{ reason: "ddl", message: "a\nDROP" }], false), /^DROP/m);
 });
+
+Deno.test("a child depends on the statement that restores its parent", () => {
+  const old = row("1", "2", "a");
+  assert.match(reversal(table, old, null, { own: 7, parents: [] })!, /@parent_7 = ROW_COUNT/);
+  for (const latest of [null, row("1", "3", "a")]) {
+    assert.match(reversal(table, old, latest, { own: null, parents: [7] })!, / AND @parent_7 = 1;/);
+  }
+});

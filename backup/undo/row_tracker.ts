@@ -36,29 +36,43 @@ const conflicts = [null, "changed", "missing", "duplicate", "reverted"] as const
 type Conflict = typeof conflicts[number];
 type Side = "old" | "new";
 
+/** An old key is free, belongs to an unselected row, or to one with all values of the deleted row. */
+const keyStates = ["pending", "duplicate", "alreadyRestored"] as const;
+
 const keyBytesMax = 32;
 
 export class RowTracker {
   readonly #columns: readonly TrackedColumn[];
   readonly #store: RowStore;
+  readonly #hasChildren: boolean;
   readonly #keys = new KeyNumbers();
   readonly #gtids = new KeyNumbers();
   /** By key: the record of the row that has it now, and of the last ones with it as the old or new key. */
   readonly #owners = { now: new NumberList(), old: new NumberList(), new: new NumberList() };
+  /** By key: the index in `keyStates`. */
+  readonly #keyStates = new NumberList();
   /** These lists are by record. Records are numbered from 1. */
   readonly #rows = { old: new NumberList(), new: new NumberList() };
   readonly #exists = new NumberList();
   readonly #isRestored = new NumberList();
   readonly #conflicts = new NumberList();
-  /** The transaction that restored the row or began its conflict; 0 if no undo can end the conflict. */
+  /** The transaction that restored the row, or the only cause of its conflict; 0 if no undo can end that. */
   readonly #causes = new NumberList();
+  /** The last value of `#transaction` with which the selection inserted or deleted the row. */
+  readonly #replacedIn = new NumberList();
+  #transaction = 0;
   #count = 0;
   /** The keys of the inserted and deleted rows that the current transaction has changed. */
   #replaceable = new NumberList();
   #lastCause = { origin: null as Origin | null, number: 0 };
 
   /** Without a key column, each change gets its own record, and `records` lists the newest first. */
-  constructor(columns: readonly TrackedColumn[], store: RowStore) {
+  constructor(
+    columns: readonly TrackedColumn[],
+    store: RowStore,
+    { hasChildren }: { readonly hasChildren: boolean },
+  ) {
+    this.#hasChildren = hasChildren;
     this.#columns = columns;
     this.#store = store;
   }
@@ -71,18 +85,26 @@ export class RowTracker {
     this.#rows.new.set(record, this.#store.add(after));
     const key = this.#arrive(after, record);
     if (key !== 0) this.#owners.new.set(key, record);
+    if (before === null || after === null) this.#replacedIn.set(record, this.#transaction);
     if (after === null) this.#replaceable.push(this.#keyOf(this.row(record, "old"), "find"));
     else if (this.#rows.old.at(record) === 0) this.#replaceable.push(key);
   }
 
-  /** A row that was deleted, and inserted with the same key, counts as updated. */
+  /**
+   * A row that was deleted, and inserted with the same key, counts as updated. If the table has children,
+   * one transaction must have done both, because the old row would get the children of the new one.
+   */
   endTransaction(): void {
+    this.#transaction++;
     if (this.#replaceable.length === 0) return;
     for (const key of this.#replaceable.view()) {
       const deleted = this.#owners.old.at(key);
       const inserted = this.#owners.now.at(key);
       if (this.#rows.new.at(deleted) !== 0 || this.#rows.old.at(inserted) !== 0) continue;
       if ([deleted, inserted].some((one) => one === 0 || this.stateOf(one) !== "pending")) continue;
+      if (this.#hasChildren && this.#replacedIn.at(deleted) !== this.#replacedIn.at(inserted)) {
+        continue;
+      }
       this.#rows.new.set(deleted, this.#rows.new.at(inserted));
       this.#rows.new.set(inserted, 0);
       this.#exists.set(deleted, 1);
@@ -98,7 +120,7 @@ export class RowTracker {
     const change = { before, after };
     const record = before === null ? this.#reinserted(change, origin) : this.#leave(before);
     this.#arrive(after, record);
-    if (record === 0) return;
+    if (record === 0) return this.#observeUnselected(change, origin);
     const side = this.#sideAfterUndo(record, change, origin);
     if (side === null) return this.#judge(record, change, origin);
     this.#isRestored.set(record, Number(side === "old"));
@@ -139,6 +161,29 @@ export class RowTracker {
     if (conflict === "reverted") return "changed";
     const isRemoved = conflict === "missing" && this.#rows.old.at(record) === 0;
     return isRemoved || this.#sideOf(record) === "old" ? "alreadyRestored" : conflict ?? "pending";
+  }
+
+  /** For a pending record, if the rows on the primary are not read. */
+  stateByOldKey(record: number): State {
+    return keyStates[this.#keyStates.at(this.#keyOf(this.row(record, "old"), "find"))]!;
+  }
+
+  /** A row with the old key of a record may be the deleted row, which was inserted again by hand. */
+  #observeUnselected({ before, after }: RowChange, { undone }: Origin): void {
+    const key = this.#keyOf(after ?? before, "find");
+    const record = this.#owners.old.at(key);
+    if (record === 0) return;
+    const isDeleted = this.#rows.new.at(record) === 0;
+    if (after !== null) {
+      const old = this.row(record, "old")!;
+      const isBack = isDeleted &&
+        this.#guarded(null, null).every((at) =>
+          old[at] === undefined || isSame(old[at], after[at])
+        );
+      this.#keyStates.set(key, keyStates.indexOf(isBack ? "alreadyRestored" : "duplicate"));
+    } else if (isDeleted && undone === null && this.stateOf(record) === "pending") {
+      this.#setConflict(record, "missing", null);
+    }
   }
 
   #create(before: Row | null): number {
@@ -208,11 +253,14 @@ export class RowTracker {
     const { undone } = origin;
     if (undone === null) return null;
     const hasConflict = this.#conflictOf(record) !== null;
-    const cause = this.#causes.at(record);
-    const endsConflict = hasConflict && cause !== 0 && holds(undone.gtids, this.#gtidOf(cause));
-    if (hasConflict && !endsConflict && cause !== this.#causeOf(origin)) return null;
+    const endsConflict = hasConflict && this.#undoesCause(record, origin);
+    if (hasConflict && !endsConflict && !this.#isCause(record, origin)) return null;
     const rows = { old: this.row(record, "old"), new: this.row(record, "new") };
-    const has = (side: Side, columns = this.#guarded(rows.old, rows.new)) => {
+    const guarded = this.#guarded(rows.old, rows.new);
+    // A marker also names the transactions whose changes the filters of its undo have kept.
+    const kept = guarded.filter((at) => endsConflict && isSame(before?.[at], after?.[at]));
+    if (kept.length === guarded.length) return null;
+    const has = (side: Side, columns = guarded) => {
       const row = rows[side];
       if (row === null || after === null) return row === after;
       // The primary compares the new values again.
@@ -226,7 +274,8 @@ export class RowTracker {
     const side = this.#sideOf(record);
     const other = side === "old" ? "new" : "old";
     const isRelated = undone.includesUndo || side === "new" && undone.overlapsSelection;
-    if (isRelated && has(other)) return other;
+    const isWhole = kept.every((at) => isSame(rows.old?.[at], rows.new?.[at]));
+    if (isRelated && isWhole && has(other)) return other;
     // Only the whole row shows that an inserted one is the same.
     const compared = before === null ? this.#guarded(null, null) : undefined;
     return endsConflict && has(side, compared) ? side : null;
@@ -240,8 +289,7 @@ export class RowTracker {
       .filter((record) => record !== 0 && this.#exists.at(record) === 0);
     const found = absent.find((record) => this.#sideAfterUndo(record, change, origin) !== null);
     for (const record of found === undefined ? absent : []) {
-      const isReverted = origin.undone.includesUndo ||
-        this.#causes.at(record) === this.#causeOf(origin);
+      const isReverted = origin.undone.includesUndo || this.#isCause(record, origin);
       if (isReverted && this.#sideOf(record) === "old") this.#setConflict(record, "reverted", null);
     }
     return found ?? 0;
@@ -262,6 +310,7 @@ export class RowTracker {
     const key = this.#keyOf(row, "find");
     const record = this.#owners.now.at(key);
     this.#owners.now.set(key, 0);
+    this.#keyStates.set(key, 0);
     this.#exists.set(record, 0);
     return record;
   }
@@ -289,6 +338,9 @@ export class RowTracker {
     const earlier = this.#conflictOf(record);
     if (origin === null) this.#causes.set(record, 0);
     else if (earlier === null) this.#causes.set(record, this.#causeOf(origin));
+    else if (!this.#isCause(record, origin) && !this.#undoesCause(record, origin)) {
+      this.#causes.set(record, 0);
+    }
     if (earlier !== "reverted") this.#conflicts.set(record, conflicts.indexOf(conflict));
   }
 
@@ -298,6 +350,16 @@ export class RowTracker {
 
   #sideOf(record: number): Side {
     return this.#isRestored.at(record) === 1 ? "old" : "new";
+  }
+
+  #isCause(record: number, origin: Origin): boolean {
+    const cause = this.#causes.at(record);
+    return cause !== 0 && cause === this.#causeOf(origin);
+  }
+
+  #undoesCause(record: number, { undone }: Origin): boolean {
+    const cause = this.#causes.at(record);
+    return cause !== 0 && undone !== null && holds(undone.gtids, this.#gtidOf(cause));
   }
 
   #causeOf(origin: Origin): number {

@@ -9,16 +9,16 @@ import { RangeMatcher } from "./selection.ts";
 /**
  * A row has one character for each column: the key, two values and an ignored one. A change is "1aa>1ba",
  * ">1aa" or "1aa>". A transaction starts with "*" if it is selected, with "?" if it may have been rolled
- * back, or with the numbers of those that it undoes and "!". Returns each record as "OLD<NEW STATE".
+ * back, or with the numbers of those that it undoes and "!".
  */
-function track(...transactions: readonly string[]): string {
+function follow(transactions: readonly string[], hasChildren = false): RowTracker {
   const columns = [0, 1, 2, 3].map((at) => ({
     isKey: at === 0,
     isIgnored: at === 3,
     isGenerated: false,
     isJson: false,
   }));
-  const tracker = new RowTracker(columns, memoryStore());
+  const tracker = new RowTracker(columns, memoryStore(), { hasChildren });
   const matcher = new RangeMatcher({ from: 1, to: 1 });
   const rowOf = (text = "") =>
     text === ""
@@ -38,6 +38,11 @@ function track(...transactions: readonly string[]): string {
     }
     tracker.endTransaction();
   }
+  return tracker;
+}
+
+/** Each record as "OLD<NEW STATE". */
+function describe(tracker: RowTracker): string {
   const shown = (row: Row | null) =>
     String.fromCharCode(...row?.map((value) => value![0]!) ?? []).trim();
   return [...tracker.records()].map((one) =>
@@ -104,8 +109,22 @@ const cases: Readonly<Record<string, readonly (readonly [string, ...string[]])[]
     ["1a<1b alreadyRestored", "*1a>1b", "1!1b>1a", "2!1a>1b", "1!1b>1a"],
     ["1ax<1by changed", "*1ax>1by", "1!1by>1ax", "2!1ax>1bx"],
   ],
-  "a conflict ends if its first cause is undone": [
-    ["1a<1b pending", "*1a>1b", "1b>1c", "1c>1d", "3!1d>1c", "2!1c>1b"],
+  "a marker also names the transactions whose changes its filters kept": [
+    ["15a<16a changed", "*15a>16a", "16a>15a", "15a>15b", "1-3!15b>15a"],
+    ["15a<16b changed", "*15a>16b", "16b>15c", "1-2!15c>15a"],
+    ["11a<10a changed", "*11a>10a", "10a>11a", "11a>10a", "10a>10b", "2-4!10b>10a"],
+    ["11a<10a changed", "*11a>10a", "10a>11a 11a>10b", "2!10b>10a"],
+  ],
+  "a deleted row stays so if its key was deleted again": [
+    ["1aa< missing", "*1aa>", ">1aa", "1aa>1ba", "1ba>"],
+    ["1aa< pending", "*1aa>", ">1zz", "1zz>2zz"],
+    ["1aa< pending", "*1aa>", ">1zz", "2!1zz>"],
+  ],
+  "a conflict ends if its only cause is undone": [
+    ["1a<1b pending", "*1a>1b", "1b>1c 1c>1d", "2!1d>1b"],
+    ["1a<1b pending", "*1a>1b", "1b>1c", "2!1c> >1b"],
+    ["1a<1b alreadyRestored", "*1a>1b", "1b>1c", "1-2!1c>1a"],
+    ["11a<10b changed", "*11a>10b", "10b>10c", "10c>11c", "11c>10c", "2!10c>10b"],
     ["1a<1b pending", "*1a>1b", "1b>", "2!>1b"],
     ["1a<1b changed", "*1a>1b", "1b>1c", "1c>1b", "1b>1d", "4!1d>1b"],
   ],
@@ -119,6 +138,24 @@ const cases: Readonly<Record<string, readonly (readonly [string, ...string[]])[]
 
 for (const [name, list] of Object.entries(cases)) {
   Deno.test(name, () => {
-    for (const [expected, ...log] of list) assert.equal(track(...log), expected, log.join(" | "));
+    for (const [expected, ...log] of list) {
+      assert.equal(describe(follow(log)), expected, log.join(" | "));
+    }
   });
 }
+
+Deno.test("in a table with children, only one transaction can replace a row", () => {
+  assert.equal(describe(follow(["*1aa> >1zz"], true)), "1aa<1zz pending");
+  for (const log of [["*1aa>", "*>1zz"], ["*1aa>2aa", "*>1zz", "*2aa>"]]) {
+    assert.equal(describe(follow(log, true)), "1aa< pending, <1zz pending");
+  }
+});
+
+Deno.test("the log shows which row has the old key", () => {
+  const later = [">1zz", ">1aa9", ">1aa 1aa>1ba", ">1zz 1zz>2zz"];
+  assert.deepEqual(
+    later.map((one) => follow(["*1aa>", one]).stateByOldKey(1)),
+    ["duplicate", "alreadyRestored", "duplicate", "pending"],
+  );
+  assert.equal(follow(["*1aa>2aa", ">1aa"]).stateByOldKey(1), "duplicate");
+});

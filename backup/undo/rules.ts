@@ -85,9 +85,17 @@ export function alterationRefusal(log: TableLog): UndoRefusal | null {
     : new UndoRefusal("ddl", `${tableLabel(log.table)} ${problem}`, [log.table]);
 }
 
+/** The decoder of a review accepts larger types, so it cannot show that a type has stayed the same. */
+export function redefinitionRefusal({ table, steps }: TableLog): UndoRefusal | null {
+  if (!steps.some(({ action }) => action === "redefine")) return null;
+  return new UndoRefusal("ddl", `a column of ${tableLabel(table)} may have had another type`, [
+    table,
+  ]);
+}
+
 function* alterationProblems(log: TableLog): Generator<string> {
   const { table, steps, verbs, layouts } = log;
-  if (log.hasOtherColumns) yield "has other columns than in the binary log";
+  if (log.hasOtherColumns) yield "has other columns or types than in the binary log";
   if (
     table.key.name !== "`PRIMARY`" && steps.some(({ action }) => /unique|redefine/.test(action))
   ) {

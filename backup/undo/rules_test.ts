@@ -8,8 +8,16 @@ import { States } from "./states.ts";
 import type { TableLog } from "./table_log.ts";
 
 const other = { schema: "shop", name: "other" };
-const imagesOf = (log: TableLog) =>
-  writeImages([log], { event: new Uint8Array(), hasChecksums: false }, () => {});
+const imagesOf = (
+  log: TableLog,
+) => [
+  writeImages(
+    log,
+    { index: 0, first: 0 },
+    { event: new Uint8Array(), hasChecksums: false },
+    () => {},
+  ),
+];
 
 function refuses(change: string, clauses: string, table = definition()): boolean {
   const log = tableLog([change], { table, added: ["b"] });

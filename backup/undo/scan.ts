@@ -17,16 +17,24 @@ import {
   statementRefusal,
   transactionRefusal,
 } from "./rules.ts";
-import { listsColumn, RangeMatcher, type Selection, selectsVerb } from "./selection.ts";
+import {
+  listsColumn,
+  RangeMatcher,
+  type Selection,
+  selectsTable,
+  selectsVerb,
+} from "./selection.ts";
 import { TableLog } from "./table_log.ts";
 import type { Definition } from "./tables.ts";
+import { type Define, selectedCascades } from "./cascades.ts";
 
 export interface ScanOptions {
   readonly selection: Selection;
   readonly store: RowStore;
   readonly refuse: Refuse;
-  /** Null if the table does not exist. */
-  readonly define: (table: TableName) => Promise<Definition | null>;
+  readonly define: Define;
+  /** The tables that the filter excludes, but whose changes can cascade into the others. */
+  readonly ancestors: readonly Definition[];
   readonly progress: (line: string) => void;
 }
 
@@ -58,8 +66,10 @@ export class Scan implements LogReader {
   readonly #matcher: RangeMatcher;
   /** The tables in the range that pass the filter. Null if one cannot be read. */
   readonly #logs = new Map<string, TableLog | null>();
+  readonly #ancestors = new Map<string, TableLog>();
   readonly #candidates = new Map<string, TableName>();
   readonly #others = new Map<string, TableName>();
+  #firstInRange: string | null = null;
   #first: Transaction | null = null;
   #lastAt = 0;
   #counts = { read: 0, selected: 0 };
@@ -72,6 +82,9 @@ export class Scan implements LogReader {
     this.#refuse = options.refuse;
     this.#added = added;
     this.#matcher = new RangeMatcher(options.selection.range);
+    for (const table of options.ancestors) {
+      this.#ancestors.set(keyOf(table), new TableLog(table, { ...options, added: [] }));
+    }
   }
 
   /** For the advice after a refusal. */
@@ -90,6 +103,22 @@ export class Scan implements LogReader {
       [keyOf(table), steps.flatMap((step) => step.action === "add" ? step.column : [])] as const
     );
     return new Map(entries.filter(([, columns]) => columns.length > 0));
+  }
+
+  /** Refuses if the binary log may lack selected changes, because a kept change has cascaded. */
+  async checkKeptCascades(): Promise<void> {
+    const { selection, define } = this.#options;
+    for (const log of [...this.#logs.values(), ...this.#ancestors.values()]) {
+      if (log === null) continue;
+      const tables = await selectedCascades(log, selection, define);
+      if (tables.length === 0) continue;
+      const message = `a change of ${tableLabel(log.table)} in the range may have cascaded to ` +
+        `${tables.map(tableLabel).join(", ")}. The binary log lacks those rows, ` +
+        "and neither --change nor --column excludes them";
+      const refusal = new UndoRefusal("cascade", message, tables);
+      refusal.firstGtid = this.#firstInRange;
+      this.#refuse(refusal);
+    }
   }
 
   /** Ends the selection. Further transactions are later work. */
@@ -134,7 +163,8 @@ export class Scan implements LogReader {
       progress(`Reading the binary log: ${this.#counts.read} transactions`);
     }
     const isInRange = !this.#isClosed && this.#matcher.match(transaction);
-    if (!isInRange && this.selected.size === 0) return;
+    if (isInRange) this.#firstInRange ??= gtidOf(transaction);
+    else if (this.selected.size === 0) return;
     try {
       const outline = await readOutline(file, transaction, (statement) => {
         if (isInRange) {
@@ -169,7 +199,7 @@ export class Scan implements LogReader {
   async #openTables(outline: Outline): Promise<void> {
     const { selection, define } = this.#options;
     const tables = [...outline.tables.values()].filter((one) =>
-      one.verbs.size > 0 && this.#isNamed(one)
+      one.verbs.size > 0 && selectsTable(selection, one)
     );
     const candidates = tables.filter(({ verbs }) =>
       [...verbs].some((verb) => selectsVerb(selection, verb))
@@ -193,7 +223,7 @@ export class Scan implements LogReader {
     const { marked, isXa, rollsBack } = outline;
     const tables = new Map<number, Pick<MappedTable, "map"> & { readonly log: TableLog }>();
     for (const [id, table] of outline.tables) {
-      const log = this.#logs.get(keyOf(table));
+      const log = this.#logs.get(keyOf(table)) ?? this.#ancestors.get(keyOf(table));
       if (log && (isInRange || log.isAffected)) tables.set(id, { map: table.map, log });
     }
     if (tables.size === 0) return false;
@@ -217,7 +247,7 @@ export class Scan implements LogReader {
     this.#counts.selected++;
     for (const table of outline.tables.values()) {
       if (table.verbs.size === 0 || this.#others.size >= otherTablesMax) continue;
-      if (!this.#isNamed(table)) this.#others.set(keyOf(table), table);
+      if (!selectsTable(this.#options.selection, table)) this.#others.set(keyOf(table), table);
     }
     if (this.format !== null) return;
     const [event] = file.events(magic.length);
@@ -225,11 +255,6 @@ export class Scan implements LogReader {
       event: file.header.slice(event!.start, event!.end),
       hasChecksums: file.hasChecksums,
     };
-  }
-
-  #isNamed({ schema, name }: TableName): boolean {
-    const { tables } = this.#options.selection;
-    return tables.length === 0 || tables.some((one) => one.schema === schema && one.name === name);
   }
 }
 

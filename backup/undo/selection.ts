@@ -61,6 +61,14 @@ export function selectsVerb({ verbs, columns }: Filters, verb: RowVerb): boolean
     (columns.length === 0 || verb === "UPDATE");
 }
 
+export function selectsTable({ tables }: Filters, { schema, name }: TableName): boolean {
+  return tables.length === 0 || tables.some((one) => one.schema === schema && one.name === name);
+}
+
+export function selectsColumn({ columns }: Filters, label: string): boolean {
+  return columns.length === 0 || listsColumn(columns, label);
+}
+
 export function listsColumn(names: readonly string[], column: string): boolean {
   return names.some((name) => name.toLowerCase() === column.toLowerCase());
 }

@@ -12,8 +12,15 @@ import { changesIn, hidesCascades, type Layout, prefixBytes } from "./image_even
 import { type RefusalReason, type Refuse, UndoRefusal } from "./refusal.ts";
 import { type Origin, RowTracker } from "./row_tracker.ts";
 import { bytesOf, type ChangeKind, isSame, type RowChange, type RowStore } from "./rows.ts";
-import { listsColumn, type Selection, selectsVerb } from "./selection.ts";
+import {
+  listsColumn,
+  type Selection,
+  selectsColumn,
+  selectsTable,
+  selectsVerb,
+} from "./selection.ts";
 import type { Column, Definition } from "./tables.ts";
+import { hasLoggedPrecision, hasSameEncoding } from "./column_metadata.ts";
 
 /** Row changes in the range. A row that changed twice counts twice. */
 export interface ChangeGroup {
@@ -58,6 +65,8 @@ export class TableLog {
   readonly verbs = new Set<RowVerb>();
   readonly updated = new Set<Column>();
   hidesCascades = false;
+  /** The changes in the range that are kept, and whose cascades are not logged. */
+  readonly kept = { deletes: false, updated: new Set<Column>() };
   /** An event had columns that cannot be matched with those of the table. */
   hasOtherColumns = false;
   readonly #options: TableLogOptions;
@@ -67,18 +76,19 @@ export class TableLog {
   readonly #types: LoggedColumn[] = [];
 
   constructor(table: Definition, options: TableLogOptions) {
-    const { columns } = options.selection;
     this.table = table;
     this.#options = options;
     this.#isChosen = table.columns.map(({ label }) =>
-      columns.length === 0 || listsColumn(columns, label)
+      selectsTable(options.selection, table) && selectsColumn(options.selection, label)
     );
     const tracked = table.columns.map((column) => ({
       ...column,
       isKey: table.key.columns.includes(column),
       isJson: column.type === "json",
     }));
-    this.tracker = new RowTracker(tracked, options.store);
+    this.tracker = new RowTracker(tracked, options.store, {
+      hasChildren: table.children.length > 0,
+    });
   }
 
   /** Whether the rest of the log matters for this table. */
@@ -92,7 +102,12 @@ export class TableLog {
     const isCandidate = isInRange && selectsVerb(this.#options.selection, verb) &&
       this.#isChosen.includes(true);
     const layout = this.#layoutOf(event.map);
+    const mayCascade = isInRange && hidesCascades(event.body);
+    this.kept.deletes ||= mayCascade && verb === "DELETE" && !isCandidate;
     if (layout === null) {
+      if (mayCascade && verb === "UPDATE" && !isCandidate) {
+        this.table.columns.forEach((one) => this.kept.updated.add(one));
+      }
       this.hasOtherColumns ||= isCandidate || this.isAffected;
       return isCandidate;
     }
@@ -104,11 +119,14 @@ export class TableLog {
       const isSelected = isCandidate &&
         (this.#options.selection.columns.length === 0 || changed.some((at) => this.#isChosen[at]));
       if (isInRange) this.#count(kinds[verb], changed, isSelected);
+      for (const at of mayCascade ? changed : []) {
+        if (!isSelected || !this.#isChosen[at]) this.kept.updated.add(this.table.columns[at]!);
+      }
       hasSelected ||= isSelected;
       if (isSelected && this.#isReversible(change, isFull)) {
         this.layouts.add(layout);
         this.verbs.add(verb);
-        this.hidesCascades ||= verb !== "INSERT" && hidesCascades(event.body);
+        this.hidesCascades ||= verb !== "INSERT" && mayCascade;
         this.#select(change, changed, origin);
       } else if (this.isAffected) this.#observe(change, origin);
     }
@@ -184,15 +202,17 @@ export class TableLog {
       listsColumn(lacking, label) ? [] : at
     );
     if (positions.length !== columns.length) return null;
+    const fits = (at: number, index: number) =>
+      hasLoggedPrecision(columns[index]!, this.table.columns[at]!);
+    if (!positions.every(fits)) return null;
     this.#known.push({ map, columns, positions, width });
     return this.#known.at(-1)!;
   }
 
   #compareTypes({ columns, positions }: Layout): void {
     columns.forEach((column, index) => {
-      const { type, fixedBytes, lengthBytes } = this.#types[positions[index]!] ??= column;
-      this.hasOtherColumns ||= type !== column.type || fixedBytes !== column.fixedBytes ||
-        lengthBytes !== column.lengthBytes;
+      const first = this.#types[positions[index]!] ??= column;
+      this.hasOtherColumns ||= !hasSameEncoding(first, column);
     });
   }
 

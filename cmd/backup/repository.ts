@@ -12,7 +12,6 @@ import {
   type Damage,
   gapsOf,
   lineageOf,
-  unionOf,
   withDamage,
 } from "../../backup/repository/catalog.ts";
 import {
@@ -76,12 +75,12 @@ export async function find(context: CommandContext, options: FindOptions): Promi
   // A repository that is named may belong to another cluster.
   const member = options.repository === undefined ? config : null;
   const archive = member !== null && repositorySettings(member) === null
-    ? { catalog: null, searched: emptySet, found: { matches: [], limited: false, damage: [] } }
+    ? { catalog: null, found: { matches: [], limited: false, damage: [], covered: emptySet } }
     : await searchArchive(context, settingsFor(options, config), search);
   const { catalog, found } = archive;
   if (member === null) return findOutput(found, { catalog, primary: null }, context.env.date());
   try {
-    const all = await findOnServer(await replicationLogin(context, member), archive, search);
+    const all = await findOnServer(await replicationLogin(context, member), found, search);
     return findOutput(all, { catalog, primary: "searched" }, context.env.date());
   } catch (cause) {
     const primary = { problem: messageOf(cause) };
@@ -104,11 +103,7 @@ async function searchArchive(
   const segments = catalog.segments.toSorted((a, b) =>
     a.history - b.history || (a.name < b.name ? -1 : 1)
   );
-  return {
-    catalog,
-    searched: unionOf(segments),
-    found: await findTransactions(repository, segments, search),
-  };
+  return { catalog, found: await findTransactions(repository, segments, search) };
 }
 
 function reportMarker({ env }: CommandContext, { markerProblem }: Repository): void {

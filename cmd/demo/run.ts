@@ -233,7 +233,8 @@ async function dropAndRecover(cluster: Cluster, report: Reporter): Promise<boole
   const gtid = await waitFor(async () => {
     const found = await primary.xenon([...search, "-o", "json"]);
     if (!succeeded(found)) return undefined;
-    return JSON.parse(found.stdoutTail).transactions[0]?.gtid as string | undefined;
+    const [match] = JSON.parse(found.stdoutTail).transactions;
+    return match?.archived ? String(match.gtid) : undefined;
   }, "the DROP TABLE is not in the archive");
   await xenon(...search);
   await xenon("restore", "--before", gtid, "--copy", tableName);

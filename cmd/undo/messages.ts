@@ -208,6 +208,7 @@ export function reviewOutput(
 export function adviceFor(
   { reason, tables, firstGtid }: UndoRefusal,
   selection: Selection,
+  sqlFile?: string,
 ): string {
   if (reason === "readOnly") return "see xenon status";
   if (reason === "running") {
@@ -225,6 +226,7 @@ export function adviceFor(
       "xenon restore --time TIME --copy SCHEMA.TABLE --into OTHER_SCHEMA";
   }
   const restore = restoreAdvice(firstGtid ?? onlyGtid(selection), tables);
+  if (sqlFile !== undefined) return restore;
   if (reason === "statement" && onlyGtid(selection) === "GTID") {
     return `leave that transaction out, add --sql FILE for the others, or ${restore}`;
   }

@@ -9,6 +9,7 @@ import { type CommandLine, outputOption, parseTime } from "../arguments.ts";
 import { withRepositoryOptions } from "../backup/repository_options.ts";
 import { addGtids, addPatterns } from "../restore/options.ts";
 import { resolveWhen, type When } from "../when.ts";
+import { outputFormats } from "../output/formats.ts";
 
 export function undoOptions(line: CommandLine) {
   const own = line.argument(
@@ -35,7 +36,7 @@ export function undoOptions(line: CommandLine) {
     .option("--conflicts <file>", "New file for the rows that are not restored")
     .option("--dir <directory>", "Directory of the temporary server")
     .option("--mysqld <path>", "The MySQL server program")
-    .addOption(outputOption());
+    .addOption(outputOption().argParser(parseFormat));
   return withRepositoryOptions(own);
 }
 
@@ -58,6 +59,14 @@ export function selectionOf(gtids: GtidSet | undefined, flags: UndoFlags, now: n
   // A repeated command would also select the work since the first one.
   if (range.to > now) throw new InvalidArgumentError("--to is in the future");
   return { ...filters, range };
+}
+
+function parseFormat(text: string) {
+  const format = outputFormats.find((one) => one === text);
+  if (format !== undefined) return format;
+  throw new InvalidArgumentError(
+    `Allowed choices are ${outputFormats.join(", ")}. To write SQL to a file, use --sql FILE.`,
+  );
 }
 
 /** A time with a zone keeps its microseconds. */

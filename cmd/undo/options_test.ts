@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { Command } from "@commander-js/extra-typings";
 import { uuid } from "../../tests/fakes/catalog.ts";
-import { describeFilters, describeRange } from "./messages.ts";
+import { adviceFor, describeFilters, describeRange } from "./messages.ts";
 import { selectionOf, undoOptions } from "./options.ts";
+import { UndoRefusal } from "../../backup/undo/refusal.ts";
 
 function selection(words: string) {
   const line = undoOptions(new Command().exitOverride().configureOutput({ writeErr() {} }))
@@ -36,5 +37,18 @@ Deno.test("a selection that is incomplete, or could grow, is a usage error", () 
   ];
   for (const words of wrong) {
     assert.throws(() => selection(words), { code: "commander.invalidArgument" }, words);
+  }
+});
+
+Deno.test("a file name after --output leads to --sql", () => {
+  assert.throws(() => selection(`${uuid}:7 --output undo.sql`), /--sql FILE/);
+});
+
+Deno.test("the advice does not recommend --sql if that was refused", () => {
+  for (const reason of ["ddl", "statement", "cascade"] as const) {
+    const advice = (sql?: string) =>
+      adviceFor(new UndoRefusal(reason, ""), selection(`${uuid}:7-9`), sql);
+    assert.match(advice(), /--sql/);
+    assert.doesNotMatch(advice("undo.sql"), /--sql/);
   }
 });

@@ -71,7 +71,7 @@ export async function undo(
     throw new CommandError(
       `Cannot undo ${describeRange(selection)}: ${messageOf(error)}. No row was changed`,
       {
-        next: error instanceof UndoRefusal ? adviceFor(error, selection) : repeat,
+        next: error instanceof UndoRefusal ? adviceFor(error, selection, flags.sql) : repeat,
       },
     );
   }

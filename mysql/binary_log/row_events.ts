@@ -14,6 +14,8 @@ export interface LoggedColumn {
   readonly type: number;
   readonly fixedBytes: number;
   readonly lengthBytes: number;
+  /** The fractional digits of a time or DECIMAL, or the largest size of a VARCHAR. Otherwise 0. */
+  readonly precision: number;
 }
 
 /** From this type on, a row event has extra data in its header. */
@@ -115,8 +117,10 @@ function readColumn(type: number, metadata: Cursor): LoggedColumn | null {
       return fixed(type, metadata.integer(1));
     case columnType.time:
     case columnType.timestamp:
-    case columnType.datetime:
-      return fixed(type, typeBytes[type]! + Math.ceil(metadata.integer(1) / 2));
+    case columnType.datetime: {
+      const digits = metadata.integer(1);
+      return fixed(type, typeBytes[type]! + Math.ceil(digits / 2), digits);
+    }
     case columnType.bit: {
       const oddBits = metadata.integer(1);
       return fixed(type, metadata.integer(1) + bitmapBytes(oddBits));
@@ -124,10 +128,12 @@ function readColumn(type: number, metadata: Cursor): LoggedColumn | null {
     case columnType.decimal: {
       const precision = metadata.integer(1);
       const scale = metadata.integer(1);
-      return fixed(type, decimalBytes(precision - scale) + decimalBytes(scale));
+      return fixed(type, decimalBytes(precision - scale) + decimalBytes(scale), scale);
     }
-    case columnType.varchar:
-      return variable(type, metadata.integer(2) > 255 ? 2 : 1);
+    case columnType.varchar: {
+      const bytes = metadata.integer(2);
+      return variable(type, bytes > 255 ? 2 : 1, bytes);
+    }
     case columnType.string: {
       const realType = metadata.integer(1);
       const bytes = metadata.integer(1);
@@ -147,12 +153,12 @@ function readColumn(type: number, metadata: Cursor): LoggedColumn | null {
   }
 }
 
-function fixed(type: number, fixedBytes: number): LoggedColumn {
-  return { type, fixedBytes, lengthBytes: 0 };
+function fixed(type: number, fixedBytes: number, precision = 0): LoggedColumn {
+  return { type, fixedBytes, lengthBytes: 0, precision };
 }
 
-function variable(type: number, lengthBytes: number): LoggedColumn {
-  return { type, fixedBytes: 0, lengthBytes };
+function variable(type: number, lengthBytes: number, precision = 0): LoggedColumn {
+  return { type, fixedBytes: 0, lengthBytes, precision };
 }
 
 /** Nine digits take four bytes, and the remaining ones half a byte each. */

@@ -4,7 +4,7 @@ import { deflateRawSync } from "node:zlib";
 import { findTransactions, type Match, type Search } from "../../../backup/archive/find.ts";
 import { findOnServer } from "../../../backup/archive/find_on_server.ts";
 import { indexedStatements } from "../../../backup/archive/statement_index.ts";
-import { piecesPerSegment, unionOf } from "../../../backup/repository/catalog.ts";
+import { piecesPerSegment } from "../../../backup/repository/catalog.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { keys, segmentSchema } from "../../../backup/repository/records.ts";
 import type { Repository } from "../../../backup/repository/repository.ts";
@@ -175,7 +175,6 @@ async function findUnarchived(site: Site): Promise<void> {
   const remove = (rows: number) => `DELETE FROM shop.a LIMIT ${rows}`;
   const { at } = await commit(site, remove(2));
   await server.sql(remove(3), "FLUSH BINARY LOGS", "FLUSH BINARY LOGS", remove(4), remove(5));
-  const searched = unionOf((await readCatalog(repository)).segments);
   const counts = async (more: Partial<Search>) => {
     const search = {
       table: "shop.a",
@@ -187,10 +186,11 @@ async function findUnarchived(site: Site): Promise<void> {
       ...more,
     };
     const found = await find(repository, search);
-    const { matches, limited } = await findOnServer(() => connectAsXenon(server.sandbox), {
+    const { matches, limited } = await findOnServer(
+      () => connectAsXenon(server.sandbox),
       found,
-      searched,
-    }, search);
+      search,
+    );
     return { deleted: matches.map(({ rows }) => rows.deleted), limited };
   };
   assert.deepEqual(await counts({}), { deleted: [0, 2, 3, 4, 5], limited: false });
@@ -199,6 +199,12 @@ async function findUnarchived(site: Site): Promise<void> {
     deleted: [2, 3, 4, 5],
     limited: false,
   });
+  for (const segment of (await readCatalog(repository)).segments) {
+    if (segment.lastAt < Math.floor(at)) continue;
+    await repository.store.remove(repository.partKey(keys.piece(segment, segment.pieces - 1), 0));
+  }
+  assert.notDeepEqual((await find(repository, {})).damage, []);
+  assert.deepEqual(await counts({}), { deleted: [0, 2, 3, 4, 5], limited: false });
 }
 
 async function countRows(t: Deno.TestContext, mysqld: string): Promise<void> {
@@ -210,7 +216,7 @@ async function countRows(t: Deno.TestContext, mysqld: string): Promise<void> {
     "a transaction with unknown counts passes the filter": showUnknownCounts,
     "a table is found after 1,000 other statements": findLateStatement,
     "the filter skips segments by their index, and reads those of 0.6.0": filterByRows,
-    "the server's log adds what precedes and follows the archive": findUnarchived,
+    "the server's log adds what the archive lacks or cannot read": findUnarchived,
   };
   for (const [name, step] of Object.entries(steps)) {
     const repository = await lab.repository();

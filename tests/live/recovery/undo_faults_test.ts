@@ -5,7 +5,7 @@ import { sequence } from "../../lab/profile/full_binlog.ts";
 import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { connectAsXenon } from "../support/lab.ts";
 import { catchUp } from "./recovery_lab.ts";
-import { commit, gtidsOf, type Scene, testUndo, undo } from "./undo_steps.ts";
+import { commit, gtidsOf, pausingAt, type Scene, testUndo, undo } from "./undo_steps.ts";
 
 const limits = { deadlineMs: 60_000 };
 const mistake = "UPDATE shop.t SET a = 0";
@@ -69,19 +69,6 @@ async function besideClients({ lab, server }: Scene): Promise<void> {
   assert.deepEqual(await wrongRows(server), [500]);
   assert.equal((await server.sql("SELECT 1 FROM shop.t WHERE b = 'later'")).length, 2);
   assert.deepEqual(await server.sql("SELECT c.id FROM shop.p, shop.c"), [{ id: 1 }]);
-}
-
-/** Opens connections that wait for `hook` before each statement with this beginning. */
-function pausingAt(server: ArchivedServer, start: string, hook: () => Promise<unknown>) {
-  return async () => {
-    const connection = await connectAsXenon(server.sandbox);
-    const query = connection.query.bind(connection);
-    connection.query = async (sql, options) => {
-      if (sql.startsWith(start)) await hook();
-      return await query(sql, options);
-    };
-    return connection;
-  };
 }
 
 /** The client locks the gap of the deleted row, and then needs an updated row. */

@@ -5,12 +5,14 @@ import { has } from "../../../mysql/capabilities.ts";
 import { testWithSeries } from "../support/series.ts";
 import { RecoveryLab } from "./recovery_lab.ts";
 import { gtidsOf, type Scene, testUndo, undo } from "./undo_steps.ts";
+import type { Filters } from "../../../backup/undo/selection.ts";
 
 interface Refused {
   readonly reason: RefusalReason;
   readonly setup?: string;
   readonly mistake?: string;
   readonly later?: string;
+  readonly filters?: Partial<Filters>;
   /** The tables to restore instead. */
   readonly tables?: readonly string[];
 }
@@ -80,6 +82,16 @@ const refusals: Readonly<Record<string, Refused>> = {
     setup: "ALTER TABLE t MODIFY a DECIMAL(4,1)",
     later: "ALTER TABLE t MODIFY a DECIMAL(4,3)",
   },
+  "new fractional seconds": {
+    reason: "ddl",
+    setup: "ALTER TABLE t ADD d DATETIME DEFAULT '2020-01-01' AFTER id",
+    later: "ALTER TABLE t MODIFY d DATETIME(6)",
+  },
+  "a CHAR(0) that has grown": {
+    reason: "ddl",
+    setup: "ALTER TABLE t MODIFY note CHAR(0)",
+    later: "ALTER TABLE t MODIFY note CHAR(99)",
+  },
   "a new column that has lost its default": {
     reason: "ddl",
     mistake: "DELETE FROM t",
@@ -107,6 +119,12 @@ const refusals: Readonly<Record<string, Refused>> = {
     later: "SET sql_log_bin = 0; ALTER TABLE t MODIFY a BIGINT",
   },
   "a trigger": { reason: "trigger", setup: "CREATE TRIGGER r AFTER UPDATE ON t FOR EACH ROW DO 0" },
+  "a referenced key that another transaction reused": {
+    reason: "movedKey",
+    setup: child("c", "t", ""),
+    mistake: "DELETE FROM t; INSERT INTO t (id) VALUES (1)",
+    tables: ["t", "c"],
+  },
   "a referenced key that moved": {
     reason: "movedKey",
     setup: child("c", "t", ""),
@@ -127,6 +145,13 @@ const unloggedCascades: Readonly<Record<string, Refused>> = {
     setup: child("c", "t", "ON UPDATE CASCADE"),
     mistake: "UPDATE t SET id = id + 10",
     tables: ["t", "c"],
+  },
+  "a cascade from a table that is not selected": {
+    reason: "cascade",
+    setup: `${child("c", "t", "ON DELETE CASCADE")}; INSERT INTO c VALUES (1), (2)`,
+    mistake: "DELETE FROM t WHERE id = 1; DELETE FROM c",
+    filters: { tables: [{ schema: "shop", name: "c" }] },
+    tables: ["c"],
   },
   "a dropped cascade": {
     reason: "cascade",
@@ -149,7 +174,7 @@ async function assertRefused({ lab, server }: Scene, refused: Refused): Promise<
   const gtid = await gtidsOf(server, "USE shop", ...mistake.split(";"));
   await server.sql("USE shop", ...later.split(";"));
   const executed = await server.executed();
-  await assert.rejects(undo(lab, server, gtid), (error) => {
+  await assert.rejects(undo(lab, server, gtid, { filters: refused.filters ?? {} }), (error) => {
     assert.ok(error instanceof UndoRefusal, String(error));
     assert.deepEqual([error.reason, error.tables.map(({ name }) => name)], [reason, tables]);
     return true;

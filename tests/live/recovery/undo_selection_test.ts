@@ -11,6 +11,7 @@ import {
   contentOf,
   gtidsOf,
   optionsFor,
+  pausingAt,
   type Scene,
   testUndo,
   timesOf,
@@ -22,6 +23,9 @@ await testUndo("a selection is undone exactly", ["8.0"], async (scene) => {
     "one column is set back in a time range that spans a failover": acrossFailover,
     "an undo that was undone can be repeated, also after that of later work": afterOtherUndos,
     "the SQL for a refusal restores the rows that have not changed since": withReview,
+    "the SQL gives no child to a later row with the key of its parent": withReusedParents,
+    "the SQL leaves out only the tables that cannot be decoded": withUndecodableTables,
+    "a batch releases its rows before it reads a large backlog": withBacklog,
   };
   for (const [name, step] of Object.entries(steps)) {
     for (const schema of ["shop", "twin"]) {
@@ -115,6 +119,15 @@ async function afterOtherUndos({ lab, server }: Scene): Promise<void> {
   await assertLikeTwin(server);
 }
 
+async function review({ lab, server }: Omit<Scene, "t">, gtids: string) {
+  const path = `${lab.directory}/${crypto.randomUUID()}`;
+  const files = { sql: `${path}.sql`, conflicts: `${path}.jsonl` };
+  const written = await writeReview(await optionsFor(lab, server, gtids), files);
+  assert.equal((await Deno.stat(files.sql)).mode! & 0o777, 0o600);
+  const statements = (await Deno.readTextFile(files.sql)).split(";\n").slice(0, -1);
+  return { ...written, run: () => server.sql(...statements) };
+}
+
 async function withReview({ lab, server }: Scene): Promise<void> {
   const { setup, mistake } = undoCases.updated_types!;
   await inBoth(
@@ -144,9 +157,8 @@ async function withReview({ lab, server }: Scene): Promise<void> {
     "UPDATE orders SET price = 1 WHERE id = 1",
     "ALTER TABLE keyless MODIFY a BIGINT UNSIGNED, MODIFY b VARCHAR(99)",
   );
-  const files = { sql: `${lab.directory}/undo.sql`, conflicts: `${lab.directory}/left.jsonl` };
   const executed = await server.executed();
-  const { caveats } = await writeReview(await optionsFor(lab, server, gtids), files);
+  const { caveats, run } = await review({ lab, server }, gtids);
   assert.equal(await server.executed(), executed);
   const hidden = has(server.sandbox.version, "cascades in the binary log") ? [] : ["cascade"];
   assert.deepEqual(caveats.map(({ reason }) => reason).sort(), [
@@ -156,16 +168,76 @@ async function withReview({ lab, server }: Scene): Promise<void> {
     "key",
     "trigger",
   ]);
-  assert.equal((await Deno.stat(files.sql)).mode! & 0o777, 0o600);
   await inBoth(
     server,
     "UPDATE orders SET price = 2 WHERE id = 2",
     "INSERT IGNORE INTO orders (id) VALUES (9)",
     "INSERT INTO items VALUES (9)",
   );
-  const [result] = await server.sql(
-    ...(await Deno.readTextFile(files.sql)).split(";\n").slice(0, -1),
-  );
+  const [result] = await run();
   await assertLikeTwin(server);
   assert.equal(Number(result?.skipped), 2);
+}
+
+async function withReusedParents({ lab, server }: Scene): Promise<void> {
+  await inBoth(
+    server,
+    "CREATE TABLE items (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES orders (id))",
+    "INSERT INTO items SELECT id FROM orders",
+  );
+  const gtid = await commit(server, "USE shop", "DELETE FROM items", "DELETE FROM orders");
+  const reuse = (id: number) =>
+    inBoth(server, `DELETE FROM items WHERE id = ${id}`, `REPLACE INTO orders (id) VALUES (${id})`);
+  await reuse(1);
+  const { tables, caveats, run } = await review({ lab, server }, gtid);
+  assert.deepEqual(tables.map(({ reasons }) => reasons), [{ parent: 1 }, { duplicate: 1 }]);
+  assert.deepEqual(caveats.map(({ reason }) => reason), ["conflicts"]);
+  await reuse(2);
+  await run();
+  await assertLikeTwin(server);
+}
+
+async function withUndecodableTables({ lab, server }: Scene): Promise<void> {
+  const names = ["retyped", "timed", "extended", "mixed"];
+  for (const name of names) {
+    await server.sql(
+      `CREATE TABLE shop.${name} (id INT PRIMARY KEY, a INT, d TIME)`,
+      `INSERT INTO shop.${name} VALUES (1, 1, 1), (2, 2, 2)`,
+    );
+  }
+  const gtids = await gtidsOf(
+    server,
+    "USE shop",
+    ...names.map((name) => `DELETE FROM ${name} WHERE id = 1`),
+    "ALTER TABLE extended ADD b INT",
+    "ALTER TABLE mixed MODIFY a BIGINT",
+    ...[...names, "orders"].map((name) => `DELETE FROM ${name}`),
+  );
+  await server.sql(
+    "ALTER TABLE shop.retyped MODIFY a TEXT",
+    "ALTER TABLE shop.timed MODIFY d TIME(6)",
+  );
+  const { tables, caveats, run } = await review({ lab, server }, gtids);
+  assert.deepEqual(tables.map(({ name }) => name), ["orders"]);
+  for (const name of names) assert.ok(caveats.some(({ message }) => message.includes(name)), name);
+  await server.sql("USE shop", `DROP TABLE ${names}`);
+  await run();
+  await assertLikeTwin(server);
+}
+
+async function withBacklog({ lab, server }: Scene): Promise<void> {
+  await server.sql("CREATE TABLE shop.large (id INT PRIMARY KEY, body LONGTEXT)");
+  const gtid = await commit(server, "UPDATE shop.orders SET price = 0");
+  let attempts = 0;
+  const connect = pausingAt(server, "START TRANSACTION", async () => {
+    if (++attempts > 1) return;
+    await server.sql(
+      "INSERT INTO shop.large VALUES (1, REPEAT('x', 9 << 20))",
+      "FLUSH BINARY LOGS",
+    );
+  });
+  await undo(lab, server, gtid, { connect });
+  assert.equal(attempts, 2);
+  await server.sql("DROP TABLE shop.large");
+  await assertLikeTwin(server);
 }

@@ -147,3 +147,16 @@ export async function contentOf(server: ArchivedServer, schema: string) {
     return rows.map((row) => JSON.stringify(Object.values(row))).sort();
   });
 }
+
+/** Opens connections that wait for `hook` before each statement with this beginning. */
+export function pausingAt(server: ArchivedServer, start: string, hook: () => Promise<unknown>) {
+  return async () => {
+    const connection = await connectAsXenon(server.sandbox);
+    const query = connection.query.bind(connection);
+    connection.query = async (sql, options) => {
+      if (sql.startsWith(start)) await hook();
+      return await query(sql, options);
+    };
+    return connection;
+  };
+}
