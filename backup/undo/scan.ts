@@ -113,8 +113,7 @@ export class Scan implements LogReader {
       const tables = await selectedCascades(log, selection, define);
       if (tables.length === 0) continue;
       const message = `a change of ${tableLabel(log.table)} in the range may have cascaded to ` +
-        `${tables.map(tableLabel).join(", ")}. The binary log lacks those rows, ` +
-        "and neither --change nor --column excludes them";
+        `${tables.map(tableLabel).join(", ")}, and the binary log lacks those rows`;
       const refusal = new UndoRefusal("cascade", message, tables);
       refusal.firstGtid = this.#firstInRange;
       this.#refuse(refusal);

@@ -15,7 +15,8 @@ export async function replicationLogin(
   config: Config,
 ): Promise<() => Promise<Connection>> {
   const { membership } = (await readStored(config)).durable;
-  const own = membership && replicas(membership).find(({ id }) => id === config.server.id);
+  if (!membership) throw new Error("this host is not in a cluster yet");
+  const own = replicas(membership).find(({ id }) => id === config.server.id);
   if (!own) throw new Error("this host is no member with MySQL");
   const passwords = await loadPasswords(config.replication.password, "replication.passwd-file");
   const { route } = await findPrimary(context, await openLocalCluster(context));

@@ -87,7 +87,8 @@ export async function find(context: CommandContext, options: FindOptions): Promi
     if (catalog !== null) return findOutput(found, { catalog, primary }, context.env.date());
     throw new CommandError("Cannot search the primary's binary log", {
       cause,
-      next: "run the command as root on a member, or name an archive with --repository",
+      next: "see xenon status; the search needs root and a running agent on a member with MySQL, " +
+        "or an archive with --repository",
     });
   }
 }

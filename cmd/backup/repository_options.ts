@@ -15,7 +15,13 @@ import {
 } from "../../backup/repository/settings.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 import { parseWhen, type When } from "../when.ts";
-import { type CommandLine, integerBetween, type OptionsOf, outputOption } from "../arguments.ts";
+import {
+  type CommandLine,
+  integerBetween,
+  type OptionsOf,
+  outputOption,
+  parseTime,
+} from "../arguments.ts";
 
 /** The options that override [repository]. */
 export type RepositoryFlags = Partial<Omit<RepositoryOptions, "url">> & {
@@ -59,14 +65,20 @@ export function findOptions(line: CommandLine) {
       "Transactions that change at least this many rows, or an unknown number",
       integerBetween(0, 1e12),
     )
-    .option("--since <time>", 'A time with a zone, or an age such as "2h"', parseTimeOrAge)
-    .option("--until <time>", 'A time with a zone, or an age such as "10m"', parseTimeOrAge)
+    .option("--since <time>", 'A time, or an age such as "2h"', parseExactTime)
+    .option("--until <time>", 'A time, or an age such as "10m"', parseExactTime)
     .option("--limit <count>", "Maximum number of matches", integerBetween(1, 100_000), 20)
     .addOption(outputOption());
   return withRepositoryOptions(own);
 }
 
 export type FindOptions = OptionsOf<typeof findOptions>;
+
+/** A time with a zone keeps its microseconds. One without is this host's local time. */
+export function parseExactTime(text: string): When {
+  const ms = parseZonedTime(text);
+  return ms === null ? parseTime(text) : { kind: "at", ms };
+}
 
 export type TimeOrAge = Exclude<When, { readonly kind: "today" }>;
 

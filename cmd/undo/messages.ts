@@ -6,7 +6,7 @@ import type { Sample, SampleValue, TableCounts } from "../../backup/undo/report.
 import type { Review } from "../../backup/undo/review.ts";
 import { changeKinds } from "../../backup/undo/rows.ts";
 import type { Extent } from "../../backup/undo/scan.ts";
-import type { Selection } from "../../backup/undo/selection.ts";
+import { type Filters, type Selection, selectsColumn } from "../../backup/undo/selection.ts";
 import type { ChangeGroup } from "../../backup/undo/table_log.ts";
 import { type ConflictReason, conflictReasons } from "../../backup/undo/states.ts";
 import { plural, quoteShell, truncate } from "../../lib/text.ts";
@@ -77,6 +77,7 @@ export function describeFilters({ tables, verbs, columns, ignored }: Selection):
 export function planLines(
   plan: Extent & Pick<UndoResult, "tables">,
   samples: readonly Sample[],
+  filters: Filters,
 ): readonly string[] {
   const { gtid, transactions, firstGtid, tables, otherTables } = plan;
   const [from, to] = [plan.committedAt, plan.lastCommittedAt].map(formatTime);
@@ -94,7 +95,9 @@ export function planLines(
     const changes = changeKinds.filter((kind) => table[kind] > 0)
       .map((kind) => `${plural(table[kind], "row")} ${kind}`);
     lines.push(`${tableLabel(table)}: ${changes.join(", ") || "no lasting change"}`);
-    if (transactions > 1 || table.groups.length > 1) lines.push(...table.groups.map(groupLine));
+    if (transactions > 1 || table.groups.length > 1 || filters.columns.length > 0) {
+      lines.push(...table.groups.map((group) => groupLine(group, filters)));
+    }
     if (table.deleted > 0 && table.addedColumns.length > 0) {
       lines.push(
         `  Deleted rows get the default of these new columns: ${table.addedColumns.join(", ")}`,
@@ -116,10 +119,12 @@ function printable(line: string): string {
   return line.replace(/[\p{Cc}\p{Cf}]/gu, "?");
 }
 
-function groupLine({ change, columns, selected, count }: ChangeGroup): string {
-  const names = columns?.join(", ") ?? "other columns";
+function groupLine({ change, columns, selected, count }: ChangeGroup, filters: Filters): string {
+  const kept = columns?.filter((label) => selected && !selectsColumn(filters, label)) ?? [];
+  const names = columns?.filter((label) => !kept.includes(label)).join(", ") ?? "other columns";
   const changes = plural(count, verbs[change]) + (names && ` of ${names}`);
-  return `  ${selected ? "Selected" : "Kept"}: ${changes}`;
+  const rest = kept.length === 0 ? "" : ` (kept: their changes of ${kept.join(", ")})`;
+  return `  ${selected ? "Selected" : "Kept"}: ${changes}${rest}`;
 }
 
 function sampleLine(sample: Sample): string {
@@ -188,12 +193,13 @@ function timesOf({ committedAt, lastCommittedAt }: Extent) {
 
 export function reviewOutput(
   review: Review,
+  filters: Filters,
   files: { readonly sqlFile: string; readonly conflictsFile: string | null },
 ): Output {
   const result = { ...review, ...files, dryRun: true };
   const complete = review.caveats.length === 0;
   const lines = [
-    ...planLines(review, []),
+    ...planLines(review, [], filters),
     `Wrote ${plural(review.statements, "statement")} to ${files.sqlFile}. No row was changed.`,
     ...review.caveats.map(({ message }) => printable(`Caveat: ${message}.`)),
     ...files.conflictsFile === null
@@ -232,6 +238,9 @@ export function adviceFor(
   }
   if (withoutRows.includes(reason)) return restore;
   const other = `add --sql FILE to get statements to review, or ${restore}`;
+  if (reason === "cascade") {
+    return `leave out the deletes and key updates with --change or --column, ${other}`;
+  }
   if (reason !== "trigger") return other;
   return "stop the table's writers, save SHOW CREATE TRIGGER, and drop the trigger until the undo " +
     `has finished, or ${other}`;
@@ -251,7 +260,8 @@ export function restoreAdvice(gtid: string, tables: readonly TableName[]): strin
     return `${restore} --copy ${quoteShell(copied)} --into ${quoteShell(into)}`;
   });
   const general = `${restore} --copy SCHEMA.TABLE --into ${suffix}`;
-  return `copy the old rows into another schema: ${commands.join(" && ") || general}`;
+  const copy = commands.join(" && ") || general;
+  return `copy the old rows from a backup, if there is one, into another schema: ${copy}`;
 }
 
 function typedTable({ schema, name }: TableName): string {

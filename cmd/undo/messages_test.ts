@@ -31,15 +31,19 @@ Deno.test("names and values cannot control the terminal", () => {
     lastCommittedAt: 0,
     otherTables: [name],
   };
-  const groups = [{ change: "updated", columns: [text], selected: true, count: 2 } as const];
+  const groups = [
+    { change: "updated", columns: ["price", text], selected: true, count: 2 } as const,
+  ];
   const lines = planLines(
     {
       ...extent,
       tables: [{ ...name, ...counts, conflicts: 0, reasons: {}, groups, addedColumns: [] }],
     },
     [{ ...name, kind: "updated", conflict: null, values }],
+    { tables: [], verbs: [], columns: ["price"] },
   );
   assert.equal(lines.length, 7);
+  assert.match(lines[3]!, /2 updates of price \(kept: their changes of a/);
   assert.doesNotMatch(lines.join(), /[\p{Cc}\p{Cf}]/u);
 });
 

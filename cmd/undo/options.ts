@@ -1,12 +1,11 @@
 /** The options of `xenon undo`, and the selection that they describe. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { parseZonedTime } from "../../backup/restore/target.ts";
 import type { Selection } from "../../backup/undo/selection.ts";
 import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
 import { type GtidSet, isEmpty } from "../../mysql/gtid.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
-import { type CommandLine, outputOption, parseTime } from "../arguments.ts";
-import { withRepositoryOptions } from "../backup/repository_options.ts";
+import { type CommandLine, outputOption } from "../arguments.ts";
+import { parseExactTime, withRepositoryOptions } from "../backup/repository_options.ts";
 import { addGtids, addPatterns } from "../restore/options.ts";
 import { resolveWhen, type When } from "../when.ts";
 import { outputFormats } from "../output/formats.ts";
@@ -69,10 +68,8 @@ function parseFormat(text: string) {
   );
 }
 
-/** A time with a zone keeps its microseconds. */
 function parseBound(text: string): When {
-  const ms = parseZonedTime(text);
-  const when = ms === null ? parseTime(text) : { kind: "at", ms } as const;
+  const when = parseExactTime(text);
   if (when.kind !== "ago") return when;
   throw new InvalidArgumentError(
     'Expected a time such as "14:02". An age would move after the preview.',

@@ -113,7 +113,7 @@ async function run(context: Undoing): Promise<Output> {
   };
   if (sqlFile !== null) {
     const review = await writeReview(options, { sql: sqlFile, conflicts: file });
-    return reviewOutput(review, {
+    return reviewOutput(review, selection, {
       sqlFile,
       conflictsFile: total(review.tables, "conflicts") > 0 ? file : null,
     });
@@ -128,7 +128,7 @@ async function run(context: Undoing): Promise<Output> {
   );
   const plan = { ...prepared.extent, dryRun, tables: prepared.counts() };
   if (!isForPrograms(context.format)) {
-    for (const line of planLines(plan, await prepared.samples())) screen.line(line);
+    for (const line of planLines(plan, await prepared.samples(), selection)) screen.line(line);
   }
   const pending = total(plan.tables, "pending");
   if (!dryRun && pending > 0) {
