@@ -50,8 +50,6 @@ const messageReaders = [
   "ui/format.ts",
 ];
 
-/** The files in tests/live/ that are exempt from `no-prose-pattern`. */
-const withProsePatterns = /^(monitoring\/(api|history)_test|recovery\/(undo|find_rows))/;
 /** Four words in a row. SQL keywords, options and names with an underscore are not words. */
 const prose = /(?<![\w-])[A-Za-z][a-z']*(?:[,:;]? [a-z][a-z']*(?![\w-])){3}/;
 /** Commands, and the messages of other programs. */
@@ -245,7 +243,7 @@ function noDecisionOnMessage(context: Deno.lint.RuleContext): Deno.lint.LintVisi
 /** A reworded message must not fail a test that takes minutes, and that the gate may not run. */
 function noProsePattern(context: Deno.lint.RuleContext): Deno.lint.LintVisitor {
   const path = context.filename.split("tests/live/")[1];
-  if (path === undefined || withProsePatterns.test(path)) return {};
+  if (path === undefined) return {};
   function check(node: Deno.lint.Node): void {
     const text = context.sourceCode.getText(node).replace(/\$\{.*?\}/g, "value").replaceAll(
       "\\s+",

@@ -4533,6 +4533,8 @@ var auditEntrySchema = v21.object({
 });
 var undoRecordParams = v21.object({
   gtid: v21.string(),
+  /** As options of the command. */
+  filters: v21.exactOptional(v21.string()),
   phase: v21.picklist([
     "started",
     "stopped",

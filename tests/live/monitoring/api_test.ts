@@ -324,7 +324,7 @@ async function audit({ cluster, contract, viewer, operator }: Scene): Promise<vo
     ]
   ) assert.match(lines, expected);
   await cluster.waitFor(() =>
-    cluster.nodes.some((node) => /Audit: token alice from 127\.0\.0\.1/.test(node.log()))
+    cluster.nodes.some((node) => /Audit: .*alice.* 127\.0\.0\.1/.test(node.log()))
   );
   const found = await run(["grep", "-rlF", "-D", "skip", "-f", "-", cluster.directory], {
     ...limit,

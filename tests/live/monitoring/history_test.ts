@@ -12,6 +12,7 @@ import { Prometheus, prometheusIsThere } from "../support/prometheus.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import type { Released } from "../../../agent/schemas/released_keys.ts";
 import { losesReplica, postsBootstrap, Receiver, repeatsDelivery } from "./webhook_steps.ts";
+import { naming } from "../support/reports.ts";
 
 const leadMs = 60_000;
 const toldMs = 30_000;
@@ -155,7 +156,7 @@ async function handedOver(cluster: Cluster, { first, second }: Pair): Promise<vo
   const plan = await third.xenon([...words, "--dry-run"]);
   assert.match(
     plan.stdoutTail,
-    new RegExp(`^Dry run: ${first.id} would replace ${second.id} as the primary`),
+    naming("Dry run", first.id, second.id),
   );
   assert.equal((await cluster.waitForPrimary()).id, second.id);
   const { stdoutTail, stderrTail } = await third.xenon([
@@ -166,7 +167,7 @@ async function handedOver(cluster: Cluster, { first, second }: Pair): Promise<vo
   ]);
   assert.match(
     stdoutTail,
-    new RegExp(`^Switchover complete: ${first.id} is the primary. Write downtime:`),
+    naming("complete", first.id, "downtime"),
     stderrTail,
   );
   const change = await remembered(
