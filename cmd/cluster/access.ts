@@ -3,7 +3,7 @@ import { type AccessResult, setAccess } from "../../procedures/access.ts";
 import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import { outputOption, parseReason } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
-import { gatherForChange } from "../../procedures/gather.ts";
+import { gatherWithLeader } from "../../procedures/gather.ts";
 import { command } from "../command.ts";
 import type { Output } from "../output/formats.ts";
 import type { CommandContext } from "../ports.ts";
@@ -36,7 +36,7 @@ async function change(
 ): Promise<Output> {
   const cluster = await openCluster(context);
   const deadlineMs = changeDeadlineMs(context);
-  const gathered = await gatherForChange(cluster, deadlineMs);
+  const gathered = await gatherWithLeader(cluster, deadlineMs);
   const value = await setAccess(cluster, gathered, { ...access, deadlineMs });
   return {
     text: memberNamesOf(gathered).inText(joinLines(linesOf(value))),
