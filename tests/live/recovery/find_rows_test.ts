@@ -97,10 +97,10 @@ async function showUnknownCounts(site: Site): Promise<void> {
   await Deno.writeTextFile(file, "5\n");
   const xa = (sql: string) => ["XA START 'x'", sql, "XA END 'x'", "XA COMMIT 'x' ONE PHASE"];
   const cases: readonly (readonly [isShown: boolean, ...statements: string[]])[] = [
-    [false, "CREATE TABLE t (a INT PRIMARY KEY DEFAULT 0) PARTITION BY HASH (a) PARTITIONS 2"],
+    [false, "CREATE TABLE t (n INT PRIMARY KEY DEFAULT 0) PARTITION BY HASH (n) PARTITIONS 2"],
     [false, "INSERT INTO t VALUES (1), (2)"],
-    [false, ...xa("UPDATE t SET a = a + 11")],
-    [true, asStatement, "/* job */ UPDATE t SET a = a + 10"],
+    [false, ...xa("UPDATE t SET n = n + 11")],
+    [true, asStatement, "/* job */ UPDATE t SET n = n + 10"],
     [true, asStatement, ...xa("DELETE FROM t")],
     [true, asStatement, `LOAD DATA INFILE ${quoteString(file)} INTO TABLE t`],
     [false, "ALTER TABLE t ADD b INT"],
