@@ -243,5 +243,7 @@ Deno.test("storage without conditional writes is recognized, and keeps the first
     assert.equal(await repository.hasConditionalWrites(), support === "honored");
     assert.ok(await repository.writeOnce("x.json", { writer: 1 }));
     assert.ok(!await repository.writeOnce("x.json", { writer: 2 }));
+    s3.conditionalWrites = "honored";
+    assert.ok(await (await Repository.open(settingsOf(s3.options()))).hasConditionalWrites());
   }
 });

@@ -51,6 +51,7 @@ const partsInFlight = 4;
 /** More than the header and the first block of an age file. */
 const ageStartBytes = 2 ** 17;
 const probeKey = "conditional-write-test";
+const probesPerHour = 6;
 
 interface Download {
   readonly name: string;
@@ -183,12 +184,15 @@ export class Repository {
 
   /** False if the storage overwrites an object in spite of `ifAbsent`. */
   async hasConditionalWrites(): Promise<boolean> {
-    // Such storage would keep a version for each test, so the object records the hour of the last.
-    const hour = Buffer.from(String(Math.floor(Date.now() / 3_600_000)));
+    // Such storage would keep a version for each test, so the object counts the tests of this hour.
+    const hour = Math.floor(Date.now() / 3_600_000);
     const found = await this.store.get(probeKey);
     if (found === null) await this.store.put(probeKey, new Uint8Array(1), { ifAbsent: true });
-    else if (hour.equals(found)) return false;
-    return !await this.store.put(probeKey, hour, { ifAbsent: true });
+    const [lastHour, count = 0] = Buffer.from(found ?? []).toString().split(" ").map(Number);
+    const probes = lastHour === hour ? count : 0;
+    if (probes >= probesPerHour) return false;
+    const content = Buffer.from(`${hour} ${probes + 1}`);
+    return !await this.store.put(probeKey, content, { ifAbsent: true });
   }
 
   /** Throws unless the key file decrypts all of these. */
