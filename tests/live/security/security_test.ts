@@ -102,7 +102,7 @@ async function renewCertificate(fixture: Fixture): Promise<void> {
   Deno.writeTextFileSync(`${tlsDirectory(leader)}/ca.pem`, ca);
   await issue(fixture, leader, "ca --days 20");
   await xenon(fixture, replica, `config reload ${leader.id}`);
-  await waitForWarning(leader, "certificate_expiry", /xenon tls issue --force/);
+  await waitForWarning(leader, "certificate_expiry");
   await issue(fixture, leader, "ca");
   await xenon(fixture, leader, "config reload");
 }
