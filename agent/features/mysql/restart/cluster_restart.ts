@@ -42,6 +42,7 @@ import { assessCluster } from "../../../diagnosis/cluster/verdict.ts";
 import { warmTarget } from "../../../operations/warm.ts";
 import type { Context } from "../../context.ts";
 import { readJobToEnd, requireDone } from "../../../operations/job_pages.ts";
+import { seriesOf } from "../../../../backup/restore/ranges.ts";
 
 /** The restart of the local server, as a job of its own or within a cluster restart. */
 export interface ServerRestartTask extends Pick<JobTask, "number" | "signal" | "report"> {
@@ -189,10 +190,10 @@ class ClusterRestart {
     const { leader: primary, voters } = view;
     const { restarted, remaining } = this.#progress;
     if (!remaining.includes(primary)) return null;
-    const seriesOf = (node: string) =>
-      statusesOf(nodes).find(({ id }) => id === node)?.mysql.version?.split(".", 2).join(".");
+    const seriesOn = (node: string) =>
+      seriesOf(statusesOf(nodes).find(({ id }) => id === node)?.mysql.version ?? "");
     const replicas = restarted.filter((id) => voters.includes(id));
-    const upgraded = replicas.filter((id) => seriesOf(id) !== seriesOf(primary));
+    const upgraded = replicas.filter((id) => seriesOn(id) !== seriesOn(primary));
     const servers = { primary, replicas, upgraded };
     const { obstacles, unchecked } = await clientObstacles(this.#options.cluster, servers);
     if (obstacles.length > 0) {
