@@ -11,6 +11,7 @@ import {
   changeWaitCount,
   commitNoop,
   isReconciled,
+  lowerWaitCount,
   raiseConnections,
   reconcile,
   startWrites,
@@ -393,6 +394,11 @@ export class MysqlDatabase implements AsyncDisposable {
       if (request.revoked !== null) this.#accounts.forget();
       await changeWaitCount(this.#executor, runner, request);
     });
+  }
+
+  /** Bypasses the queue, because the commit that it releases may be the one that blocks the queue. */
+  lowerWaitCount(k: number, scope: LeaderScope): Promise<void> {
+    return lowerWaitCount(this.#executor, scope, k);
   }
 
   /** Sets the commit delay to one of `throttleSteps`; 0 removes the throttle. */

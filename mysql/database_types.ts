@@ -86,6 +86,8 @@ export interface PromoteRequest {
   readonly clusterUuid: string;
   readonly term: number;
   readonly k: number;
+  /** Replaces `k` before each step, because `lowerWaitCount` may be called meanwhile. */
+  readonly currentCount?: () => number;
   /**
    * The GTID set reported to the voters. It must be executed before the server becomes writable.
    */

@@ -2,7 +2,14 @@
 import type { Effect } from "./model/effect.ts";
 import type { Event } from "./model/event.ts";
 import type { Message } from "./model/message.ts";
-import { gtidFault, isManaged, type Leader, type State, type Unfollowable } from "./model/state.ts";
+import {
+  awaitedCount,
+  gtidFault,
+  isManaged,
+  type Leader,
+  type State,
+  type Unfollowable,
+} from "./model/state.ts";
 import type { Config, Millis, NodeId, Replica } from "./model/types.ts";
 import { replicates, unreplicableSet } from "./roles/peer_status.ts";
 import { ineligibleReason } from "./election/eligibility.ts";
@@ -10,7 +17,7 @@ import { readOnlyBy } from "./data/errant.ts";
 import type { Reason } from "./model/reason.ts";
 import { reasonMessage } from "./model/reason_messages.ts";
 import { leaseEnd } from "./model/timing.ts";
-import { counted, memberOf, otherVoters, quorum, voters } from "./model/quorum.ts";
+import { counted, isLowered, memberOf, otherVoters, quorum, voters } from "./model/quorum.ts";
 
 /** The node's status message: its role, its activity and anything that blocks it. */
 export function describe(config: Config, state: State): string {
@@ -86,7 +93,7 @@ function unfollowable({ kind, set }: Unfollowable): string {
 function describeLeader(config: Config, state: Leader): string {
   const { term, membership } = state.durable;
   if (membership === null) return `Leading term ${term}`;
-  const { n, k } = quorum(membership);
+  const { n } = quorum(membership);
   const closed = state.stage !== "leading" && readOnlyBy(config, state) !== null;
   const stage = state.stage === "leading" ? "Leading" : "Promoting MySQL for";
   const activity = closed ? "Read-only, leading" : stage;
@@ -100,6 +107,7 @@ function describeLeader(config: Config, state: Leader): string {
       : "unreachable";
     return reason === null ? [] : [`${id}: ${reason}`];
   });
+  const k = awaitedCount(state);
   return [`${summary}, writes wait for ${counted(k, "acknowledgement")}`, ...unable].join("; ");
 }
 
@@ -163,6 +171,8 @@ export function describeEffect(effect: Effect): string {
       const last = lastLeader === null ? "-" : `${lastLeader.id}/${lastLeader.term}`;
       return `persist term=${term} votedFor=${votedFor ?? "-"} promised=${promised || "-"} ` +
         `epoch=${membership?.epoch ?? 0}${membership?.unsettled ? "?" : ""} lastLeader=${last}` +
+        (membership?.reduced ? ` reduced=${membership.reduced.leader}` : "") +
+        (isLowered(effect.durable) ? " lowered" : "") +
         (resigned > 0 ? ` resigned=${resigned}` : "") + (disabled ? " disabled" : "") +
         (pause === null ? "" : ` pause=${pause.number}/${pause.until}`) +
         (uncertain === null ? "" : " uncertain") +
@@ -208,7 +218,7 @@ function sinceOf({ since }: Replica): string {
 /** Formats a message as one line, omitting nested objects and default values. */
 function describeMessage(message: Message): string {
   const shown = Object.entries(message).filter(([key, value]) =>
-    !["kind", "refusedName", "ineligibleName"].includes(key) &&
+    !["kind", "refusedName", "ineligibleName", "minAcknowledgements"].includes(key) &&
     (typeof value !== "object" || value === null) &&
     (!["errant", "transferGranted"].includes(key) || value === true) &&
     (!["unapplied", "applyingMs"].includes(key) || value !== 0) &&

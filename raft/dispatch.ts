@@ -231,7 +231,7 @@ function shouldYield(
   const behind =
     dataRefusal(config, cluster, { candidate: message.position, promised: mine }) !== null;
   // A rival that deliberately waited, such as an uncertain voter, must not overtake this node now.
-  if (behind || hasPreVoteQuorum(state)) return false;
+  if (behind || hasPreVoteQuorum(config, state)) return false;
   const ownPreference = { ...policyField(config, state.server), unapplied: state.unapplied };
   return (comparePreference(message, ownPreference) || (envelope.from < config.id ? -1 : 1)) < 0;
 }

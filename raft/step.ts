@@ -47,6 +47,7 @@ import { afterRebuild, onRebuilding } from "./data/rebuild.ts";
 import { afterSeed } from "./sites/seed.ts";
 import { fenceServer } from "./roles/resignation.ts";
 import { type ServerView, UNSEEN_SERVER } from "./model/server_view.ts";
+import { onStopPlanned } from "./membership/shortage.ts";
 
 export { nextDeadline } from "./model/timing.ts";
 
@@ -149,6 +150,11 @@ function dispatch(config: Config, state: State, event: Event): Step {
         ? onLeaderGone(config, known, event.at)
         : [known, []];
     }
+    case "stopPlanned":
+      return [
+        state.role === "leader" ? onStopPlanned(config, state, event.peer, event.at) : state,
+        [],
+      ];
     case "fetched":
       return onFetched(state);
     case "rebuilding":

@@ -75,6 +75,7 @@ function tell(node: Node | null, command: string): Told {
     superIdle: words.given.has("superIdle"),
     hasVip: !words.given.has("noAddress"),
     zone: text(words, "zone", ""),
+    minAcknowledgements: number(words, "minAcknowledgements", 1),
     lagMsMax: number(words, "maxLag", 3_000),
   });
   if (words.name === "start") {

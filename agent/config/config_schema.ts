@@ -76,6 +76,10 @@ const raft = {
     .doc("Site name.", "At equal priority, a failover prefers the zone of the old primary."),
   lagMsMax: ms("max-lag", 3000, [0]).reload().shared()
     .doc("Maximum apply lag of a switchover target."),
+  minAcknowledgements: count("min-acknowledgements", 1, [0, 31]).reload().shared().doc(
+    "Lowest semi-sync wait count with a witness.",
+    "With 0, one of two servers continues alone, and new writes are then on one disk.",
+  ),
   downtimeBudgetMs: ms("downtime-budget", 0, [0, dayMs]).accepts(
     (ms) => ms === "0" || Number(ms) >= 300,
     '0 for no budget, or a duration such as "5s", from 300ms to 1d',

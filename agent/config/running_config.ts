@@ -130,6 +130,9 @@ export function protocolConfig(config: Config): ProtocolConfig {
       return config.rpc.requestMs;
     },
     transferMs,
+    get minAcknowledgements() {
+      return config.raft.minAcknowledgements;
+    },
     get lagMsMax() {
       return config.raft.lagMsMax;
     },

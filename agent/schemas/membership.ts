@@ -43,6 +43,13 @@ const accessSchema = v.object({
     v.object({ result: v.picklist(["equal", "different", "incomplete"]), endedAt: count }),
   ),
 });
+const reductionSchema = v.object({
+  leader: id,
+  term: count,
+  k: count,
+  servers: v.pipe(v.array(id), v.maxLength(membersMax), v.readonly()),
+  since: count,
+});
 export const membershipSchema = v.object({
   cluster: id,
   term: v.exactOptional(count),
@@ -55,4 +62,5 @@ export const membershipSchema = v.object({
   adoptedPrimary: v.exactOptional(id),
   ownAccounts: v.exactOptional(v.literal(true)),
   access: v.exactOptional(accessSchema),
+  reduced: v.exactOptional(v.nullable(reductionSchema)),
 });

@@ -70,6 +70,7 @@ const unappliedMs = v.exactOptional(count);
 const suspect = v.exactOptional(v.boolean());
 const reachable = v.exactOptional(v.boolean());
 const unrouted = v.exactOptional(v.boolean());
+const reducible = v.exactOptional(v.literal(true));
 const priority = v.exactOptional(count);
 const zone = v.exactOptional(text);
 const warning = v.optional(v.nullable(id), null);
@@ -112,6 +113,8 @@ const storedDurableSchema = v.object({
   resetOrigin: v.exactOptional(stored),
   binlogClosed: v.exactOptional(v.literal(true)),
   asynchronousTerm: v.exactOptional(count),
+  reducible,
+  loweredTerm: v.exactOptional(count),
   founding: v.nullable(bootstrapSchema),
 });
 
@@ -157,6 +160,7 @@ const messageSchema = v.variant("kind", [
     logEnd: reason,
     opened: v.boolean(),
     interim: v.exactOptional(v.boolean()),
+    reducible,
     first: v.exactOptional(v.array(id)),
     forHeld: v.exactOptional(
       v.object({ spare: v.boolean(), purged: text, counted: v.exactOptional(v.array(id)) }),
@@ -172,6 +176,8 @@ const messageSchema = v.variant("kind", [
     epoch: count,
     unsettled: v.exactOptional(v.boolean()),
     readOnly: v.exactOptional(v.boolean()),
+    reduced: v.exactOptional(v.literal(true)),
+    minAcknowledgements: v.exactOptional(count),
     refused: reason,
     refusedName: reasonName,
     held: text,
@@ -291,6 +297,7 @@ const messageSchema = v.variant("kind", [
     uncertain: v.boolean(),
     ready: v.boolean(),
     votes: v.boolean(),
+    reducible,
     crashing: v.exactOptional(v.boolean()),
     blocked: v.exactOptional(v.boolean()),
     unfit: reason,

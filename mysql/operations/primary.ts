@@ -4,11 +4,16 @@
  */
 import { messageOf } from "../../lib/text.ts";
 import { databaseCauseOf } from "../client/client_error.ts";
-import type { PrimaryGoal, Round } from "../database_types.ts";
+import type { LeaderScope, PrimaryGoal, Round } from "../database_types.ts";
 import type { EventScheduler } from "./event_scheduler.ts";
 import { isAgentChannel, type ServerFacts } from "../facts/facts.ts";
-import { type Plan, run, type Statement } from "../plans/plan.ts";
-import { commitsWithoutAcks, reconcilePrimary, semiSync } from "../plans/primary_settings.ts";
+import { deadlinesMs, type Plan, run, type Statement } from "../plans/plan.ts";
+import {
+  commitsWithoutAcks,
+  lowerCount,
+  reconcilePrimary,
+  semiSync,
+} from "../plans/primary_settings.ts";
 import { admitLogins, reconcilePlan } from "../plans/plan_promote.ts";
 import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
 import type { StatementRunner } from "./statement_runner.ts";
@@ -190,6 +195,25 @@ export async function changeWaitCount(
   const purpose = purposeUuid(facts.serverUuid);
   const number = lastOf(union(parse(facts.executed), parse(facts.owned)), purpose) + 1n;
   await runner.run(emptyTransaction(purpose, number, "verify that commits are acknowledged"));
+}
+
+/**
+ * Lowers the wait count on a connection that is already open, because a waiting account change blocks
+ * logins, and blocked clients may have taken all connections.
+ */
+export async function lowerWaitCount(
+  executor: Executor,
+  scope: LeaderScope,
+  k: number,
+): Promise<void> {
+  const { sessions, log, settings: { statementMs } } = executor;
+  const connection = sessions.anyOpen() ?? await sessions.get("diagnostics");
+  const facts = await pollServer({ connection, log }, statementMs);
+  await using runner = executor.runner(scope);
+  for (const { sql, what } of lowerCount(facts, k)) {
+    const send = () => connection.query(sql, { deadlineMs: deadlinesMs.thread });
+    await runner.guarded(connection, { what, run: () => sessions.stalls.during(send) });
+  }
 }
 
 /** Commits an empty transaction on a new connection, unless enough are already waiting. */

@@ -50,6 +50,7 @@ export interface PromotionParts {
   readonly promised: string;
   /** Resolves when the server may become writable. */
   readonly allowed?: Promise<void> | undefined;
+  readonly currentCount?: (() => number) | undefined;
   readonly beforeWrites?: (() => void) | undefined;
   readonly onWritable?: (() => void) | undefined;
   readonly lastFacts: ServerFacts | null;
@@ -75,6 +76,7 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
   let goal = await withPendingXa(parts, { facts, goal: withGivenPasswords(parts, facts, present) });
   let drained = false;
   for (let rounds = 0; rounds < roundsMax;) {
+    goal = { ...goal, k: parts.currentCount?.() ?? goal.k };
     const plan = planPromote(facts, goal);
     if (plan.kind === "refuse") throw new Error(`Cannot promote: ${plan.reason}`);
     if (plan.kind === "done") return requirePromised(parts, facts);

@@ -219,16 +219,13 @@ function verifySafe(facts: ServerFacts, goal: PromoteGoal): Plan | undefined {
   return reasons.length === 0 ? undefined : refuse(reasons.join("; "));
 }
 
+/** A higher count is safe, and occurs while it is being lowered. */
 function semiSyncUnverified(facts: ServerFacts, k: number): readonly string[] {
   const current = facts.semiSyncSource;
-  if (k === 0) {
-    return current.enabled
-      ? ["source semi-sync is ON, but must be OFF because no acknowledgement is required"]
-      : [];
-  }
+  if (k === 0) return [];
   const reasons: string[] = [];
   if (!current.enabled || !current.status) reasons.push("source semi-sync is OFF and must be ON");
-  if (current.waitForCount !== k) {
+  if (current.waitForCount < k) {
     reasons.push(
       `the semi-sync wait count is ${current.waitForCount} and must be ${k}`,
     );

@@ -67,6 +67,11 @@ export function semiSync(facts: ServerFacts, k: number): readonly Statement[] {
   return statements;
 }
 
+/** Lowers the count, which releases the commits that have k acknowledgements. It never enables semi-sync. */
+export function lowerCount(facts: ServerFacts, k: number): readonly Statement[] {
+  return facts.semiSyncSource.enabled ? semiSync(facts, k) : [];
+}
+
 /**
  * Restores k acknowledgements and durable commits. k = 0 turns semi-sync off, which confirms
  * waiting commits, so it must come from the stored membership. Null leaves semi-sync unchanged.

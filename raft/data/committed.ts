@@ -20,7 +20,7 @@ import {
   type NodeId,
   type Position,
 } from "../model/types.ts";
-import { otherVoters, quorum } from "../model/quorum.ts";
+import { isLowered, otherVoters, waitCount } from "../model/quorum.ts";
 import { replaces } from "../sites/seed.ts";
 import type { ServerView } from "../model/server_view.ts";
 
@@ -35,14 +35,17 @@ export interface Recorded {
 /** Updates the leader's commit record from a poll. The agent persists it in the background. */
 export function withCommitted(state: Leader, view: ServerView): Durable {
   const { durable } = state;
-  const k = durable.membership === null ? 0 : quorum(durable.membership).k;
-  // Without semi-sync, a commit may exist on no other server, and a failover may lose it.
-  const verified = k > 0 && (view.waitsFor ?? 0) >= k && hasMarker(state);
-  const { asynchronousTerm, ...rest } = durable;
-  const isCurrent = view.position === durable.committed && asynchronousTerm === undefined;
   // A channel of the operator may have received transactions that are not committed.
-  if (!verified || view.unapplied > 0 || isCurrent) return durable;
-  return { ...rest, committed: view.position };
+  if (!isLossless(durable, view) || !hasMarker(state) || view.unapplied > 0) return durable;
+  const { asynchronousTerm, ...rest } = durable;
+  const next = asynchronousTerm !== undefined && view.waitsFor ? rest : durable;
+  return view.position === durable.committed ? next : { ...next, committed: view.position };
+}
+
+/** Whether every election sees what the server commits. With two voters, a failover may lose it. */
+function isLossless(durable: Durable, { waitsFor = 0 }: ServerView): boolean {
+  const k = waitCount(durable);
+  return (k > 0 || isLowered(durable)) && waitsFor >= k;
 }
 
 /**
@@ -58,7 +61,8 @@ export function withAsynchronous(config: Config, durable: Durable, view: ServerV
   if (view.unacknowledged !== undefined && view.unapplied === 0) {
     return { ...durable, asynchronousTerm: lastLeader.term, committed: view.position };
   }
-  const isNew = view.writable && (view.waitsFor ?? Infinity) < quorum(membership).k &&
+  const needed = Math.max(waitCount(durable), Number(isLowered(durable)));
+  const isNew = view.writable && (view.waitsFor ?? Infinity) < needed &&
     asynchronousTerm !== lastLeader.term;
   return isNew ? { ...durable, asynchronousTerm: lastLeader.term } : durable;
 }
@@ -74,8 +78,7 @@ export function committedPosition({ positions }: PositionConfig, state: State): 
   if (!isLeading(state) || membership === null) return null;
   // The record does not advance without lossless semi-sync, as with two voters. Clients see those
   // commits anyway, although a failover may lose them.
-  const { k } = quorum(membership);
-  const recorded = k > 0 && (state.server.waitsFor ?? 0) >= k;
+  const recorded = isLossless(state.durable, state.server);
   const committed = recorded ? state.durable.committed ?? EMPTY_POSITION : state.server.position;
   // The record of an earlier term may include transactions that a forced failover discarded.
   return positions.markerTerm(committed, membership.cluster) < term ? null : committed;

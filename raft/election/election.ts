@@ -10,7 +10,8 @@ import {
   type NodeId,
   type Position,
 } from "../model/types.ts";
-import { type Certainty, grantOf, isElected, type Standing } from "./vote.ts";
+import { type Certainty, grantOf, isElected, type Requirement, type Standing } from "./vote.ts";
+import { coversReduction } from "../model/quorum.ts";
 
 /** A reachable voter. */
 export interface Elector extends Certainty, Standing, Pick<Durable, "committed"> {
@@ -20,10 +21,8 @@ export interface Elector extends Certainty, Standing, Pick<Durable, "committed">
   readonly promised: Position;
 }
 
-export interface Electorate {
+export interface Electorate extends Requirement {
   readonly membership: NonNullable<Recorded["membership"]>;
-  readonly n: number;
-  readonly needed: number;
   readonly electors: readonly Elector[];
 }
 
@@ -52,16 +51,19 @@ export function defeatOf(
     const refused = divergedRefusal(config, cluster, { candidate, voter });
     return { ...one, refused, granted: grantOf(config, cluster, { candidate, voter }) };
   });
-  const own = grantOf(config, cluster, { candidate, voter: candidate });
-  const wins = (given: typeof ballots) =>
-    isElected(sizes, own, given.map(({ granted }) => granted));
+  const own = { ...candidate, granted: grantOf(config, cluster, { candidate, voter: candidate }) };
+  const wins = (given: typeof ballots) => isElected(sizes, own, given);
   if (wins(ballots.filter(({ refused }) => refused === null))) return null;
   const refuser = ballots.find(({ refused }) => refused !== null);
   if (refuser?.refused && wins(ballots)) {
     const lacks = config.positions.subtract(refuser.promised, all);
     return { name: refuser.refused.name, nodes: [refuser.id], lacks };
   }
-  const nodes = [{ ...candidate, granted: own }, ...ballots]
+  const { reduced } = sizes;
+  if (reduced && !coversReduction(reduced, [own, ...ballots].map(({ id }) => id))) {
+    return { name: "writes_elsewhere", nodes: [reduced.leader], lacks: EMPTY_POSITION };
+  }
+  const nodes = [own, ...ballots]
     .flatMap(({ id, granted }) => granted === "conditional" ? id : []);
   const name = ballots.length + 1 < sizes.needed ? "votes_missing" : "votes_conditional";
   return { name, nodes, lacks: EMPTY_POSITION };

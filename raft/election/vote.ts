@@ -1,13 +1,25 @@
 /** The rules for granting a vote. */
 import { divergedRefusal, type ReplicaData } from "../data/diverged.ts";
 import type { Common, Follower, KnownLeader, State } from "../model/state.ts";
-import { addressOf, type Config, type Durable, type Millis, type NodeId } from "../model/types.ts";
+import {
+  addressOf,
+  type Config,
+  type Durable,
+  type Membership,
+  type Millis,
+  type NodeId,
+  type Reduction,
+} from "../model/types.ts";
 import {
   canVote,
+  coversReduction,
   isNewer,
   lacksAccess,
+  lacksReduction,
   type ListVersion,
   memberOf,
+  quorum,
+  votesNeeded,
   wasEvicted,
 } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
@@ -34,7 +46,10 @@ export function candidateRefusal(
 ): Reason | null {
   const membership = durable.membership;
   if (membership === null) return { name: "no_cluster" };
-  if (isNewer(membership, candidate.list) || lacksAccess(candidate.list, membership)) {
+  const { list } = candidate;
+  if (
+    isNewer(membership, list) || lacksAccess(list, membership) || lacksReduction(list, membership)
+  ) {
     return { name: "candidate_list_outdated", epoch: membership.epoch };
   }
   const entry = memberOf(membership, candidate.id);
@@ -105,15 +120,32 @@ export function grantOf(
   return divergedRefusal(config, cluster, copies) === null ? "yes" : "conditional";
 }
 
+interface GrantedVote {
+  readonly id: NodeId;
+  readonly granted: Grant;
+}
+
+/** What an election among `n` voters needs. */
+export interface Requirement {
+  readonly n: number;
+  readonly needed: number;
+  readonly reduced?: Reduction | null | undefined;
+}
+
+export function requirementOf(membership: Membership): Requirement {
+  return { n: quorum(membership).n, needed: votesNeeded(membership), reduced: membership.reduced };
+}
+
 /**
  * Counts the granted votes. Conditional votes, and all votes for a candidate whose own is conditional,
  * count only if every voter has granted its vote.
  */
 export function isElected(
-  { n, needed }: { readonly n: number; readonly needed: number },
-  own: Grant,
-  others: readonly Grant[],
+  { n, needed, reduced }: Requirement,
+  own: GrantedVote,
+  others: readonly GrantedVote[],
 ): boolean {
-  const full = others.filter((granted) => granted === "yes");
-  return others.length + 1 >= n || (own === "yes" && full.length + 1 >= needed);
+  if (others.length + 1 >= n) return true;
+  const full = [own, ...others].filter(({ granted }) => granted === "yes").map(({ id }) => id);
+  return own.granted === "yes" && full.length >= needed && coversReduction(reduced, full);
 }

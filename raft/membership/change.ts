@@ -122,6 +122,7 @@ export function storeList(
   const { override, access } = wanted;
   const epoch = current.epoch + 1;
   const list = withVacancy(current, {
+    reduced: null,
     ...current,
     ...override && { override },
     ...access && { access: { ...access, version: `${term}.${epoch}` } },
@@ -213,7 +214,7 @@ function nextStep(
   now: { readonly wasChanging: boolean; readonly at: Millis },
 ): Step {
   const membership = state.durable.membership;
-  if (membership === null) return [state, []];
+  if (membership === null || membership.reduced) return [state, []];
   const leaving = membership.members.find((member) => member.kind === "leaving");
   const { n, k } = quorum(membership);
   if (leaving !== undefined) {
@@ -414,6 +415,9 @@ function changeRefusal(config: Config, state: Leader, change: MemberChange): Rea
     return { name: "member_not_idle", kind: entry.kind };
   }
   if (change.id === config.id) return { name: "member_leads" };
+  if (state.durable.membership?.reduced && canVote(entry)) {
+    return { name: "acknowledgements_reduced", node: config.id };
+  }
   if (isLastToWrite(config, state, change.id)) return { name: "writer_missing" };
   return entry.kind === "voter" ? lastAckers(config, state, change.id) : null;
 }

@@ -27,9 +27,9 @@ import {
   isNewer,
   memberOf,
   quorum,
+  reducedCount,
   replicaOf,
   voters,
-  votesNeeded,
   wasEvicted,
 } from "../model/quorum.ts";
 import { defeatOf } from "../election/election.ts";
@@ -40,7 +40,7 @@ import type { Reason, ReasonName } from "../model/reason.ts";
 import { reportedIneligibility } from "../model/reason_messages.ts";
 import { electionTimer } from "../model/timing.ts";
 import { divergedPart, divergedRefusal } from "../data/diverged.ts";
-import { liveLeader, voterRefusal } from "../election/vote.ts";
+import { liveLeader, requirementOf, voterRefusal } from "../election/vote.ts";
 import { fenceServer } from "../roles/resignation.ts";
 import { dataRefusal } from "../election/term_marker.ts";
 
@@ -75,13 +75,14 @@ export function inventory(config: Config, state: State, at: Millis): InventoryRe
     votes,
     ...server.crashing && { crashing: true },
     ...(blocked || lacksReplicas(config, state, at)) && { blocked: true },
+    ...reducedCount(durable, config.minAcknowledgements) !== null && { reducible: true },
     ...reportedIneligibility(
       campaignRefusal(config, { ...state, server, durable: withVote(config, durable) }),
     ),
   };
 }
 
-/** Whether the next commit would wait. Clients may have stopped trying. */
+/** Whether a commit with the full wait count would wait. Clients may have stopped trying. */
 function lacksReplicas(config: Config, state: State, at: Millis): boolean {
   const { membership } = state.durable;
   return isLeading(state) && membership !== null &&
@@ -156,7 +157,8 @@ function canCommit({ membership, replies }: Known): boolean {
     const reply = replies.get(id);
     return kind !== "witness" && reply !== undefined && !isDown(reply);
   });
-  return servers.length > quorum(membership).k;
+  const reducible = servers.some(({ id }) => replies.get(id)?.reducible);
+  return servers.length > quorum(membership).k - Number(reducible);
 }
 
 function electableAmong(config: PositionConfig, known: Known): readonly NodeId[] {
@@ -168,12 +170,7 @@ function electableAmong(config: PositionConfig, known: Known): readonly NodeId[]
     const promised = config.positions.union(reply.promised, reply.required ?? reply.position);
     return { ...reply, id, promised, stands: kind === "voter" && reply.ineligible === null };
   });
-  const electorate = {
-    membership,
-    electors,
-    ...quorum(membership),
-    needed: votesNeeded(membership),
-  };
+  const electorate = { membership, electors, ...requirementOf(membership) };
   return electors.filter((one) => one.votes && one.stands && !defeatOf(config, one, electorate))
     .map(({ id }) => id);
 }
@@ -320,7 +317,15 @@ export function listWithout(
   const term = Math.max(...terms) + termGap * (index + 1);
   const { former: earlier, shut } = before.override ?? { former: [], shut: 0 };
   const override = { term, former: [...earlier, ...former], shut };
-  return { ...before, term, epoch, members, unsettled: true, override };
+  return {
+    ...before,
+    reduced: null,
+    term,
+    epoch,
+    members,
+    unsettled: true,
+    override,
+  };
 }
 
 /**

@@ -46,6 +46,11 @@ export type Effect =
     readonly revoke: Replica | null;
     readonly term: number;
   }
+  /**
+   * On the leader: lower the wait count to k at once, even while a promotion or `setWaitCount` waits
+   * for its commit. A promotion continues with that count.
+   */
+  | { readonly kind: "lowerWaitCount"; readonly op: number; readonly k: number }
   /** On the leader: stop client writes and wait for the last commit, or allow writes again. */
   | { readonly kind: "setReadOnly"; readonly op: number; readonly readOnly: boolean }
   /** The replication source to maintain from now on; null stops replication. */

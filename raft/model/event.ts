@@ -30,6 +30,8 @@ export type Event =
   | { readonly kind: "fetched"; readonly at: Millis }
   /** The peer's host refuses connections, so the host is up and its agent is not. */
   | { readonly kind: "peerGone"; readonly at: Millis; readonly peer: NodeId }
+  /** The peer is about to stop its server; see `shortage.ts`. */
+  | { readonly kind: "stopPlanned"; readonly at: Millis; readonly peer: NodeId }
   | OperationDone
   | OperatorRequest;
 
@@ -61,7 +63,7 @@ export type OperationDone =
     /** False if the virtual IP could not be removed, and remains until its lease expires. */
     readonly vipReleased: boolean;
   }
-  /** The semi-sync settings are applied, and a commit under them was acknowledged. */
+  /** The semi-sync settings are applied. After `setWaitCount`, a commit under them was acknowledged. */
   | { readonly kind: "waitCountSet"; readonly at: Millis; readonly op: number }
   | { readonly kind: "readOnlySet"; readonly at: Millis; readonly op: number }
   | {

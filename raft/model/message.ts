@@ -56,6 +56,8 @@ export interface Heartbeat {
    * running promotion.
    */
   readonly interim?: boolean;
+  /** See `Durable`. */
+  readonly reducible?: true;
   /** Nodes that should campaign first if this leader fails. Omitted if none is preferred. */
   readonly first?: readonly NodeId[];
   /**
@@ -97,6 +99,10 @@ export interface HeartbeatReply {
   readonly unsettled?: boolean;
   /** True if the stored list makes the cluster read-only. Older releases omit it. */
   readonly readOnly?: boolean;
+  /** The stored list has a `Reduction`. */
+  readonly reduced?: true;
+  /** See `Config`. Versions up to 0.7.0 omit it, and do not support a `Reduction`. */
+  readonly minAcknowledgements?: number;
   /** Why the heartbeat was refused, or null. */
   readonly refused: string | null;
   readonly refusedName?: string;
@@ -304,6 +310,8 @@ export interface InventoryReply extends Partial<Pick<Durable, "checked" | "commi
   readonly crashing?: boolean;
   /** Its commits wait for acknowledgements. */
   readonly blocked?: boolean;
+  /** As the leader, it could continue with one acknowledgement less. */
+  readonly reducible?: true;
   /** It could grant a vote now. */
   readonly votes: boolean;
   /** What would prevent its campaign if it were a voter, or null. */

@@ -2,7 +2,7 @@
  * Quorum arithmetic. `q + k >= n` ensures that every election sees every acknowledged write. `2q >
  * n` ensures that a term has at most one leader.
  */
-import type { Member, Membership, NodeId, Replica } from "./types.ts";
+import type { Durable, Member, Membership, NodeId, Reduction, Replica } from "./types.ts";
 
 /** n voters, q votes per election (including the candidate's), k acknowledgements per commit. */
 export interface Quorum {
@@ -39,6 +39,45 @@ export function votesNeeded(membership: Membership): number {
   if (membership.unsettled !== true) return q;
   if (membership.override !== undefined && membership.override.term === membership.term) return n;
   return n % 2 === 1 ? Math.min(n, q + 1) : q;
+}
+
+/** Whether this node is the last leader that it knows, and has lowered its wait count. */
+export function isLowered({ membership, loweredTerm, lastLeader }: Durable): boolean {
+  return loweredTerm !== undefined && loweredTerm === lastLeader?.term &&
+    loweredTerm === membership?.reduced?.term;
+}
+
+/** The acknowledgements that a commit needs while this node is the primary. */
+export function waitCount(durable: Durable): number {
+  return durable.membership === null
+    ? 0
+    : quorum(durable.membership).k - Number(isLowered(durable));
+}
+
+/**
+ * The wait count to which a leader with this minimum could go down, or null. Only with a witness and an
+ * odd number of voters can a quorum have too few servers.
+ */
+export function reducedCount({ membership, reducible }: Durable, minimum: number): number | null {
+  if (!reducible || membership === null || membership.unsettled) return null;
+  const { members, override } = membership;
+  const { n, k } = quorum(membership);
+  const isChanging = members.some(({ kind }) => kind === "leaving") ||
+    override !== undefined && override.shut < override.former.length;
+  const hasOneWitness = ackers(membership).length === n - 1;
+  return !isChanging && hasOneWitness && n % 2 === 1 && k > minimum ? k - 1 : null;
+}
+
+/**
+ * Whether these voters have every write that was acknowledged under the record, and keep its leader from
+ * completing another. Each such write is on that leader and `k` other servers.
+ */
+export function coversReduction(
+  reduced: Pick<Reduction, "leader" | "k" | "servers"> | null | undefined,
+  ids: readonly NodeId[],
+): boolean {
+  if (!reduced || ids.includes(reduced.leader)) return true;
+  return reduced.servers.filter((id) => !ids.includes(id)).length <= reduced.k;
 }
 
 /** Members with a vote. */
@@ -137,6 +176,19 @@ export function lacksAccess(
   list: Membership,
 ): boolean {
   return list.access?.readOnly === true && copy.access === undefined && isSame(copy, list);
+}
+
+/** Whether `copy` may have had the record of `list`, which versions up to 0.7.0 drop. */
+export function lacksReduction(
+  copy: ListVersion & Pick<Membership, "reduced">,
+  list: Membership,
+): boolean {
+  return Boolean(list.reduced) && copy.reduced === undefined;
+}
+
+/** Whether a list from a candidate or a voter replaces this node's own. */
+export function supersedes(theirs: Membership, mine: Membership | null): boolean {
+  return theirs.cluster === mine?.cluster && isNewer(theirs, mine) && !lacksReduction(theirs, mine);
 }
 
 /** The list version that a member reported as stored. */

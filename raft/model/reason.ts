@@ -134,6 +134,7 @@ export interface Facts {
     readonly needed: number;
     readonly voters: number;
   };
+  writes_elsewhere: Node;
   member_list_outdated: Node & { readonly epoch: number };
   paused: Node;
   rival_asking: Node;
@@ -204,6 +205,7 @@ export interface Facts {
   primary_inaccessible: WithCause;
   // Membership changes.
   change_pending: Node;
+  acknowledgements_reduced: Node;
   change_waiting: Node & { readonly acknowledgements: number };
   change_failed: Node & WithCause;
   access_failed: WithCause;

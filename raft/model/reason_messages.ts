@@ -110,6 +110,8 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     "so an election needs the votes of all voters",
   votes_missing: ({ nodes, needed, voters }) =>
     `no answer from ${nodes.join(" and ")}; an election needs ${needed} of ${voters} votes`,
+  writes_elsewhere: ({ node }) =>
+    `${node} continued with fewer acknowledgements, and may have writes that the other voters lack`,
   member_list_outdated: ({ node, epoch }) => `${node} has a newer member list (version ${epoch})`,
   paused: ({ node }) =>
     `failovers are paused and ${node} was the last leader; run "xenon cluster resume" to allow a failover`,
@@ -229,6 +231,9 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     reasonMessage(cause),
 
   change_pending: ({ node }) => `the membership change for ${node} is still in progress`,
+  acknowledgements_reduced: ({ node }) =>
+    `the voters cannot change while ${node} commits with fewer acknowledgements; bring the ` +
+    'missing servers back, or evict them with "xenon cluster failover --allow-data-loss" on that host',
   change_waiting: ({ node, acknowledgements }) => {
     const replicas = counted(acknowledgements, "semi-sync replica");
     return `the membership change for ${node} is waiting for ${replicas} to connect`;

@@ -46,6 +46,8 @@ export interface ServerView {
   readonly writable: boolean;
   /** Acknowledgements that every commit waits for, according to the verified semi-sync settings. */
   readonly waitsFor?: number;
+  /** The connected semi-sync replicas. A lost host counts until its connection times out. */
+  readonly semiSyncClients?: number;
   /**
    * Commits that completed without the acknowledgements that they need, and that too few replicas
    * are known to have. `continues`: restoring the settings has not ended that.

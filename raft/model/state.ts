@@ -23,6 +23,7 @@ import type {
   Source,
 } from "./types.ts";
 import type { ServerView } from "./server_view.ts";
+import { waitCount } from "./quorum.ts";
 
 export type State = Follower | Candidate | Leader | Fencing;
 
@@ -185,6 +186,22 @@ export interface Leader extends Common {
   readonly change: LeaderChange | null;
   /** Earlier member lists known to this leader, back to the last one that enough voters stored. */
   readonly previous: readonly Membership[];
+  readonly redundancy: Redundancy;
+}
+
+/** What a leader with a witness remembers of its replicas; see shortage.ts. */
+export interface Redundancy {
+  /** When k replicas were last known to acknowledge, and since when they have without a break. */
+  readonly sufficedAt: Millis;
+  readonly sufficesSince: Millis | null;
+  /** When commits were last seen not to be blocked. */
+  readonly unblockedAt: Millis;
+  /** The replica whose server is about to be stopped. */
+  readonly stopping: { readonly id: NodeId; readonly until: Millis } | null;
+  /** When the wait count was raised; null if it has been lowered since, or never was. */
+  readonly raisedAt: Millis | null;
+  /** How often in a row it had to be lowered again soon afterwards. */
+  readonly relapses: number;
 }
 
 /** A switchover before its point of no return, which is the sending of the transfer grant. */
@@ -210,7 +227,7 @@ export interface LeaderChange {
   /**
    * storing: voters are storing a new list. verifying: setting the wait count before a vote
    * changes. settling: setting it afterwards. revoking: revoking the access of an evicted node.
-   * stoppingWrites and startingWrites: see access.ts.
+   * stoppingWrites and startingWrites: see access.ts. lowering and raising: see reduction.ts.
    */
   readonly stage:
     | "storing"
@@ -218,7 +235,9 @@ export interface LeaderChange {
     | "settling"
     | "revoking"
     | "stoppingWrites"
-    | "startingWrites";
+    | "startingWrites"
+    | "lowering"
+    | "raising";
   /** Number of the running operation. */
   readonly op: number;
   /** The requested access, if that is what changes. */
@@ -287,6 +306,11 @@ export function isReadOnlyPrimary(state: State): boolean {
  */
 export function hasMarker({ stage }: Pick<Leader, "stage">): boolean {
   return stage !== "promoting";
+}
+
+/** The acknowledgements that commits wait for now. That is more than they need while the count is raised. */
+export function awaitedCount({ durable, change }: Leader): number {
+  return waitCount(durable) + Number(change?.stage === "raising");
 }
 
 /**

@@ -3,7 +3,7 @@ import type { Common, Leader, State } from "./state.ts";
 import type { Config, Millis } from "./types.ts";
 import { failsPromotion, priorityWaitMs, readOnlyPolicy } from "../election/priority.ts";
 import { spread } from "./prng.ts";
-import { othersCanElect, quorum, voters } from "./quorum.ts";
+import { othersCanElect, quorum, voters, waitCount } from "./quorum.ts";
 import { divergedBy } from "../data/errant.ts";
 
 /** The monotonic time of the next tick. */
@@ -162,5 +162,5 @@ export function gracePeriodMs(config: Config, state: Leader): Millis {
   const { stage, transfer, change, server, durable: { membership } } = state;
   if (stage !== "leading" || transfer !== null || change !== null) return 0;
   if (membership === null || membership.unsettled || server.unmanagedAcknowledger) return 0;
-  return (server.waitsFor ?? 0) >= quorum(membership).k ? config.graceMs : 0;
+  return (server.waitsFor ?? 0) >= waitCount(state.durable) ? config.graceMs : 0;
 }

@@ -100,6 +100,24 @@ export interface Membership {
   readonly ownAccounts?: true;
   /** Omitted until an operator first changes it. Every later list keeps it. */
   readonly access?: Access;
+  /**
+   * A leader writes null if there is no record, so that a copy from which an older agent has dropped the
+   * field can be recognized.
+   */
+  readonly reduced?: Reduction | null;
+}
+
+/** Commits may have completed with one acknowledgement less than usual; see `reduction.ts`. */
+export interface Reduction {
+  /** Only this leader, in this term, may use the lower count. It has every acknowledged write. */
+  readonly leader: NodeId;
+  readonly term: number;
+  /** The lower count. */
+  readonly k: number;
+  /** The voters with a server. They do not change under a record. */
+  readonly servers: readonly NodeId[];
+  /** Wall-clock time of the first record since the count was last complete. */
+  readonly since: number;
 }
 
 /** Whether the cluster accepts writes; see `access.ts`. */
@@ -187,6 +205,8 @@ export interface Config {
   readonly transferMs: Millis;
   /** A switchover is refused if the target needs longer than this to apply its backlog. */
   readonly lagMsMax: Millis;
+  /** The lowest wait count with which this node continues as the primary; see reduction.ts. */
+  readonly minAcknowledgements: number;
   readonly witness: boolean;
   /** From 0 to 100; see priority.ts. */
   readonly priority: number;
@@ -287,6 +307,10 @@ export interface Durable {
   readonly binlogClosed?: true;
   /** The term in which this node's commits may not have waited for acknowledgements; see committed.ts. */
   readonly asynchronousTerm?: number;
+  /** The cluster has a witness, and the agents of all members support `Membership.reduced`. */
+  readonly reducible?: true;
+  /** The term in which this node has lowered its wait count, until a commit verifies the full one. */
+  readonly loweredTerm?: number;
   /** The bootstrap for which this new node is reserved. */
   readonly bootstrap: Bootstrap | null;
 }

@@ -31,10 +31,17 @@ import { campaignRefusal } from "../election/eligibility.ts";
 import { becomeLeader } from "./leader.ts";
 import { pauseField, pauseRefusal } from "../maintenance/pause.ts";
 import { policyField } from "../election/priority.ts";
-import { isNewer, memberOf, otherVoters, quorum, votesNeeded } from "../model/quorum.ts";
+import {
+  coversReduction,
+  memberOf,
+  otherVoters,
+  quorum,
+  supersedes,
+  votesNeeded,
+} from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { electionTimer, retryTimer, staggerMs } from "../model/timing.ts";
-import { grantOf, isElected } from "../election/vote.ts";
+import { grantOf, isElected, requirementOf } from "../election/vote.ts";
 import { isReceiverStopped } from "../data/uncertain.ts";
 import { errantField, withErrant } from "../data/errant.ts";
 import { lastChoiceFields } from "../switchover/interim.ts";
@@ -144,7 +151,7 @@ export function preVoteAnswered(
   if (reply.termOfVoter >= state.term) {
     return adoptLaterTerm(config, state, { ...heard, term: reply.termOfVoter });
   }
-  if (reply.membership !== null && newer(reply.membership, state.durable.membership)) {
+  if (reply.membership !== null && supersedes(reply.membership, state.durable.membership)) {
     return adoptNewerList(config, state, { from, membership: reply.membership, at });
   }
   const lacking = lacksRecord(config, state, heard);
@@ -157,7 +164,7 @@ export function preVoteAnswered(
     afterRestart: state.afterRestart || reply.restarted === true,
     why: voteRefused(from, reply) ?? state.why,
   };
-  if (!hasPreVoteQuorum(asked)) return [asked, []];
+  if (!hasPreVoteQuorum(config, asked)) return [asked, []];
   const waiting = awaitLeader(config, asked, at);
   if (waiting !== null) return waiting;
   if (recordsAwaited(config, asked).length === 0) {
@@ -185,8 +192,12 @@ function awaitLeader(config: Config, state: Candidate, at: Millis): Step | null 
 /**
  * A candidate with a pre-vote quorum stays in that phase only to wait for missing commit records.
  */
-export function hasPreVoteQuorum({ willing, durable: { membership } }: Candidate): boolean {
-  return membership !== null && willing.length + 1 >= votesNeeded(membership);
+export function hasPreVoteQuorum(
+  { id }: Config,
+  { willing, durable: { membership } }: Candidate,
+): boolean {
+  return membership !== null && willing.length + 1 >= votesNeeded(membership) &&
+    coversReduction(membership.reduced, [id, ...willing]);
 }
 
 /** Ends the election if a voter's commit record has transactions that this server lacks. */
@@ -307,7 +318,7 @@ export function voteAnswered(
 ): Step {
   const { from, member, reply, at } = heard;
   if (state.phase !== "voting" || reply.term !== state.term) return [state, []];
-  if (reply.membership !== null && newer(reply.membership, state.durable.membership)) {
+  if (reply.membership !== null && supersedes(reply.membership, state.durable.membership)) {
     return adoptNewerList(config, state, { from, membership: reply.membership, at });
   }
   if (reply.termOfVoter > state.term) {
@@ -325,23 +336,23 @@ function tally(config: Config, state: Candidate, at: Millis): Step {
   if (membership === null) return [state, []];
   const position = receiverStopped?.position ?? EMPTY_POSITION;
   const candidate = { ...durable, id: config.id, position, ...errantField(server) };
-  const own = grantOf(config, membership.cluster, { candidate, voter: durable });
-  const others = Object.values(state.votes).flatMap(({ granted }) =>
-    granted === "no" ? [] : granted
+  const granted = grantOf(config, membership.cluster, { candidate, voter: durable });
+  const others = Object.entries(state.votes).flatMap(([id, { granted }]) =>
+    granted === "no" ? [] : { id: id as NodeId, granted }
   );
-  const sizes = { n: quorum(membership).n, needed: votesNeeded(membership) };
-  return isElected(sizes, own, others) ? becomeLeader(config, state, at) : [state, []];
+  const elected = isElected(requirementOf(membership), { id: config.id, granted }, others);
+  return elected ? becomeLeader(config, state, at) : [state, []];
 }
 
 /** Handles the timeout of the current phase. */
 export function candidateTick(config: Config, state: Candidate, at: Millis): Step {
   if (at < state.giveUpAt) return [state, []];
   // Stop waiting for the commit records of unreachable voters.
-  if (state.phase === "preVoting" && hasPreVoteQuorum(state)) {
+  if (state.phase === "preVoting" && hasPreVoteQuorum(config, state)) {
     return prepareVote(config, state, at, EMPTY_POSITION);
   }
   const isolated = state.phase === "preVoting" &&
-    !hasPreVoteQuorum({ ...state, willing: state.answered });
+    !hasPreVoteQuorum(config, { ...state, willing: state.answered });
   // Only once for each leader, because slow or lossy links would otherwise prevent every election.
   const first = isolated && state.awaitsLeaderUntil === -Infinity;
   const lost = first ? { ...state, awaitsLeaderUntil: Infinity } : state;
@@ -368,6 +379,11 @@ function missingVotesReason(
   if (conditional.length > 0) return { name: "votes_conditional", nodes: conditional };
   const unreachable = others.filter((id) => votes[id] === undefined && !willing.includes(id));
   if (membership === null || unreachable.length === 0) return { name: "majority_silent" };
+  const { reduced } = membership;
+  const reachable = others.filter((id) => !unreachable.includes(id));
+  if (reduced && !coversReduction(reduced, [config.id, ...reachable])) {
+    return { name: "writes_elsewhere", node: reduced.leader };
+  }
   const needed = votesNeeded(membership);
   return { name: "votes_missing", nodes: unreachable, needed, voters: quorum(membership).n };
 }
@@ -443,10 +459,6 @@ function excludesSelf(
   { durable }: Candidate,
   theirs: Membership | null,
 ): theirs is Membership {
-  return theirs !== null && newer(theirs, durable.membership) &&
+  return theirs !== null && supersedes(theirs, durable.membership) &&
     memberOf(theirs, id) === undefined;
-}
-
-function newer(theirs: Membership, mine: Membership | null): boolean {
-  return theirs.cluster === mine?.cluster && isNewer(theirs, mine);
 }

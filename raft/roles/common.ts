@@ -228,6 +228,14 @@ export function initialLeaderFields(config: Config, at: Millis) {
     transfer: null,
     change: null,
     previous: [],
+    redundancy: {
+      sufficedAt: at,
+      sufficesSince: null,
+      unblockedAt: at,
+      stopping: null,
+      raisedAt: null,
+      relapses: 0,
+    },
     why: null,
   } as const;
 }

@@ -36,7 +36,14 @@ import { lostOwn, markInvalid } from "../data/lost.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
 import { pauseField } from "../maintenance/pause.ts";
 import { applyingMsOf, policyField } from "../election/priority.ts";
-import { isNewer, isSame, lacksAccess, memberOf, wasEvicted } from "../model/quorum.ts";
+import {
+  isNewer,
+  isSame,
+  lacksAccess,
+  lacksReduction,
+  memberOf,
+  wasEvicted,
+} from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { reportedIneligibility, reportedRefusal } from "../model/reason_messages.ts";
 import { checkedBy } from "../data/diverged.ts";
@@ -101,8 +108,13 @@ function adopt(durable: Durable, heartbeat: Heartbeat): Durable {
   const theirs = heartbeat.membership;
   const mine = next.membership;
   const settled = mine?.unsettled === true && !theirs.unsettled && isSame(theirs, mine);
-  const incomplete = mine !== null && lacksAccess(mine, theirs);
+  const incomplete = mine !== null &&
+    (lacksAccess(mine, theirs) || lacksReduction(mine, theirs) && isSame(mine, theirs));
   if (isNewer(theirs, mine) || settled || incomplete) next = { ...next, membership: theirs };
+  if (next.reducible !== heartbeat.reducible) {
+    const { reducible: _, ...rest } = next;
+    next = heartbeat.reducible ? { ...rest, reducible: true } : rest;
+  }
   return next.bootstrap === null || next.membership === null ? next : { ...next, bootstrap: null };
 }
 
@@ -281,6 +293,8 @@ export function heartbeatReply(
       epoch: durable.membership?.epoch ?? 0,
       ...durable.membership?.unsettled ? { unsettled: true } : {},
       ...isReadOnly(durable) ? { readOnly: true } : {},
+      ...durable.membership?.reduced && { reduced: true },
+      minAcknowledgements: config.minAcknowledgements,
       ...reportedRefusal(heard.refused),
       position: server.position,
       errant: server.errant,

@@ -42,6 +42,7 @@ import { onReadOnlySet } from "../maintenance/access.ts";
 import { heartbeats } from "./leader_heartbeat.ts";
 import { fenceServer, resign, staysLeaderInPause } from "./resignation.ts";
 import type { ServerView } from "../model/server_view.ts";
+import { onReductionStep, reductionProgress } from "../membership/reduction.ts";
 
 /** Starts the promotion and announces the election result. */
 export function becomeLeader(config: Config, state: Candidate, at: Millis): Step {
@@ -185,12 +186,16 @@ export function heartbeatAnswered(
   return [after, [...effects, ...more]];
 }
 
-/** Advances an interim leader's transfer first, then any membership change. */
+/** Advances the wait count first, then an interim leader's transfer, then any membership change. */
 function advance(config: Config, state: Leader, at: Millis): Step {
-  const [transferring, effects] = transferFromInterim(config, state, at);
-  if (transferring.role !== "leader") return [transferring, effects];
-  const [after, more] = changeProgress(config, transferring, at);
-  return [after, [...effects, ...more]];
+  return [reductionProgress, transferFromInterim, changeProgress].reduce<Step>(
+    ([before, effects], progress) => {
+      if (before.role !== "leader") return [before, effects];
+      const [after, more] = progress(config, before, at);
+      return [after, [...effects, ...more]];
+    },
+    [state, []],
+  );
 }
 
 function isRefusalFrom(why: Reason | null, node: NodeId): boolean {
@@ -213,7 +218,7 @@ function renumberList(
   if (membership === null) return [state, []];
   const { term } = state.durable;
   const epoch = Math.max(membership.epoch, reply.epoch) + 1;
-  const list: Membership = { ...membership, term, epoch, unsettled: true };
+  const list: Membership = { reduced: null, ...membership, term, epoch, unsettled: true };
   const durable: Durable = { ...state.durable, membership: list };
   const next: Leader = { ...state, durable };
   const message = `${from} stored member list ${reply.epoch}, which no quorum stored: ` +
@@ -302,6 +307,8 @@ export function leaderOperation(config: Config, state: Leader, event: OperationD
   }
   if (event.op === state.transfer?.demoteOp) return transferDemoted(config, state, event);
   if (event.op !== state.change?.op) return [state, []];
+  const { stage } = state.change;
+  if (stage === "lowering" || stage === "raising") return onReductionStep(config, state, event);
   return state.change.access === undefined
     ? changeWaitCountSet(config, state, event)
     : onReadOnlySet(config, state, event);

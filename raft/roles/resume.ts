@@ -15,7 +15,7 @@ import {
 } from "./common.ts";
 import { readOnlyPolicy } from "../election/priority.ts";
 import { sameRun } from "../data/uncertain.ts";
-import { quorum } from "../model/quorum.ts";
+import { waitCount } from "../model/quorum.ts";
 import { heartbeats } from "./leader_heartbeat.ts";
 import { fenceServer } from "./resignation.ts";
 import type { ServerView } from "../model/server_view.ts";
@@ -151,6 +151,6 @@ function isStillPrimary({ durable, paused }: State, view: ServerView): boolean {
   if (membership === null || view.health !== "alive" && view.health !== "blocked") return false;
   if (view.writable) return !isReadOnly(durable);
   // A fence also makes the server read-only, and turns semi-sync off to release waiting commits.
-  const unfenced = resumable?.term === term && (view.waitsFor ?? 0) >= quorum(membership).k;
+  const unfenced = resumable?.term === term && (view.waitsFor ?? 0) >= waitCount(durable);
   return unfenced && (isReadOnly(durable) || paused);
 }

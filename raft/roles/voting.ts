@@ -28,7 +28,7 @@ import {
   liveLeader,
   voterRefusal,
 } from "../election/vote.ts";
-import { isNewer } from "../model/quorum.ts";
+import { supersedes } from "../model/quorum.ts";
 import { takeOverField } from "../switchover/interim.ts";
 
 /** Answers a pre-vote without stopping the receiver or persisting anything. */
@@ -73,9 +73,7 @@ export function closeEarlierTerms(state: State, candidate: NodeId, ask: PreVote)
  * candidate that needs it. The list is persisted with the vote.
  */
 function withList(durable: Durable, theirs: Membership): Durable {
-  const mine = durable.membership;
-  const newer = mine !== null && theirs.cluster === mine.cluster && isNewer(theirs, mine);
-  return newer ? { ...durable, membership: theirs } : durable;
+  return supersedes(theirs, durable.membership) ? { ...durable, membership: theirs } : durable;
 }
 
 /** Handles a vote request: persists the term, stops the receiver, then compares the data. */

@@ -13,7 +13,16 @@ import {
   comparePreference,
   isNeverWritable,
 } from "../election/priority.ts";
-import { ackers, othersCanElect, otherVoters, quorum, votesNeeded } from "../model/quorum.ts";
+import {
+  ackers,
+  coversReduction,
+  othersCanElect,
+  otherVoters,
+  quorum,
+  reducedCount,
+  votesNeeded,
+  waitCount,
+} from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { staggerMs } from "../model/timing.ts";
 import type { ServerView } from "../model/server_view.ts";
@@ -67,7 +76,7 @@ export function unconnectedMsMax(config: Config, state: Leader, at: Millis): Mil
 export function mayHaveStalledReplicas(config: Config, state: Leader, at: Millis): boolean {
   const { stage, yieldedAt, primaryHeardAt, durable: { membership } } = state;
   return stage === "promoting" && yieldedAt <= primaryHeardAt && membership !== null &&
-    connected(config, state, at).length >= quorum(membership).k;
+    connected(config, state, at).length >= waitCount(state.durable);
 }
 
 /**
@@ -155,20 +164,23 @@ function peersOf(config: Config, state: Leader, at: Millis): readonly Peer[] {
 
 /** Whether these voters, which include the successor, could elect it and acknowledge its commits. */
 function couldLead(
-  { durable: { membership } }: Leader,
+  { durable }: Leader,
   successor: Peer,
   voters: readonly Pick<Peer, "id" | "ineligibleName">[],
 ): boolean {
+  const { membership } = durable;
   if (membership === null) return false;
   const { n, k } = quorum(membership);
   const certain = voters.filter((voter) => voter.ineligibleName !== "transactions_uncertain");
   const elected = voters.length === n ||
-    certain.includes(successor) && certain.length >= votesNeeded(membership);
+    certain.includes(successor) && certain.length >= votesNeeded(membership) &&
+      coversReduction(membership.reduced, certain.map(({ id }) => id));
   const servers = voters.filter(({ id, ineligibleName }) =>
     (id === successor.id || ineligibleName !== "transactions_extra") &&
     ackers(membership).some((member) => member.id === id)
   );
-  return elected && servers.includes(successor) && servers.length > k;
+  const needed = reducedCount(durable, successor.minAcknowledgements ?? k) ?? k;
+  return elected && servers.includes(successor) && servers.length > needed;
 }
 
 /**

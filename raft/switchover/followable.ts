@@ -13,7 +13,7 @@ import {
 } from "../model/types.ts";
 import { couldFinishInstead, mayHaveStalledReplicas } from "./downtime.ts";
 import { connected, hasAnswered, replicates, unreplicableSet } from "../roles/peer_status.ts";
-import { ackers, memberOf, otherVoters, quorum, votesNeeded } from "../model/quorum.ts";
+import { ackers, memberOf, otherVoters, quorum, votesNeeded, waitCount } from "../model/quorum.ts";
 import { replaces } from "../sites/seed.ts";
 import { dataRefusal } from "../election/term_marker.ts";
 
@@ -50,7 +50,7 @@ function otherCouldServe(config: Config, state: Leader, at: Millis): boolean {
   const { contains } = config.positions;
   const { membership } = state.durable;
   if (membership === null) return false;
-  const { k } = quorum(membership);
+  const k = waitCount(state.durable);
   const others = ackers(membership).flatMap(({ id }) => {
     const reply = id === config.id ? undefined : state.replies[id];
     return reply !== undefined && hasAnswered(config, state, { id, at }) ? [{ ...reply, id }] : [];
@@ -101,9 +101,9 @@ function isReplaceable(config: Config, state: Leader, membership: Membership, at
   const able = unconnected.filter((id) =>
     state.replies[id]?.ineligible === null && unreplicableSet(config, state, id) === EMPTY_POSITION
   );
-  const { q, k } = quorum(membership);
+  const { q } = quorum(membership);
   if (unconnected.length >= q) return able.length > 0 || couldElect(config, state, unconnected);
-  if (connected(config, state, at).length < k) {
+  if (connected(config, state, at).length < waitCount(state.durable)) {
     return couldFinishInstead(config, state, { ids: able, at });
   }
   const eligible = otherVoters(membership, config.id).filter((id) =>

@@ -4,7 +4,7 @@ import type { ResignReply } from "../model/message.ts";
 import type { State, Succession } from "../model/state.ts";
 import { type Config, EMPTY_POSITION, type Millis, type NodeId } from "../model/types.ts";
 import type { Step } from "../roles/common.ts";
-import { ackers, quorum, voters } from "../model/quorum.ts";
+import { ackers, coversReduction, quorum, voters } from "../model/quorum.ts";
 import { onTransferFailed } from "../maintenance/operator.ts";
 import { compareSuccessors, isNeverWritable, type Preference } from "../election/priority.ts";
 import { isVipReleased, successionDeadline } from "../model/timing.ts";
@@ -79,6 +79,8 @@ function bestOf(config: Config, state: State, succession: Succession): NodeId | 
   const answered = ackers(membership).map((member) => member.id).filter((id) =>
     succession.replies[id] !== undefined
   );
+  // Without its server, this node cannot give the vote that its own record may require.
+  if (state.server.health === "dead" && !coversReduction(membership.reduced, answered)) return null;
   const able = answered.filter((id) => {
     const reply = succession.replies[id];
     if (reply?.ineligibleName === "diverged") return true;

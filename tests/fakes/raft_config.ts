@@ -15,6 +15,7 @@ export function configOf(name: string, changes: Partial<Config> = {}): Config {
     requestMs: 500,
     transferMs: 2_000,
     lagMsMax: 3_000,
+    minAcknowledgements: 1,
     witness: false,
     priority: 100,
     superIdle: false,

@@ -9,7 +9,7 @@ import { isManaged, isReadOnly, type State } from "../../raft/model/state.ts";
 import { silence } from "../../raft/roles/common.ts";
 import { type Departure, ignoresAfterRelease } from "../../raft/membership/release.ts";
 import { StateFile } from "./state_file.ts";
-import { quorum } from "../../raft/model/quorum.ts";
+import { waitCount } from "../../raft/model/quorum.ts";
 import { mayResume } from "../../raft/roles/resume.ts";
 import { successionMs } from "../../raft/model/timing.ts";
 import type { Config, Durable, NodeId } from "../../raft/model/types.ts";
@@ -21,6 +21,7 @@ import {
   demote,
   endLeft,
   fillMarkers,
+  lowerWaitCount,
   type Outcome,
   type Procedure,
   promote,
@@ -35,7 +36,7 @@ import { SimFencer, SqlFence } from "./fence.ts";
 import { fenceMs } from "./kills.ts";
 import { Rewinder } from "./rewind.ts";
 import { Watch } from "./watch.ts";
-import { AgentGone, Work } from "./work.ts";
+import { AgentGone, Work, type WorkEnds } from "./work.ts";
 
 const pollMs = 100;
 const killedMs = 100;
@@ -61,6 +62,9 @@ export class SimAgent {
   #writing = false;
   readonly #rewinder = new Rewinder();
   #work: Work | null = null;
+  /** For the operation that bypasses the queue. */
+  #urgentWork: Work | null = null;
+  #promotion: { k: number } | null = null;
   #following: Following | null = null;
   #fencer!: SimFencer;
   #tickAt = Infinity;
@@ -105,7 +109,7 @@ export class SimAgent {
     const run = this.run;
     this.#keeper = this.#newKeeper();
     this.#fencer = new SimFencer(this, () => this.#site(), this.#watch);
-    this.#work = new Work(clock, {
+    const ends: WorkEnds = {
       ended: (op, outcome) => this.#ended(op, outcome),
       failed: (op, reason) => {
         // Deferred, because a fence aborts other work while the core's effects are running.
@@ -116,7 +120,9 @@ export class SimAgent {
         );
       },
       frozenForMs: () => Math.max(0, this.pausedUntil - clock.now),
-    });
+    };
+    this.#work = new Work(clock, ends);
+    this.#urgentWork = new Work(clock, ends);
     this.#note(() => "agent starts");
     // Kill the previous process's statements before sending any.
     this.#work.add({
@@ -172,7 +178,8 @@ export class SimAgent {
     this.alive = false;
     this.state = null;
     this.#work?.stop();
-    this.#work = null;
+    this.#urgentWork?.stop();
+    this.#work = this.#urgentWork = null;
     this.#keeper = null;
     this.#environment.address.orphan();
     this.#effects = [];
@@ -339,8 +346,7 @@ export class SimAgent {
   /** As the reconciler does. The previous process may have ended during a membership change. */
   #restoreWaitCount(): void {
     const site = this.#site();
-    const { membership } = this.disk;
-    const k = membership === null ? 0 : quorum(membership).k;
+    const k = waitCount(this.disk);
     this.#work?.add({
       scope: "leadership",
       op: null,
@@ -360,17 +366,25 @@ export class SimAgent {
       case "stopReceiver":
         this.#following = null;
         return work.add({ scope: "plain", op, begin: () => stopReceiver(site, effect.until) });
-      case "promote":
+      case "promote": {
+        const promotion = this.#promotion = { ...effect.promotion };
         this.#following = null;
         this.#leads = effect.promotion.term;
         this.#fencer.real.hasLed = true;
         this.#keeper?.take(effect.promotion);
         this.#environment.observer.leads(this.index, this.run, effect.promotion.term);
-        return work.add({ scope: "leadership", op, begin: () => promote(site, effect.promotion) });
+        return work.add({ scope: "leadership", op, begin: () => promote(site, promotion) });
+      }
+      case "lowerWaitCount": {
+        if (this.#promotion !== null) this.#promotion.k = effect.k;
+        const begin = () => lowerWaitCount(site, effect.k);
+        return this.#urgentWork?.add({ scope: "leadership", op, begin });
+      }
       case "fence":
         this.#leads = null;
         this.#watch.fenced(effect.reason);
         this.#later(fenceMs + killedMs, () => this.#releaseAddress(op));
+        this.#urgentWork?.abort();
         return work.preempt(
           { scope: "plain", op, begin: () => this.#fencer.fence(effect.reason) },
           site.flaws.fenceKeepsScope ?? false,

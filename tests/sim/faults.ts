@@ -29,7 +29,7 @@ export type FaultKind =
   | "clockStep"
   /** The host returns with a new name, which changes the name of its relay log. */
   | "renamedHost"
-  /** Targeted only: the agent dies and returns without its state file. */
+  /** Targeted, or drawn in zones.ts: the agent dies and returns without its state file. */
   | "stateLost"
   /** Targeted only: writes of the state file take seconds, and the relay log rotates meanwhile. */
   | "stalledDisk"
@@ -73,6 +73,8 @@ export type OperatorAction =
   | "remove"
   /** Targeted only: a removal that leaves a vacancy. */
   | "replace"
+  /** Drawn only in zones.ts: the leader is told that this server will stop. */
+  | "planStop"
   /** Drawn only in late_witnesses.ts. */
   | "addWitness";
 

@@ -18,7 +18,7 @@ import {
   fenceStart,
   stageOf,
 } from "../../mysql/plans/plan_fence.ts";
-import { quorum } from "../../raft/model/quorum.ts";
+import { waitCount } from "../../raft/model/quorum.ts";
 import type { Reason } from "../../raft/model/reason.ts";
 import type { Durable } from "../../raft/model/types.ts";
 import { sameRun } from "../../raft/data/uncertain.ts";
@@ -111,10 +111,9 @@ export class SimFencer {
 
   #kill(): void {
     const site = this.#site();
-    const { membership } = this.#agent.disk;
     // An agent that was suspended acts on what it saw before.
     if (this.#agent.pausedUntil < site.clock.now - fenceMs) {
-      const k = membership === null ? 0 : quorum(membership).k;
+      const k = waitCount(this.#agent.disk);
       demandKillNeeded(site, { k, fencingMs: site.clock.now - this.#since });
     }
     site.stopServer(site.flaws.fenceStopsCleanly ? "stopped" : "killed");

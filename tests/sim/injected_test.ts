@@ -17,6 +17,7 @@ import { slownessBugs } from "./injected_slowness.ts";
 import { profiles } from "./profiles.ts";
 import { shortTrace } from "./trace.ts";
 import { run } from "./world.ts";
+import { zoneBugs } from "./injected_zones.ts";
 
 const bugs = [
   ...basicBugs,
@@ -31,6 +32,7 @@ const bugs = [
   ...profileBugs,
   ...slownessBugs,
   ...rebuildBugs,
+  ...zoneBugs,
 ];
 
 /** The seed that last found each bug. REWRITE=1 updates the file after a change of the core or the model. */
@@ -91,10 +93,12 @@ const bugByFile = {
   pause: "a new leader forgets that the former leader was heard in a pause",
   quorum: "an election is won with one vote less than a majority",
   rebuild: "the bound of a rebuilt voter is empty",
+  reduction: "the wait count is lowered before the voters have stored the record",
   release: "the quorum of a release counts members instead of voters",
   resignation: "a stalled leader resigns during a pause",
   resume: "an unfinished promotion is resumed",
   seed: "voters demand the transactions that a seed discarded",
+  shortage: "commits wait again for a replica that keeps failing",
   site_promotion: "a site that follows a third one accepts a demotion",
   standby: "a standby applies what the upstream has not committed",
   step: "the grace period never ends",

@@ -8,6 +8,7 @@ import { nameOf } from "./view.ts";
 
 export type Operation =
   | "pause"
+  | "planStop"
   | "takeover"
   | "leave"
   | "restart"
@@ -53,6 +54,10 @@ export class Operators {
           serverStays: true,
           restarts: operation === "restart",
         });
+      case "planStop":
+        return this.#agents.forEach((one) =>
+          one.handle({ kind: "stopPlanned", peer: nameOf(index) as NodeId })
+        );
       case "pause":
         return this.#pause(forMs);
       case "disable":

@@ -127,8 +127,8 @@ export function* promote(anyRun: Site, promotion: Promotion): Procedure {
   yield* waitFor(site, () => !server.applierBusy, Infinity);
   site.at("promoteStep");
   yield* statement(site, () => server.applierRunning = false);
-  const semiSync = promotion.k > 0 && !flaws.opensWithoutSemiSync;
-  yield* statement(site, () => server.setSemiSync(semiSync, promotion.k));
+  const { k } = promotion;
+  yield* statement(site, () => server.setSemiSync(k > 0 && !flaws.opensWithoutSemiSync, k));
   site.at("promoteStep");
   if (!promotion.readOnly || flaws.markerAdmitsSuper) {
     yield* makeWritable(site, () => server.openForMarker());
@@ -234,10 +234,19 @@ export function* setWaitCount(
   const site = bound(anyRun);
   const { server, flaws } = site;
   if (flaws.arrangesNothing) return { kind: "waitCountSet" };
+  // The agent first ends the statements that it has abandoned.
+  yield* waitFor(site, () => server.inFlight === 0, Infinity);
   yield* statement(site, () => server.setSemiSync(wanted.k > 0, wanted.k));
   if (wanted.revoke !== null) yield* revoke(site, wanted.revoke);
   const place = yield* statement(site, () => server.commitEmpty());
   yield* acknowledgement(site, place);
+  return { kind: "waitCountSet" };
+}
+
+export function* lowerWaitCount(anyRun: Site, k: number): Procedure {
+  const site = bound(anyRun);
+  const { server } = site;
+  yield* statement(site, () => server.setSemiSync(server.semiSync.on && k > 0, k));
   return { kind: "waitCountSet" };
 }
 

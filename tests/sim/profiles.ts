@@ -14,6 +14,7 @@ import { changeAccess } from "./read_only.ts";
 import { forcePromotion, type SitesRun, switchOverStandby, switchSites } from "./site_operators.ts";
 import { Sites, type SitesOptions } from "./sites.ts";
 import { PlainUpstream } from "./plain_upstream.ts";
+import { zoneProfiles } from "./zone_profiles.ts";
 
 type Draw = (random: Random) => readonly Fault[];
 
@@ -442,10 +443,12 @@ export const profiles = {
   threeSites: sites({ standbys: ["B", "C"] }, switchSites),
   forcedPromotion: sites({ standbys: ["B", "C"], forced: true }, forcePromotion),
   ...linkProfiles,
+  ...zoneProfiles,
 } satisfies Record<string, RunOptions>;
 
 /** The general mix. Other runs lack these additions, so that their recorded seeds stay valid. */
 export const generalMix: RunOptions = {
+  zonesPart: 0.3,
   realDetection: true,
   moreFaults: (random) =>
     random.chance(0.5) ? drawPortAndClockFaults(random, { nodes: 7, untilMs: 12_000 }) : [],

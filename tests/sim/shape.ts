@@ -39,6 +39,8 @@ export interface Shape {
   readonly careful: boolean;
   /** Hosts that must stay read-only; drawn if omitted. */
   readonly closed?: readonly number[];
+  /** The default is 1. */
+  readonly minAcknowledgements?: number;
 }
 
 type Size = Pick<Shape, "hosts" | "founders" | "witness" | "idle">;
@@ -198,6 +200,7 @@ export function drawConfigs(
       requestMs: electionMs / 3,
       transferMs: 1500,
       lagMsMax: 3_000,
+      minAcknowledgements: shape.minAcknowledgements ?? 1,
       witness: hasNoServer(shape, index),
       ...policies[index] ?? noPolicy,
       ...shape.closed?.includes(index) ? { priority: 0 } : {},

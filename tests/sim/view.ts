@@ -36,6 +36,7 @@ export function viewOf(
     superWritable: server.alive && !seen.hung && !server.superReadOnly,
     writable: server.alive && !seen.hung && !server.superReadOnly && !server.readOnly,
     waitsFor: server.alive && !seen.hung && server.semiSync.on ? server.semiSync.k : 0,
+    semiSyncClients: server.semiSyncClients,
     unmanagedAcknowledger: server.unmanagedAcknowledger,
     ...server.commitFault === "unlogged" && { binlogClosed: true },
     ...server.commitFault === "unacknowledged" &&

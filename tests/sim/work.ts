@@ -46,17 +46,20 @@ export class Work {
     this.#beginNext();
   }
 
-  /** Aborts the running work, drops that of the leadership, and runs `job` first. */
-  preempt(job: Job, keepScope: boolean): void {
-    if (!keepScope) {
-      const ended = this.#queue.filter((waiting) => waiting.scope === "leadership");
-      this.#queue = this.#queue.filter((waiting) => waiting.scope === "plain");
-      const running = this.#current;
-      this.#current = null;
-      for (const { op } of running ? [running.job, ...ended] : ended) {
-        if (op !== null) this.#ends.failed(op, "a fence ended it");
-      }
+  /** Aborts the running work, and drops that of the leadership. */
+  abort(): void {
+    const ended = this.#queue.filter((waiting) => waiting.scope === "leadership");
+    this.#queue = this.#queue.filter((waiting) => waiting.scope === "plain");
+    const running = this.#current;
+    this.#current = null;
+    for (const { op } of running ? [running.job, ...ended] : ended) {
+      if (op !== null) this.#ends.failed(op, "a fence ended it");
     }
+  }
+
+  /** Runs `job` first. */
+  preempt(job: Job, keepScope: boolean): void {
+    if (!keepScope) this.abort();
     this.#queue.unshift(job);
     this.#beginNext();
   }

@@ -47,6 +47,7 @@ import {
 import { TimeChecks } from "./time_checks.ts";
 import type { Environment } from "./environment.ts";
 import { nameOf } from "./view.ts";
+import { drawZoneFaults, drawZoneShape } from "./zones.ts";
 
 export interface RunOptions {
   readonly core?: Core;
@@ -69,6 +70,8 @@ export interface RunOptions {
   readonly priorities?: boolean;
   /** Whether witnesses join the running cluster. Drawn if omitted. */
   readonly lateWitnesses?: boolean;
+  /** The share of runs with two zones and a witness, whose faults are added to the mix. */
+  readonly zonesPart?: number;
   /** Whether a majority is lost and a failover is forced. Drawn if omitted. */
   readonly forcesFailover?: boolean;
   /** Every server has a semi-sync replica outside the cluster. */
@@ -131,7 +134,9 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
   const random = new Random(seed);
   const late = Random.aside(seed, 31);
   const drawnShape = withLateWitnesses(late, drawShape(random), options.lateWitnesses);
-  const shape = chooseShape(drawnShape, options);
+  const zones = Random.aside(seed, 67);
+  const hasZones = zones.chance(options.zonesPart ?? 0);
+  const shape = hasZones ? drawZoneShape(zones, drawnShape) : chooseShape(drawnShape, options);
   const fates = random.fork();
   const faultWorld = { nodes: shape.hosts, changes: shape.changes, untilMs: faultsEndMs };
   const majority = drawMajority(seed, shape, options.forcesFailover);
@@ -143,6 +148,7 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     ...drawRestarts(Random.aside(seed, 41), faultWorld),
     ...options.moreFaults?.(Random.aside(seed, 43)) ?? [],
     ...copies ? drawRebuilds(Random.aside(seed, 59), faultWorld) : [],
+    ...hasZones ? drawZoneFaults(zones, shape.founders - 1, faultsEndMs) : [],
     ...drawWitnessChanges(late, shape, faultsEndMs),
     ...shape.lost.length > 0 ? [] : drawLooseness(Random.aside(seed, 13), faultWorld),
     ...shape.lost.length > 0 ? [] : drawForgetting(Random.aside(seed, 17), faultWorld),
@@ -167,7 +173,9 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
       forcedFailover.demandKnown();
     };
     const bootstrapped = agents.some((agent) => agent.disk.membership !== null);
-    if (options.dissolves) clock.run(faultsEndMs + lookAgainMs);
+    // With a witness, the lost vote may be the one that every election needs.
+    const lacksVoter = shape.witness !== null && faults.some(({ kind }) => kind === "stateLost");
+    if (options.dissolves || lacksVoter) clock.run(faultsEndMs + lookAgainMs);
     // Operators who name different nodes may block each other's bootstrap.
     else if (bootstrapped || !world.contested) {
       untilAlive(clock, faultsEndMs, demandExtended ?? lives);

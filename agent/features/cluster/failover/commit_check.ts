@@ -6,7 +6,7 @@
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { formatLine, parse, subtract, union } from "../../../../mysql/gtid.ts";
 import { truncate } from "../../../../lib/text.ts";
-import { quorum } from "../../../../raft/model/quorum.ts";
+import { waitCount } from "../../../../raft/model/quorum.ts";
 import { isLeading } from "../../../../raft/model/state.ts";
 import { EMPTY_POSITION, type Position } from "../../../../raft/model/types.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
@@ -107,8 +107,8 @@ export class CommitCheck {
   #next(facts: ServerFacts | null): CommitMemory {
     const { clock, protocol, store } = this.#options;
     const state = this.#options.state();
-    const { membership, lastLeader } = state.durable;
-    const k = membership === null ? 0 : quorum(membership).k;
+    const { lastLeader } = state.durable;
+    const k = waitCount(state.durable);
     const applies = k > 0 && store.current.memory.semiSyncCheck && lastLeader?.id === protocol.id;
     if (!applies) return noCommits;
     // After a fence, the result stands until the node follows another leader or is elected again.

@@ -6,7 +6,7 @@ import type { Database, Server } from "../../../ports.ts";
 import { wait } from "../../../../lib/clock.ts";
 import type { FenceResult, UnfinishedFence } from "../../../../mysql/database_types.ts";
 import { killReason, type Writable } from "../../../../mysql/server/kill_decision.ts";
-import { quorum } from "../../../../raft/model/quorum.ts";
+import { waitCount } from "../../../../raft/model/quorum.ts";
 import type { Reason } from "../../../../raft/model/reason.ts";
 import { formatDuration } from "../../../../raft/model/reason_messages.ts";
 import { isReadOnly } from "../../../../raft/model/state.ts";
@@ -189,8 +189,7 @@ export class Fencer {
   }
 
   #waitCount(): number {
-    const { membership } = this.#options.store.current.durable;
-    return membership === null ? 0 : quorum(membership).k;
+    return waitCount(this.#options.store.current.durable);
   }
 
   #finish(outcome: FenceOutcome): FenceOutcome {

@@ -5,7 +5,7 @@
 import type { Effect, Following, Promotion } from "../../../../raft/model/effect.ts";
 import type { OperationDone } from "../../../../raft/model/event.ts";
 import type { Message } from "../../../../raft/model/message.ts";
-import { ackers, quorum, replicaOf, replicas } from "../../../../raft/model/quorum.ts";
+import { ackers, replicaOf, replicas, waitCount } from "../../../../raft/model/quorum.ts";
 import type { Reason } from "../../../../raft/model/reason.ts";
 import { formatDuration, reasonMessage } from "../../../../raft/model/reason_messages.ts";
 import { successionMs } from "../../../../raft/model/timing.ts";
@@ -77,7 +77,7 @@ export class Interpreter {
   /** The requested replication source; undefined until the Raft core has chosen one. */
   #following: Following | null | undefined = undefined;
   #operations = 0;
-  #promotion: { readonly since: number; step: string } | null = null;
+  #promotion: { readonly since: number; step: string; k: number } | null = null;
   /** Pending while a healthy primary that is being fenced completes its commits. */
   #lastCommits: Promise<unknown> | null = null;
   /** The term of the last promotion. */
@@ -150,6 +150,8 @@ export class Interpreter {
         return this.#operate(effect.op, () => this.#setReadOnly(effect.op, effect.readOnly));
       case "setWaitCount":
         return this.#operate(effect.op, () => this.#setWaitCount(effect));
+      case "lowerWaitCount":
+        return this.#operate(effect.op, () => this.#lowerWaitCount(effect.op, effect.k));
     }
   }
 
@@ -209,9 +211,13 @@ export class Interpreter {
     if (!sameRun(promotion.incarnation, incarnationOf(this.#elected))) {
       throw new Error("Cannot promote: the server was restarted after the vote");
     }
-    const shown = this.#promotion = { since: clock.now(), step: "read the server status" };
+    const running = this.#promotion = {
+      since: clock.now(),
+      step: "read the server status",
+      k: promotion.k,
+    };
     const progress = (message: string) => {
-      shown.step = message;
+      running.step = message;
       log.write("info", message, { term: promotion.term });
       this.#options.historyRecorder?.promotionStep(message, clock.now());
     };
@@ -230,6 +236,7 @@ export class Interpreter {
       clusterUuid: promotion.cluster,
       term: promotion.term,
       k: promotion.k,
+      currentCount: () => running.k,
       promised: promotion.position,
       replicas: this.#replicas(),
       staysReadOnly,
@@ -255,7 +262,7 @@ export class Interpreter {
       }
       throw error;
     } finally {
-      if (this.#promotion === shown) this.#promotion = null;
+      if (this.#promotion === running) this.#promotion = null;
     }
     await errants.promoted(staysReadOnly);
     return { kind: "promoted", at: clock.now(), op };
@@ -410,7 +417,7 @@ export class Interpreter {
     const { database, clock, config, protocol, store, watch } = this.#options;
     const { durable, memory } = store.current;
     if (!readOnly) {
-      const k = memory.semiSyncCheck && durable.membership ? quorum(durable.membership).k : null;
+      const k = memory.semiSyncCheck ? waitCount(durable) : null;
       this.fencer.setWritable(true);
       await database.startWrites(k, this.#scope());
     } else if (!isReadOnly(durable) || watch.facts?.superReadOnly !== true) {
@@ -428,6 +435,13 @@ export class Interpreter {
       : { replica: effect.revoke, staying: this.#staying() };
     await database.setWaitCount({ k: effect.k, revoked }, scope);
     return { kind: "waitCountSet", at: clock.now(), op: effect.op };
+  }
+
+  async #lowerWaitCount(op: number, k: number): Promise<OperationDone> {
+    const { database, clock } = this.#options;
+    if (this.#promotion !== null) this.#promotion.k = k;
+    await database.lowerWaitCount(k, this.#scope());
+    return { kind: "waitCountSet", at: clock.now(), op };
   }
 
   /** The other voters that acknowledge. */

@@ -20,6 +20,7 @@ const protocol = {
   requestMs: 500,
   transferMs: 5_000,
   lagMsMax: 3_000,
+  minAcknowledgements: 1,
   witness: false,
   priority: 100,
   superIdle: false,

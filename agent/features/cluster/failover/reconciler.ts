@@ -9,8 +9,14 @@ import { cannotOpenLibrary } from "../../../../mysql/plans/statements.ts";
 import type { Statement } from "../../../../mysql/plans/plan.ts";
 import { corrections } from "../../../../mysql/variables/corrections.ts";
 import { messageOf } from "../../../../lib/text.ts";
-import { hasMarker, isLeading, isManaged, type Leader } from "../../../../raft/model/state.ts";
-import { quorum, replicas } from "../../../../raft/model/quorum.ts";
+import {
+  awaitedCount,
+  hasMarker,
+  isLeading,
+  isManaged,
+  type Leader,
+} from "../../../../raft/model/state.ts";
+import { replicas, waitCount } from "../../../../raft/model/quorum.ts";
 import type { HeartbeatReply } from "../../../../raft/model/message.ts";
 import { isHeld, isHeldName, relayLogReplacement } from "../../../../raft/data/held.ts";
 import { format } from "../../../../mysql/gtid.ts";
@@ -238,7 +244,7 @@ export class Reconciler {
       return null;
     }
     const { readOnly, paused } = state;
-    const k = this.#options.store.current.memory.semiSyncCheck ? quorum(membership).k : null;
+    const k = this.#options.store.current.memory.semiSyncCheck ? waitCount(state.durable) : null;
     const staysReadOnly = paused && !readOnly && poll.facts.readOnly || !isLeading(state);
     const all = replicas(membership);
     const request = {
@@ -249,7 +255,7 @@ export class Reconciler {
       staysReadOnly,
       readOnly,
       paused,
-      ...dependsOnReconnecting(Object.values(state.replies), quorum(membership).k) &&
+      ...dependsOnReconnecting(Object.values(state.replies), waitCount(state.durable)) &&
         { expectsLogin: true },
     };
     const { reason, corrected } = await database.reconcilePrimary(request, poll.facts);
@@ -274,7 +280,7 @@ export class Reconciler {
       return;
     }
     const { clients } = poll.facts.semiSyncSource;
-    if (clients < quorum(membership).k) {
+    if (clients < awaitedCount(state)) {
       return await this.#raiseConnectionLimit(replicas(membership).length);
     }
     if (enoughNoopCommits(poll.facts, purposeUuid(poll.facts.serverUuid))) return;

@@ -12,7 +12,13 @@ import { messageOf, plural } from "../../../../lib/text.ts";
 import { usualStartMsMax } from "../../../../mysql/server/restart.ts";
 import { acknowledgedPart } from "../../../../raft/data/committed.ts";
 import { extraTransactions } from "../../../../raft/roles/heartbeat.ts";
-import { otherVoters, quorum } from "../../../../raft/model/quorum.ts";
+import {
+  coversReduction,
+  isLowered,
+  otherVoters,
+  quorum,
+  waitCount,
+} from "../../../../raft/model/quorum.ts";
 import { gtidFault, type KnownLeader, type State } from "../../../../raft/model/state.ts";
 import type { Config, Position } from "../../../../raft/model/types.ts";
 import type { Clock } from "../../../ports.ts";
@@ -119,9 +125,9 @@ export function mayStart(protocol: Config, state: State, situation: Others & Wai
   // After a forced failover, the later leader may lack transactions that clients saw committed.
   if (lastLeader.term < (membership.override?.term ?? 0)) return "start";
   if (gtidFault(state.durable) !== null) return "start";
-  const { k, q } = quorum(membership);
+  const { q } = quorum(membership);
   // Without semi-sync there are no unacknowledged transactions.
-  if (k === 0) return "start";
+  if (waitCount(state.durable) === 0) return "start";
   // The leader need not be writable yet: with a witness, its promotion needs this server.
   if (laterLeader(protocol, state, situation.later ?? null) !== null) return "rewind";
   const others = otherVoters(membership, protocol.id);
@@ -132,12 +138,16 @@ export function mayStart(protocol: Config, state: State, situation: Others & Wai
   if (!needed) return deadMs < aloneMsMax ? "wait" : "start";
   // During a pause no other node is elected, so this one must lead again.
   if (state.paused) return "start";
-  const votes = others.filter((id) => able.includes(id)).length;
-  if (votes >= q) return ableMs < electionsMax * protocol.electionMs ? "wait" : "start";
+  const couldElect = (voters: readonly string[]) => {
+    const ids = others.filter((id) => voters.includes(id));
+    return ids.length >= q &&
+      (!isLowered(state.durable) || coversReduction(membership.reduced, ids));
+  };
+  if (couldElect(able)) return ableMs < electionsMax * protocol.electionMs ? "wait" : "start";
   // The others could elect a leader during this server's start, which would commit transactions
   // that they lack. Only a rebuild removes those.
-  const soon = others.filter((id) => restarting.includes(id)).length;
-  return votes + soon >= q && deadMs < (situation.ahead ? usualStartMsMax : shortWaitMs)
+  return couldElect([...able, ...restarting]) &&
+      deadMs < (situation.ahead ? usualStartMsMax : shortWaitMs)
     ? "wait"
     : "start";
 }

@@ -68,6 +68,7 @@ export function serverViewOf(facts: ServerFacts, context: ViewContext): ServerVi
     caughtUp: context.caughtUp,
     unapplied: Number(count(left)),
     waitsFor: acknowledgementsAwaited(facts),
+    semiSyncClients: facts.semiSyncSource.clients,
     binlogClosed: facts.binlogClosed === true,
     applying: applyingNow(left, context),
     inTransaction: ownsForeignGtid(facts),

@@ -1,0 +1,119 @@
+/** Fault profiles for two zones and a witness. */
+import { isLowered } from "../../raft/model/quorum.ts";
+import { Violation } from "./checkers.ts";
+import type { SimCluster } from "./forced_quorum.ts";
+import type { RunOptions } from "./world.ts";
+import { drawZoneFaults, zoneOf, zoneShape } from "./zones.ts";
+
+/** Only the faults of zones. */
+export function zoneFaults(serversPerZone: number): RunOptions {
+  const shape = zoneShape(serversPerZone);
+  return {
+    ...{ shape, priorities: false, forcesFailover: false },
+    aim: (random) => drawZoneFaults(random, shape.witness, 12_000),
+  };
+}
+
+/** Runs `then` on a healthy cluster. */
+export function healthyZones(
+  serversPerZone: number,
+  then: (cluster: SimCluster) => void,
+): RunOptions {
+  return {
+    ...zoneFaults(serversPerZone),
+    faults: [],
+    lossless: true,
+    faultsEndMs: 1000,
+    afterRecovery: then,
+  };
+}
+
+/** Runs until `isDone`, for at most so many election timeouts. */
+export function within(
+  { clock, agents }: SimCluster,
+  elections: number,
+  what: string,
+  isDone: () => boolean,
+): void {
+  const until = clock.now + elections * agents[0]!.config.electionMs;
+  while (!isDone()) {
+    if (clock.now > until) throw new Violation("liveness", `${what} took too long`);
+    clock.run(clock.now + 5);
+  }
+}
+
+function demandWrites(cluster: SimCluster): void {
+  const { clock, checkers } = cluster;
+  const since = clock.now + 200;
+  within(cluster, 8, "the next write", () => checkers.lastAcknowledgedAt > since);
+}
+
+function demandRedundancy(cluster: SimCluster): void {
+  within(
+    cluster,
+    30,
+    "the return of redundancy",
+    () =>
+      cluster.agents.every(({ state, disk, isWitness }) =>
+        !disk.membership?.reduced && disk.uncertain === null &&
+        (isWitness || state?.role === "leader" || state?.server.caughtUp)
+      ),
+  );
+}
+
+/** Each zone loses power in turn, and the other one keeps writing. */
+function zonesInTurn(cluster: SimCluster): void {
+  const { agents, hosts } = cluster;
+  for (const zone of [0, 1, 0]) {
+    demandRedundancy(cluster);
+    for (const index of zoneOf(agents.length - 1, zone)) hosts.lose(index);
+    demandWrites(cluster);
+    hosts.returnLost();
+  }
+  demandRedundancy(cluster);
+}
+
+/** The replica works for ten election timeouts at a time, and delays commits only at first. */
+function flappingReplica(cluster: SimCluster): void {
+  const { agents, hosts, clock } = cluster;
+  demandRedundancy(cluster);
+  const leader = agents.find(({ state }) => state?.role === "leader")!;
+  for (let failures = 0; failures < 5; failures++) {
+    if (failures > 2 && !isLowered(leader.disk)) {
+      throw new Violation("liveness", `commits depend on a replica that failed ${failures} times`);
+    }
+    hosts.lose(1 - leader.index);
+    demandWrites(cluster);
+    clock.run(clock.now + leader.config.electionMs);
+    hosts.returnLost();
+    clock.run(clock.now + 10 * leader.config.electionMs);
+  }
+  demandRedundancy(cluster);
+}
+
+/** One agent drops the record from every list, as 0.7.0 does, and no leader knows that. */
+export function withOlderAgent(serversPerZone: number): RunOptions {
+  return {
+    ...zoneFaults(serversPerZone),
+    extend({ cluster, random }) {
+      const agent = random.pick(cluster.agents);
+      const receive = agent.receive.bind(agent);
+      Object.assign(agent.config, { minAcknowledgements: serversPerZone });
+      agent.receive = (envelope, answer) => {
+        const { message } = envelope;
+        if (!("membership" in message) || !message.membership) return receive(envelope, answer);
+        const { reduced: _, ...membership } = message.membership;
+        receive({ ...envelope, message: { ...message, membership } }, answer);
+      };
+    },
+  };
+}
+
+export const zoneProfiles = {
+  zones: { zonesPart: 1, realDetection: true, copies: true },
+  serversInTurn: healthyZones(1, zonesInTurn),
+  zonesInTurn: healthyZones(2, zonesInTurn),
+  flappingReplica: healthyZones(1, flappingReplica),
+  serversWithOlderAgent: withOlderAgent(1),
+  zonesWithOlderAgent: withOlderAgent(2),
+} satisfies Record<string, RunOptions>;
