@@ -191,8 +191,14 @@ export const nodeStatusSchema = v.object({
   witness: v.nullable(name),
   /** Every member in the stored order, which is the row order of all tables. */
   members: names,
-  /** n voters, a quorum of q, and k acknowledgements for each commit. */
+  /** n voters, a quorum of q, and k acknowledgements for each commit; on the leader, the count in force. */
   quorum: v.object({ n: count, q: count, k: count }),
+  /** Commits may have completed with a lower wait count; see `Reduction` in `raft/model/types.ts`. */
+  reduced: v.exactOptional(
+    v.nullable(v.object({ leader: name, term: count, k: count, servers: names, since: count })),
+  ),
+  /** The lowest wait count with which this node would continue as the primary. */
+  lowestCount: v.exactOptional(count),
   /** The failure tolerance, and the reasons why it is not higher. */
   margin: v.object({ losses: count, sentence: text, reasons: v.optional(toleranceReasons, []) }),
   /** The predicted write downtime if the primary's host or (`crashMs`) its mysqld failed now. */

@@ -31,6 +31,8 @@ const openKeys = [
   ...[
     "members",
     "quorum",
+    "reduced",
+    "lowestCount",
     "priority",
     "zone",
     "errant",

@@ -32,6 +32,8 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     readOnlyPrimary: true,
     standbys: [],
     acknowledges: "yes",
+    reduced: null,
+    lowestCount: 1,
     election: {
       votes: true,
       stands: true,

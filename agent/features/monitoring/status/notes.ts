@@ -8,7 +8,7 @@ import {
   isApplierHeld,
   isReceiverHeld,
 } from "../../../../mysql/replication/operator_holds.ts";
-import { quorum } from "../../../../raft/model/quorum.ts";
+import { waitCount } from "../../../../raft/model/quorum.ts";
 import type { NodeMemory, ScheduledSwitchover } from "../../../state/store.ts";
 
 export interface NotesContext {
@@ -49,10 +49,8 @@ export function notesOf(
 
 /** Why a writable primary confirms commits too early; null if semi-sync is set correctly. */
 export function looseSemiSync(state: State, facts: ServerFacts | null): string | null {
-  const { membership } = state.durable;
-  if (!isLeading(state)) return null;
-  if (membership === null || facts === null) return null;
-  const { k } = quorum(membership);
+  if (!isLeading(state) || facts === null) return null;
+  const k = waitCount(state.durable);
   const { enabled, status, waitForCount } = facts.semiSyncSource;
   if (k === 0 || (enabled && status && waitForCount >= k)) return null;
   const actual = enabled ? `waiting for ${waitForCount}` : "OFF";

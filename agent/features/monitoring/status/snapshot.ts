@@ -8,9 +8,21 @@ import { isHeld, requiredOfCandidate } from "../../../../raft/data/held.ts";
 import { readOnlyPolicy } from "../../../../raft/election/priority.ts";
 import { describe, reasonOf } from "../../../../raft/describe.ts";
 import { pauseRefusal } from "../../../../raft/maintenance/pause.ts";
-import { memberOf, quorum, quorumOf, voters, votesNeeded } from "../../../../raft/model/quorum.ts";
+import {
+  memberOf,
+  quorum,
+  quorumOf,
+  reducedCount,
+  voters,
+  votesNeeded,
+} from "../../../../raft/model/quorum.ts";
 import { certainAfterRestart } from "../../../../raft/data/uncertain.ts";
-import { isManaged, isReadOnlyPrimary, type State } from "../../../../raft/model/state.ts";
+import {
+  awaitedCount,
+  isManaged,
+  isReadOnlyPrimary,
+  type State,
+} from "../../../../raft/model/state.ts";
 import { chain } from "../../../../raft/model/reason.ts";
 import { campaignRefusal, ineligibleReason } from "../../../../raft/election/eligibility.ts";
 import {
@@ -78,7 +90,6 @@ export function snapshot(context: SnapshotContext): NodeStatus {
   const { config, state } = context;
   const { membership, term } = state.durable;
   const members = membership?.members ?? [];
-  const sizes = membership === null ? quorumOf(0) : quorum(membership);
   return {
     version: 1,
     id: config.id,
@@ -94,7 +105,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     idle: members.filter(({ kind }) => kind === "idle" || kind === "learner").map(({ id }) => id),
     witness: members.find(({ kind }) => kind === "witness")?.id ?? null,
     members: members.map(({ id }) => id),
-    quorum: sizes,
+    ...countsOf(config, state),
     tolerance: toleranceOf(context),
     // During a pause there is no automatic failover to predict.
     downtime: state.paused ? null : context.downtime,
@@ -187,6 +198,19 @@ function hasServerAsReason(config: Config, state: State): boolean {
   const cause = reason?.name === "not_standing" ? reason.cause : reason;
   return typeof cause !== "string" && cause?.name === "server_unavailable" &&
     cause.health === state.server.health && !cause.shuttingDown;
+}
+
+function countsOf(
+  config: Config,
+  state: State,
+): Pick<NodeStatus, "quorum" | "reduced" | "lowestCount"> {
+  const { membership } = state.durable;
+  const sizes = membership === null ? quorumOf(0) : quorum(membership);
+  return {
+    quorum: state.role === "leader" ? { ...sizes, k: awaitedCount(state) } : sizes,
+    reduced: membership?.reduced ?? null,
+    lowestCount: reducedCount(state.durable, config.minAcknowledgements) ?? sizes.k,
+  };
 }
 
 function toleranceOf(context: SnapshotContext): NodeStatus["tolerance"] {
