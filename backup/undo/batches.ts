@@ -2,6 +2,7 @@
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import { writeMs } from "../table_import/session.ts";
+import { whenCaughtUp } from "./backlog.ts";
 import { sizeOf, tableOf } from "./changes.ts";
 import { inspect } from "./inspect.ts";
 import { markerStatements } from "./markers.ts";
@@ -11,7 +12,6 @@ import { UndoRefusal } from "./refusal.ts";
 import type { ConflictReason } from "./states.ts";
 import { readFingerprint } from "./tables.ts";
 import { ForeignKeyViolation, writeRows } from "./write.ts";
-import { whenCaughtUp } from "./backlog.ts";
 
 const batchRows = 1_000;
 const batchBytes = 4 * 2 ** 20;
@@ -34,10 +34,10 @@ export function* pendingBatches({ order, states, tables }: Plan) {
   let batch = { changes: [] as number[], percent: 0 };
   let bytes = 0;
   for (let at = 0; at < order.changes.length; at++) {
-    const change = order.changes[at]!;
+    const change = order.changes.at(at);
     if (states.of(change) !== "pending") continue;
     const isFull = batch.changes.length >= batchRows || bytes >= batchBytes;
-    if (isFull && order.groups[change] !== order.groups[batch.changes.at(-1)!]) {
+    if (isFull && order.groups.at(change) !== order.groups.at(batch.changes.at(-1)!)) {
       yield batch;
       batch = { changes: [], percent: Math.floor(100 * at / order.changes.length) };
       bytes = 0;
@@ -52,7 +52,7 @@ export function* pendingBatches({ order, states, tables }: Plan) {
 export async function previewBatch(plan: Plan, batch: readonly number[]): Promise<void> {
   for (const [change, { kind, hasNewKey }] of await inspect(plan, batch, "")) {
     if (kind !== "updated" || hasNewKey || plan.dependencies.hasNeeds(change)) continue;
-    plan.plainUpdates[change] = 1;
+    plan.plainUpdates.set(change, 1);
   }
 }
 
@@ -62,7 +62,7 @@ export async function previewBatch(plan: Plan, batch: readonly number[]): Promis
  */
 export async function restoreBatch(plan: Plan, batch: readonly number[]): Promise<void> {
   const { primary } = plan;
-  const isPlain = (change: number) => plan.plainUpdates[change] === 1;
+  const isPlain = (change: number) => plan.plainUpdates.at(change) === 1;
   await whenCaughtUp(plan.readLaterWork, async () => {
     await primary.query(limitIdleTime);
     try {

@@ -16,7 +16,7 @@ export interface ChangedTable extends Definition {
   /** The number of its first change. */
   readonly first: number;
   /** By change, from `first` on. An image is 0 if the row did not exist. */
-  readonly records: Uint32Array;
+  readonly records: NumberList;
   readonly oldImages: NumberList;
   readonly newImages: NumberList;
   /** By image. */
@@ -61,6 +61,6 @@ export function takeLoggedState(
   change: number,
 ): void {
   if (states.of(change) === "pending") {
-    states.set(change, log.tracker.stateOf(records[change - first]!));
+    states.set(change, log.tracker.stateOf(records.at(change - first)));
   }
 }

@@ -3,6 +3,7 @@ import { quoteTable } from "../../mysql/facts/engines.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { type ChangedTable, isOldImage, updatesAny } from "./changes.ts";
+import type { NumberPages } from "./number_pages.ts";
 import { Dependencies, type Obstacle } from "./order.ts";
 import { type Refuse, UndoRefusal } from "./refusal.ts";
 import { numberColumn, same } from "./sql.ts";
@@ -22,11 +23,12 @@ const insertedRowsMax = 10_000;
 export async function findDependencies(
   decoder: TableReader,
   tables: readonly ChangedTable[],
-  changes: number,
+  pages: NumberPages,
   refuse: Refuse,
 ): Promise<Dependencies> {
   const matcher = new KeyMatcher(decoder);
-  const dependencies = new Dependencies(changes);
+  const changes = tables.reduce((sum, { records }) => sum + records.length, 0);
+  const dependencies = new Dependencies(pages, changes);
   const add = async (obstacle: Obstacle, waiting: KeyValues, needed: KeyValues) => {
     for await (const [one, change] of matcher.matches(waiting, needed)) {
       if (one !== change || obstacle !== "duplicate") dependencies.add(one, { change, obstacle });
@@ -110,12 +112,10 @@ class KeyMatcher {
       `CREATE TABLE ${pairs} (image INT UNSIGNED PRIMARY KEY, is_old BOOL, other INT UNSIGNED) ENGINE=MyISAM`,
     );
     for (let start = 1; start < changeOf.length; start += insertedRowsMax) {
-      const rows = [...changeOf.view().subarray(start, start + insertedRowsMax)].map(
-        (change, at) => {
-          const isOld = isOldImage(table, start + at);
-          return `(${start + at},${isOld},${(isOld ? newImages : oldImages).at(change - first)})`;
-        },
-      );
+      const rows = changeOf.values(start).take(insertedRowsMax).map((change, at) => {
+        const isOld = isOldImage(table, start + at);
+        return `(${start + at},${isOld},${(isOld ? newImages : oldImages).at(change - first)})`;
+      }).toArray();
       await this.#decoder.query(`INSERT INTO ${pairs} VALUES ${rows}`);
     }
     return pairs;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { definition } from "../../tests/fakes/undo_table.ts";
+import { definition, memoryStorage } from "../../tests/fakes/undo_table.ts";
 import { parseFinding, settle } from "./findings.ts";
 import { Dependencies, type Obstacle } from "./order.ts";
 import { States } from "./states.ts";
@@ -9,7 +9,9 @@ const update = (fields: string) => parseFinding({ key, compared }, "updated", fi
 
 /** The first change needs the second. */
 function settled(obstacle: Obstacle, ...fields: readonly [string, string]) {
-  const progress = { dependencies: new Dependencies(2), states: new States(2) };
+  const { pages } = memoryStorage();
+  const states = new States(pages, [{ first: 0, records: fields }]);
+  const progress = { dependencies: new Dependencies(pages, 2), states };
   progress.dependencies.add(0, { change: 1, obstacle });
   settle(progress, new Map(fields.map(update).entries()));
   return progress.states.of(0);

@@ -30,10 +30,10 @@ import { isReadable, originOf, type Segment } from "../repository/catalog.ts";
 import { readCatalog } from "../repository/catalog_reader.ts";
 import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
+import { bytesBetween, LargeBacklog } from "./backlog.ts";
 import { archivedBefore, loggedBefore, mayOverlap } from "./log_start.ts";
 import { type Refuse, UndoRefusal } from "./refusal.ts";
 import type { Selection } from "./selection.ts";
-import { bytesBetween, LargeBacklog } from "./backlog.ts";
 
 export interface HistoryOptions {
   readonly selection: Selection;

@@ -2,18 +2,26 @@
 import { Buffer } from "node:buffer";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import { type ChangedTable, kindOf } from "./changes.ts";
+import { hasSameEncoding } from "./column_metadata.ts";
 import { binlogStatement, imageOf, insertEvents, renamedMap } from "./image_events.ts";
 import { NumberList } from "./number_list.ts";
+import type { NumberPages } from "./number_pages.ts";
 import { UndoRefusal } from "./refusal.ts";
 import type { Row } from "./rows.ts";
 import type { TableLog } from "./table_log.ts";
 import type { Column } from "./tables.ts";
-import { hasSameEncoding } from "./column_metadata.ts";
 
 export interface LogFormat {
   /** The format description. */
   readonly event: Uint8Array;
   readonly hasChecksums: boolean;
+}
+
+interface Place {
+  /** The numbers of the table and of its first change. */
+  readonly index: number;
+  readonly first: number;
+  readonly pages: NumberPages;
 }
 
 interface Target {
@@ -25,14 +33,13 @@ export const imageSchema = "images";
 /** The time that MySQL needs for a BINLOG statement grows faster than its size. */
 const statementBytes = 2 ** 18;
 
-/** `index` numbers the table, and `first` its first change. */
 export function writeImages(
   log: TableLog,
-  { index, first }: { readonly index: number; readonly first: number },
+  place: Place,
   { event, hasChecksums }: LogFormat,
   write: Target["write"],
 ): ChangedTable {
-  const table = describeTable(log, index, first);
+  const table = describeTable(log, place);
   if (!hasOneEncoding(table)) throw alteredWithin(table, "another column type");
   write(binlogStatement(Buffer.from(event)));
   writeRows(table, { hasChecksums, write });
@@ -54,7 +61,7 @@ function alteredWithin(table: ChangedTable, what: string): UndoRefusal {
 }
 
 /** It has the columns of the last selected change, and the keys that consist of those. */
-function describeTable(log: TableLog, index: number, first: number): ChangedTable {
+function describeTable(log: TableLog, { index, first, pages }: Place): ChangedTable {
   const { table, tracker } = log;
   const layout = [...log.layouts].at(-1)!;
   const columns = layout.positions.map((at) => table.columns[at]!);
@@ -73,10 +80,10 @@ function describeTable(log: TableLog, index: number, first: number): ChangedTabl
     images: { schema: imageSchema, name: `t${index}` },
     first,
     records,
-    oldImages: new NumberList(),
-    newImages: new NumberList(),
-    changeOf: new NumberList(),
-    sizes: new NumberList(),
+    oldImages: new NumberList(pages),
+    newImages: new NumberList(pages),
+    changeOf: new NumberList(pages),
+    sizes: new NumberList(pages),
     counts: { inserted: 0, updated: 0, deleted: 0 },
   };
 }
@@ -104,7 +111,7 @@ function writeRows(table: ChangedTable, { hasChecksums, write }: Target): void {
   };
   const lacking = (row: Row | null) => layout.positions.filter((at) => row && !row[at]).length;
   sizes.push(0);
-  records.forEach((record, index) => {
+  records.values().forEach((record, index) => {
     const old = tracker.row(record, "old");
     const latest = tracker.row(record, "new");
     if (lacking(old) !== lacking(latest)) throw alteredWithin(table, "a column");

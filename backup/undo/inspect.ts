@@ -2,6 +2,7 @@
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import { writeMs } from "../table_import/session.ts";
+import { lockedBytesMax } from "./backlog.ts";
 import { kindOf, tableOf, takeLoggedState } from "./changes.ts";
 import { type Finding, holds, parseFinding, settle } from "./findings.ts";
 import type { Plan } from "./plan.ts";
@@ -18,7 +19,6 @@ import {
 } from "./sql.ts";
 import { affected, type StagedTable } from "./staging.ts";
 import type { Column } from "./tables.ts";
-import { lockedBytesMax } from "./backlog.ts";
 
 export type Locking = "" | "FOR UPDATE OF t" | "FOR UPDATE OF t NOWAIT";
 

@@ -1,56 +1,73 @@
-/** Numbers distinct byte strings from 1, in a hash table outside the heap. Pure. */
+/** Numbers distinct byte strings from 1, in a hash table with linear probing. Pure. */
 import { NumberList } from "./number_list.ts";
-import { isSame } from "./rows.ts";
+import { isSame, type Storage } from "./rows.ts";
 
 export class KeyNumbers {
-  #bytes = new Uint8Array(64);
-  /** By number: where its key ends in `#bytes`. */
-  readonly #ends = new NumberList();
-  #slots = new Uint32Array(16);
+  readonly #storage: Storage;
+  /** By number: the stored row whose only value is the key. */
+  readonly #rows: NumberList;
+  /** A slot has two entries: a number, and the hash of its key, which saves reading other keys. */
+  #slots: NumberList;
+  #capacity = 16;
   #count = 0;
+
+  constructor(storage: Storage) {
+    this.#storage = storage;
+    this.#rows = new NumberList(storage.pages);
+    this.#slots = new NumberList(storage.pages);
+  }
 
   /** 0 if the key was never added. */
   find(key: Uint8Array): number {
-    return this.#slots[this.#slotOf(key)]!;
+    const hash = hashOf(key);
+    for (let probe = hash;; probe++) {
+      const slot = this.#slotOf(probe);
+      const number = this.#slots.at(slot);
+      if (number === 0) return 0;
+      if (this.#slots.at(slot + 1) === hash && isSame(this.keyOf(number), key)) return number;
+    }
   }
 
   add(key: Uint8Array): number {
-    const slot = this.#slotOf(key);
-    if (this.#slots[slot] !== 0) return this.#slots[slot]!;
-    const start = this.#ends.at(this.#count);
-    const end = start + key.length;
-    if (end > this.#bytes.length) {
-      this.#bytes = new Uint8Array(this.#bytes.buffer.transfer(2 * end));
-    }
-    this.#bytes.set(key, start);
-    this.#slots[slot] = ++this.#count;
-    this.#ends.set(this.#count, end);
-    if (2 * this.#count > this.#slots.length) this.#grow();
+    const known = this.find(key);
+    if (known !== 0) return known;
+    this.#rows.set(++this.#count, this.#storage.rows.add([key]));
+    this.#insert(this.#count, hashOf(key));
+    if (2 * this.#count > this.#capacity) this.#grow();
     return this.#count;
   }
 
-  /** Valid until the next key is added. */
   keyOf(number: number): Uint8Array {
-    return this.#bytes.subarray(this.#ends.at(number - 1), this.#ends.at(number));
+    return this.#storage.rows.get(this.#rows.at(number))![0]!;
   }
 
-  #slotOf(key: Uint8Array): number {
-    let hash = 1;
-    for (let at = 0; at < key.length; at++) {
-      hash = Math.imul(hash ^ key[at]!, 0x9e3779b1);
-      hash ^= hash >>> 15;
-    }
-    for (;; hash++) {
-      const slot = hash & (this.#slots.length - 1);
-      const number = this.#slots[slot]!;
-      if (number === 0 || isSame(this.keyOf(number), key)) return slot;
-    }
+  #slotOf(probe: number): number {
+    return 2 * (probe & (this.#capacity - 1));
   }
 
+  #insert(number: number, hash: number): void {
+    let probe = hash;
+    while (this.#slots.at(this.#slotOf(probe)) !== 0) probe++;
+    this.#slots.set(this.#slotOf(probe), number);
+    this.#slots.set(this.#slotOf(probe) + 1, hash);
+  }
+
+  /** In the order of the slots, each page is loaded about once. */
   #grow(): void {
-    this.#slots = new Uint32Array(2 * this.#slots.length);
-    for (let number = 1; number <= this.#count; number++) {
-      this.#slots[this.#slotOf(this.keyOf(number))] = number;
+    const slots = this.#slots;
+    this.#slots = new NumberList(this.#storage.pages);
+    this.#capacity *= 2;
+    for (let slot = 0; slot < slots.length; slot += 2) {
+      if (slots.at(slot) !== 0) this.#insert(slots.at(slot), slots.at(slot + 1));
     }
   }
+}
+
+export function hashOf(key: Uint8Array): number {
+  let hash = 1;
+  for (let at = 0; at < key.length; at++) {
+    hash = Math.imul(hash ^ key[at]!, 0x9e3779b1);
+    hash ^= hash >>> 15;
+  }
+  return hash >>> 0;
 }

@@ -1,5 +1,6 @@
 /** Orders the changes of an undo by what they need from each other. Pure. */
 import { NumberList } from "./number_list.ts";
+import type { NumberPages } from "./number_pages.ts";
 
 /**
  * What prevents a row from being restored until another one is: that one has its unique value, is its
@@ -15,108 +16,114 @@ export interface Need {
 
 export interface Order {
   /** Each change follows those that it needs, unless they are in its group. */
-  readonly changes: Uint32Array;
+  readonly changes: NumberList;
   /** By change. Changes that need each other form a group, and are restored in one transaction. */
-  readonly groups: Uint32Array;
+  readonly groups: NumberList;
   /** By change. MySQL checks unique keys row by row, so a lower level needs an earlier statement. */
-  readonly levels: Uint32Array;
+  readonly levels: NumberList;
   /** By change: 1 if its own group needs its unique value, so that the row must be deleted first. */
-  readonly vacates: Uint8Array;
+  readonly vacates: NumberList;
   readonly largestGroup: number;
 }
 
 /** A directed graph, with a linked list of edges for each change. */
 export class Dependencies {
+  readonly #pages: NumberPages;
+  readonly #count: number;
   /** Edges are numbered from 1. */
-  readonly #firstEdges: Uint32Array;
-  readonly #nextEdges = new NumberList();
-  readonly #targets = new NumberList();
-  readonly #obstacles = new NumberList();
+  readonly #firstEdges: NumberList;
+  readonly #nextEdges: NumberList;
+  readonly #targets: NumberList;
+  readonly #obstacles: NumberList;
 
-  constructor(changes: number) {
-    this.#firstEdges = new Uint32Array(changes);
+  constructor(pages: NumberPages, changes: number) {
+    this.#pages = pages;
+    this.#count = changes;
+    this.#firstEdges = new NumberList(pages);
+    this.#nextEdges = new NumberList(pages);
+    this.#targets = new NumberList(pages);
+    this.#obstacles = new NumberList(pages);
   }
 
   add(change: number, need: Need): void {
-    this.#nextEdges.push(this.#firstEdges[change]!);
+    this.#nextEdges.push(this.#firstEdges.at(change));
     this.#targets.push(need.change);
     this.#obstacles.push(obstacles.indexOf(need.obstacle));
-    this.#firstEdges[change] = this.#targets.length;
+    this.#firstEdges.set(change, this.#targets.length);
   }
 
   hasNeeds(change: number): boolean {
-    return this.#firstEdges[change] !== 0;
+    return this.#firstEdges.at(change) !== 0;
   }
 
   *needsOf(change: number): Generator<Need> {
-    for (let edge = this.#firstEdges[change]!; edge !== 0; edge = this.#nextEdges.at(edge - 1)) {
+    for (let edge = this.#firstEdges.at(change); edge !== 0; edge = this.#nextEdges.at(edge - 1)) {
       const obstacle = obstacles[this.#obstacles.at(edge - 1)]!;
       yield { change: this.#targets.at(edge - 1), obstacle };
     }
   }
 
   order(): Order {
-    const { length } = this.#firstEdges;
-    const changes = new Uint32Array(length);
-    const groups = new Uint32Array(length);
-    const levels = new Uint32Array(length);
-    const vacates = new Uint8Array(length);
-    let ordered = 0;
+    const changes = new NumberList(this.#pages);
+    const groups = new NumberList(this.#pages);
+    const levels = new NumberList(this.#pages);
+    const vacates = new NumberList(this.#pages);
     let largestGroup = 0;
     this.#visitGroups((members) => {
-      changes.set(members, ordered);
-      ordered += members.length;
-      largestGroup = Math.max(largestGroup, members.length);
-      for (const member of members) groups[member] = ordered;
+      const start = changes.length;
+      for (const member of members) changes.push(member);
+      const group = changes.length;
+      largestGroup = Math.max(largestGroup, changes.length - start);
+      for (const member of changes.values(start)) groups.set(member, group);
       let level = 0;
-      for (const member of members) {
+      for (const member of changes.values(start)) {
         for (const { change, obstacle } of this.needsOf(member)) {
           if (obstacle !== "duplicate") continue;
-          if (groups[change] === ordered) vacates[change] = 1;
-          else level = Math.max(level, levels[change]! + 1);
+          if (groups.at(change) === group) vacates.set(change, 1);
+          else level = Math.max(level, levels.at(change) + 1);
         }
       }
-      for (const member of members) levels[member] = level;
+      for (const member of changes.values(start)) levels.set(member, level);
     });
     return { changes, groups, levels, vacates, largestGroup };
   }
 
   /** Tarjan's algorithm for strongly connected components, without recursion. */
-  #visitGroups(visit: (members: Uint32Array) => void): void {
-    const edges = this.#firstEdges.slice();
+  #visitGroups(visit: (members: Iterable<number>) => void): void {
+    // By change: the next edge to follow.
+    const edges = new NumberList(this.#pages);
     const finished = 2 ** 32 - 1;
     // The lowest position in `stack` that a change reaches, from 1.
-    const lowest = new Uint32Array(edges.length);
-    const stack = new Uint32Array(edges.length);
-    const path = new Uint32Array(edges.length);
-    let stacked = 0;
-    let depth = 0;
+    const lowest = new NumberList(this.#pages);
+    const stack = new NumberList(this.#pages);
+    const path = new NumberList(this.#pages);
     const enter = (change: number) => {
-      stack[stacked++] = path[depth++] = change;
-      lowest[change] = stacked;
+      stack.push(change);
+      path.push(change);
+      lowest.set(change, stack.length);
+      edges.set(change, this.#firstEdges.at(change));
     };
-    for (let root = 0; root < edges.length; root++) {
-      if (lowest[root] === 0) enter(root);
-      while (depth > 0) {
-        const change = path[depth - 1]!;
-        const edge = edges[change]!;
+    for (let root = 0; root < this.#count; root++) {
+      if (lowest.at(root) === 0) enter(root);
+      while (path.length > 0) {
+        const change = path.at(path.length - 1);
+        const edge = edges.at(change);
         if (edge !== 0) {
           const target = this.#targets.at(edge - 1);
-          if (lowest[target] === 0) {
+          if (lowest.at(target) === 0) {
             enter(target);
             continue;
           }
-          lowest[change] = Math.min(lowest[change]!, lowest[target]!);
-          edges[change] = this.#nextEdges.at(edge - 1);
+          lowest.set(change, Math.min(lowest.at(change), lowest.at(target)));
+          edges.set(change, this.#nextEdges.at(edge - 1));
           continue;
         }
-        depth--;
-        const start = lowest[change]! - 1;
-        if (stack[start] !== change) continue;
-        const members = stack.subarray(start, stacked);
-        for (const member of members) lowest[member] = finished;
-        visit(members);
-        stacked = start;
+        path.truncate(path.length - 1);
+        const start = lowest.at(change) - 1;
+        if (stack.at(start) !== change) continue;
+        for (const member of stack.values(start)) lowest.set(member, finished);
+        visit(stack.values(start));
+        stack.truncate(start);
       }
     }
   }
@@ -124,8 +131,8 @@ export class Dependencies {
 
 /** Divides ordered changes between two groups, near the middle. Null if they are one group. */
 export function halves(changes: readonly number[], { groups }: Order) {
-  const middle = groups[changes[changes.length >> 1]!];
-  const isMiddle = (change: number) => groups[change] === middle;
+  const middle = groups.at(changes[changes.length >> 1]!);
+  const isMiddle = (change: number) => groups.at(change) === middle;
   const at = changes.findIndex(isMiddle) || changes.findLastIndex(isMiddle) + 1;
   return at === changes.length ? null : [changes.slice(0, at), changes.slice(at)];
 }

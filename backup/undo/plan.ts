@@ -5,6 +5,8 @@ import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { computingSettings, preparePrimary } from "../table_import/session.ts";
 import { type ChangedTable, changesOf, takeLoggedState } from "./changes.ts";
 import { findDependencies } from "./dependencies.ts";
+import { NumberList } from "./number_list.ts";
+import type { NumberPages } from "./number_pages.ts";
 import type { Dependencies, Order } from "./order.ts";
 import type { Refuse } from "./refusal.ts";
 import { writeRefusals } from "./rules.ts";
@@ -14,6 +16,7 @@ import { States } from "./states.ts";
 /** What the binary log shows. */
 export interface Changes {
   readonly decoder: TableReader;
+  readonly pages: NumberPages;
   readonly tables: readonly ChangedTable[];
   readonly dependencies: Dependencies;
   readonly order: Order;
@@ -31,7 +34,7 @@ export interface Plan extends Changes {
   readonly settings: string;
   readonly tables: readonly StagedTable[];
   /** By change: 1 if it updates a row under the same key and needs no other change. The preview sets it. */
-  readonly plainUpdates: Uint8Array;
+  readonly plainUpdates: NumberList;
 }
 
 const undoSettings = setSession([
@@ -61,28 +64,28 @@ export async function prepareSession(primary: TableReader): Promise<string> {
 export async function orderChanges(
   decoder: TableReader,
   tables: readonly ChangedTable[],
+  pages: NumberPages,
   refuse: Refuse,
 ): Promise<Changes> {
-  const count = tables.reduce((sum, { records }) => sum + records.length, 0);
-  const states = new States(count);
+  const states = new States(pages, tables);
   for (const table of tables) {
     for (const change of changesOf(table)) takeLoggedState(table, states, change);
   }
-  const dependencies = await findDependencies(decoder, tables, count, refuse);
+  const dependencies = await findDependencies(decoder, tables, pages, refuse);
   const order = dependencies.order();
   for (const refusal of writeRefusals(tables, order, states)) refuse(refusal);
-  return { decoder, tables, dependencies, order, states };
+  return { decoder, pages, tables, dependencies, order, states };
 }
 
 export async function createPlan(
   parts: Changes & Omit<Plan, "tables" | "plainUpdates">,
   options: StagingOptions,
 ): Promise<Plan> {
-  const { primary, settings, order } = parts;
+  const { primary, settings, pages } = parts;
   const tables = await Array.fromAsync(parts.tables, (table) => stageTable(parts, table, options));
   // Generated columns are computed as for the server's clients.
   await primary.query(settings);
   // DELETE resolves an alias only with a default database.
   await primary.query(`USE ${quoteIdentifier(tables[0]!.schema)}`);
-  return { ...parts, tables, plainUpdates: new Uint8Array(order.changes.length) };
+  return { ...parts, tables, plainUpdates: new NumberList(pages) };
 }

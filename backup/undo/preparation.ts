@@ -7,20 +7,21 @@ import type { Repository } from "../repository/repository.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { dropLeftoverAccounts } from "../table_import/import_tables.ts";
 import { prepareSource } from "../table_import/session.ts";
+import { cascadingAncestors } from "./cascades.ts";
+import type { ChangedTable } from "./changes.ts";
 import { checkLogged, checkVersion, lockPrimary, withStoredNames } from "./checks.ts";
 import { decodeImages, startDecoder, StatementFiles } from "./decoder.ts";
 import { History, timeProbesMax } from "./history.ts";
 import { writeImages } from "./images.ts";
+import type { NumberPages } from "./number_pages.ts";
 import { orderChanges, prepareSession } from "./plan.ts";
 import { type Refuse, UndoRefusal, withoutValues } from "./refusal.ts";
-import { RowFile } from "./row_file.ts";
 import { alterationRefusal, redefinitionRefusal } from "./rules.ts";
 import { Scan } from "./scan.ts";
 import type { Selection } from "./selection.ts";
+import { openStorage } from "./storage.ts";
 import { type Definition, readTable } from "./tables.ts";
 import { checkSpaceForCopy, openWorkDirectory, type WorkDirectory } from "./work_files.ts";
-import { cascadingAncestors } from "./cascades.ts";
-import type { ChangedTable } from "./changes.ts";
 
 export interface UndoOptions {
   readonly selection: Selection;
@@ -83,7 +84,7 @@ export class Preparation implements AsyncDisposable {
       }
       return definitions.get(key) ?? null;
     };
-    const store = this.#resources.use(new RowFile(work.path));
+    const storage = openStorage(work.path, this.#resources);
     const parts = {
       ...options,
       selection,
@@ -92,7 +93,7 @@ export class Preparation implements AsyncDisposable {
       refuse,
       define,
       ancestors: await cascadingAncestors(selection.tables, define),
-      store,
+      storage,
       directory: work.path,
     };
 
@@ -115,7 +116,8 @@ export class Preparation implements AsyncDisposable {
       for (const log of scan.selected) refuse(alterationRefusal(log));
       return bytes;
     };
-    return { ...await this.#decode(scan, work), extent, primary, settings, readLaterWork };
+    const changes = await this.#decode(scan, work, storage.pages);
+    return { ...changes, extent, primary, settings, readLaterWork };
   }
 
   /** Removes row values from an error of `work`, and tells a refusal what to restore instead. */
@@ -136,7 +138,7 @@ export class Preparation implements AsyncDisposable {
     if (!this.refusals.has(key)) this.refusals.set(key, refusal);
   };
 
-  async #decode(scan: Scan, work: WorkDirectory) {
+  async #decode(scan: Scan, work: WorkDirectory, pages: NumberPages) {
     const { progress } = this.#options;
     const widens = this.refusals.values().some(({ reason }) => reason === "ddl");
     checkSpaceForCopy(work.path, 0);
@@ -152,7 +154,7 @@ export class Preparation implements AsyncDisposable {
         const statements = new StatementFiles(work.path, index);
         const table = writeImages(
           log,
-          { index, first },
+          { index, first, pages },
           scan.format!,
           (sql) => statements.add(sql),
         );
@@ -171,7 +173,7 @@ export class Preparation implements AsyncDisposable {
     await prepareSource(decoder);
     await decoder.query("SET SESSION sort_buffer_size = 33554432");
     progress("Ordering the rows");
-    return await orderChanges(decoder, tables, this.#refuse);
+    return await orderChanges(decoder, tables, pages, this.#refuse);
   }
 
   /** An interruption closes the connection, and MySQL then rolls the open batch back. */

@@ -8,7 +8,7 @@ import type { Changes, Plan } from "./plan.ts";
 import type { ChangeKind } from "./rows.ts";
 import { hasNumber, numberColumn, rowWithKey, same, stagedRows } from "./sql.ts";
 import type { StagedTable } from "./staging.ts";
-import { type ConflictReason, isConflict } from "./states.ts";
+import { type ConflictReason, conflictReasons, isConflict } from "./states.ts";
 import type { ChangeGroup } from "./table_log.ts";
 import type { Column } from "./tables.ts";
 import { createPrivateFile } from "./work_files.ts";
@@ -50,20 +50,18 @@ const readChangesMax = 1_000;
 const partBytes = 2 ** 18;
 
 export function countChanges({ tables, states }: Changes): readonly TableCounts[] {
-  return tables.map((table) => {
-    const totals = { pending: 0, restored: 0, alreadyRestored: 0, conflicts: 0 };
-    const reasons: Partial<Record<ConflictReason, number>> = {};
-    for (const change of changesOf(table)) {
-      const state = states.of(change);
-      totals[isConflict(state) ? "conflicts" : state]++;
-      if (isConflict(state)) reasons[state] = (reasons[state] ?? 0) + 1;
-    }
+  return tables.map((table, index) => {
+    const reasons = conflictReasons.map((reason) => [reason, states.count(index, reason)] as const)
+      .filter(([, count]) => count > 0);
     return {
       schema: table.schema,
       name: table.name,
       ...table.counts,
-      ...totals,
-      reasons,
+      pending: states.count(index, "pending"),
+      restored: states.count(index, "restored"),
+      alreadyRestored: states.count(index, "alreadyRestored"),
+      conflicts: reasons.reduce((sum, [, count]) => sum + count, 0),
+      reasons: Object.fromEntries(reasons),
       groups: [...table.log.groups.values()].sort((one, other) => other.count - one.count),
       addedColumns: table.added.map(({ label }) => label),
     };

@@ -3,6 +3,7 @@ import { Buffer } from "node:buffer";
 import { writeAllSync } from "../../lib/files.ts";
 import { plural } from "../../lib/text.ts";
 import { type ChangedTable, changesOf, kindOf, sizeOf, tableOf } from "./changes.ts";
+import { NumberList } from "./number_list.ts";
 import type { Changes } from "./plan.ts";
 import { Preparation, type UndoOptions } from "./preparation.ts";
 import { countChanges, imagesQuery, type TableCounts, writeConflicts } from "./report.ts";
@@ -15,8 +16,8 @@ import {
   selectValue,
 } from "./review_sql.ts";
 import type { Extent } from "./scan.ts";
-import { createPrivateFile } from "./work_files.ts";
 import { isConflict } from "./states.ts";
+import { createPrivateFile } from "./work_files.ts";
 
 export interface Review extends Extent {
   readonly tables: readonly TableCounts[];
@@ -68,7 +69,7 @@ function findKeyConflicts(changes: Changes): void {
   for (const change of order.changes) {
     if (states.of(change) !== "pending") continue;
     const { log, records, first } = tableOf(tables, change);
-    const state = log.tracker.stateByOldKey(records[change - first]!);
+    const state = log.tracker.stateByOldKey(records.at(change - first));
     const lacksParent = parentsOf(changes, change).some((one) => isConflict(states.of(one)));
     states.set(change, state === "pending" && lacksParent ? "parent" : state);
   }
@@ -104,9 +105,9 @@ function isTooLarge(table: ChangedTable, change: number): boolean {
 }
 
 async function* reversals(changes: Changes): AsyncGenerator<string> {
-  const isParent = new Uint8Array(changes.order.changes.length);
+  const isParent = new NumberList(changes.pages);
   for (const change of changes.order.changes) {
-    for (const parent of parentsOf(changes, change)) isParent[parent] = 1;
+    for (const parent of parentsOf(changes, change)) isParent.set(parent, 1);
   }
   for (const list of pendingLists(changes)) {
     const table = tableOf(changes.tables, list[0]!);
@@ -126,7 +127,7 @@ async function* reversals(changes: Changes): AsyncGenerator<string> {
         table.log.table,
         old,
         kind === "deleted" ? null : values(columns.length),
-        { own: isParent[change] === 1 ? change : null, parents: parentsOf(changes, change) },
+        { own: isParent.at(change) === 1 ? change : null, parents: parentsOf(changes, change) },
       );
       if (sql !== null) yield sql;
     }

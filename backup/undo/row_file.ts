@@ -1,10 +1,9 @@
-/** Keeps rows in a private file. A row has its size, and then the size and bytes of each value. */
-import { writeAllSync } from "../../lib/files.ts";
+/** Keeps rows in a file. A row has its size, and then the size and bytes of each value. Pure. */
 import { dataViewOf } from "../../mysql/binary_log/events.ts";
 import { integerAt } from "../../mysql/binary_log/row_events.ts";
+import type { PageFile } from "./number_pages.ts";
 import { UndoRefusal } from "./refusal.ts";
 import { bytesOf, type Row, type RowStore, type Value } from "./rows.ts";
-import { checkSpaceForCopy } from "./work_files.ts";
 
 /** The number of a row is its offset in these units. */
 const unitBytes = 16;
@@ -12,9 +11,9 @@ const bufferBytes = 2 ** 20;
 const readBytes = 2 ** 12;
 const absent = 2 ** 32 - 1;
 
-export class RowFile implements RowStore, Disposable {
-  readonly #directory: string;
-  readonly #file: Deno.FsFile;
+export class RowFile implements RowStore {
+  readonly #file: PageFile;
+  readonly #checkSpace: (fileBytes: number) => void;
   #written = 0;
   /** Rows refer to their buffer, so none is used twice. */
   #tail = new Uint8Array(bufferBytes);
@@ -22,15 +21,10 @@ export class RowFile implements RowStore, Disposable {
   #used = unitBytes;
   #window = { start: 0, bytes: new Uint8Array() };
 
-  constructor(directory: string) {
-    const path = `${directory}/rows`;
-    this.#directory = directory;
-    this.#file = Deno.openSync(path, { read: true, append: true, createNew: true, mode: 0o600 });
-    Deno.removeSync(path);
-  }
-
-  [Symbol.dispose](): void {
-    this.#file.close();
+  /** `checkSpace` throws if the file must not grow to this size. */
+  constructor(file: PageFile, checkSpace: (fileBytes: number) => void) {
+    this.#file = file;
+    this.#checkSpace = checkSpace;
   }
 
   add(row: Row | null): number {
@@ -65,8 +59,8 @@ export class RowFile implements RowStore, Disposable {
   }
 
   #flush(neededBytes: number): void {
-    checkSpaceForCopy(this.#directory, this.#written + this.#used);
-    writeAllSync(this.#file, this.#tail.subarray(0, this.#used));
+    this.#checkSpace(this.#written + this.#used);
+    this.#file.write(this.#written, this.#tail.subarray(0, this.#used));
     this.#written += this.#used;
     this.#used = 0;
     this.#tail = new Uint8Array(Math.max(bufferBytes, neededBytes));
@@ -81,12 +75,7 @@ export class RowFile implements RowStore, Disposable {
       return this.#window.bytes.subarray(at, at + size);
     }
     const bytes = new Uint8Array(Math.min(Math.max(size, readBytes), -inTail));
-    this.#file.seekSync(start, Deno.SeekMode.Start);
-    for (let done = 0; done < bytes.length;) {
-      const read = this.#file.readSync(bytes.subarray(done));
-      if (read === null) throw new Error(`a file in ${this.#directory} was truncated`);
-      done += read;
-    }
+    this.#file.read(start, bytes);
     this.#window = { start, bytes };
     return bytes.subarray(0, size);
   }

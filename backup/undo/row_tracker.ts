@@ -9,7 +9,8 @@ import type { Gtid } from "../../mysql/binary_log/events.ts";
 import { gtidOf, holds } from "../../mysql/binary_log/log_file.ts";
 import { KeyNumbers } from "./key_numbers.ts";
 import { NumberList } from "./number_list.ts";
-import { isSame, type Row, type RowChange, type RowStore } from "./rows.ts";
+import type { NumberPages } from "./number_pages.ts";
+import { isSame, type Row, type RowChange, type RowStore, type Storage } from "./rows.ts";
 import type { Undone } from "./selection.ts";
 import type { State } from "./states.ts";
 
@@ -44,37 +45,54 @@ const keyBytesMax = 32;
 export class RowTracker {
   readonly #columns: readonly TrackedColumn[];
   readonly #store: RowStore;
+  readonly #pages: NumberPages;
   readonly #hasChildren: boolean;
-  readonly #keys = new KeyNumbers();
-  readonly #gtids = new KeyNumbers();
+  readonly #keys: KeyNumbers;
+  readonly #gtids: KeyNumbers;
   /** By key: the record of the row that has it now, and of the last ones with it as the old or new key. */
-  readonly #owners = { now: new NumberList(), old: new NumberList(), new: new NumberList() };
+  readonly #owners: Record<Side | "now", NumberList>;
   /** By key: the index in `keyStates`. */
-  readonly #keyStates = new NumberList();
+  readonly #keyStates: NumberList;
   /** These lists are by record. Records are numbered from 1. */
-  readonly #rows = { old: new NumberList(), new: new NumberList() };
-  readonly #exists = new NumberList();
-  readonly #isRestored = new NumberList();
-  readonly #conflicts = new NumberList();
+  readonly #rows: Record<Side, NumberList>;
+  readonly #exists: NumberList;
+  readonly #isRestored: NumberList;
+  readonly #conflicts: NumberList;
   /** The transaction that restored the row, or the only cause of its conflict; 0 if no undo can end that. */
-  readonly #causes = new NumberList();
+  readonly #causes: NumberList;
   /** The last value of `#transaction` with which the selection inserted or deleted the row. */
-  readonly #replacedIn = new NumberList();
+  readonly #replacedIn: NumberList;
+  /** For each change of an inserted row: its record, and the new values that it got. */
+  readonly #inserted: Record<"records" | "rows", NumberList>;
+  /** The keys of the inserted and deleted rows that the current transaction has changed. */
+  readonly #replaceable: NumberList;
   #transaction = 0;
   #count = 0;
-  /** The keys of the inserted and deleted rows that the current transaction has changed. */
-  #replaceable = new NumberList();
   #lastCause = { origin: null as Origin | null, number: 0 };
 
   /** Without a key column, each change gets its own record, and `records` lists the newest first. */
   constructor(
     columns: readonly TrackedColumn[],
-    store: RowStore,
+    storage: Storage,
     { hasChildren }: { readonly hasChildren: boolean },
   ) {
     this.#hasChildren = hasChildren;
     this.#columns = columns;
-    this.#store = store;
+    this.#store = storage.rows;
+    this.#pages = storage.pages;
+    this.#keys = new KeyNumbers(storage);
+    this.#gtids = new KeyNumbers(storage);
+    const list = () => new NumberList(storage.pages);
+    this.#owners = { now: list(), old: list(), new: list() };
+    this.#keyStates = list();
+    this.#rows = { old: list(), new: list() };
+    this.#exists = list();
+    this.#isRestored = list();
+    this.#conflicts = list();
+    this.#causes = list();
+    this.#replacedIn = list();
+    this.#replaceable = list();
+    this.#inserted = { records: list(), rows: list() };
   }
 
   /** Adds a change to be undone, which has full images. */
@@ -82,7 +100,7 @@ export class RowTracker {
     let record = this.#leave(before);
     if (record === 0 || this.#sideOf(record) === "old") record = this.#create(before);
     else this.#keepOtherWork(record, before!);
-    this.#rows.new.set(record, this.#store.add(after));
+    this.#setNewValues(record, after);
     const key = this.#arrive(after, record);
     if (key !== 0) this.#owners.new.set(key, record);
     if (before === null || after === null) this.#replacedIn.set(record, this.#transaction);
@@ -96,8 +114,7 @@ export class RowTracker {
    */
   endTransaction(): void {
     this.#transaction++;
-    if (this.#replaceable.length === 0) return;
-    for (const key of this.#replaceable.view()) {
+    for (const key of this.#replaceable) {
       const deleted = this.#owners.old.at(key);
       const inserted = this.#owners.now.at(key);
       if (this.#rows.new.at(deleted) !== 0 || this.#rows.old.at(inserted) !== 0) continue;
@@ -111,7 +128,7 @@ export class RowTracker {
       this.#owners.now.set(key, deleted);
       this.#owners.new.set(key, deleted);
     }
-    this.#replaceable = new NumberList();
+    this.#replaceable.truncate(0);
   }
 
   /** Adds any other change. Its images may be partial, but `before` must have the key. */
@@ -132,24 +149,19 @@ export class RowTracker {
    * The records with a lasting change: rows that existed by their first change, then inserted rows by
    * their last. Markers refer to this order, so every release must keep it.
    */
-  records(): Uint32Array {
-    const { old, new: latest } = this.#rows;
+  records(): NumberList {
+    const records = new NumberList(this.#pages);
     if (!this.#columns.some(({ isKey }) => isKey)) {
-      return Uint32Array.from({ length: this.#count }, (_, at) => this.#count - at);
+      for (let record = this.#count; record >= 1; record--) records.push(record);
+      return records;
     }
-    const existing = new NumberList();
-    const inserted = new BigUint64Array(this.#count);
-    let count = 0;
     for (let record = 1; record <= this.#count; record++) {
-      if (old.at(record) !== 0) existing.push(record);
-      else if (latest.at(record) !== 0) {
-        inserted[count++] = BigInt(latest.at(record)) << 32n | BigInt(record);
-      }
+      if (this.#rows.old.at(record) !== 0) records.push(record);
     }
-    for (const entry of inserted.subarray(0, count).sort()) {
-      existing.push(Number(BigInt.asUintN(32, entry)));
-    }
-    return existing.view();
+    this.#inserted.records.values().forEach((record, at) => {
+      if (this.#rows.new.at(record) === this.#inserted.rows.at(at)) records.push(record);
+    });
+    return records;
   }
 
   row(record: number, side: Side): Row | null {
@@ -200,6 +212,14 @@ export class RowTracker {
     return record;
   }
 
+  #setNewValues(record: number, row: Row | null): void {
+    const stored = this.#store.add(row);
+    this.#rows.new.set(record, stored);
+    if (row === null || this.#rows.old.at(record) !== 0) return;
+    this.#inserted.records.push(record);
+    this.#inserted.rows.push(stored);
+  }
+
   /** What others have written since the last selected change becomes part of the old values. */
   #keepOtherWork(record: number, current: Row): void {
     const old = this.row(record, "old");
@@ -240,7 +260,7 @@ export class RowTracker {
           ? value
           : after![at]
       );
-      this.#rows.new.set(record, this.#store.add(rest));
+      this.#setNewValues(record, rest);
     } else {
       // An undo also deletes a row in order to insert it again.
       const isGone = old === null ? after === null && undone === null && !isUncertain : hasLostKey;
@@ -370,9 +390,8 @@ export class RowTracker {
   }
 
   #gtidOf(cause: number): Gtid {
-    const [source = "", number = ""] = String.fromCharCode(...this.#gtids.keyOf(cause)).split(
-      /:(?=\d)/,
-    );
+    const gtid = String.fromCharCode(...this.#gtids.keyOf(cause));
+    const [source = "", number = ""] = gtid.split(/:(?=\d)/);
     return { source, number: BigInt(number) };
   }
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { parse } from "../../mysql/gtid.ts";
 import { uuid } from "../../tests/fakes/catalog.ts";
-import { memoryStore } from "../../tests/fakes/undo_table.ts";
+import { memoryStorage } from "../../tests/fakes/undo_table.ts";
 import { RowTracker } from "./row_tracker.ts";
 import type { Row } from "./rows.ts";
 import { RangeMatcher } from "./selection.ts";
@@ -18,7 +18,7 @@ function follow(transactions: readonly string[], hasChildren = false): RowTracke
     isGenerated: false,
     isJson: false,
   }));
-  const tracker = new RowTracker(columns, memoryStore(), { hasChildren });
+  const tracker = new RowTracker(columns, memoryStorage(), { hasChildren });
   const matcher = new RangeMatcher({ from: 1, to: 1 });
   const rowOf = (text = "") =>
     text === ""

@@ -1,4 +1,5 @@
 /** Rows as the binary log encodes their values. Pure. */
+import type { NumberPages } from "./number_pages.ts";
 
 /** Undefined if the image lacks the column. */
 export type Value = Uint8Array | undefined;
@@ -20,6 +21,12 @@ export type ChangeKind = typeof changeKinds[number];
 export interface RowStore {
   add(row: Row | null): number;
   get(number: number): Row | null;
+}
+
+/** Holds everything that grows with the number of selected rows. */
+export interface Storage {
+  readonly rows: RowStore;
+  readonly pages: NumberPages;
 }
 
 export function isSame(one: Value, other: Value): boolean {

@@ -151,7 +151,7 @@ export function* writeRefusals(
     const fires = (event: string, change: number) => {
       const kind = kindOf(table, change);
       if (kind !== "updated") return event === (kind === "inserted" ? "DELETE" : "INSERT");
-      return order.vacates[change] === 1 ? event !== "UPDATE" : event === "UPDATE";
+      return order.vacates.at(change) === 1 ? event !== "UPDATE" : event === "UPDATE";
     };
     for (const { name, event } of table.triggers) {
       if (!changesOf(table).some((one) => states.of(one) === "pending" && fires(event, one))) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { definition, tableLog } from "../../tests/fakes/undo_table.ts";
+import { definition, memoryStorage, tableLog } from "../../tests/fakes/undo_table.ts";
 import { readAlteration } from "./alterations.ts";
 import { writeImages } from "./images.ts";
 import { Dependencies } from "./order.ts";
@@ -7,13 +7,14 @@ import { alterationRefusal, hiddenCascades, writeRefusals } from "./rules.ts";
 import { States } from "./states.ts";
 import type { TableLog } from "./table_log.ts";
 
+const { pages } = memoryStorage();
 const other = { schema: "shop", name: "other" };
 const imagesOf = (
   log: TableLog,
 ) => [
   writeImages(
     log,
-    { index: 0, first: 0 },
+    { index: 0, first: 0, pages },
     { event: new Uint8Array(), hasChecksums: false },
     () => {},
   ),
@@ -63,12 +64,12 @@ Deno.test("only a cascade that a selected change could start is hidden", () => {
 });
 
 Deno.test("only a trigger that a pending change would fire is an obstacle", () => {
-  const states = new States(1);
+  const states = new States(pages, [{ first: 0, records: [1] }]);
   const fires = (event: string) => {
     const log = tableLog(["123>"], {
       table: { ...definition(), triggers: [{ name: "r", event }] },
     });
-    return [...writeRefusals(imagesOf(log), new Dependencies(1).order(), states)].length > 0;
+    return [...writeRefusals(imagesOf(log), new Dependencies(pages, 1).order(), states)].length > 0;
   };
   assert.deepEqual(["INSERT", "UPDATE", "DELETE"].filter(fires), ["INSERT"]);
   states.set(0, "alreadyRestored");

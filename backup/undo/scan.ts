@@ -4,12 +4,13 @@ import { gtidOf, type LogFile, type Transaction } from "../../mysql/binary_log/l
 import { formatLine } from "../../mysql/gtid.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { Statement } from "../archive/statement_text.ts";
+import { type Define, selectedCascades } from "./cascades.ts";
 import type { LogReader } from "./history.ts";
 import type { LogFormat } from "./images.ts";
 import { dropsForeignKey, effectOn } from "./logged_sql.ts";
 import { type MappedTable, type Outline, readOutline, readRowEvents } from "./outline.ts";
 import { type Refuse, UndoRefusal } from "./refusal.ts";
-import type { RowStore } from "./rows.ts";
+import type { Storage } from "./rows.ts";
 import {
   droppedCascade,
   laterRefusal,
@@ -26,11 +27,10 @@ import {
 } from "./selection.ts";
 import { TableLog } from "./table_log.ts";
 import type { Definition } from "./tables.ts";
-import { type Define, selectedCascades } from "./cascades.ts";
 
 export interface ScanOptions {
   readonly selection: Selection;
-  readonly store: RowStore;
+  readonly storage: Storage;
   readonly refuse: Refuse;
   readonly define: Define;
   /** The tables that the filter excludes, but whose changes can cascade into the others. */

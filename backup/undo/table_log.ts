@@ -8,10 +8,11 @@ import {
 } from "../../mysql/binary_log/row_events.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { Step } from "./alterations.ts";
+import { hasLoggedPrecision, hasSameEncoding } from "./column_metadata.ts";
 import { changesIn, hidesCascades, type Layout, prefixBytes } from "./image_events.ts";
 import { type RefusalReason, type Refuse, UndoRefusal } from "./refusal.ts";
 import { type Origin, RowTracker } from "./row_tracker.ts";
-import { bytesOf, type ChangeKind, isSame, type RowChange, type RowStore } from "./rows.ts";
+import { bytesOf, type ChangeKind, isSame, type RowChange, type Storage } from "./rows.ts";
 import {
   listsColumn,
   type Selection,
@@ -20,7 +21,6 @@ import {
   selectsVerb,
 } from "./selection.ts";
 import type { Column, Definition } from "./tables.ts";
-import { hasLoggedPrecision, hasSameEncoding } from "./column_metadata.ts";
 
 /** Row changes in the range. A row that changed twice counts twice. */
 export interface ChangeGroup {
@@ -44,7 +44,7 @@ export interface MappedLayout extends Layout {
 
 interface TableLogOptions {
   readonly selection: Selection;
-  readonly store: RowStore;
+  readonly storage: Storage;
   readonly refuse: Refuse;
   /** The columns that DDL adds in the course of the log, in that order. */
   readonly added: readonly string[];
@@ -86,7 +86,7 @@ export class TableLog {
       isKey: table.key.columns.includes(column),
       isJson: column.type === "json",
     }));
-    this.tracker = new RowTracker(tracked, options.store, {
+    this.tracker = new RowTracker(tracked, options.storage, {
       hasChildren: table.children.length > 0,
     });
   }

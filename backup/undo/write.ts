@@ -47,7 +47,8 @@ export async function writeRows(
   const { primary, order } = plan;
   const stepsOf = (changes: Iterable<number>): readonly Step[] =>
     [...Map.groupBy(changes, (change) => findings.get(change)!)].flatMap(([finding, equal]) => {
-      const isMoved = (change: number) => finding.kind === "updated" && order.vacates[change] === 1;
+      const isMoved = (change: number) =>
+        finding.kind === "updated" && order.vacates.at(change) === 1;
       return [...Map.groupBy(equal, isMoved)].map(([moves, numbers]) => ({
         ...finding,
         moves,
@@ -56,7 +57,7 @@ export async function writeRows(
     });
   const all = stepsOf(findings.keys());
   const kept = await Array.fromAsync(all, (step) => sumKeptColumns(primary, step, "n"));
-  const levels = Map.groupBy(findings.keys(), (change) => order.levels[change]!);
+  const levels = Map.groupBy(findings.keys(), (change) => order.levels.at(change));
   for (const [, changes] of [...levels].sort(([one], [other]) => one - other)) {
     const steps = stepsOf(changes);
     for (const step of steps) {

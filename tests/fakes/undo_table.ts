@@ -1,18 +1,32 @@
 /** The table shop.t (id, a, b) of TINYINT columns and its row events, for the pure parts of an undo. */
 import { Buffer } from "node:buffer";
+import { NumberPages, type PageFile } from "../../backup/undo/number_pages.ts";
 import type { Refuse } from "../../backup/undo/refusal.ts";
-import type { Row, RowStore } from "../../backup/undo/rows.ts";
+import { RowFile } from "../../backup/undo/row_file.ts";
+import type { Storage } from "../../backup/undo/rows.ts";
 import { type Selection, unfiltered } from "../../backup/undo/selection.ts";
 import { TableLog } from "../../backup/undo/table_log.ts";
 import type { Column, Definition } from "../../backup/undo/tables.ts";
 import { emptySet } from "../../mysql/gtid.ts";
 import { uuid } from "./catalog.ts";
 
-export function memoryStore(): RowStore {
-  const rows: Row[] = [];
+export function memoryPageFile(): PageFile {
+  let content = Buffer.alloc(0);
   return {
-    add: (row) => row === null ? 0 : rows.push(row),
-    get: (number) => rows[number - 1] ?? null,
+    read: (offset, bytes) => bytes.fill(0).set(content.subarray(offset, offset + bytes.length)),
+    write(offset, bytes) {
+      const end = offset + bytes.length;
+      if (end > content.length) content = Buffer.concat([content], 2 * end);
+      content.set(bytes, offset);
+    },
+  };
+}
+
+/** It caches only one page. */
+export function memoryStorage(): Storage {
+  return {
+    rows: new RowFile(memoryPageFile(), () => {}),
+    pages: new NumberPages(memoryPageFile(), 1),
   };
 }
 
@@ -58,7 +72,7 @@ export function tableLog(
   const refuse: Refuse = (refusal) => {
     if (refusal !== null) throw refusal;
   };
-  const log = new TableLog(table, { selection, store: memoryStore(), refuse, added });
+  const log = new TableLog(table, { selection, storage: memoryStorage(), refuse, added });
   const prefix = Array(8).fill(0);
   for (const change of changes) {
     const images = change.split(">").filter(Boolean).map((digits) => [...digits].map(Number));
