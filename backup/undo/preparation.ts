@@ -1,13 +1,12 @@
 /** The steps from a selection to its ordered changes, and the resources that they need. */
 import type { Connection } from "../../mysql/client/client.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
-import type { TableName } from "../../mysql/verify/table.ts";
 import { TableReader } from "../../mysql/verify/table_reader.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { dropLeftoverAccounts } from "../table_import/import_tables.ts";
 import { prepareSource } from "../table_import/session.ts";
-import { cascadingAncestors } from "./cascades.ts";
+import { cascadingAncestors, type Define } from "./cascades.ts";
 import type { ChangedTable } from "./changes.ts";
 import { checkLogged, checkVersion, lockPrimary, withStoredNames } from "./checks.ts";
 import { decodeImages, startDecoder, StatementFiles } from "./decoder.ts";
@@ -17,7 +16,7 @@ import type { NumberPages } from "./number_pages.ts";
 import { orderChanges, prepareSession } from "./plan.ts";
 import { type Refuse, UndoRefusal, withoutValues } from "./refusal.ts";
 import { alterationRefusal, redefinitionRefusal } from "./rules.ts";
-import { Scan } from "./scan.ts";
+import { Scan, type ScanOptions } from "./scan.ts";
 import type { Selection } from "./selection.ts";
 import { openStorage } from "./storage.ts";
 import { type Definition, readTable } from "./tables.ts";
@@ -73,17 +72,7 @@ export class Preparation implements AsyncDisposable {
     const settings = await prepareSession(primary);
     const selection = await withStoredNames(primary, options.selection);
     const work = await openWorkDirectory(options.directory, options.host, this.#resources);
-    const definitions = new Map<string, Definition | null>();
-    const define = async (table: TableName) => {
-      const key = quoteTable(table);
-      if (!definitions.has(key)) {
-        definitions.set(
-          key,
-          await readTable(primary, table, { settings, ignored: selection.ignored }),
-        );
-      }
-      return definitions.get(key) ?? null;
-    };
+    const define = definitionsOn(primary, { settings, ignored: selection.ignored });
     const storage = openStorage(work.path, this.#resources);
     const parts = {
       ...options,
@@ -99,10 +88,7 @@ export class Preparation implements AsyncDisposable {
 
     options.progress("Reading the binary log");
     const history = this.#resources.use(await History.open(parts));
-    await history.readAll(this.#scan = new Scan(parts));
-    const added = this.#scan.addedColumns();
-    if (added.size > 0) await history.readAll(this.#scan = new Scan(parts, added));
-    const scan = this.#scan;
+    const scan = await this.#readLog(history, parts);
     for (const log of scan.selected) {
       await checkLogged(primary, log, refuse);
       if (this.#isForReview) refuse(redefinitionRefusal(log));
@@ -137,6 +123,18 @@ export class Preparation implements AsyncDisposable {
     const key = keyOf(refusal);
     if (!this.refusals.has(key)) this.refusals.set(key, refusal);
   };
+
+  /** A second pass reads the rows from before a column was added. */
+  async #readLog(history: History, options: ScanOptions): Promise<Scan> {
+    this.#scan = new Scan(options);
+    await history.readAll(this.#scan);
+    const added = this.#scan.addedColumns();
+    if (added.size > 0) {
+      this.#scan = new Scan(options, added);
+      await history.readAll(this.#scan);
+    }
+    return this.#scan;
+  }
 
   async #decode(scan: Scan, work: WorkDirectory, pages: NumberPages) {
     const { progress } = this.#options;
@@ -186,6 +184,16 @@ export class Preparation implements AsyncDisposable {
     this.#resources.defer(() => signal.removeEventListener("abort", destroy));
     return connection;
   }
+}
+
+/** Reads each table once, so that all passes share its columns and its fingerprint. */
+function definitionsOn(primary: TableReader, options: Parameters<typeof readTable>[2]): Define {
+  const definitions = new Map<string, Definition | null>();
+  return async (table) => {
+    const key = quoteTable(table);
+    if (!definitions.has(key)) definitions.set(key, await readTable(primary, table, options));
+    return definitions.get(key) ?? null;
+  };
 }
 
 function keyOf({ reason, tables }: UndoRefusal): string {

@@ -10,7 +10,7 @@ import { UndoRefusal } from "./refusal.ts";
 import { type Filters, listsColumn } from "./selection.ts";
 import type { States } from "./states.ts";
 import type { TableLog } from "./table_log.ts";
-import type { Column } from "./tables.ts";
+import type { Column, Reference } from "./tables.ts";
 
 const groupRowsMax = 50_000;
 
@@ -101,14 +101,12 @@ function* alterationProblems(log: TableLog): Generator<string> {
   ) {
     yield "has no primary key, and its unique key may be newer than the rows";
   }
-  const isAdded = (column: Column) =>
-    layouts.values().some(({ positions }) => !positions.includes(table.columns.indexOf(column)));
   for (const step of steps) {
     if (step.action === "unique" || step.action === "add") continue;
     const at = table.columns.findIndex(({ label }) => listsColumn([step.column], label));
     const column = table.columns[at];
     if (column === undefined) yield `no longer has the column ${step.column}`;
-    else if (isAdded(column) && verbs.has("DELETE")) {
+    else if (isAdded(log, column) && verbs.has("DELETE")) {
       yield `has the new column ${column.label}, whose first default the deleted rows would need`;
     } else if (step.action === "redefine") {
       const logged = [...layouts].filter(({ positions }) => positions.includes(at));
@@ -120,19 +118,30 @@ function* alterationProblems(log: TableLog): Generator<string> {
       }
     }
   }
-  const needsValue = (columns: readonly Column[], isWritten: boolean) =>
-    columns.some(isAdded) &&
-    (isWritten || updatesAny(log, columns) || columns.some(({ isGenerated }) => isGenerated));
-  const staysNull = (column: Column) => isAdded(column) && column.fallback === "null";
-  const mayReplace = verbs.has("DELETE") && verbs.has("INSERT");
-  if (
-    table.parents.some(({ columns }) =>
-      needsValue(
-        columns,
-        verbs.has("DELETE") && !columns.some(staysNull) || mayReplace && !columns.every(isAdded),
-      )
-    ) || table.children.some(({ columns }) => needsValue(columns, verbs.has("INSERT")))
-  ) yield "has a foreign key on a column that is newer than the rows";
+  if (needsAddedForeignKey(log)) yield "has a foreign key on a column that is newer than the rows";
+}
+
+/** Whether a selected change was logged without this column. */
+function isAdded({ table, layouts }: TableLog, column: Column): boolean {
+  const at = table.columns.indexOf(column);
+  return layouts.values().some(({ positions }) => !positions.includes(at));
+}
+
+/** Whether the undo would have to check a foreign key whose values the binary log lacks. */
+function needsAddedForeignKey(log: TableLog): boolean {
+  const { table, verbs } = log;
+  const isNew = (column: Column) => isAdded(log, column);
+  const withNewColumn = (keys: readonly Reference[]) =>
+    keys.map(({ columns }) => columns).filter((columns) => columns.some(isNew));
+  const mayBeUpdated = (columns: readonly Column[]) =>
+    updatesAny(log, columns) || columns.some(({ isGenerated }) => isGenerated);
+  const mayNeedParent = (columns: readonly Column[]) => {
+    const staysNull = columns.some((column) => isNew(column) && column.fallback === "null");
+    const mayBeReplaced = verbs.has("INSERT") && !columns.every(isNew);
+    return mayBeUpdated(columns) || verbs.has("DELETE") && (!staysNull || mayBeReplaced);
+  };
+  return withNewColumn(table.parents).some(mayNeedParent) ||
+    withNewColumn(table.children).some((columns) => mayBeUpdated(columns) || verbs.has("INSERT"));
 }
 
 /** For writes that would fire a trigger, or need a large transaction. */

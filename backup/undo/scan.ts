@@ -97,12 +97,12 @@ export class Scan implements LogReader {
 
   /** By table. If there are any, the rows from before that DDL need another pass. */
   addedColumns(): ReadonlyMap<string, readonly string[]> {
-    const entries = [...this.selected].filter((log) => log.hasOtherColumns).map((
-      { table, steps },
-    ) =>
-      [keyOf(table), steps.flatMap((step) => step.action === "add" ? step.column : [])] as const
-    );
-    return new Map(entries.filter(([, columns]) => columns.length > 0));
+    const added = new Map<string, readonly string[]>();
+    for (const { table, steps, hasOtherColumns } of this.selected) {
+      const columns = steps.flatMap((step) => step.action === "add" ? step.column : []);
+      if (hasOtherColumns && columns.length > 0) added.set(keyOf(table), columns);
+    }
+    return added;
   }
 
   /** Refuses if the binary log may lack selected changes, because a kept change has cascaded. */
@@ -123,9 +123,8 @@ export class Scan implements LogReader {
   /** Ends the selection. Further transactions are later work. */
   close(): Extent {
     const { columns, ignored } = this.#options.selection;
-    const labels = [...this.#logs.values()].flatMap((log) => log?.table.columns ?? []).map((
-      { label },
-    ) => label);
+    const logs = [...this.#logs.values()].filter((log) => log !== null);
+    const labels = logs.flatMap(({ table }) => table.columns.map(({ label }) => label));
     const unknown = [...columns, ...ignored].find((name) => !listsColumn(labels, name));
     if (unknown !== undefined && labels.length > 0) {
       throw new UndoRefusal("name", `none of its tables has the column ${unknown}`);
@@ -135,9 +134,7 @@ export class Scan implements LogReader {
       throw new UndoRefusal("empty", "no changed row matches");
     }
     this.#isClosed = true;
-    const unselected = [...this.#logs.values()].flatMap((log) =>
-      log === null || this.selected.has(log) ? [] : log.table
-    );
+    const unselected = logs.filter((log) => !this.selected.has(log)).map(({ table }) => table);
     return {
       gtid: formatLine(this.#matcher.gtids),
       transactions: this.#counts.selected,
