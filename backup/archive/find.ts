@@ -1,5 +1,6 @@
 /** Searches the archived binary logs for transactions by table, text, time and row count. */
 import { contains, emptySet, type GtidSet, subtract, union } from "../../mysql/gtid.ts";
+import type { TableName } from "../../mysql/verify/table.ts";
 import {
   isReadable,
   keysNeeded,
@@ -55,6 +56,8 @@ export interface Match {
   readonly rows: RowCounts;
   /** The number of tables with row events. */
   readonly tables: number;
+  /** The first table that matches the search and has updated rows. */
+  readonly updatedTable: TableName | null;
   /** Whether it changed only rows, and the binary log has their old and new values. */
   readonly reversible: boolean;
   /** Of the server that logged it. */
@@ -185,12 +188,14 @@ export async function matchesIn(
     if (!hasEnoughRows(totalRows(all), search)) continue;
     const statements = matching(all, search);
     if (statements === null || !hasEnoughRows(totalRows(ofTable(all, search)), search)) continue;
+    const update = [...statements, ...ofTable(all, search)].find(({ verb }) => verb === "UPDATE");
     found.push({
       gtid: gtidOf(transaction),
       at,
       history,
       statement: summarizeStatements(statements),
       ...changesOf(all),
+      updatedTable: update ? { schema: update.database, name: update.table! } : null,
       serverVersion: file.serverVersion,
     });
     if (found.length > search.limit + 1) found.shift();
@@ -225,7 +230,7 @@ function ofTable<T extends Statement>(all: readonly T[], { table }: Search): rea
 }
 
 /** The statements to show; null if the transaction does not match. */
-function matching(all: readonly Statement[], search: Search): readonly Statement[] | null {
+function matching<T extends Statement>(all: readonly T[], search: Search): readonly T[] | null {
   const { table, text } = search;
   const candidates = ofTable(all, search);
   if (text === null) return table !== null && candidates.length === 0 ? null : candidates;

@@ -1,5 +1,6 @@
 /** The point and the tables to restore, and how times are read and printed. A time always has a zone. */
 import { count, formatLine, parse } from "../../mysql/gtid.ts";
+import { quoteIdentifier } from "../../mysql/sql/quote.ts";
 
 export type Target =
   | { readonly kind: "latest" }
@@ -107,6 +108,12 @@ export function parseTablePattern(word: string): TablePattern | null {
     /^((?:`[^`]*`)+|[^`.,*]+)(?:\.(?:\*|((?:`[^`]*`)+|[^`.,*]+)))?$/.exec(word)
       ?.map((part) => part?.replace(/^`|`$/g, "").replaceAll("``", "`")) ?? [];
   return !schema || name === "" ? null : { schema, name: name ?? null };
+}
+
+/** With quotes where `parseTablePattern` may need them. */
+export function formatTablePattern({ schema, name }: TablePattern): string {
+  return [schema, name].filter((part) => part !== null)
+    .map((part) => /^[\w$]+$/.test(part) ? part : quoteIdentifier(part)).join(".");
 }
 
 export function describePattern({ schema, name }: TablePattern): string {

@@ -1,10 +1,11 @@
 /** The output of `xenon backup find`. */
-import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
+import { joinLines, withoutControls } from "../../agent/diagnosis/cluster/text.ts";
 import type { Found, Match } from "../../backup/archive/find.ts";
 import { type Catalog, gapsOf, lineageOf } from "../../backup/repository/catalog.ts";
 import { isFuture } from "../../backup/repository/clock_jumps.ts";
 import { presentOf } from "../../backup/repository/ownership.ts";
-import { formatTime } from "../../backup/restore/target.ts";
+import { formatTablePattern, formatTime } from "../../backup/restore/target.ts";
+import { quoteShell } from "../../lib/text.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { formatLine } from "../../mysql/gtid.ts";
 import { parseVersion } from "../../mysql/version.ts";
@@ -15,6 +16,7 @@ const changes = ["inserted", "updated", "deleted"] as const;
 /** In a longer list, the matches that have the same counts and statement share a line. */
 const fullListMax = 50;
 const groupSizeMin = 5;
+const previewsMax = 3;
 
 export interface Sources {
   /** Null without a repository. */
@@ -151,7 +153,7 @@ function hintsFor({ matches, limited }: Found, history: number | null): readonly
   const isSingle = matches.length === 1 && !limited;
   const gtid = isSingle ? first.gtid : "GTID";
   // The cluster may have abandoned the transactions of an earlier history.
-  const canUndo = matches.some((match) =>
+  const undoable = matches.filter((match) =>
     suitsUndo(match) && (match.history ?? history) === history
   );
   const canRestore = matches.some((match) => match.history !== null);
@@ -159,7 +161,26 @@ function hintsFor({ matches, limited }: Found, history: number | null): readonly
     ...isSingle
       ? []
       : ["Choose a transaction, or narrow the search with --min-rows, --table or --text."],
-    ...canUndo ? [`To reverse its changes: xenon undo ${gtid}`] : [],
+    ...undoable.length > 0 ? [`To reverse its changes: xenon undo ${gtid}`] : [],
     ...canRestore ? [`To restore the state before it: xenon restore --before ${gtid}`] : [],
+    ...isSingle ? [] : previewHint(undoable, limited),
+  ];
+}
+
+/** By default, the binary log has no column names. An undo reads them from the primary. */
+function previewHint(matches: readonly Match[], limited: boolean): readonly string[] {
+  const updates = matches.filter(({ updatedTable }) => updatedTable !== null);
+  const byTable = Map.groupBy(updates, ({ updatedTable }) => formatTablePattern(updatedTable!));
+  if (byTable.size === 0) return [];
+  const commands = [...byTable].sort(([, one], [, other]) => other.length - one.length)
+    .slice(0, previewsMax).map(([table, own]) => {
+      const times = own.map(({ at }) => at).sort((one, other) => one - other);
+      const range = `--from ${formatTime(times[0]!)} --to ${formatTime(times.at(-1)!)}`;
+      return withoutControls(`  xenon undo ${range} --table ${quoteShell(table)} --dry-run`);
+    });
+  return [
+    "To see which columns the updates changed, and to undo many transactions at once, begin with:",
+    ...commands,
+    ...limited ? ["To include the matches that are not listed, give an earlier --from."] : [],
   ];
 }

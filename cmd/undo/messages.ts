@@ -1,6 +1,6 @@
 /** What `xenon undo` prints. Only `planLines` contains row values. */
 import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
-import { formatTime } from "../../backup/restore/target.ts";
+import { formatTablePattern, formatTime } from "../../backup/restore/target.ts";
 import type { RefusalReason, UndoRefusal } from "../../backup/undo/refusal.ts";
 import type { Sample, SampleValue, TableCounts } from "../../backup/undo/report.ts";
 import type { Review } from "../../backup/undo/review.ts";
@@ -12,9 +12,9 @@ import { type ConflictReason, conflictReasons } from "../../backup/undo/states.t
 import { plural, quoteShell, truncate } from "../../lib/text.ts";
 import { systemSchemas } from "../../mysql/facts/tables.ts";
 import { count, formatLine } from "../../mysql/gtid.ts";
-import { quoteIdentifier } from "../../mysql/sql/quote.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { Output } from "../output/formats.ts";
+import type { UndoFlags } from "./options.ts";
 
 export interface UndoResult extends Extent {
   readonly dryRun: boolean;
@@ -39,6 +39,7 @@ const withoutRows: readonly RefusalReason[] = [
   "partialImage",
   "value",
 ];
+const pathOptions = ["conflicts", "dir", "mysqld"] as const;
 /** An error line has no room for a longer list of tables. */
 const listCharactersMax = 300;
 const shownColumnsMax = 5;
@@ -65,13 +66,23 @@ export function onlyGtid({ range }: Selection): string {
 /** As they are typed on the command line. */
 export function describeFilters({ tables, verbs, columns, ignored }: Selection): string {
   const lists = {
-    "--table": tables.map(typedTable),
+    "--table": tables.map(formatTablePattern),
     "--change": verbs.map((verb) => verb.toLowerCase()),
     "--column": columns,
     "--ignore-column": ignored,
   };
   return Object.entries(lists).filter(([, list]) => list.length > 0)
     .map(([option, list]) => `${option} ${quoteShell(list.join())}`).join(" ");
+}
+
+/** Continues an undo. It names the GTIDs, because a time such as 14:02 is another one tomorrow. */
+export function repeatCommand(
+  gtid: string,
+  selection: Selection,
+  flags: Pick<UndoFlags, typeof pathOptions[number]>,
+): string {
+  const paths = pathOptions.map((name) => flags[name] && `--${name} ${quoteShell(flags[name])}`);
+  return ["xenon undo", gtid, describeFilters(selection), ...paths].filter(Boolean).join(" ");
 }
 
 export function planLines(
@@ -254,20 +265,14 @@ export function restoreAdvice(gtid: string, tables: readonly TableName[]): strin
   }
   const suffix = `before_${gtid.split(":").at(-1)}`;
   const commands = [...Map.groupBy(tables, ({ schema }) => schema)].map(([schema, own]) => {
-    const names = own.map(typedTable).join();
-    const copied = names.length > listCharactersMax ? typedName(schema) : names;
+    const names = own.map(formatTablePattern).join();
+    const copied = names.length > listCharactersMax
+      ? formatTablePattern({ schema, name: null })
+      : names;
     const into = `${schema.slice(0, 63 - suffix.length)}_${suffix}`;
     return `${restore} --copy ${quoteShell(copied)} --into ${quoteShell(into)}`;
   });
   const general = `${restore} --copy SCHEMA.TABLE --into ${suffix}`;
   const copy = commands.join(" && ") || general;
   return `copy the old rows from a backup, if there is one, into another schema: ${copy}`;
-}
-
-function typedTable({ schema, name }: TableName): string {
-  return `${typedName(schema)}.${typedName(name)}`;
-}
-
-function typedName(name: string): string {
-  return /^[\w$]+$/.test(name) ? name : quoteIdentifier(name);
 }

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { withoutValues } from "../../backup/undo/refusal.ts";
+import { unfiltered } from "../../backup/undo/selection.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { explain } from "../exit.ts";
-import { planLines, restoreAdvice } from "./messages.ts";
+import { planLines, repeatCommand, restoreAdvice } from "./messages.ts";
 
 Deno.test("names and values cannot control the terminal", () => {
   const text = "a\n\u001b[2J\u009b\u202e";
@@ -61,5 +62,13 @@ Deno.test("the advice copies each schema separately, and quotes names", () => {
     restoreAdvice("a:7", [{ schema: "x", name: "t" }, { schema: "y", name: "t,u" }]).split(": ")[1],
     "xenon restore --before a:7 --copy x.t --into x_before_7 && " +
       "xenon restore --before a:7 --copy 'y.`t,u`' --into y_before_7",
+  );
+});
+
+Deno.test("the command that continues an undo has its filters and paths", () => {
+  const selection = { ...unfiltered, range: { from: 1, to: 2 }, columns: ["price"] };
+  assert.equal(
+    repeatCommand("GTIDS", selection, { dir: "/large disk", mysqld: "/opt/mysqld" }),
+    "xenon undo GTIDS --column price --dir '/large disk' --mysqld /opt/mysqld",
   );
 });

@@ -35,6 +35,7 @@ import {
   describeRange,
   onlyGtid,
   planLines,
+  repeatCommand,
   restoreAdvice,
   resultOutput,
   reviewOutput,
@@ -166,7 +167,7 @@ async function confirm(context: Undoing, rows: number): Promise<void> {
 
 /** Nothing is changed without an entry in the audit log. */
 async function apply(context: Undoing, prepared: Undo): Promise<void> {
-  const { selection, cluster, screen } = context;
+  const { selection, flags, cluster, screen } = context;
   const { gtid } = prepared.extent;
   const filters = describeFilters(selection);
   const record = (phase: "started" | "stopped" | "finished") => {
@@ -193,7 +194,7 @@ async function apply(context: Undoing, prepared: Undo): Promise<void> {
     const stopped = record("stopped");
     await callPeer(cluster, cluster.local, stopped);
     const rows = plural(stopped.params.restored, "restored row");
-    const again = `run "xenon undo ${[gtid, filters].join(" ").trim()}" again`;
+    const again = `run "${repeatCommand(gtid, selection, flags)}" again`;
     throw new CommandError(`The undo stopped after ${rows}: ${messageOf(error)}`, {
       next: error instanceof UndoRefusal
         ? `${again}; if that is refused, ${adviceFor(error, selection)}`

@@ -54,6 +54,14 @@ Deno.test("an operator undoes a script", async (t) => {
     assert.equal(await node.executed(), executed);
   });
 
+  await t.step("backup find leads to a preview with the columns of all its updates", async () => {
+    const found = await node.xenonOk("backup", "find", "--table", "orders", "--limit", "1000");
+    const command = /undo --from .* --dry-run/.exec(found)![0];
+    const { tables: [{ groups: [prices, states] }] } = await json(0, ...command.split(" "));
+    assert.deepEqual([prices.columns, prices.count], [["price"], 500]);
+    assert.deepEqual([states.columns, states.count], [["state"], 50]);
+  });
+
   await t.step("the preview has the groups that the manual shows", async () => {
     const printed = await node.xenonOk(...preview!);
     assert.ok(printed.includes(/^shop\.orders: .*\n( {2}\w.*\n)+/m.exec(manual)![0]), printed);
