@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { once } from "node:events";
-import { type AddressInfo, createServer, type Socket } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import * as tls from "node:tls";
 import { createApiClient } from "../agent/api/client.ts";
 import { tlsAcceptor } from "../agent/transport/http/handshake.ts";
@@ -11,6 +11,7 @@ import { checkTls, type TlsTexts } from "../agent/transport/tls/files.ts";
 import { createWebhookPost } from "../agent/features/monitoring/webhooks/post.ts";
 import type { WebhookEvent } from "../agent/features/monitoring/webhooks/webhook_event.ts";
 import { describeResult, run, succeeded } from "../lib/process.ts";
+import { pauseReading } from "../mysql/client/client_wire.ts";
 import { probeLogin } from "../mysql/client/login_probe.ts";
 import { S3Store } from "../backup/repository/s3_store.ts";
 import type { S3Location } from "../backup/repository/settings.ts";
@@ -168,6 +169,37 @@ Deno.test("a CA in the system's store needs no CA file", async () => {
       ], { deadlineMs });
     });
   assert.deepEqual([await fetchWith(""), await fetchWith(files.caFile)], [false, true]);
+});
+
+Deno.test("a paused TLS connection to MySQL makes the server wait, and loses nothing", async () => {
+  using files = await create(valid["P-256"]);
+  const { cert, key, ca } = files;
+  using listener = Deno.listenTls({ hostname: "127.0.0.1", port: 0, cert, key });
+  // It exceeds the kernel's buffers.
+  const totalBytes = 48 * 2 ** 20;
+  const block = new Uint8Array(2 ** 16);
+  const transfer = async () => {
+    const socket = connect(listener.addr.port, "127.0.0.1");
+    const [server] = await Promise.all([listener.accept(), once(socket, "connect")]);
+    const stream = tls.connect({ socket, ca, servername: host });
+    const bytes = { sent: 0, received: 0 };
+    const send = async () => {
+      while (bytes.sent < totalBytes) bytes.sent += await server.write(block);
+      await server.closeWrite();
+    };
+    const done = Promise.all([send(), once(stream, "close")]).finally(() => server.close());
+    await once(stream.on("data", ({ length }) => bytes.received += length), "data");
+    return { socket, stream, bytes, done };
+  };
+  const paused = await transfer();
+  pauseReading(paused, true);
+  // Without the pause, the first transfer would be as fast as this one.
+  await (await transfer()).done;
+  const { sent } = paused.bytes;
+  pauseReading(paused, false);
+  await paused.done;
+  assert.ok(sent < totalBytes / 2, `${sent} bytes were sent`);
+  assert.equal(paused.bytes.received, paused.bytes.sent);
 });
 
 Deno.test("a request that is repeated on a new connection is verified again", async () => {

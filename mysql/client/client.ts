@@ -10,7 +10,14 @@ import type { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import type { Connection as WireConnection, QueryError, TypeCast } from "mysql2";
 import { DatabaseError, detailsOf, shownMessage, shownSql, timeoutError } from "./client_error.ts";
-import { ConnectOptions, openWire, sendDump, sendUnreadDump, type Wire } from "./client_wire.ts";
+import {
+  ConnectOptions,
+  openWire,
+  pauseReading,
+  sendDump,
+  sendUnreadDump,
+  type Wire,
+} from "./client_wire.ts";
 import { applySessionSettings } from "./session_settings.ts";
 import { after } from "../../lib/real_clock.ts";
 
@@ -211,8 +218,7 @@ export class Connection implements AsyncDisposable {
   /** Makes the server wait during `readDump`. */
   pauseDump(isPaused: boolean): void {
     const { stream } = this.#wire as WireConnection & { readonly stream: Socket };
-    if (isPaused) stream.pause();
-    else stream.resume();
+    pauseReading({ stream, socket: this.#socket }, isPaused);
   }
 
   /** Closes the socket immediately. Pending statements are rejected as lost. */

@@ -329,7 +329,17 @@ async function certificateError(
   return mode === "VERIFY_CA" || byCommonName ? undefined : checkServerIdentity(host, peer);
 }
 
-type NativeSocket = Duplex & { readonly _handle?: { readStop(): void } | null };
+interface Streams {
+  /** The TLS session, or else the socket. */
+  readonly stream: Duplex;
+  readonly socket: Duplex & { readonly _handle?: { readStart(): void; readStop(): void } | null };
+}
+
+/** Deno keeps reading a paused TLS stream into memory, so its socket is stopped instead. */
+export function pauseReading({ stream, socket }: Streams, isPaused: boolean): void {
+  if (stream === socket) stream[isPaused ? "pause" : "resume"]();
+  else socket._handle?.[isPaused ? "readStop" : "readStart"]();
+}
 
 const comBinlogDump = 0x12;
 const firstEventOffset = 4;
@@ -344,7 +354,7 @@ const errorPacket = 0xff;
  * Takes the stream of an idle connection from the driver. Calls `done` at the first reply.
  */
 export function sendUnreadDump(
-  { stream, socket }: { readonly stream: Duplex; readonly socket: NativeSocket },
+  { stream, socket }: Streams,
   file: string,
   done: (error: QueryError | null) => void,
 ): void {
