@@ -10,6 +10,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   disturbances: ["disturbances/main.ts", "Short outages beside Group Replication; needs root"],
   idle: ["idle.ts", "CPU and memory of agents, and their cost to writes; needs root and sysbench"],
   jobs: ["jobs.ts", "Time and memory of rebuilds, backups and other jobs on large data"],
+  layouts: ["layouts.ts", "The loss of a zone, with a witness and with three servers; needs root"],
   objects: ["objects.ts", "The comparison of accounts and definitions with 30,000 tables"],
   production: ["production/main.ts", "Faults at production size; needs root"],
   readme: ["production/readme.ts", "The table of the README; needs root and sysbench"],

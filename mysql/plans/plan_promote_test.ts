@@ -317,10 +317,11 @@ const present = goal.replicationAccounts.map((account) => {
 Deno.test("promote() is done only while every invariant of a primary holds", () => {
   const ready = { ...goal, leaderSysvarsApplied: true, replicationAccounts: present };
   assert.equal(planPromote(leader({}), ready).kind, "done");
+  assert.equal(planPromote(leader({}), { ...ready, k: 2 }).kind, "refuse");
+  assert.equal(planPromote(leader({}), { ...ready, k: 0 }).kind, "done", "it is being lowered");
   const source = leader({}).semiSyncSource;
   const broken: readonly Partial<ServerFacts>[] = [
     { semiSyncSource: { ...source, enabled: false } },
-    { semiSyncSource: { ...source, waitForCount: 2 } },
     { semiSyncSource: { ...source, timeoutMs: 10_000 } },
     { semiSyncSource: { ...source, waitNoReplica: false } },
     { durability: loose },

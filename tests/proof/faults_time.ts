@@ -1,21 +1,15 @@
 /** Timing faults: clock jumps and network latency. */
 import assert from "node:assert/strict";
-import type { NamespaceCluster } from "../lab/hosts/namespace_cluster.ts";
-import { agentPort, mysqlPort } from "../lab/hosts/namespace_node.ts";
-import { startDetached } from "../../lib/process.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { must, signalOne } from "../lab/hosts/cleanup.ts";
 import { type Fault, nothing, pairOf, type Scene } from "./fault.ts";
-import { delayRules, relayWords, type Way } from "./relay.ts";
+import { redirect, startRelay, waysTo } from "../lab/hosts/latency.ts";
 
 const hourSeconds = 3_600;
 /** Each offset outlasts the election timeout, so that a missing heartbeat would show. */
 const offsetMsMin = 4_000;
 /** One way. The round trip takes 200 ms. */
 const oneWayMs = 100;
-const relayPortFirst = 20_000;
-const relayProgram = new URL("relay.ts", import.meta.url).pathname;
-
 export const timeFaults: readonly Fault[] = [
   {
     name: "delay",
@@ -74,29 +68,13 @@ async function jump(scene: Scene): Promise<void> {
   }
 }
 
-/** The relay routes from each host to every other host's agent and server. */
-function waysOf(cluster: NamespaceCluster): readonly Way[] {
-  return cluster.nodes.flatMap(({ host }, index) =>
-    [agentPort, mysqlPort].map((toPort, which) => {
-      return { port: relayPortFirst + 2 * index + which, toHost: host.address, toPort };
-    })
-  );
-}
-
 async function delay({ cluster }: Scene): Promise<void> {
   const { client } = cluster.network;
-  const ways = waysOf(cluster);
-  const program = [Deno.execPath(), "run", "--quiet", "-A", relayProgram];
-  const command = client.command([...program, ...relayWords(oneWayMs, ways)]);
-  await startDetached(command, { outputFile: "/dev/null" });
-  const listens = async () => {
-    const table = await must(client.command(["ss", "-Hltn"]));
-    return ways.every(({ port }) => table.includes(`:${port} `));
-  };
-  while (!await listens()) await pause(oneWayMs);
+  const ways = waysTo(cluster.nodes.map(({ host }) => host));
+  await startRelay(client, oneWayMs, ways);
   for (const { host } of cluster.nodes) {
     const others = ways.filter(({ toHost }) => toHost !== host.address);
-    await must(host.command(["nft", "-f", "-"]), delayRules(client.address, others));
+    await redirect(host, client, others);
   }
 }
 

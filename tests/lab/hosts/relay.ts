@@ -13,14 +13,18 @@ export interface Way {
   readonly toPort: number;
 }
 
+/** The group of a relay whose own connections must not be redirected. */
+export const relayGroup = 4321;
+
 /** Rules for `nft -f` that redirect a host's connections through the relay. */
-export function delayRules(relay: string, ways: readonly Way[]): string {
+export function delayRules(relay: string, ways: readonly Way[], isLocal: boolean): string {
+  const others = isLocal ? `meta skgid != ${relayGroup} ` : "";
   const rules = ways.map(({ port, toHost, toPort }) =>
-    `    ip daddr ${toHost} tcp dport ${toPort} dnat to ${relay}:${port}`
+    `    ${others}ip daddr ${toHost} tcp dport ${toPort} dnat to ${relay}:${port}`
   );
   // Reset existing connections, which would otherwise bypass the relay.
   const ends = ways.map(({ toHost, toPort }) =>
-    `    ip daddr ${toHost} tcp dport ${toPort} reject with tcp reset`
+    `    ${others}ip daddr ${toHost} tcp dport ${toPort} reject with tcp reset`
   );
   return [
     "table ip delay {",
@@ -54,11 +58,12 @@ function serve([delayMs, ...words]: readonly string[]): void {
 }
 
 async function accept(
-  listener: Deno.Listener,
+  listener: Deno.TcpListener,
   to: { readonly hostname: string; readonly port: number; readonly delayMs: number },
 ): Promise<void> {
   for await (const near of listener) {
     Deno.connect({ hostname: to.hostname, port: to.port }).then((far) => {
+      for (const connection of [near, far]) connection.setNoDelay(true);
       handOn(near, far, to.delayMs);
       handOn(far, near, to.delayMs);
     }, () => near.close());

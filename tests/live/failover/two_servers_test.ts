@@ -1,0 +1,3 @@
+import { testZones } from "./zone_steps.ts";
+
+await testZones("1+1+witness");

@@ -1,0 +1,115 @@
+/** Two zones and a witness keep writing when one zone fails, and never lose an acknowledged write. */
+import assert from "node:assert/strict";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
+import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
+import { type Layout, type Zone, Zones } from "../../lab/hosts/zones.ts";
+import { Watchers } from "../../proof/watchers.ts";
+import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
+
+interface Scene extends Awaited<ReturnType<Zones["roles"]>> {
+  readonly zones: Zones;
+  /** Waits for writes on a primary in this zone, with one acknowledgement less than usual. */
+  readonly continuesIn: (zone: Zone) => Promise<NamespaceNode>;
+  readonly writes: () => Promise<void>;
+}
+
+const steps: Record<string, (scene: Scene) => Promise<void>> = {
+  async "the other zone's agents stop, and its servers keep acknowledging"(
+    { primary, other, writes },
+  ) {
+    const before = await primary.waitForStatus(() => true);
+    await Promise.all(other.map((node) => node.stopAgent("SIGKILL")));
+    await primary.waitForStatus(({ sentence, quorum: { n, q } }) =>
+      sentence.includes(`${q} of ${n}`)
+    );
+    await writes();
+    assert.equal((await primary.status())?.epoch, before.epoch);
+    await Promise.all(other.map((node) => node.startAgent()));
+  },
+  async "the other zone loses power"({ zones, primary, own, other, continuesIn }) {
+    await zones.losePower(other);
+    assert.equal(await continuesIn(own), primary);
+    await zones.returnPower(other);
+  },
+  async "the primary's zone loses power"({ zones, own, other, continuesIn }) {
+    await zones.losePower(own);
+    await continuesIn(other);
+    await zones.returnPower(own);
+  },
+  async "the other zone is cut off"({ zones, primary, own, other, continuesIn }) {
+    await zones.cutOff(other);
+    assert.equal(await continuesIn(own), primary);
+    await zones.cluster.network.heal();
+  },
+  async "the primary's zone is cut off"({ zones, own, other, continuesIn }) {
+    await zones.cutOff(own);
+    await continuesIn(other);
+    await zones.cluster.network.heal();
+  },
+  async "both zones reach only the witness, and then the one that continued is lost"(scene) {
+    const { zones, primary, own, other, continuesIn } = scene;
+    await zones.split(own, other);
+    assert.equal(await continuesIn(own), primary);
+    await zones.losePower(own);
+    await assertNotElected(other, primary);
+    await zones.returnPower(own);
+  },
+  async "both zones lose power in turn, and the outdated one returns first"(scene) {
+    const { zones, own, other, continuesIn } = scene;
+    await zones.losePower(own);
+    const successor = await continuesIn(other);
+    await zones.losePower(other);
+    await zones.returnPower(own);
+    await assertNotElected(own, successor);
+    await zones.returnPower(other);
+  },
+};
+
+/** Waits for an election in this zone to fail, because `holder` has the last writes. */
+async function assertNotElected([node, ...others]: Zone, holder: NamespaceNode): Promise<void> {
+  const status = await node!.waitForStatus(({ role, reasons }) =>
+    role === "LEADER" || reasons.some(({ name }) => name === "writes_elsewhere")
+  );
+  const roles = [status, ...await Promise.all(others.map((one) => one.status()))];
+  assertSafe(roles.every((one) => one?.role !== "LEADER"), "an outdated server was elected");
+  assert.equal(status.reduced?.leader, holder.id);
+}
+
+export async function testZones(layout: Layout): Promise<void> {
+  await testWithHosts(`${layout} survives the loss of a zone`, async (test) => {
+    await using zones = await Zones.start(layout);
+    const { cluster } = zones;
+    const lowered = cluster.nodes.length / 2 - 1;
+    const places = cluster.nodes.map((node) => () => ({ socketPath: node.socket }));
+    await using watchers = new Watchers(places, cluster.account);
+    const workload = cluster.startWorkload({ endpoint: cluster.vipEndpoint, everyMs: 50 });
+    const writes = () => workload.waitForWrites(20);
+    async function continuesIn(zone: Zone): Promise<NamespaceNode> {
+      await writes();
+      const { reduced } = await zone[0]!.waitForStatus(({ reduced }) => reduced);
+      const primary = zone.find(({ id }) => id === reduced?.leader);
+      assert.ok(primary, await cluster.describe());
+      const rows = await primary.sql("SHOW GLOBAL VARIABLES LIKE 'rpl_semi_sync%'");
+      const value = (name: RegExp) =>
+        rows.find((row) => name.test(String(row.Variable_name)))?.Value;
+      assert.equal(
+        value(/(source|master)_enabled/) === "ON" ? Number(value(/_count/)) : 0,
+        lowered,
+      );
+      return primary;
+    }
+    for (const [name, step] of Object.entries(steps)) {
+      const passed = await test.step(name, async () => {
+        await writes();
+        await step({ ...await zones.roles(), zones, continuesIn, writes });
+        await zones.roles();
+      });
+      if (!passed) return;
+    }
+    await writes();
+    assertSafe(watchers.twoAcknowledgingMs() === 0, "two servers completed commits");
+    await watchers[Symbol.asyncDispose]();
+    await cluster.assertNothingLost();
+    await assertSameData(cluster.nodes);
+  }, await whyNoBreaking());
+}
