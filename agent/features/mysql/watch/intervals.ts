@@ -14,6 +14,8 @@ export interface Intervals {
 }
 
 export const usualSearchMs = 100;
+/** For a server that the agent will not start, and that may stay down for days. */
+export const idleSearchMs = 1_000;
 
 /** A timing this long is meant for a host on which the usual intervals would take most of the CPU. */
 const slowTiming = { heartbeatMs: 5_000, hungMs: 30_000 };

@@ -65,14 +65,14 @@ export class Starter {
   }
 
   /** Whether the server is to be started without a request. */
-  get #wanted(): boolean {
+  get wanted(): boolean {
     return this.enabled && !this.#options.store.current.memory.stopped;
   }
 
   /** Whether the server has just exited, and is about to be started. */
   get due(): boolean {
     const { clock, jobs } = this.#options;
-    return this.#wanted && jobs().controlReason === null && clock.now() < this.#restartAt + dueMs;
+    return this.wanted && jobs().controlReason === null && clock.now() < this.#restartAt + dueMs;
   }
 
   /** The cause of the last failed start. It stays during the next attempt, which may fail late. */
@@ -126,7 +126,7 @@ export class Starter {
     if (requested) {
       this.#restarts = noRestarts;
     } else {
-      if (!this.#wanted || clock.now() < this.#restartAt) return;
+      if (!this.wanted || clock.now() < this.#restartAt) return;
       if (restartWaitMs(this.#restarts, clock.now()) > 0) return this.#report.backoff();
     }
     if (await server.isPackageUpgrading?.()) {
@@ -141,7 +141,7 @@ export class Starter {
     const fullAfter = await noSpace(server);
     if (fullAfter !== null) return fullAfter;
     // An operator or a job may have taken control during the checks above.
-    if (!requested && !this.#wanted) return;
+    if (!requested && !this.wanted) return;
     const { controlReason } = this.#options.jobs();
     if (controlReason !== null) return controlReason;
     this.#restarts = noteStart(this.#restarts, clock.now());

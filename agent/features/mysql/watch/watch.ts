@@ -15,7 +15,7 @@ import { sameRun } from "../../../../raft/data/uncertain.ts";
 import { killReason } from "../../../../mysql/server/kill_decision.ts";
 import { Starter, type StarterOptions } from "./starter.ts";
 import { Exits, type ExitsOptions } from "./exits.ts";
-import { intervalsOf, usualSearchMs } from "./intervals.ts";
+import { idleSearchMs, intervalsOf, usualSearchMs } from "./intervals.ts";
 import { describeStall, needsSample } from "./stalls.ts";
 import {
   detect,
@@ -289,17 +289,22 @@ export class Watch {
 
   #checkProcess(): void {
     if (this.#stopped) return;
-    const { clock, config, server } = this.#options;
+    const { clock, server } = this.#options;
     const now = this.#momentWithoutCooldown();
     this.#see({ kind: "awake" }, now);
     if (this.#identity === null) {
-      const searchMs = this.#facts === null ? intervalsOf(config).searchMs : usualSearchMs;
-      if (clock.now() - this.#searchedAt >= searchMs) this.#tasks.find.runNow();
+      if (clock.now() - this.#searchedAt >= this.#searchMs()) this.#tasks.find.runNow();
       return;
     }
     const life = server.checkProcess(this.#identity);
     if (life === "dead") this.#died();
     else this.#see({ kind: "process", stopped: life === "stopped" }, now);
+  }
+
+  #searchMs(): number {
+    if (this.#facts !== null) return usualSearchMs;
+    const { searchMs } = intervalsOf(this.#options.config);
+    return this.starter.wanted ? searchMs : Math.max(searchMs, idleSearchMs);
   }
 
   #died(): void {

@@ -227,8 +227,8 @@ Deno.test("a start is dropped if a job takes control during its checks", async (
 
 Deno.test("only a very long timing makes polls, checks and searches less frequent", async () => {
   const cases = [
-    { heartbeatMs: 1_000, hungMs: 60_000, leads: false, expected: [60, 750, 150] },
-    { heartbeatMs: 5_000, hungMs: 2_000, leads: false, expected: [60, 750, 150] },
+    { heartbeatMs: 1_000, hungMs: 60_000, leads: false, expected: [60, 750, 15] },
+    { heartbeatMs: 5_000, hungMs: 2_000, leads: false, expected: [60, 750, 15] },
     { heartbeatMs: 5_000, hungMs: 60_000, leads: false, expected: [10, 75, 3] },
     { heartbeatMs: 5_000, hungMs: 60_000, leads: true, expected: [30, 75, 3] },
   ];
