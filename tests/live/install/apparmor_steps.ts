@@ -14,6 +14,8 @@ export interface Members {
   readonly s3: S3Server;
 }
 
+type Server = Members["confined" | "other"];
+
 const local = "/etc/apparmor.d/local/usr.sbin.mysqld";
 const reload = "apparmor_parser -r /etc/apparmor.d/usr.sbin.mysqld";
 const ownRules = "/srv/mysql/ r,\n/srv/mysql/** rwk,";
@@ -112,12 +114,14 @@ async function restore({ confined, other }: Members): Promise<void> {
 
 async function rewind(members: Members): Promise<void> {
   const { confined, other } = members;
-  const isWritable = async (host: Members["confined" | "other"]) =>
+  const isWritable = async (host: Server) =>
     await host.must(`mysql -Ne "SELECT @@read_only"`) === "0";
-  await other.must(`xenon cluster switchover --to ${confined.address} --timeout 300`);
+  const switchover = `xenon cluster switchover --to ${confined.address} --timeout 300`;
+  // It is refused while the emulated server applies the restored table, which a heartbeat reports late.
+  await catchUp(confined, other);
+  await other.must(`until ${switchover} --dry-run; do sleep 5; done; ${switchover}`);
   assert.ok(await isWritable(confined));
-  const executed = await confined.must(`mysql --raw -Ne "SELECT @@gtid_executed"`);
-  await other.must(`mysql -e "DO WAIT_FOR_EXECUTED_GTID_SET('${executed}', 300)"`);
+  await catchUp(other, confined);
   // The replica cannot log in again, so the commit waits for an acknowledgement.
   await confined.must(
     `mysql -Ne "SELECT CONCAT('ALTER USER ', QUOTE(user), ' ACCOUNT LOCK; KILL ', id, ';')
@@ -144,6 +148,11 @@ async function rebuild(members: Members): Promise<void> {
   await members.other.must(healthy);
   await members.confined.must("xenon mysql rebuildme --force --timeout 120");
   await assertSameRows(members);
+}
+
+async function catchUp(replica: Server, source: Server): Promise<void> {
+  const executed = await source.must(`mysql --raw -Ne "SELECT @@gtid_executed"`);
+  await replica.must(`mysql -e "DO WAIT_FOR_EXECUTED_GTID_SET('${executed}', 300)"`);
 }
 
 async function assertSameRows({ confined, other }: Members): Promise<void> {
