@@ -59,6 +59,8 @@ export function toEvent(words: Words, state: State): Event {
       return { kind: name, at, bound: positionOf(words, "bound") };
     case "gone":
       return { kind: "peerGone", at, peer: id(words, "peer") };
+    case "stopPlanned":
+      return { kind: name, at, peer: id(words, "peer") };
     case "receiverStopped":
       return { kind: name, at, op, position, incarnation };
     case "demoted":
@@ -201,6 +203,7 @@ function view(words: Words, state: State): ServerView {
       : words.given.get("ineligible")?.replaceAll("_", " ") ?? null,
     unmanagedAcknowledger: words.given.has("unmanaged"),
     ...words.given.has("waitsFor") && { waitsFor: number(words, "waitsFor", 0) },
+    ...words.given.has("clients") && { semiSyncClients: number(words, "clients", 0) },
     ...words.given.has("binlogClosed") && { binlogClosed: true },
     ...words.given.has("unacknowledged") &&
       { unacknowledged: { set: positionOf(words, "unacknowledged"), continues: true } },
@@ -308,6 +311,16 @@ function toMessage(words: Words, state: State): Message {
 function pauseNotice(words: Words): { readonly pause?: PauseNotice } {
   const [number, leftMs] = text(words, "pause", "").split("/").map(Number);
   return number && leftMs !== undefined ? { pause: { number, leftMs, reason: "" } } : {};
+}
+
+/** Without `minAcknowledgements`, the reply is that of version 0.7.0. */
+function reductionWords(words: Words) {
+  return {
+    ...words.given.has("minAcknowledgements") &&
+      { minAcknowledgements: number(words, "minAcknowledgements", 1) },
+    ...words.given.has("reduced") && { reduced: true } as const,
+    ...words.given.has("serverDown") && { serverDown: true },
+  };
 }
 
 function reachWords({ given }: Words): Pick<Policy, "reachable" | "unrouted"> {
@@ -436,7 +449,14 @@ function toAnswer(
       const purged = positionOf(words, "purged");
       const more = { caughtUp, acknowledges, purged, ...ranking };
       const access = words.given.has("readOnly") ? { readOnly: true } as const : {};
-      return { kind: "heartbeatReply", ...told, ...applying, ...more, ...access };
+      return {
+        kind: "heartbeatReply",
+        ...told,
+        ...applying,
+        ...more,
+        ...access,
+        ...reductionWords(words),
+      };
     }
     case "resignReply":
       return { kind: "resignReply", term, position, unapplied, unappliedMs, ...ranking };

@@ -65,6 +65,12 @@ export class ForcedFailover {
     world.hosts.onForcedFailover = (at) => this.report(at, () => {});
   }
 
+  /** The lost nodes returned while a survivor still led, so any of them may be the next leader. */
+  get wasNeedless(): boolean {
+    return this.#returned &&
+      this.#environment.agents.every(({ disk }) => !disk.membership?.override);
+  }
+
   /** Keeps trying, starting on the node `at`. */
   run(at: number): void {
     const { clock, agents, hosts } = this.#environment;

@@ -125,6 +125,8 @@ export interface RunResult {
 
 const usualEndMs = 12_000;
 const recoveryMs = 9_000;
+/** An operator may try several nodes before a forced failover succeeds. */
+const forcingMs = 5_000;
 const lookAgainMs = 2500;
 const maintainMs = 250;
 
@@ -169,7 +171,12 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     const living = agents.filter((agent) => !lost.includes(agent.index));
     if (majority.length > 0) forcedFailover.run(living[0]?.index ?? 0);
     const lives = () => {
-      demandLife({ agents: living, servers, checkers, now: clock.now });
+      demandLife({
+        agents: forcedFailover.wasNeedless ? agents : living,
+        servers,
+        checkers,
+        now: clock.now,
+      });
       forcedFailover.demandKnown();
     };
     const bootstrapped = agents.some((agent) => agent.disk.membership !== null);
@@ -178,7 +185,11 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     if (options.dissolves || lacksVoter) clock.run(faultsEndMs + lookAgainMs);
     // Operators who name different nodes may block each other's bootstrap.
     else if (bootstrapped || !world.contested) {
-      untilAlive(clock, faultsEndMs, demandExtended ?? lives);
+      untilAlive(
+        clock,
+        { faultsEndMs, extraMs: majority.length > 0 ? forcingMs : 0 },
+        demandExtended ?? lives,
+      );
     }
     options.afterRecovery?.(world);
   } catch (error) {
@@ -220,8 +231,12 @@ function extend(
 }
 
 /** A run ends as soon as the cluster is healthy. If it never is, that is a violation. */
-function untilAlive(clock: Clock, faultsEndMs: number, demand: () => void): void {
-  const endMs = faultsEndMs + recoveryMs;
+function untilAlive(
+  clock: Clock,
+  { faultsEndMs, extraMs }: Readonly<Record<"faultsEndMs" | "extraMs", number>>,
+  demand: () => void,
+): void {
+  const endMs = faultsEndMs + recoveryMs + extraMs;
   for (let at = faultsEndMs + lookAgainMs; at < endMs; at += lookAgainMs) {
     clock.run(at);
     try {
