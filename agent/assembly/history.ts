@@ -18,7 +18,9 @@ import { servesClients } from "../diagnosis/cluster/conditions.ts";
 import { statusOrNull } from "../features/peer_calls.ts";
 import { gatherCluster, roundDeadlineMs, statusesOf } from "../diagnosis/cluster/gather.ts";
 import { assessCluster } from "../diagnosis/cluster/verdict.ts";
+import type { State } from "../../raft/model/state.ts";
 import type { AgentContext } from "../features/context.ts";
+import { reductionEvent } from "../features/monitoring/history/reductions.ts";
 
 /** Reads the history file. Never rejects. */
 export async function openHistory(context: AgentContext) {
@@ -26,7 +28,7 @@ export async function openHistory(context: AgentContext) {
   const path = `${config.raft.stateDirectory}/history.json`;
   const history = await History.open({ ...context, path });
   const parts = () => history.parts;
-  const webhooks = await openWebhooks(context, parts);
+  const webhooks = await openWebhooks(context, history);
   const add = (added: readonly LeadershipRecord[]) => {
     history.add(added);
     webhooks.checkSoon();
@@ -52,11 +54,20 @@ export async function openHistory(context: AgentContext) {
     record: (part) => add([part]),
   });
   const sync = new HistorySync({ ...context, add, addEvents: (all) => history.addEvents(all) });
+  let previous: State | undefined;
+  const recordReduction = (state: State) => {
+    const event = reductionEvent(previous ?? state, state);
+    previous = state;
+    if (event === null) return;
+    recordEvent(event.kind, event.message);
+    webhooks.checkSoon();
+  };
   return {
     historyRecorder: guardHistory({
       changed(state, at) {
         recorder.changed(state, at);
         disturbances.changed(state, at);
+        recordReduction(state);
         sync.changed(state);
         webhooks.led(writableLeader(state, self) !== null);
       },
@@ -84,12 +95,13 @@ export async function openHistory(context: AgentContext) {
 /** Never rejects. */
 function openWebhooks(
   context: AgentContext,
-  parts: () => readonly LeadershipRecord[],
+  history: History,
 ): Promise<Webhooks> {
   const { config, version } = context;
   return Webhooks.open({
     ...context,
-    parts,
+    parts: () => history.parts,
+    historyEvents: () => config.webhooks.healthEvents ? history.events : [],
     findOutage: () => findOutage(context),
     primaryStatus: () => primaryStatus(context),
     urls: () => config.webhooks.urls,

@@ -28,6 +28,7 @@ import { plural } from "../../lib/text.ts";
 import { pollUntil } from "../../lib/clock.ts";
 import { fromReleased } from "../schemas/released_keys.ts";
 import { named } from "../diagnosis/registry/problems.ts";
+import { zoneWarnings } from "../diagnosis/cluster/redundancy.ts";
 
 export interface Candidates extends Readonly<SuccessorsAnswer> {
   readonly leader: string;
@@ -171,6 +172,7 @@ export async function planSwitchover(
       ...objects ?? [],
       ...limit === null ? [] : [{ name: "setting_differs", message: limit }],
       ...unloggedWarnings(gathered),
+      ...zoneWarnings(gathered, to),
       ...eventWarnings(answer),
     ],
     ...gathered.view?.readOnly && { readOnly: true },

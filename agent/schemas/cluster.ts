@@ -81,6 +81,8 @@ export const failoverInventorySchema = v.object({
   /** The last leader that any of them followed, and the time since its last heartbeat. */
   lastLeader: v.nullable(v.object({ id: v.string(), term: v.number() })),
   silentMs: v.nullable(v.number()),
+  /** The primary that has committed with the lower wait count `k`, and since when. */
+  reduced: v.exactOptional(v.object({ leader: v.string(), k: v.number(), since: v.number() })),
   /** The GTIDs that this node has, and those that it acknowledged but no longer has. */
   held: v.string(),
   lost: v.string(),

@@ -243,6 +243,10 @@ const eventSchema = v.object({
 
 export type HistoryEvent = Readonly<v.InferOutput<typeof eventSchema>>;
 
+/** The kinds of events that are also sent to webhooks. */
+export const redundancyKinds = ["redundancy_reduced", "redundancy_restored"] as const;
+export type RedundancyKind = typeof redundancyKinds[number];
+
 export const eventsSchema = v.fallback(v.pipe(v.array(eventSchema), v.readonly()), []);
 
 /** Newest first, and each event once, because members keep copies of each other's events. */

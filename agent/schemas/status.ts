@@ -199,6 +199,8 @@ export const nodeStatusSchema = v.object({
   ),
   /** The lowest wait count with which this node would continue as the primary. */
   lowestCount: v.exactOptional(count),
+  /** The layout and all agents allow a lower wait count, whatever `min-acknowledgements` is. */
+  reducible: v.exactOptional(v.boolean()),
   /** The failure tolerance, and the reasons why it is not higher. */
   margin: v.object({ losses: count, sentence: text, reasons: v.optional(toleranceReasons, []) }),
   /** The predicted write downtime if the primary's host or (`crashMs`) its mysqld failed now. */
@@ -218,6 +220,8 @@ export const nodeStatusSchema = v.object({
   priority: v.optional(count, 100),
   /** `[raft] zone`; empty for none. */
   zone: v.optional(name, ""),
+  /** On a leader with a zone: the zone that each other member last reported, by id. */
+  zones: v.exactOptional(v.record(v.string(), name)),
   /** See `features.ts`. */
   features: v.exactOptional(v.pipe(v.array(name), v.readonly())),
   /** Null unless the cluster is read-only. `replacedBy` is the cluster that has its writes. */

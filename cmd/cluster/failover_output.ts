@@ -17,6 +17,7 @@ import { type Line, listed, oneLine, type Section } from "../../agent/diagnosis/
 import { CommandError } from "../exit.ts";
 import { renderSections } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
+import { describeCopies, startOf } from "../../agent/diagnosis/cluster/redundancy.ts";
 
 export function describeFailoverEvent(event: FailoverEvent): string {
   switch (event.kind) {
@@ -79,7 +80,8 @@ function dataLossError({ inventory, gathered }: FailoverSurvey, to: string): Com
   ) => `${node}: ${message}`);
   const back = silent.length === 0 ? "run xenon why" : "bring those members back";
   const forced = `${back}; to accept the risk: xenon cluster failover --to ${to} --allow-data-loss`;
-  const possible = mayAcceptWrites(gathered) ? primaryMayRun : forced;
+  const evictsOnly = isLedBy(gathered, to) && inventory.reduced !== undefined;
+  const possible = mayAcceptWrites(gathered) && !evictsOnly ? primaryMayRun : forced;
   const next = refused === null ? possible : failoverRemedy(inventory, to, gathered);
   return new CommandError(message, { details, next });
 }
@@ -97,6 +99,7 @@ function possibleLoss(inventory: FailoverInventory, to: string): readonly Line[]
   }));
   return [
     lastPrimaryLine(inventory, to),
+    ...reductionLines(inventory, to),
     { node: to, message: `has ${oneLine(held) || "no transactions"}` },
     ...gone,
     ...fetched,
@@ -113,6 +116,13 @@ function lastPrimaryLine({ lastLeader, silentMs }: FailoverInventory, to: string
     : `was the last primary (term ${term}${ago}); its transactions that ` +
       `${to} did not receive will be lost`;
   return { node: id, message };
+}
+
+function reductionLines({ reduced, silent }: FailoverInventory, to: string): readonly Line[] {
+  if (!reduced || !silent.some(({ id }) => id === reduced.leader)) return [];
+  const message = `ALL WRITES SINCE ${startOf(reduced)} may exist ${describeCopies(reduced)}; ` +
+    `clients saw them succeed, and those that ${to} lacks will be lost`;
+  return [{ node: reduced.leader, message }];
 }
 
 function unreachableLines({ silent }: FailoverInventory): readonly Line[] {
@@ -217,7 +227,14 @@ function outputOf(message: string, { to, inventory, done }: {
 }): Output {
   const { silent = [], lastLeader = null, silentMs = null, held = null, lost = null, next = null } =
     inventory ?? {};
-  const known = { lastLeader, silentMs, held, lost, next };
+  const known = {
+    lastLeader,
+    silentMs,
+    held,
+    lost,
+    next,
+    ...inventory?.reduced && { reduced: inventory.reduced },
+  };
   const ids = silent.map(({ id }) => id);
   return {
     text: `${message}\n`,

@@ -13,6 +13,7 @@ import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import type { Cluster, Services } from "../ports.ts";
 import { run } from "../program.ts";
 import type * as v from "valibot";
+import { evictionText } from "./failover_output.ts";
 
 type FailoverInventory = v.InferOutput<typeof failoverInventorySchema>;
 
@@ -303,4 +304,11 @@ Deno.test("a refusal that another member causes tells how to continue without it
       new RegExp(`only on ${other}, run "systemctl stop xenon" .* --to ${left} --allow`),
     );
   }
+});
+
+Deno.test("evicting a primary that continued alone names the writes at risk", () => {
+  const plan = (leader: string) =>
+    evictionText(decodeKeys({ ...lost, reduced: { leader, k: 0, since: 0 } }), left, 500);
+  assert.match(plan(gone), /ALL WRITES SINCE 1970-01-01 00:00:00Z may exist only on/);
+  assert.doesNotMatch(plan(left), /ALL WRITES/);
 });

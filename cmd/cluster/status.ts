@@ -54,6 +54,7 @@ import {
   xenonColumns,
 } from "./node_tables.ts";
 import { askObserved, withObserved } from "./observed.ts";
+import { describeReduction, reductionOf } from "../../agent/diagnosis/cluster/redundancy.ts";
 
 const defaultWatchMs = 1_000;
 
@@ -172,6 +173,7 @@ function statusOutput(gathered: Gathered): Output {
   const { nodes, view: { cluster, quorum, tolerance, downtime } } = gathered;
   const pause = pauseOf(nodes);
   const zones = zoneLosses(gathered);
+  const reduced = reductionOf(gathered);
   const names = memberNamesOf(gathered);
   return {
     ...tables(statusColumns, nodes),
@@ -183,6 +185,7 @@ function statusOutput(gathered: Gathered): Output {
       status: nodes.map(withExtra(statusJson)),
       cluster,
       quorum,
+      ...reduced && { reduced },
       ...encodeKeys({ tolerance }),
       ...zones.length > 0 && { zones: toReleased(zones) },
       ...encodeKeys({ downtime }),
@@ -273,6 +276,7 @@ function summary(gathered: Gathered, names: MemberNames): string {
       ? []
       : [verdictMessage({ nodes, view })]),
     `n=${n} q=${q} k=${k}${attribution}${tolerance}`,
+    ...view.role === "LEADER" && view.reduced ? [describeReduction(view)] : [],
     ...standbyLines(view),
     ...zoneLines({ nodes, view }),
     ...(view.downtime === null || view.upstream

@@ -54,6 +54,8 @@ const isNote = named(
   "replica_lagging",
   "majority_gone",
   "servers_gone",
+  "redundancy_reduced",
+  "writes_elsewhere",
   "quorum_silent",
   "writes_wait",
   "election_pending",

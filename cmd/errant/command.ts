@@ -18,6 +18,7 @@ import { ask, askReport } from "../../procedures/errant/calls.ts";
 import { accept, type AcceptanceEvent } from "../../procedures/errant/accept.ts";
 import { plural } from "../../lib/text.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
+import { fullCount } from "../../agent/diagnosis/cluster/redundancy.ts";
 
 const withText = "Outside a cluster: agents to compare with, such as the source's";
 
@@ -182,7 +183,7 @@ async function demandRebuildable(cluster: Cluster, gathered: Gathered, replica: 
     view.voters.includes(id) &&
     (role === "LEADER" || role === "WITNESS" || (role === "FOLLOWER" && mysql.receiverRunning))
   );
-  if (view.quorum.k > 0 && view.voters.includes(id) && healthy.length < view.quorum.q) {
+  if (fullCount(view) > 0 && view.voters.includes(id) && healthy.length < view.quorum.q) {
     refuse(
       "too few other voters are healthy to keep a quorum without it",
       "restore the other voters first",

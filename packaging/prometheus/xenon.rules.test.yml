@@ -525,3 +525,41 @@ tests:
             exp_annotations:
               summary: "Cluster failed over to a new primary: The primary lost contact with the majority"
               description: "See the details: xenon history show"
+
+  - name: writes have too few copies
+    interval: 1m
+    input_series:
+      - series: 'xenon_redundancy_reduced_timestamp_seconds{instance="a:8801"}'
+        values: "1+0x20"
+      - series: 'xenon_forced_asynchronous{instance="a:8801"}'
+        values: "1+0x20"
+      - series: 'xenon_zone_loses_writes{instance="a:8801"}'
+        values: "1+0x20"
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: XenonRedundancyReduced
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: a:8801
+            exp_annotations:
+              summary: "Writes on a:8801 have had fewer copies since 1970-01-01 00:00:01 +0000 UTC: another failure can stop or lose them"
+              description: "Run on any member: xenon why"
+      - eval_time: 16m
+        alertname: XenonAsynchronous
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: a:8801
+            exp_annotations:
+              summary: "A failure of a:8801 can lose writes: replication is asynchronous after a forced failover"
+              description: "Add hosts until there are three voters: xenon invite HOST"
+      - eval_time: 16m
+        alertname: XenonZoneLosesWrites
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: a:8801
+            exp_annotations:
+              summary: "Acknowledged writes may exist only in the zone of the primary a:8801"
+              description: "Run on any member: xenon why"

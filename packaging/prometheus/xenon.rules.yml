@@ -64,6 +64,33 @@ groups:
           summary: "One more failure would stop writes: {{ or $labels.host $labels.instance }} has too few healthy voters"
           description: "Run on any member: xenon why"
 
+      - alert: XenonRedundancyReduced
+        expr: xenon_redundancy_reduced_timestamp_seconds > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Writes on {{ or $labels.host $labels.instance }} have had fewer copies since {{ humanizeTimestamp $value }}: another failure can stop or lose them"
+          description: "Run on any member: xenon why"
+
+      - alert: XenonAsynchronous
+        expr: xenon_forced_asynchronous == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A failure of {{ or $labels.host $labels.instance }} can lose writes: replication is asynchronous after a forced failover"
+          description: "Add hosts until there are three voters: xenon invite HOST"
+
+      - alert: XenonZoneLosesWrites
+        expr: xenon_zone_loses_writes == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Acknowledged writes may exist only in the zone of the primary {{ or $labels.host $labels.instance }}"
+          description: "Run on any member: xenon why"
+
       - alert: XenonFailoverSlow
         expr: xenon_writes_away_estimate_seconds > 30
         for: 5m

@@ -57,7 +57,8 @@ export function predictionRun(
         throw new Violation("predicted", `${loss.then} without ${loss.node}, but: ${message}`);
       }
       predictions.add(loss.then);
-      if (!writes) followAdvice(cluster);
+      const hasServer = cluster.agents.some(({ state, isWitness }) => state !== null && !isWitness);
+      if (!writes && hasServer) followAdvice(cluster);
     },
   };
 }
@@ -201,7 +202,7 @@ function indexOf({ agents }: SimCluster, id: string): number {
   return agents.findIndex(({ index }) => nameOf(index) === id);
 }
 
-function gather({ agents, servers }: SimCluster): Gathered {
+export function gather({ agents, servers }: SimCluster): Gathered {
   const all = agents.map((agent) => answerOf(agent, servers[agent.index] as FakeServer));
   const view = newestOf(all.toSorted((one, other) => epochOf(other) - epochOf(one)));
   return { nodes: all.filter(({ id }) => view.members.includes(id)), view };

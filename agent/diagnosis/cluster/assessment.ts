@@ -5,15 +5,15 @@
 import type { UpstreamStatus } from "../../schemas/standby.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import { type Advice, remedy } from "./advice.ts";
-import { isDelayed } from "./conditions.ts";
-import type { ClusterView, StatusResult } from "./gather.ts";
+import { hasServingPrimary, isDelayed } from "./conditions.ts";
+import { type ClusterView, statusesOf, type StatusResult } from "./gather.ts";
 import { lagWarningSeconds, problemsOf } from "./member_problems.ts";
 import { outageAdvice } from "./outage_advice.ts";
-import { zoneLosses } from "./prediction.ts";
 import { formatLag } from "./text.ts";
 import { assessCluster, type Verdict } from "./verdict.ts";
 import { commands } from "../registry/commands.ts";
 import type { ratingLevels } from "../../schemas/assessment.ts";
+import { commitsWithinZone } from "./redundancy.ts";
 
 export interface Rating {
   readonly level: typeof ratingLevels[number];
@@ -66,7 +66,19 @@ function accessLabel({ role, mysql }: NodeStatus): string {
 
 /** The advice that concerns no single member, apart from an outage. */
 export function clusterAdvice(gathered: ClusterView): readonly Advice[] {
-  return [...tooFewVoters(gathered), ...zoneAdvice(gathered), ...failedSwitchover(gathered)];
+  return [
+    ...reducedRedundancy(gathered),
+    ...tooFewVoters(gathered),
+    ...zoneAdvice(gathered),
+    ...failedSwitchover(gathered),
+  ];
+}
+
+function reducedRedundancy({ view }: ClusterView): readonly Advice[] {
+  if (view?.role !== "LEADER" || !view.reduced) return [];
+  const message =
+    "full redundancy returns by itself once enough replicas are back and have caught up";
+  return [{ node: view.id, name: "redundancy_reduced", message }];
 }
 
 function tooFewVoters({ view }: ClusterView): readonly Advice[] {
@@ -122,14 +134,19 @@ function rating(level: Rating["level"], message: string): Rating {
 
 /** A warning for a layout over several zones that protects less than it appears to. */
 export function zoneAdvice(gathered: ClusterView): readonly Advice[] {
-  const { view } = gathered;
-  const losses = zoneLosses(gathered);
+  if (!hasServingPrimary(gathered)) return [];
+  const { view, nodes } = gathered;
   // A reduced failure tolerance has its own advice.
-  if (view === null || losses.length < 2 || view.tolerance.reasons.length > 0) return [];
-  return losses.filter(({ lossless }) => !lossless).map(({ zone }) => ({
-    node: view.id,
-    name: "zone_loses_writes",
-    message: `acknowledged writes may exist only in zone ${zone}: spread the voters so that ` +
-      `the primary's zone has at most ${view.quorum.k} of them`,
-  }));
+  if (view.tolerance.reasons.length > 0 || !commitsWithinZone(gathered, view)) return [];
+  const message = `acknowledged writes may exist only in zone ${view.zone}: spread the voters so ` +
+    `that the primary's zone has at most ${view.quorum.k} of them`;
+  const advice = { node: view.id, name: "zone_loses_writes", message };
+  const target = statusesOf(nodes).find((status) =>
+    status.role === "FOLLOWER" && status.ineligible === null && status.zone !== "" &&
+    !commitsWithinZone(gathered, status)
+  );
+  if (target === undefined) return [advice];
+  const what = `${message}, or move the primary to zone ${target.zone}, where each commit waits ` +
+    "for another zone";
+  return [{ ...advice, ...remedy(what, `${commands.switchover.line} --to ${target.id}`) }];
 }

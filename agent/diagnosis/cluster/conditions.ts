@@ -17,6 +17,7 @@ import type { ReasonName } from "../../../raft/model/reason.ts";
 import { contains, parse } from "../../../mysql/gtid.ts";
 import { type CheckName, withTrait } from "../registry/checks.ts";
 import { named } from "../registry/problems.ts";
+import { fullCount } from "./redundancy.ts";
 
 export type Condition = (gathered: Gathered) => string | null;
 
@@ -70,9 +71,9 @@ export function hasLostQuorum({ reasons }: NodeStatus): boolean {
 }
 
 /** Whether the reachable voters have too few servers for a primary and its acknowledgements. */
-export function lacksServers({ nodes, view: { voters, witness, quorum } }: Gathered): boolean {
-  return statusesOf(nodes).filter(({ id }) => voters.includes(id) && id !== witness).length <=
-    quorum.k;
+export function lacksServers({ nodes, view }: Gathered, k = fullCount(view)): boolean {
+  const { voters, witness } = view;
+  return statusesOf(nodes).filter(({ id }) => voters.includes(id) && id !== witness).length <= k;
 }
 
 /** The primary is writable, every member replicates from it, and every voter could help in a failover. */
@@ -156,7 +157,7 @@ function acknowledge(ids: readonly string[], { nodes, view }: Gathered): string 
   const silent = statusesOf(nodes).find((status) =>
     ids.includes(status.id) && status.role === "FOLLOWER" && !isAcknowledging(status)
   );
-  return silent && view.quorum.k > 0 ? `${silent.id} does not acknowledge commits yet` : null;
+  return silent && fullCount(view) > 0 ? `${silent.id} does not acknowledge commits yet` : null;
 }
 
 /** Whether an operator has chosen this reason against a promotion. */

@@ -33,6 +33,7 @@ import {
 import { assessCluster, pauseOf, type Verdict } from "./verdict.ts";
 import { encodeKeys, toReleased } from "../../schemas/released_keys.ts";
 import { titleOf } from "../registry/problems.ts";
+import { reductionOf } from "./redundancy.ts";
 
 export interface Explained<V = Verdict> {
   readonly verdict: V;
@@ -63,6 +64,7 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
     lines: lastChangeLines(last && view?.upstream ? { ...last, downtime: null } : last),
   };
   const zones = zoneLosses(gathered);
+  const reduced = reductionOf(gathered);
   const common = {
     verdict,
     pause: pauseOf(nodes),
@@ -70,6 +72,7 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
     switchover: view?.switchover ?? null,
     advice: advice.map(adviceJson),
     ...zones.length > 0 && { zones },
+    ...reduced && { reduced },
     nodes: nodes.map(nodeJson),
     lastChange: last,
   };
@@ -158,9 +161,10 @@ function lossLine({ node, then, successor, warning, ...loss }: Loss, gathered: C
       : `${successor} may take over, but has a health warning: ${titleOf(warning)}`;
     return { node, message };
   }
-  const voter = gathered.view !== null && nextLeader(gathered).votes < gathered.view.voters.length
-    ? "it or another voter"
-    : "it";
+  const isReplaceable = gathered.view !== null &&
+    nextLeader(gathered).votes < gathered.view.voters.length &&
+    nextLeader(gathered, [node]).elsewhere === null;
+  const voter = isReplaceable ? "it or another voter" : "it";
   const until = then === "writes_go_on" ? describeDependency(loss) : ` until ${voter} is back`;
   return { node, message: lossImpacts(gathered)[then] + until };
 }

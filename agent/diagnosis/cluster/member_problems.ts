@@ -34,6 +34,9 @@ export const lagWarningSeconds = 10;
 
 const seeStatusMessage = '"xenon why" shows the cause under "Node status"';
 
+const restoreState = "it lost its state file. If its earlier state still exists, set " +
+  "raft.meta-datadir to that directory and restart its agent";
+
 const startMysql = remedy("start MySQL on that host", commands.startMysql);
 const rebuild = remedy(
   "rebuild it on that host, which saves its extra transactions to files",
@@ -87,8 +90,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     },
     state_file_new: {
       ...remedy(
-        "it lost its state file. If its earlier state still exists, set raft.meta-datadir to that " +
-          "directory and restart its agent; otherwise, on another member",
+        `${restoreState}; otherwise, on another member`,
         commands.removeAndAdd(id),
       ),
       on,
@@ -203,6 +205,12 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
   if (names.has("committed_missing") && (view.leader || nextLeader(gathered).winner)) {
     remedies.committed_missing = {
       message: "wait until it has received them from the new primary",
+    };
+  }
+  if (view.reduced && view.voters.includes(id)) {
+    remedies.state_file_new = {
+      message: `${restoreState}; otherwise stop its agent, evict it as "xenon why" then advises, ` +
+        "and add it again. No voter can be removed while redundancy is reduced",
     };
   }
   const eviction = reasons.find(named("left_out"));

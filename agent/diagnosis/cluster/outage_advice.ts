@@ -24,6 +24,7 @@ import { nextLeader } from "./prediction.ts";
 import { listed } from "./text.ts";
 import type { Verdict } from "./verdict.ts";
 import type { ProblemName } from "../registry/problems.ts";
+import { describeCopies, fullCount, lowestCountOf, startOf } from "./redundancy.ts";
 
 /** Empty while a primary can commit, or is about to be elected. */
 export function outageAdvice(
@@ -32,14 +33,10 @@ export function outageAdvice(
 ): readonly Advice[] {
   if (cluster.view === null || cluster.view.cluster === null || name === "leader_silent") return [];
   const { view, nodes } = cluster;
-  if (view.role === "LEADER" && !isFailingPromotion(view)) {
-    return lacksAcknowledgers(cluster) && !mayAcceptWrites(cluster)
-      ? [...cancelJobs(cluster), ...lastResorts(cluster, view, "servers_gone")]
-      : [];
-  }
+  if (view.role === "LEADER" && !isFailingPromotion(view)) return unblockCommits(cluster);
   const statuses = statusesOf(nodes);
   const target = bestTarget(statuses);
-  const { winner, votes, needed } = nextLeader(cluster);
+  const { winner, votes, needed, elsewhere } = nextLeader(cluster);
   if (target === undefined) return [];
   if (winner !== null && !statuses.some(isCrashing)) {
     if (overdueElectionMs(cluster) === null) return [];
@@ -54,6 +51,14 @@ export function outageAdvice(
   const stopped = statuses.some((status) =>
     status.role !== "WITNESS" && status.mysql.state !== "ALIVE" && !isStoppedByJob(status)
   );
+  if (elsewhere !== null && !stopped) {
+    const since = startOf(elsewhere);
+    return [...cancelJobs(cluster), {
+      node: elsewhere.leader,
+      name: "writes_elsewhere",
+      message: `bring this member back with its data: it has all writes since ${since}`,
+    }, ...forced];
+  }
   if (hasFailedApplier(target) || votes < needed && !noQuorum && !stopped) {
     return [...cancelJobs(cluster), ...forced];
   }
@@ -66,6 +71,27 @@ export function outageAdvice(
     name: noQuorum ? "majority_gone" : "election_blocked",
     ...remedy(what, `xenon cluster failover --to ${target.id}`),
   }, ...forced];
+}
+
+/** Empty if the leader in `view` can commit, or is about to lower its wait count. */
+function unblockCommits(cluster: Gathered): readonly Advice[] {
+  const { view } = cluster;
+  const { votes, needed } = nextLeader(cluster);
+  const isReducible = view.reducible && votes >= needed;
+  const k = isReducible ? lowestCountOf(view) : view.quorum.k;
+  if (!lacksAcknowledgers(cluster, k) || mayAcceptWrites(cluster)) return [];
+  const lower = fullCount(view) - 1;
+  const copies = describeCopies({ leader: view.id, k: lower });
+  const setting = remedy(
+    `to continue at once, with new writes ${copies} until a replica is back, run on that host`,
+    `xenon config set raft.min-acknowledgements ${lower}`,
+  );
+  const helps = isReducible && !lacksAcknowledgers(cluster, lower);
+  return [
+    ...helps ? [{ node: view.id, name: "servers_gone", ...setting }] : [],
+    ...cancelJobs(cluster),
+    ...lastResorts(cluster, view, "servers_gone"),
+  ];
 }
 
 /** A clone does not finish while commits wait on its donor. */
@@ -90,8 +116,8 @@ export function isFailingPromotion(leader: NodeStatus): boolean {
   return isCrashing(leader) && leader.promotion !== "";
 }
 
-/** Whether too few replicas can acknowledge the commits of the leader in `view`. */
-export function lacksAcknowledgers(cluster: Gathered): boolean {
+/** Whether fewer than `k` replicas can acknowledge the commits of the leader in `view`. */
+export function lacksAcknowledgers(cluster: Gathered, k = fullCount(cluster.view)): boolean {
   const { nodes, view } = cluster;
   const hidden = nodes.filter((node) =>
     "failed" in node && node.id !== view.witness && leaderReaches(cluster, node.id)
@@ -101,7 +127,7 @@ export function lacksAcknowledgers(cluster: Gathered): boolean {
     !isFailing(status) &&
     (canAcknowledge(status) || status.ineligible === null && status.warnings.length === 0)
   );
-  return able.length + (commitsWait(view) ? 0 : hidden.length) < view.quorum.k;
+  return able.length + (commitsWait(view) ? 0 : hidden.length) < k;
 }
 
 function isFailing(status: NodeStatus): boolean {
@@ -158,10 +184,13 @@ function lastResorts(cluster: Gathered, target: NodeStatus, name: ProblemName): 
   if (allReturn && ahead.length === 0 && !discards) return [];
   const lost = others.filter((node) => "failed" in node).map(({ id }) => id);
   const membersAhead = listed(ahead, "and");
+  const { elsewhere } = nextLeader(cluster);
   const costs = [
     evicted.length > 0 && `evicts ${listed(evicted, "and")}`,
     lost.length > 0 && name !== "servers_gone" &&
     `loses any writes that exist only on ${listed(lost, "or")}`,
+    elsewhere !== null && elsewhere.leader !== target.id &&
+    `may lose ALL WRITES SINCE ${startOf(elsewhere)}`,
     ahead.length > 0 &&
     `evicts ${membersAhead} and loses the last writes, if they cannot be fetched from there`,
     discards && "discards what this node's failed applier has not applied",
@@ -187,11 +216,24 @@ function lastResorts(cluster: Gathered, target: NodeStatus, name: ProblemName): 
 export function replacementAdvice(cluster: ClusterView, node: StatusResult): readonly Advice[] {
   if ("ok" in node || !isUnreachable(node.failed)) return [];
   if (isUnreachableOnlyFromHere(cluster, node)) return [];
-  if (!hasServingPrimary(cluster) || lacksServers(cluster) || commitsWait(cluster.view)) return [];
+  if (!hasServingPrimary(cluster) || commitsWait(cluster.view)) return [];
+  const { reduced, voters } = cluster.view;
+  if (reduced && voters.includes(node.id)) return evictionAdvice(cluster, node.id);
+  if (lacksServers(cluster)) return [];
   const what = 'if its host is permanently lost, run "xenon invite HOST" on a member, ' +
     "and then on the new host";
   const fix = joinCommand(cluster.view, node.id);
   return [{ node: node.id, name: "host_replacement", ...remedy(what, fix) }];
+}
+
+/** While the wait count is lowered, a voter can be neither removed nor replaced. */
+function evictionAdvice(cluster: Gathered, node: string): readonly Advice[] {
+  if (!lacksAcknowledgers(cluster)) return [];
+  const { id } = cluster.view;
+  const what = "if the unavailable hosts are permanently lost, evict them before new ones join. " +
+    `This loses nothing, because ${id} has every write`;
+  const fix = `xenon cluster failover --to ${id} --allow-data-loss`;
+  return [{ node, name: "host_replacement", ...remedy(what, fix), on: id }];
 }
 
 function joinCommand({ witness }: NodeStatus, lost: string): string {

@@ -16,18 +16,21 @@ import {
 } from "../../../raft/election/priority.ts";
 import {
   ackers,
+  coversReduction,
   quorum,
+  reducedCount,
   toleratedFailures,
   voters,
   votesNeeded,
 } from "../../../raft/model/quorum.ts";
-import type { Leader, State } from "../../../raft/model/state.ts";
+import { awaitedCount, type Leader, type State } from "../../../raft/model/state.ts";
 import {
   type Config,
   EMPTY_POSITION,
   type Member,
   type Membership,
   type NodeId,
+  type Reduction,
 } from "../../../raft/model/types.ts";
 import type { Clock } from "../../ports.ts";
 import { callEach, type Peers } from "../../transport/rpc/calls.ts";
@@ -48,13 +51,15 @@ import {
 import {
   type ClusterView,
   type Gathered,
+  leaderOf,
   roundDeadlineMs,
   statusesOf,
   type StatusResult,
 } from "./gather.ts";
-import { oneLine } from "./text.ts";
+import { listed, oneLine } from "./text.ts";
 import { electionEffectOf, withTrait } from "../registry/checks.ts";
 import { named, type ProblemName } from "../registry/problems.ts";
+import { lowestCountOf, neighborCount, reductionOf } from "./redundancy.ts";
 
 /** One voter with a MySQL server. The keys here and in `Outlook` appear in JSON output. */
 export interface CandidateOutlook extends Pick<NodeStatus, "id" | "priority" | "zone"> {
@@ -81,6 +86,8 @@ interface Forecast extends Outlook {
   readonly uncertain: readonly string[];
   /** A candidate that can fetch what it lacks. */
   readonly fetching: string | undefined;
+  /** The record of a lowered wait count, if these voters may lack the writes made under it. */
+  readonly elsewhere: Reduction | null;
 }
 
 /** The election that would follow if these nodes were lost. */
@@ -90,7 +97,9 @@ export function nextLeader(gathered: Gathered, lost: readonly string[] = []): Fo
   const electors = statusesOf(left).map((status) => ({ ...electionOf(status), status }));
   const needed = electors[0]?.needed ?? view.quorum.q;
   const membership = { cluster: view.cluster ?? "" };
-  const electorate = { membership, n: view.quorum.n, needed, electors };
+  const reduced = reductionOf(gathered);
+  const electorate = { membership, n: view.quorum.n, needed, reduced, electors };
+  const voting = electors.filter(({ votes }) => votes).map(({ id }) => id);
   const results = electors.filter(({ id }) => id !== view.witness).map((one) => ({
     ...one,
     defeat: defeatOf({ positions }, asCandidate(one, gathered), electorate),
@@ -120,13 +129,14 @@ export function nextLeader(gathered: Gathered, lost: readonly string[] = []): Fo
   const winner = ranked.find(({ blocker, wins }) => !blocker && (wins || interim));
   const [first] = ranked.flatMap(({ defeat }) => defeat ?? []);
   const uncertain = elected.length === 0 && first?.name === "votes_conditional" ? first.nodes : [];
-  const hasLacked = ({ nodes: [source], lacks }: Defeat) =>
+  const hasLacked = ({ name, nodes: [source], lacks }: Defeat) =>
+    name !== "writes_elsewhere" &&
     electors.some(({ id, position }) => id === source && positions.contains(position, lacks));
   return {
     winner: winner?.id ?? null,
     chances: [...new Set([winner ?? [], ranked].flat())]
       .map(({ id, blocker, priority, zone }) => ({ id, blocker, priority, zone })),
-    votes: electors.filter(({ id, votes }) => votes && !uncertain.includes(id)).length,
+    votes: voting.filter((id) => !uncertain.includes(id)).length,
     needed,
     electable: elected.map(({ id }) => id),
     interim: winner?.wins ? undefined : interim,
@@ -134,6 +144,7 @@ export function nextLeader(gathered: Gathered, lost: readonly string[] = []): Fo
     fetching: ranked.find(({ blocker, defeat }) =>
       defeat && blocker?.name === defeat.name && hasLacked(defeat)
     )?.id,
+    elsewhere: coversReduction(reduced, voting) ? null : reduced,
   };
 }
 
@@ -166,6 +177,9 @@ function dataBlocker(defeat: Defeat | null = null): CandidateOutlook["blocker"] 
     return null;
   }
   const { name, nodes: [voter], lacks } = defeat;
+  if (name === "writes_elsewhere") {
+    return { name, message: `it may lack writes that ${voter} committed with fewer copies` };
+  }
   const message = name === "candidate_stray"
     ? `it has transactions that the last primary of ${voter} lacked`
     : `it lacks ${plural(Number(count(parse(lacks))), "transaction")} that ${voter} has`;
@@ -243,15 +257,16 @@ function acknowledgers({ nodes, view }: Gathered): readonly string[] {
 
 function outcomeOf(gathered: Gathered, lost: readonly string[]): Omit<Loss, "node"> {
   const { nodes, view } = gathered;
-  const canCommit = (primary: string) =>
-    acknowledgers(gathered).filter((id) => id !== primary && !lost.includes(id)).length >=
-      view.quorum.k;
+  const { n, q } = view.quorum;
+  const left = statusesOf(nodes).filter(({ id }) => view.voters.includes(id) && !lost.includes(id));
+  const canCommit = (primary: string) => {
+    const status = left.find(({ id }) => id === primary) ?? view;
+    // Only a quorum can lower the wait count.
+    const k = left.length >= q ? lowestCountOf(status) : status.quorum.k;
+    return acknowledgers(gathered).filter((id) => id !== primary && !lost.includes(id)).length >= k;
+  };
   if (!lost.includes(view.id)) {
     // With an even number of voters, half of them can acknowledge but are no quorum. Two need none.
-    const { n, q } = view.quorum;
-    const left = statusesOf(nodes).filter(({ id }) =>
-      view.voters.includes(id) && !lost.includes(id)
-    );
     if (n > q && left.length < q && canCommit(view.id)) {
       return { then: "writes_down", successor: null };
     }
@@ -294,13 +309,11 @@ export function zoneLosses(gathered: ClusterView): readonly ZoneLoss[] {
 }
 
 /** MySQL counts the first acknowledgements, wherever they come from. */
-function isLossless({ view, nodes }: Gathered, lost: readonly string[]): boolean {
+function isLossless(gathered: Gathered, lost: readonly string[]): boolean {
+  const { view } = gathered;
   if (!lost.includes(view.id)) return true;
   if (view.tolerance.reasons.some(isUnprotected)) return false;
-  // An unreachable voter may be in that zone too.
-  const outside = statusesOf(nodes).map(({ id }) => id).filter((id) => !lost.includes(id));
-  const inside = view.voters.filter((id) => ![view.id, view.witness, ...outside].includes(id));
-  return inside.length < view.quorum.k;
+  return neighborCount(gathered, view) < (view.reduced ?? view.quorum).k;
 }
 
 type Tolerance = NodeStatus["tolerance"];
@@ -357,10 +370,14 @@ export function failureTolerance(
   const acknowledging = Math.min(reported, clients ?? reported);
   const extra = extraVotes(state, present);
   const unsettled = extra > 0 ? [{ name: "list_unsettled", node: null }] : [];
-  if (acknowledging < k) {
-    const description = `${health}; commits need ${plural(k, "acknowledgement")}, ` +
-      `and ${plural(acknowledging, "replica")} can acknowledge now`;
-    return { losses: 0, message: description, reasons: [...unsettled, ...unable] };
+  const reduced = membership.reduced ? [{ name: "redundancy_reduced", node: null }] : [];
+  const older = describeOlderAgents(config, state);
+  if (acknowledging < k || membership.reduced) {
+    const needed = plural(awaitedCount(state), "acknowledgement");
+    const usual = awaitedCount(state) < k ? ` instead of ${k}` : "";
+    const description = `${health}; commits need ${needed}${usual}, ` +
+      `and ${plural(acknowledging, "replica")} can acknowledge now${older}`;
+    return { losses: 0, message: description, reasons: [...reduced, ...unsettled, ...unable] };
   }
   const left = toleratedFailures(membership, n - unable.length) - extra;
   const neverPrimary = others.filter(({ id }) => isNeverPrimary(state, id))
@@ -373,11 +390,14 @@ export function failureTolerance(
     ackers(membership).filter(({ id }) => !unable.some(({ node }) => node === id)).length;
   const tolerates = limited && writers === 0
     ? `no other node ${suspect.length > 0 ? "is known to have all data" : "may become writable"}`
-    : describeTolerance(limited ? writers : left, servers - 1 - k);
+    : describeTolerance(
+      limited ? writers : left,
+      servers - 1 - (commonLowerCount(config, state) ?? k),
+    );
   const note = extra > 0 ? " (the member list is not settled yet)" : "";
   return {
     losses: Math.max(0, limited ? writers : left),
-    message: `${asynchronous}${health}; ${tolerates}${note}`,
+    message: `${asynchronous}${health}; ${tolerates}${note}${older}`,
     reasons: [
       ...k === 0 ? [{ name: "asynchronous", node: null }] : [],
       ...unsettled,
@@ -385,6 +405,24 @@ export function failureTolerance(
       ...limited ? passedOver : [],
     ],
   };
+}
+
+/** The lower wait count with which this primary and each possible successor would continue, or null. */
+function commonLowerCount(config: Config, state: Leader): number | null {
+  const { durable, durable: { membership }, replies } = state;
+  const minimums = (membership === null ? [] : ackers(membership))
+    .filter(({ id }) => !isNeverPrimary(state, id))
+    .flatMap(({ id }) => replies[id]?.minAcknowledgements ?? []);
+  return reducedCount(durable, Math.max(config.minAcknowledgements, ...minimums));
+}
+
+/** A suffix with the agents whose version alone prevents a lower wait count. */
+function describeOlderAgents(config: Config, { durable, replies }: Leader): string {
+  if (reducedCount({ ...durable, reducible: true }, config.minAcknowledgements) === null) return "";
+  const older = (durable.membership?.members ?? []).map(({ id }) => id)
+    .filter((id) => replies[id] && replies[id].minAcknowledgements === undefined);
+  if (older.length === 0) return "";
+  return ` (the wait count cannot be lowered until xenon is upgraded on ${listed(older, "and")})`;
 }
 
 function failureOfPrimary(
@@ -468,11 +506,15 @@ export async function effectOfDisabling(
   const others = ids.filter((id) => id !== self);
   const call = { method: "node.status", params: {}, deadlineMs: roundDeadlineMs } as const;
   let left = 0;
+  let lowest = k;
   await pollUntil(clock, { everyMs: 500, limitMs: 3_000 }, async () => {
-    left = statusesOf(await callEach(peers, others, call)).filter(isAcknowledging).length;
+    const nodes = await callEach(peers, others, call);
+    left = statusesOf(nodes).filter(isAcknowledging).length;
+    lowest = leaderOf(nodes)?.lowestCount ?? k;
     return left >= k;
   });
   const able = `${plural(left, "other replica")} can acknowledge now`;
   const blocked = `Writes are blocked: commits need ${plural(k, "acknowledgement")}, and ${able}`;
-  return left >= k ? [stays] : [stays, blocked];
+  const reduced = `Writes continue with reduced redundancy while the witness is reachable: ${able}`;
+  return left >= k ? [stays] : [stays, left >= lowest ? reduced : blocked];
 }

@@ -13,6 +13,7 @@ type Answer = NonNullable<NodeStatus["acknowledges"]>;
 async function warned(
   ids: readonly string[],
   answers: Readonly<Record<string, readonly Answer[]>>,
+  change: Partial<NodeStatus> = {},
 ): Promise<{ readonly message: string; readonly asked: string }> {
   const clock = new FakeClock();
   const asked: string[] = [];
@@ -24,7 +25,7 @@ async function warned(
       return Promise.resolve(
         acknowledges === undefined
           ? { failed: { kind: "timeout", message: "no answer" } }
-          : { ok: encodeKeys(statusOf(guideNodes[0] ?? "", { acknowledges })) },
+          : { ok: encodeKeys(statusOf(guideNodes[0] ?? "", { acknowledges, ...change })) },
       );
     },
   };
@@ -68,4 +69,12 @@ Deno.test("raft disable waits for replicas that are connecting to a new primary"
 
 Deno.test("raft disable calls no member if no acknowledgement is needed", async () => {
   assert.equal((await warned(["a", "b"], {})).asked, "");
+});
+
+Deno.test("raft disable reports a primary that will lower its wait count", async () => {
+  const { message } = await warned(["a", "b", "w"], { a: [silent] }, {
+    role: "LEADER",
+    lowestCount: 0,
+  });
+  assert.match(message, /^Writes continue with reduced redundancy/);
 });

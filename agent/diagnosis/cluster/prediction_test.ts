@@ -5,11 +5,12 @@ import type { Gathered } from "./gather.ts";
 import { zoneAdvice } from "./assessment.ts";
 import { zoneLines } from "./explain.ts";
 import { zoneLosses } from "./prediction.ts";
+import { zoneWarnings } from "./redundancy.ts";
 
 const [follower = "", , leader = ""] = guideNodes;
 
 /** One letter for the zone of each voter, the primary's first. "w" is a witness, "-" has no zone. */
-function clusterIn(zones: string): Gathered {
+function clusterIn(zones: string, change: Partial<Gathered["view"]> = {}): Gathered {
   const voters = [...zones].map((_, index) => `db${index}`);
   const witness = voters[zones.indexOf("w")] ?? null;
   const common = {
@@ -18,6 +19,7 @@ function clusterIn(zones: string): Gathered {
     witness,
     leader: "db0",
     quorum: quorumOf(voters.length),
+    ...change,
   };
   const nodes = voters.map((id, index) => {
     const zone = zones.charAt(index).replace("-", "");
@@ -56,4 +58,31 @@ Deno.test("four voters in two zones get a warning", () => {
   ]);
   const counts = ["aabb", "abc", "aaa"].map((zones) => zoneAdvice(clusterIn(zones)).length);
   assert.deepEqual(counts, [1, 0, 0]);
+});
+
+Deno.test("two zones and a witness keep writing if the wait count can be lowered", () => {
+  for (
+    const cluster of [clusterIn("abw", { lowestCount: 0 }), clusterIn("aabbw", { lowestCount: 1 })]
+  ) {
+    const outcomes = zoneLosses(cluster).map(({ then, lossless }) => lossless && then);
+    assert.deepEqual(outcomes, ["another_leads", "writes_go_on", "writes_go_on"]);
+  }
+});
+
+Deno.test("2+1 advises a switchover to the single server, and warns before the way back", () => {
+  assert.equal(zoneAdvice(clusterIn("aab"))[0]?.fix, "xenon cluster switchover --to db2");
+  assert.equal(zoneAdvice(clusterIn("aabb"))[0]?.fix, undefined);
+  const counts = ["abb", "aab", "abc", "aaa", "---"].map((zones) =>
+    zoneWarnings(clusterIn(zones), "db1").length
+  );
+  assert.deepEqual(counts, [1, 0, 0, 0, 0]);
+});
+
+Deno.test("an unreachable voter counts in the zone that it last reported", () => {
+  const failed = { kind: "timeout", message: "" } as const;
+  const lossless = [{ db2: "c" }, {}, { db2: "a" }].map((zones) => {
+    const { nodes, view } = clusterIn("ab-", { zones: zones as Record<string, string> });
+    return zoneLosses({ nodes: nodes.with(2, { id: "db2", failed }), view })[0]?.lossless;
+  });
+  assert.deepEqual(lossless, [true, true, false]);
 });

@@ -8,6 +8,7 @@ import { type Gathered, statusesOf } from "./gather.ts";
 import { isLastAcknowledger } from "./prediction.ts";
 import { checkOf } from "../registry/checks.ts";
 import { commands } from "../registry/commands.ts";
+import { fullCount, lowestCountOf } from "./redundancy.ts";
 
 /**
  * The precondition of a health warning's command. Agents up to 0.7.0 send none. Their command is one
@@ -54,7 +55,7 @@ function beforeRebuild(needs: Precondition, status: NodeStatus, cluster: Gathere
     return "once the rows that only this server has are copied to the primary, and then with --force";
   }
   if (["", self].includes(view.leader)) return "once another member is the primary";
-  if (isLastAcknowledger(cluster, self)) {
+  if (isLastAcknowledger(cluster, self) && lowestCountOf(view) >= view.quorum.k) {
     return "once another replica is back or added, because a rebuild now would block all writes";
   }
   const { from = null, force = false, errant = false } = needs;
@@ -62,7 +63,7 @@ function beforeRebuild(needs: Precondition, status: NodeStatus, cluster: Gathere
   if (chooseDonor(members, { self, from }).kind === "none") return "once a donor is available";
   const { replicates = false, acknowledges = false } = candidateOf(self, status).status ?? {};
   // "errant rebuild" needs a quorum of the others even if this replica has stopped.
-  const follows = errant ? view.quorum.k > 0 : replicates && role !== "INVALID";
+  const follows = errant ? fullCount(view) > 0 : replicates && role !== "INVALID";
   const problems = clusterProblems({ host: { self }, request: { automatic: false, force } }, {
     local: { role, follows, acknowledges },
     cluster: { leader: null, members, voters: view.voters, quorum: view.quorum.q },

@@ -7,6 +7,7 @@ import { type ClusterView, type StatusResult, withLocalNode } from "./gather.ts"
 import { type Problem, problemsOf } from "./member_problems.ts";
 import { outageAdvice, replacementAdvice } from "./outage_advice.ts";
 import { describeSchedule, type Verdict } from "./verdict.ts";
+import { describeReduction } from "./redundancy.ts";
 
 export interface ProblemGroup {
   readonly title: string;
@@ -96,7 +97,11 @@ function causeOf(member: StatusResult, name: string): string {
 }
 
 function clusterEntry(advice: Advice, { view }: ClusterView): Entry {
-  const message = named("switchover_refused")(advice) ? describeSchedule(view) : "";
+  const details: Readonly<Record<string, string>> = {
+    switchover_refused: describeSchedule(view),
+    redundancy_reduced: describeReduction(view),
+  };
+  const message = details[advice.name] ?? "";
   const steps = [{ message, nodes: [] }, { ...advice, nodes: [] }];
   return { title: titleOf(advice.name), nodes: [], rank: 4, steps };
 }

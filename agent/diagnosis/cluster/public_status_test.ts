@@ -34,6 +34,8 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     acknowledges: "yes",
     reduced: null,
     lowestCount: 1,
+    reducible: false,
+    zones: {},
     election: {
       votes: true,
       stands: true,

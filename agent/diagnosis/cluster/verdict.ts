@@ -16,6 +16,7 @@ import { nextLeader } from "./prediction.ts";
 import { describeUpstream, listed, oneLine, timeOf } from "./text.ts";
 import { named } from "../registry/problems.ts";
 import type { verdictNames } from "../../schemas/assessment.ts";
+import { describeCopies, describeReduction, lowestCountOf, startOf } from "./redundancy.ts";
 
 export interface Verdict {
   readonly name: typeof verdictNames[number];
@@ -35,6 +36,7 @@ export function assessCluster(gathered: ClusterView): Verdict {
     summary,
     outlook,
     warning,
+    describeReduction(gathered.view),
     describeSchedule(gathered.view),
     cooldown.replace(/^[a-z]+ /, (word) => word.charAt(0).toUpperCase() + word.slice(1)),
   ];
@@ -102,7 +104,7 @@ export function assessWrites(gathered: ClusterView): Writes {
   }
   const waiting = primaryServesClients(gathered);
   if (waiting !== null) {
-    const cause = lacksServers(gathered)
+    const cause = lacksServers(gathered, lowestCountOf(view))
       ? "; too few servers are reachable to acknowledge writes"
       : "";
     return { name: "leader_opening", summary: `Writes are not possible yet: ${waiting}${cause}` };
@@ -145,8 +147,10 @@ function limitOfWrites(view: NodeStatus): string {
   }
   if (hasWarning(view, "load_balancer_missing")) return ", but A LOAD BALANCER DOES NOT KNOW IT";
   // A server with a full disk fails writes and otherwise looks healthy.
-  const full = hasWarning(view, "disk_nearly_full");
-  return full ? ", but WRITES MAY FAIL because its disk is nearly full" : "";
+  if (hasWarning(view, "disk_nearly_full")) {
+    return ", but WRITES MAY FAIL because its disk is nearly full";
+  }
+  return view.reduced ? ", but REDUNDANCY IS REDUCED" : "";
 }
 
 function expectedSwitchover({ nodes }: Gathered): string {
@@ -193,13 +197,23 @@ function withoutLeader(gathered: Gathered): Writes {
     .map(({ id }) => id);
   const reachable = voters.length - missing.length;
   const count = `${reachable}/${voters.length} voters reachable`;
+  const elsewhere = describeWritesElsewhere(gathered);
   if (reachable >= quorum.q) {
-    const outlook = `${count}; ${expectedElection(gathered)}`;
+    const outlook = `${count}; ${elsewhere ?? expectedElection(gathered)}`;
     return { name: "leader_missing", summary: "No primary: writes are down", outlook };
   }
-  const which = someOf(missing, quorum.q - reachable);
+  const lacking = quorum.q - reachable;
+  const holder = missing.find((id) => id === nextLeader(gathered).elsewhere?.leader);
+  const which = holder && lacking === 1 ? holder : someOf(missing, lacking);
   const summary = `No quorum: ${writesWithoutQuorum(gathered)}`;
-  return { name: "majority_silent", summary, outlook: `${count}; bring back ${which}` };
+  const outlook = [count, elsewhere ?? [], `bring back ${which}`].flat().join("; ");
+  return { name: "majority_silent", summary, outlook };
+}
+
+function describeWritesElsewhere(gathered: Gathered): string | null {
+  const { elsewhere } = nextLeader(gathered);
+  return elsewhere && "none of them can be promoted, because " +
+      `writes since ${startOf(elsewhere)} may exist ${describeCopies(elsewhere)}`;
 }
 
 /** Such as "a and b", "a or b" and "2 of a, b and c". */

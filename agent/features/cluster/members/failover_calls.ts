@@ -174,6 +174,7 @@ export class FailoverCalls {
       ...alternative && { alternative },
       lastLeader,
       silentMs: silences.length === 0 ? null : Math.min(...silences),
+      ...membership.reduced && { reduced: membership.reduced },
       held: position,
       lost: own === undefined ? "" : protocol.positions.union(
         protocol.positions.subtract(

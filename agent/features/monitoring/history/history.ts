@@ -101,6 +101,11 @@ export class History {
     this.#scheduleSave();
   }
 
+  /** Newest first. */
+  get events(): readonly HistoryEvent[] {
+    return this.#events;
+  }
+
   addEvents(events: readonly HistoryEvent[]): void {
     const merged = mergeEvents([...events, ...this.#events]).slice(0, eventsMax);
     if (merged.every((event) => this.#events.includes(event))) return;

@@ -6,6 +6,7 @@ import { commitsWait } from "../../../diagnosis/cluster/conditions.ts";
 import { problemsOf } from "../../../diagnosis/cluster/member_problems.ts";
 import { count, parse } from "../../../../mysql/gtid.ts";
 import { titleOf } from "../../../diagnosis/registry/problems.ts";
+import { commitsWithinZone, fullCount } from "../../../diagnosis/cluster/redundancy.ts";
 
 export interface NodeFacts {
   readonly status: NodeStatus;
@@ -21,7 +22,7 @@ export function nodeMetrics(facts: NodeFacts): readonly Metric[] {
   const { status } = facts;
   return [
     ...roleMetrics(facts),
-    ...status.role === "LEADER" ? leaderMetrics(facts) : [],
+    ...status.role === "LEADER" ? [...leaderMetrics(facts), ...redundancyMetrics(facts)] : [],
     ...publishMetrics(status.publish),
     ...standbyMetrics(status),
     ...fitnessMetrics(status),
@@ -114,6 +115,26 @@ function leaderMetrics({ status, state }: NodeFacts): readonly Metric[] {
       "xenon_writes_away_estimate_seconds",
       "Estimated write downtime if the primary's host failed now.",
       downtime === null ? null : downtime.ms / 1_000,
+    ),
+  ];
+}
+
+function redundancyMetrics({ status, state }: NodeFacts): readonly Metric[] {
+  return [
+    gauge(
+      "xenon_redundancy_reduced_timestamp_seconds",
+      "Since when commits wait for fewer replicas than usual; absent otherwise.",
+      status.reduced ? status.reduced.since / 1_000 : null,
+    ),
+    gauge(
+      "xenon_forced_asynchronous",
+      "1 while replication is asynchronous after a forced failover.",
+      fullCount(status) === 0 && state.durable.membership?.override !== undefined,
+    ),
+    gauge(
+      "xenon_zone_loses_writes",
+      "1 if the voters span several zones, and commits need only the primary's.",
+      commitsWithinZone({ nodes: [], view: status }, status),
     ),
   ];
 }

@@ -10,7 +10,7 @@ import {
   unreplicableSet,
 } from "../../../../raft/roles/peer_status.ts";
 import { answering } from "../../../../raft/describe.ts";
-import { ackers, quorum, toleratedFailures } from "../../../../raft/model/quorum.ts";
+import { ackers, quorum, reducedCount, toleratedFailures } from "../../../../raft/model/quorum.ts";
 import { isLeading, type Leader, type State } from "../../../../raft/model/state.ts";
 import { staggerMs } from "../../../../raft/model/timing.ts";
 import {
@@ -66,10 +66,10 @@ export class DowntimeEstimator {
   now(config: Config, state: State): PredictedDowntime | null {
     const backlogs = this.#backlogs(config, state);
     if (backlogs === null) return null;
-    const { best, possible, receiving } = backlogs;
+    const { best, possible, receiving, loweringMs } = backlogs;
     const worst = longest([best, ...possible]);
     // The earliest election timer; they are spread over a quarter of the stagger.
-    const electionMs = config.electionMs + 0.1 * staggerMs(config);
+    const electionMs = config.electionMs + 0.1 * staggerMs(config) + loweringMs;
     // Appliers keep working during the election, but receivers need the new primary.
     const receivedMs = electionMs + receiving.ms;
     const totalMs = ({ ms }: Backlog) => Math.round(Math.max(receivedMs, ms) + openingMs);
@@ -98,7 +98,7 @@ export class DowntimeEstimator {
 
   #backlogs(config: Config, state: State): Backlogs | null {
     const { membership } = state.durable;
-    if (!isLeading(state) || membership === null) return null;
+    if (!isLeading(state) || membership === null || membership.reduced) return null;
     const reachable = answering(config, state);
     if (toleratedFailures(membership, reachable.length + 1) < 1) return null;
     const replicas = ackers(membership)
@@ -117,11 +117,15 @@ export class DowntimeEstimator {
     const possible = replicas.filter(({ receiving }) =>
       receiving.ms < best.receiving.ms || receiving.left === 0 && this.#own.isGrowing
     );
+    const { k } = quorum(membership);
+    const lowers = replicas.length === k &&
+      reducedCount(state.durable, config.minAcknowledgements) !== null;
     return {
       best: best.applying,
       possible: possible.map(({ applying }) => applying),
       // The winner has everything; k others must have it too before a write is acknowledged.
-      receiving: replicas[quorum(membership).k]?.receiving ?? idle,
+      receiving: replicas[k - Number(lowers)]?.receiving ?? idle,
+      loweringMs: lowers ? 2 * config.heartbeatMs : 0,
     };
   }
 
@@ -166,6 +170,8 @@ interface Backlogs {
   readonly possible: readonly ApplyBacklog[];
   /** What the term marker's last acknowledgement waits for. */
   readonly receiving: Backlog;
+  /** How long the winner waits for the lost primary before it lowers its wait count. */
+  readonly loweringMs: number;
 }
 
 const idle: Backlog = { ms: 0, left: 0, what: "" };

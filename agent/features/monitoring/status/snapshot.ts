@@ -113,6 +113,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     ...throttleOf(context.facts),
     priority: config.priority,
     zone: config.zone,
+    ...zonesOf(config, state),
     features,
     readOnlyPrimary: isReadOnlyPrimary(state),
     readOnly: readOnlyOf(membership?.access),
@@ -203,14 +204,21 @@ function hasServerAsReason(config: Config, state: State): boolean {
 function countsOf(
   config: Config,
   state: State,
-): Pick<NodeStatus, "quorum" | "reduced" | "lowestCount"> {
+): Pick<NodeStatus, "quorum" | "reduced" | "lowestCount" | "reducible"> {
   const { membership } = state.durable;
   const sizes = membership === null ? quorumOf(0) : quorum(membership);
   return {
     quorum: state.role === "leader" ? { ...sizes, k: awaitedCount(state) } : sizes,
     reduced: membership?.reduced ?? null,
     lowestCount: reducedCount(state.durable, config.minAcknowledgements) ?? sizes.k,
+    reducible: reducedCount(state.durable, 0) !== null,
   };
+}
+
+function zonesOf(config: Config, state: State): Pick<NodeStatus, "zones"> {
+  if (state.role !== "leader" || config.zone === "") return {};
+  const zones = Object.entries(state.replies).map(([id, { zone = "" }]) => [id, zone]);
+  return { zones: Object.fromEntries(zones) };
 }
 
 function toleranceOf(context: SnapshotContext): NodeStatus["tolerance"] {

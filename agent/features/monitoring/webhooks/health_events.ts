@@ -5,9 +5,14 @@
  */
 import type { HealthEvent, HealthRecord } from "../../../schemas/health_events.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
-import type { Planned } from "./webhook_event.ts";
+import type { Planned, WebhookEvent } from "./webhook_event.ts";
 import { withTrait } from "../../../diagnosis/registry/checks.ts";
 import { titleOf } from "../../../diagnosis/registry/problems.ts";
+import {
+  type HistoryEvent,
+  type LeadershipRecord,
+  redundancyKinds,
+} from "../../../schemas/history.ts";
 
 type Condition = HealthRecord["open"][number];
 export type PrimaryStatus = Pick<
@@ -89,7 +94,24 @@ export function watchHealth(
   return { record, differsSince };
 }
 
-export function plannedHealthEvent(self: string, event: HealthEvent): Planned {
+type SentEvent = Omit<HealthEvent, "type"> & Pick<WebhookEvent, "type">;
+
+/** From this node's history, because an older agent rejects a `HealthRecord` with these types. */
+export function redundancyEvents(
+  self: string,
+  events: readonly HistoryEvent[],
+  parts: readonly LeadershipRecord[],
+): readonly SentEvent[] {
+  return events.flatMap(({ node, kind, at, message: text }) => {
+    const type = redundancyKinds.find((known) => known === kind);
+    if (node !== self || type === undefined) return [];
+    const { cluster = "", term = 0 } = parts.find((part) => part.node === self && part.at <= at) ??
+      {};
+    return { type, at: Date.parse(at), cluster, term, name: type, text };
+  });
+}
+
+export function plannedHealthEvent(self: string, event: SentEvent): Planned {
   const { type, at, cluster, term, name, text } = event;
   return {
     dueMs: at,

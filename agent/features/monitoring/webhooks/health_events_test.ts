@@ -1,5 +1,11 @@
 import assert from "node:assert/strict";
-import { type HealthMemory, type PrimaryStatus, watchHealth } from "./health_events.ts";
+import type { LeadershipRecord } from "../../../schemas/history.ts";
+import {
+  type HealthMemory,
+  type PrimaryStatus,
+  redundancyEvents,
+  watchHealth,
+} from "./health_events.ts";
 
 type Period = readonly [seconds: number, primary: string, fault?: "replica" | "backup"];
 
@@ -50,5 +56,15 @@ Deno.test("an event has the name of its cause for programs, and its title for pe
   assert.deepEqual(events.map(({ text }) => text), [
     "The cluster tolerates 0 instead of 1 failures. b: The agent does not respond to the leader. See xenon why",
     "Backups are failing. A backup failed or is late. See xenon why",
+  ]);
+});
+
+Deno.test("a node sends its own changes of redundancy, with the term in which they happened", () => {
+  const at = (ms: number) => new Date(ms).toISOString();
+  const parts = [9, 2].map((term) => ({ node: "a", cluster: "c", term, at: at(term) }));
+  const own = { node: "a", kind: "redundancy_reduced", at: at(5), message: "Too few" };
+  const events = [own, { ...own, node: "b" }, { ...own, kind: "read_only" }];
+  assert.deepEqual(redundancyEvents("a", events, parts as LeadershipRecord[]), [
+    { type: own.kind, name: own.kind, at: 5, cluster: "c", term: 2, text: "Too few" },
   ]);
 });

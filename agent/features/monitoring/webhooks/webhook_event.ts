@@ -10,14 +10,19 @@ import {
   seconds,
 } from "../../../diagnosis/cluster/changes.ts";
 import type { HealthEvent } from "../../../schemas/health_events.ts";
-import type { LeadershipRecord, Lost, Won } from "../../../schemas/history.ts";
+import type { LeadershipRecord, Lost, RedundancyKind, Won } from "../../../schemas/history.ts";
 import { type Released, toReleased } from "../../../schemas/released_keys.ts";
 import type { MemberNames } from "../../../../lib/member_names.ts";
 
 export interface WebhookEvent {
   /** The same for every retry. */
   readonly id: string;
-  readonly type: "leader_changed" | "leader_missing" | "test" | HealthEvent["type"];
+  readonly type:
+    | "leader_changed"
+    | "leader_missing"
+    | "test"
+    | HealthEvent["type"]
+    | RedundancyKind;
   /** A one-line summary. */
   readonly text: string;
   /** The sending node. */

@@ -2,7 +2,7 @@
  * Posts events to each configured URL independently. Only deliveries are recorded; pending events
  * are derived from the history, so none is lost in an agent restart and no queue can grow.
  */
-import type { LeadershipRecord } from "../../../schemas/history.ts";
+import type { HistoryEvent, LeadershipRecord } from "../../../schemas/history.ts";
 import {
   missingMs,
   type Outage,
@@ -14,6 +14,7 @@ import {
   type HealthMemory,
   plannedHealthEvent,
   type PrimaryStatus,
+  redundancyEvents,
   watchHealth,
 } from "./health_events.ts";
 import type { Store } from "../../../state/store.ts";
@@ -41,6 +42,8 @@ export interface WebhooksOptions extends Pick<Context, "clock" | "date" | "log" 
   readonly post: Post;
   /** Asks the members; null if there is a primary. */
   readonly findOutage: () => Promise<Outage | null>;
+  /** Empty if health events are off. */
+  readonly historyEvents?: () => readonly HistoryEvent[];
   /** Null if there is no primary, or health events are off. */
   readonly primaryStatus: () => Promise<PrimaryStatus | null>;
   readonly store: Pick<Store, "current" | "remember">;
@@ -197,7 +200,14 @@ export class Webhooks {
           outage: this.#outage,
           leaderlessSinceMs: this.#leaderlessSinceMs,
         });
-        const health = this.#health.record.events.map((event) => plannedHealthEvent(self, event));
+        const redundancy = redundancyEvents(
+          self,
+          this.#options.historyEvents?.() ?? [],
+          parts,
+        );
+        const health = [...this.#health.record.events, ...redundancy].map((event) =>
+          plannedHealthEvent(self, event)
+        );
         return [...all, ...health].sort((one, other) => one.dueMs - other.dueMs).filter((
           { event, dueMs },
         ) => date() - dueMs < ageMsMax && this.#delivered.lacks(key, event));
@@ -300,7 +310,7 @@ class Receiver {
 // posted.
 
 /** The history cannot produce more events than this. */
-const idsMax = 400;
+const idsMax = 600;
 
 const text = v.pipe(v.string(), v.maxLength(200));
 const schema = v.object({
