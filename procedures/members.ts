@@ -5,6 +5,7 @@ import { agentPort, parseEndpoint } from "../agent/config/endpoint.ts";
 import type { NodeStatus } from "../agent/schemas/status.ts";
 import { Refusal } from "../agent/transport/rpc/agents.ts";
 import { hostNamesOf, type NamedNodes } from "../agent/diagnosis/cluster/names.ts";
+import { fullCount } from "../agent/diagnosis/cluster/redundancy.ts";
 
 /** Returns `node` if it is a member's address, or names no member. The domain is optional. */
 export function memberNamed(node: string, cluster: NamedNodes): string {
@@ -23,10 +24,8 @@ export function memberNamed(node: string, cluster: NamedNodes): string {
 }
 
 /** Whether commits would stop waiting for a replica if these members were removed. */
-export function becomesAsynchronous(
-  { voters, witness, quorum }: NodeStatus,
-  removed: readonly string[],
-): boolean {
+export function becomesAsynchronous(view: NodeStatus, removed: readonly string[]): boolean {
+  const { voters, witness, quorum } = view;
   const votes = removed.filter((id) => voters.includes(id) || id === witness).length;
-  return quorum.k > 0 && quorumOf(quorum.n - votes).k === 0;
+  return fullCount(view) > 0 && quorumOf(quorum.n - votes).k === 0;
 }

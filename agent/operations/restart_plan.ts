@@ -17,6 +17,7 @@ import { type MemberJob, routineKinds } from "./routine_jobs.ts";
 import { listed, oneLine } from "../diagnosis/cluster/text.ts";
 import { readRemovals } from "./upgrade_checks.ts";
 import { assessCluster } from "../diagnosis/cluster/verdict.ts";
+import { continueAloneHint } from "./wait_count.ts";
 
 /** The keys appear in JSON output. */
 export interface RestartPlan {
@@ -176,7 +177,11 @@ export function writeOutage(
   if (id === leader && !hasSuccessor(gathered)) return `${outage} no replica can take over`;
   // One of the others is the primary.
   const replicas = running.length - 2;
-  return replicas < quorum.k ? `${outage} too few replicas remain to acknowledge` : null;
+  const primaries = id === leader ? running.filter((status) => status.id !== id) : [gathered.view];
+  const needed = Math.max(0, ...primaries.map(({ lowestCount }) => lowestCount ?? quorum.k));
+  if (replicas >= needed) return null;
+  const hint = needed > 0 ? continueAloneHint(gathered) : "";
+  return `${outage} too few replicas remain to acknowledge${hint}`;
 }
 
 /** Whether the configuration of any reachable replica allows it to become the primary. */

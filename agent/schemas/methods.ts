@@ -81,6 +81,10 @@ export const methods = {
   // The envelope has its own version and decoder, in raft.ts.
   "raft.message": internal(v.unknown(), v.unknown()),
   "raft.mayLead": internal(none, none),
+  "raft.prepareStop": internal(
+    v.object({ node: v.string() }),
+    v.object({ loweredTo: v.nullable(v.number()) }),
+  ),
   "raft.successors": read(none, renamed(cluster.successorsSchema)),
   "raft.tryToLeader": change(none, report),
   "raft.enable": change(none, report),

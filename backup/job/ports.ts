@@ -54,6 +54,8 @@ export interface ClusterState {
   /** The voters and the votes that an election needs; 0 outside a cluster. */
   readonly voters: readonly string[];
   readonly quorum: number;
+  /** The lowest wait count with which the primary continues. Agents up to 0.7.0 do not lower it. */
+  readonly lowestCount?: number | undefined;
 }
 
 /** This node and its server, as the agent sees them now. */
@@ -113,6 +115,10 @@ export interface Host {
    * Settings that matter for a start on other data have the values that the next start will use.
    */
   variables(): Promise<ServerVariables>;
+  /** Lets the primary lower its wait count before this replica stops. Returns a message if it has. */
+  announceStop(): Promise<string | null>;
+  /** Waits for the primary to raise that count again, and reports if it does not. */
+  awaitFullCount(task: Pick<JobTask, "signal" | "report">): Promise<void>;
   /** Stops the server and waits for it to exit. */
   stopServer(): Promise<void>;
   /** Starts the server read-only and without replication. */

@@ -30,7 +30,7 @@ import {
   jobDirectories,
   mountPointProblem,
 } from "../files/work_directories.ts";
-import { clusterProblems } from "./cluster_problems.ts";
+import { clusterProblems, continueAloneRemedy } from "./cluster_problems.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import { targetOf, workOf } from "../files/moves.ts";
 import { whyWritable } from "../files/first_start.ts";
@@ -256,10 +256,11 @@ async function gtidModeProblems(
 /**
  * With one voter fewer the primary may need no acknowledgement. A witness must be removed first.
  */
-function blockedProblem(donor: string, self: string, { members }: ClusterState): string {
-  const leaving = members.find(({ status }) => status?.role === "WITNESS")?.id ?? self;
-  return `Commits on ${donor} are waiting for a replica, which blocks any copy of it: bring ` +
-    `another replica back, or run "xenon cluster remove ${leaving} --wait" on the primary, rebuild ` +
+function blockedProblem(donor: string, self: string, cluster: ClusterState): string {
+  const leaving = cluster.members.find(({ status }) => status?.role === "WITNESS")?.id ?? self;
+  const remedy = continueAloneRemedy(cluster) ?? "bring another replica back";
+  return `Commits on ${donor} are waiting for a replica, which blocks any copy of it: ` +
+    `${remedy}, or run "xenon cluster remove ${leaving} --wait" on the primary, rebuild ` +
     `with --from=${donor}, and add ${leaving} again`;
 }
 

@@ -33,8 +33,9 @@ export function clusterProblems(
         "which can stop all writes until the job is canceled",
     );
   } else if (matters && local.acknowledges && commitsNeed(host.self, cluster)) {
+    const remedy = continueAloneRemedy(cluster) ?? "repair or add another replica first";
     problems.push(
-      "Commits need this node's acknowledgements: repair or add another replica first, or use " +
+      `Commits need this node's acknowledgements: ${remedy}, or use ` +
         "--force, which can stop all writes until the job is canceled",
     );
   }
@@ -52,16 +53,26 @@ export function clusterProblems(
   return problems;
 }
 
+/** Null unless the setting would keep two servers with a witness writable. */
+export function continueAloneRemedy(
+  { members, voters, lowestCount }: Omit<ClusterState, "member">,
+): string | null {
+  const hasWitness = members.some(({ status }) => status?.role === "WITNESS");
+  return hasWitness && voters.length === 3 && lowestCount === 1
+    ? 'let the primary continue alone with "xenon config set raft.min-acknowledgements 0 --cluster"'
+    : null;
+}
+
 /** Whether too few other voters acknowledge commits. */
 export function commitsNeed(
   self: string,
-  { members, voters, quorum }: Omit<ClusterState, "member">,
+  { members, voters, quorum, lowestCount = Infinity }: Omit<ClusterState, "member">,
 ): boolean {
   const receivers = members.filter(({ id, status }) =>
     id !== self && voters.includes(id) && status?.role === "FOLLOWER" && status.alive &&
     status.acknowledges
   );
-  return voters.includes(self) && receivers.length < voters.length - quorum;
+  return voters.includes(self) && receivers.length < Math.min(lowestCount, voters.length - quorum);
 }
 
 /** Whether this voter can vote and, if this node acknowledges commits now, can take that over. */

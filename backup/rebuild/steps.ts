@@ -59,6 +59,8 @@ export async function replace(
 ): Promise<string> {
   const { host, directories } = run.options;
   const { task } = run;
+  const lowered = await host.announceStop();
+  if (lowered !== null) task.report(lowered);
   let at = await run.record.enter(checkpoint, "stopping", "S4");
   task.report("This node is a learner during the rebuild: it does not vote or run for election");
   task.report("Automatic restarts of MySQL are paused");
@@ -432,6 +434,7 @@ async function follow(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
     ({ executed, lags }) => !lags || missingFrom(executed, received) === null,
   );
   task.report("Caught up with the primary");
+  await run.options.host.awaitFullCount(task);
   await run.record.write(checkpoint, "S18");
 }
 

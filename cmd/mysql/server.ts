@@ -15,6 +15,7 @@ import { CommandError, type Outcome, success } from "../exit.ts";
 import { submitJob } from "../jobs.ts";
 import { findConfig } from "../lookup.ts";
 import type { Cluster, CommandContext } from "../ports.ts";
+import { continueAloneHint } from "../../agent/operations/wait_count.ts";
 
 const pingMs = 3_000;
 /** A host is busy while its MySQL starts. */
@@ -194,7 +195,8 @@ async function warnOfLastReplica(
   if (!isLastAcknowledger(gathered, cluster.local)) return;
   const primary = memberNamesOf(gathered).of(gathered.view.id);
   context.env.report(
-    `Warning: ${primary} needs this replica's acknowledgements, so all writes stop with this server`,
+    `Warning: ${primary} needs this replica's acknowledgements, so all writes stop with this server` +
+      continueAloneHint(gathered),
   );
   if (force) return;
   await requireConfirmation(context, {

@@ -80,6 +80,8 @@ export class FakeNode {
       startServer: () =>
         call("startServer", () => void (this.running = this.bootable || this.data === "old")),
       serverRuns: () => Promise.resolve(this.running),
+      announceStop: () => Promise.resolve(null),
+      awaitFullCount: () => Promise.resolve(),
       recordBound: () => Promise.resolve(),
       pollNow: () => {},
       executed: () =>

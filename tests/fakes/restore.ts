@@ -95,6 +95,8 @@ export class RestoreFixture implements Disposable {
           quorum: 0,
           ...this.cluster,
         }),
+      announceStop: () => Promise.resolve(null),
+      awaitFullCount: () => Promise.resolve(),
       recordBound: () => Promise.resolve(),
       dataBytes: () => Promise.resolve(null),
       checkPages: () => this.checkPages(),

@@ -131,7 +131,8 @@ export function checkReachable(id: string, statuses: readonly NodeStatus[]): rea
   );
   const failing = others.filter(({ warnings }) => warnings.some(({ source }) => source === id));
   const [first] = failing;
-  if (first === undefined || areEnough(others.length - failing.length, first.quorum)) return [];
+  if (first === undefined) return [];
+  if (areEnough(others.length - failing.length, first.reduced ?? first.quorum)) return [];
   const fix = "see their warnings for the cause";
   return [{ ...unreachableFrom(failing.map(({ id }) => id), id), fix }];
 }

@@ -247,7 +247,7 @@ function effectOfLosing(gathered: Gathered, lost: readonly string[]): Omit<Loss,
 /** Whether commits would wait while this replica's server is stopped, and do not wait now. */
 export function isLastAcknowledger(gathered: Gathered, id: string): boolean {
   const able = acknowledgers(gathered);
-  return able.length === gathered.view.quorum.k && able.includes(id);
+  return able.length === lowestCountOf(gathered.view) && able.includes(id);
 }
 
 function acknowledgers({ nodes, view }: Gathered): readonly string[] {

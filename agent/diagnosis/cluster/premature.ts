@@ -8,7 +8,7 @@ import { type Gathered, statusesOf } from "./gather.ts";
 import { isLastAcknowledger } from "./prediction.ts";
 import { checkOf } from "../registry/checks.ts";
 import { commands } from "../registry/commands.ts";
-import { fullCount, lowestCountOf } from "./redundancy.ts";
+import { fullCount } from "./redundancy.ts";
 
 /**
  * The precondition of a health warning's command. Agents up to 0.7.0 send none. Their command is one
@@ -55,7 +55,7 @@ function beforeRebuild(needs: Precondition, status: NodeStatus, cluster: Gathere
     return "once the rows that only this server has are copied to the primary, and then with --force";
   }
   if (["", self].includes(view.leader)) return "once another member is the primary";
-  if (isLastAcknowledger(cluster, self) && lowestCountOf(view) >= view.quorum.k) {
+  if (isLastAcknowledger(cluster, self)) {
     return "once another replica is back or added, because a rebuild now would block all writes";
   }
   const { from = null, force = false, errant = false } = needs;
@@ -66,7 +66,13 @@ function beforeRebuild(needs: Precondition, status: NodeStatus, cluster: Gathere
   const follows = errant ? fullCount(view) > 0 : replicates && role !== "INVALID";
   const problems = clusterProblems({ host: { self }, request: { automatic: false, force } }, {
     local: { role, follows, acknowledges },
-    cluster: { leader: null, members, voters: view.voters, quorum: view.quorum.q },
+    cluster: {
+      leader: null,
+      members,
+      voters: view.voters,
+      quorum: view.quorum.q,
+      lowestCount: view.lowestCount,
+    },
   });
   if (problems.length > 0) return "once the other voters are healthy, and no copy is running";
   if (force) return null;

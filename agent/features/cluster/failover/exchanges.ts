@@ -25,6 +25,9 @@ import type { Params, Report } from "../../../schemas/methods.ts";
 import { callPeer, isError } from "../../../transport/rpc/calls.ts";
 import { serve } from "../../../transport/rpc/serve.ts";
 import type { Context } from "../../context.ts";
+import { announceStop, prepareStop } from "./planned_stop.ts";
+import { askToLead } from "../../peer_calls.ts";
+import { reducedCount } from "../../../../raft/model/quorum.ts";
 
 export interface ExchangesOptions extends
   LeaderChecksOptions,
@@ -77,6 +80,9 @@ export class Exchanges {
         refuseFor(await this.checks.asSuccessor());
         return {};
       },
+      "raft.prepareStop": async ({ node }) => ({
+        loweredTo: await prepareStop(this.#options, node),
+      }),
       "raft.enable": () => this.#enable(),
       "raft.disable": (params) => this.#disable(params),
       "raft.pause": (params) => this.#pause(params),
@@ -176,7 +182,8 @@ export class Exchanges {
   }
 
   async #disable({ forMs }: Params<"raft.disable">): Promise<Report> {
-    await this.#checkSwitchover();
+    await this.#prepareSwitchover();
+    const lowered = await announceStop(this.#options, this.#options.state());
     // Scheduled first, so that a crash cannot leave the node disabled permanently. Enabling twice is harmless.
     await this.#autoEnable.plan(forMs);
     await this.#command((request, at) => ({ kind: "disable", at, request }), "");
@@ -186,16 +193,22 @@ export class Exchanges {
     const said =
       `Disabled ${span}until "xenon raft enable": this node neither votes nor acknowledges`;
     const effects = membership ? await effectOfDisabling({ self, clock, peers }, membership) : [];
-    return { messages: [said, ...effects] };
+    return { messages: [said, ...effects, ...lowered === null ? [] : [lowered]] };
   }
 
   /** Disabling the leader starts a switchover, so the check commands of both nodes must allow it. */
-  async #checkSwitchover(): Promise<void> {
+  async #prepareSwitchover(): Promise<void> {
     const { clock, protocol, state, peers } = this.#options;
     const now = state();
     if (now.role !== "leader") return;
     const found = transferCandidate(protocol, now, clock.now());
     if (!("id" in found)) return;
+    if (reducedCount(now.durable, protocol.minAcknowledgements) !== null) {
+      // Raft would disable this node before its successor could lower the wait count.
+      const failure = await askToLead(peers, found.id, campaignMs + operatorExtraMs);
+      if (failure === null) return;
+      throw new RpcError("refused", `${found.id} cannot take over: ${failure}`);
+    }
     refuseFor(await this.checks.beforeSwitchover(found.id));
     const answer = await callPeer(peers, found.id, {
       method: "raft.mayLead",

@@ -21,6 +21,7 @@ export async function probeAsSuccessor(
   const user = facts()?.replication?.user;
   if (membership === null || !user) return undefined;
   const params = { nodes: [{ id, host, port, user }] };
+  const count = membership.reduced ?? quorum(membership);
   const failing: string[] = [];
   const enough = Promise.withResolvers<void>();
   let connected = 0;
@@ -29,9 +30,9 @@ export async function probeAsSuccessor(
     const login = "ok" in answer ? answer.ok.sights[0]?.mysql : null;
     if (!login) return;
     if (login.kind === "failed" && !login.connected) failing.push(other.id);
-    else if (areEnough(++connected, quorum(membership))) enough.resolve();
+    else if (areEnough(++connected, count)) enough.resolve();
   });
   await Promise.race([enough.promise, Promise.all(probes)]);
-  if (failing.length === 0 || areEnough(connected, quorum(membership))) return undefined;
+  if (failing.length === 0 || areEnough(connected, count)) return undefined;
   return unreachableFrom(failing.sort(), id);
 }

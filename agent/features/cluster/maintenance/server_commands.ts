@@ -33,6 +33,8 @@ export interface Leadership {
    * took over.
    */
   readonly leave: () => Promise<string | null>;
+  /** Lets the leader prepare for the stop of this replica. Returns a message if it had to. */
+  readonly announceStop: () => Promise<string | null>;
 }
 
 /** The parts of the server monitor that these commands use. */
@@ -263,7 +265,9 @@ export class ServerCommands {
     report: (message: string) => void,
     stop: () => Promise<void>,
   ): Promise<void> {
-    const { database } = this.#options;
+    const { database, leadership } = this.#options;
+    const lowered = await leadership.announceStop();
+    if (lowered !== null) report(lowered);
     // The fence would interrupt a running operation.
     await database.finish();
     const outcome = await this.#fence(report);

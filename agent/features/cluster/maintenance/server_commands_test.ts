@@ -141,6 +141,7 @@ class World {
     return {
       leads: () => this.leads,
       successor: () => this.candidate,
+      announceStop: () => Promise.resolve(null),
       alone: () => false,
       leave: () => {
         this.done.push("leave");

@@ -22,6 +22,7 @@ import { reasonMessage } from "../../../../raft/model/reason_messages.ts";
 import { serve } from "../../../transport/rpc/serve.ts";
 import type { Context } from "../../context.ts";
 import { switchMethods } from "./switches.ts";
+import { announceStop } from "../failover/planned_stop.ts";
 
 export interface OperationsOptions extends Context {
   readonly watch: Watch;
@@ -56,6 +57,7 @@ export class Operations {
         successor: () => this.#successor(),
         alone: () => this.#alone(),
         leave: options.leave,
+        announceStop: () => announceStop(options, options.state()),
       },
     });
     this.#methods = {

@@ -12,6 +12,9 @@ import { candidateOf } from "../../../diagnosis/cluster/donor_candidate.ts";
 import { statusOrNull } from "../../peer_calls.ts";
 import { type AgentContext, nodeOf, type RunningNode } from "../../context.ts";
 import { named } from "../../../diagnosis/registry/problems.ts";
+import { awaitFullCount } from "../../../operations/wait_count.ts";
+import { createCluster } from "../../../transport/rpc/agents.ts";
+import { announceStop } from "../../cluster/failover/planned_stop.ts";
 
 /** Operations on the local server and its files. */
 export type RebuildTools = Pick<
@@ -47,6 +50,11 @@ export function createRebuildHost(
   return {
     ...tools,
     self: node.status().id,
+    announceStop: () => announceStop(context, node.state),
+    awaitFullCount(control) {
+      const cluster = createCluster(context.peers, context.self);
+      return awaitFullCount({ cluster, clock: context.clock }, () => node.status(), control);
+    },
     pollNow() {
       context.database.retryLogins();
       node.pollNow();
@@ -142,6 +150,7 @@ async function readCluster(
     members: answers.map(([id, status]) => candidateOf(id, status)),
     voters: view?.voters ?? [],
     quorum: view?.quorum.q ?? 0,
+    lowestCount: leading?.lowestCount,
   };
 }
 

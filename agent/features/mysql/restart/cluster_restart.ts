@@ -43,6 +43,7 @@ import { warmTarget } from "../../../operations/warm.ts";
 import type { Context } from "../../context.ts";
 import { readJobToEnd, requireDone } from "../../../operations/job_pages.ts";
 import { seriesOf } from "../../../../backup/restore/ranges.ts";
+import { isRaiseDue } from "../../../operations/wait_count.ts";
 
 /** The restart of the local server, as a job of its own or within a cluster restart. */
 export interface ServerRestartTask extends Pick<JobTask, "number" | "signal" | "report"> {
@@ -179,6 +180,7 @@ class ClusterRestart {
     );
     const behind = uncertain ? `${uncertain.id} is catching up` : inSync({ ...gathered, nodes });
     if (behind !== null) return work(behind);
+    if (isRaiseDue(gathered)) return work("the primary has not raised its wait count again yet");
     return await this.#checkClients(gathered) ?? { gathered, next };
   }
 

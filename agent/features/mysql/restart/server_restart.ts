@@ -22,6 +22,7 @@ import type { ServerRestartTask } from "./cluster_restart.ts";
 import { type PendingRestart, readGlobals } from "./pending.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
 import { describeResult, run } from "../../../../lib/process.ts";
+import { awaitFullCount } from "../../../operations/wait_count.ts";
 
 export interface ServerRestartOptions extends AgentContext, Pick<Context, "recordEvent"> {
   readonly cluster: Cluster;
@@ -98,6 +99,7 @@ export async function restartServer(
     );
   });
   await options.pending.refresh();
+  await awaitFullCount(options, () => node.status(), task);
   const { version } = node.status().mysql;
   const change = before === version ? upgrade && "unchanged" : before && `was ${before}`;
   return `MySQL ${version} is running${change ? ` (version ${change})` : ""}`;

@@ -1,0 +1,81 @@
+/** Before a replica stops acknowledging, a leader with a witness lowers its wait count if it has to. */
+import { pollUntil } from "../../../../lib/clock.ts";
+import { plural } from "../../../../lib/text.ts";
+import { canCommitWithout } from "../../../../raft/membership/shortage.ts";
+import { ackers, isLowered, reducedCount } from "../../../../raft/model/quorum.ts";
+import type { Leader, State } from "../../../../raft/model/state.ts";
+import type { Config, Millis, NodeId } from "../../../../raft/model/types.ts";
+import { connected, hasAnswered } from "../../../../raft/roles/peer_status.ts";
+import type { Context } from "../../context.ts";
+import { callOrNull } from "../../peer_calls.ts";
+
+const pollMs = 50;
+/** Limits each of the leader's two waits, because systemd waits for its stop hook only so long. */
+const waitMsMax = 5_000;
+const replyMs = 1_000;
+
+/**
+ * On the replica. Returns a message if the count is lowered. A failed call only means that commits
+ * wait until the leader notices the stop.
+ */
+export async function announceStop(
+  { protocol, peers }: Pick<Context, "protocol" | "peers">,
+  state: State,
+): Promise<string | null> {
+  const hasWitness = state.durable.membership?.members.some(({ kind }) => kind === "witness");
+  if (!hasWitness || state.role !== "follower" || state.leader === null) return null;
+  const { id: leader } = state.leader;
+  const answer = await callOrNull(peers, leader, {
+    method: "raft.prepareStop",
+    params: { node: protocol.id },
+    deadlineMs: 2 * waitMs(protocol) + replyMs,
+  });
+  const count = answer?.loweredTo ?? null;
+  if (count === null) return null;
+  return count === 0
+    ? `${leader} continues alone: new writes exist only there until this replica is back`
+    : `${leader} waits for only ${plural(count, "acknowledgement")} until more replicas are back`;
+}
+
+/** On the leader. Returns the lowered count with which commits continue without `node`, or null. */
+export async function prepareStop(
+  { protocol, clock, state, post }: Pick<Context, "protocol" | "clock" | "state" | "post">,
+  node: string,
+): Promise<number | null> {
+  const { durable } = state();
+  const lowest = reducedCount(durable, protocol.minAcknowledgements);
+  const servers = durable.membership === null ? [] : ackers(durable.membership).map(({ id }) => id);
+  const peer = servers.find((id) => id === node);
+  if (lowest === null || peer === undefined) return null;
+  const others = servers.filter((id) => id !== peer);
+
+  type Test = (leader: Leader, at: Millis) => boolean;
+  const holds = (test: Test) => {
+    const now = state();
+    return now.role === "leader" && test(now, clock.now());
+  };
+  const isNeeded: Test = (leader, at) => !canCommitWithout(protocol, leader, peer, at);
+  const whileNeededAnd = (test: Test) =>
+    pollUntil(
+      clock,
+      { everyMs: pollMs, limitMs: waitMs(protocol) },
+      () => !holds(isNeeded) || !holds(test),
+    );
+
+  // Right after a switchover, the count would otherwise be lowered without need.
+  await whileNeededAnd((leader, at) => others.some((id) => isConnecting(protocol, leader, id, at)));
+  post({ kind: "stopPlanned", at: clock.now(), peer });
+  await whileNeededAnd((leader, at) =>
+    connected(protocol, leader, at).filter((id) => id !== peer).length >= lowest
+  );
+  return holds((leader, at) => isLowered(leader.durable) && !isNeeded(leader, at)) ? lowest : null;
+}
+
+function isConnecting(protocol: Config, leader: Leader, id: NodeId, at: Millis): boolean {
+  return leader.replies[id]?.ineligible === null && hasAnswered(protocol, leader, { id, at }) &&
+    !connected(protocol, leader, at).includes(id);
+}
+
+function waitMs({ electionMs }: Config): number {
+  return Math.min(electionMs, waitMsMax);
+}
