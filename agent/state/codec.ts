@@ -6,7 +6,6 @@ import {
   type DecodedState,
   openEnvelope,
   STATE_CHARACTERS_MAX,
-  STATE_VERSION,
 } from "../schemas/envelope.ts";
 import type { Json } from "../../lib/json.ts";
 
@@ -15,10 +14,10 @@ import type { Json } from "../../lib/json.ts";
  *
  * @throws {RangeError} if the text is too long to be read back.
  */
-export function encodeState(payload: Json): string {
+export function encodeState(payload: Json, version = 1): string {
   const envelope = {
-    version: STATE_VERSION,
-    checksum: checksumOf(checksummedText(STATE_VERSION, payload)),
+    version,
+    checksum: checksumOf(checksummedText(version, payload)),
     payload,
   };
   const text = `${JSON.stringify(envelope, null, 2)}\n`;

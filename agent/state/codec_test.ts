@@ -45,7 +45,7 @@ Deno.test("decodeState() notices every changed digit or letter", () => {
 Deno.test("decodeState() ignores key order and whitespace", () => {
   const { checksum } = JSON.parse(encodeState(payload)) as { checksum: string };
   const reversed = Object.fromEntries(Object.entries(payload).reverse());
-  const text = JSON.stringify({ payload: reversed, checksum, version: STATE_VERSION });
+  const text = JSON.stringify({ payload: reversed, checksum, version: 1 });
   assert.equal(decodeState(text).kind, "intact");
 });
 
@@ -53,7 +53,7 @@ Deno.test("decodeState() names both versions for a file from a later release", (
   const later = { version: STATE_VERSION + 1, checksum: "?", payload: { shape: "unknown" } };
   const decoded = decodeState(JSON.stringify(later));
   assert.equal(decoded.kind, "newer");
-  assert.match(decoded.kind === "newer" ? decoded.reason : "", /version 2, .* up to version 1/);
+  assert.match(decoded.kind === "newer" ? decoded.reason : "", /version 3, .* up to version 2/);
 });
 
 Deno.test("decodeState() refuses other JSON files with a reason", () => {

@@ -174,8 +174,11 @@ export class Store {
         return new Store(files, path, result.output as Stored);
       }
       case "damaged":
-      case "newer":
         throw unreadable(path, decoded.reason);
+      case "newer":
+        throw new Error(
+          `Cannot use state file "${path}": ${decoded.reason}. Do not delete the file`,
+        );
     }
   }
 
@@ -215,7 +218,9 @@ export class Store {
   async #write(): Promise<void> {
     const { durable, memory } = this.#stored;
     const payload = { durable: encodeDurable(durable), memory } as unknown as Json;
-    await this.#files.writeDurably("saveState", this.#path, encodeState(payload)).catch((cause) => {
+    // Agents up to 0.7.0 would drop the record, and could then elect a server that lacks writes.
+    const text = encodeState(payload, durable.membership?.reduced ? 2 : 1);
+    await this.#files.writeDurably("saveState", this.#path, text).catch((cause) => {
       throw new StateWriteError(messageOf(cause), { cause });
     });
   }

@@ -35,6 +35,7 @@ import { exampleCommand } from "./example.ts";
 import { haproxyCommand } from "./haproxy.ts";
 import { reloadCommand } from "./reload.ts";
 import { setCommand } from "./set.ts";
+import { whyNoRollback } from "./rollback.ts";
 
 const check = command({
   name: "check",
@@ -108,6 +109,12 @@ const downgrade = command({
   examples: ["xenon config downgrade"],
   async run({ env, services, config }) {
     const { path, text } = await findConfig(env, config);
+    const reason = await whyNoRollback(env, config);
+    if (reason !== null) {
+      throw new CommandError(`Cannot roll back now: ${reason}`, {
+        next: "bring the missing servers back, run xenon status --wait, and repeat the command",
+      });
+    }
     const edited = downgradeValues(text);
     if ("refused" in edited) {
       throw new CommandError(`Cannot rewrite ${path}: ${edited.refused}`, {
@@ -289,6 +296,9 @@ export async function differences(cluster: Cluster, deadlineMs: number): Promise
 
 /** A value that is derived on every node differs only because another setting does. */
 function differ(own: readonly (EffectiveSetting | undefined)[]): boolean {
-  const values = new Set(own.map((setting) => setting?.value ?? null));
+  // An older agent lacks the newer settings, which matters only where one has been set.
+  const isSet = own.some((setting) => setting?.origin === "file");
+  const compared = own.filter((setting) => isSet || setting !== undefined);
+  const values = new Set(compared.map((setting) => setting?.value ?? null));
   return values.size > 1 && own.some((setting) => setting?.origin !== "derived");
 }

@@ -205,6 +205,7 @@ mysql.passwd\t\t(hidden)
 `,
   ]);
   assert.match(stderr, /Cannot read the settings of .*: is older$/m);
-  const same = await ask("config show --all", "node.settings", [first, first, first]);
+  const older = { settings: first.settings.filter(({ key }) => key !== "min-acknowledgements") };
+  const same = await ask("config show --all", "node.settings", [first, first, older]);
   assert.deepEqual([same.code, same.stdout], [0, "All settings are the same on these nodes\n"]);
 });

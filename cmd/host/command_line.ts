@@ -23,6 +23,10 @@ export async function runCommandLine(args: readonly string[], version: string): 
   if (args[0] === "__before-removal") {
     return await (await import("./removal.ts")).prepareRemoval(createEnvironment(version));
   }
+  if (args[0] === "__before-rollback") {
+    await (await import("../config/rollback.ts")).warnOfRollback(createEnvironment(version));
+    return 0;
+  }
   if (args[0] === "__after-installation") {
     return await (await import("./install/run.ts")).handOverToPackage(createEnvironment(version));
   }
