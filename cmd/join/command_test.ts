@@ -5,3 +5,6 @@ Deno.test("a token is not accepted as an argument, and lasts at most a day", () 
     "join xenon-join-abc": /^(?!.*abc).*give the token at the prompt/,
     "invite 10.0.0.4 --for 2d": /at most one day/,
   }));
+
+Deno.test("the minimum of acknowledgements is 0 or 1", () =>
+  expectRefusals({ "join --witness --min-acknowledgements 2": /0 or 1/ }));

@@ -150,6 +150,12 @@ function sharedSteps(
       await followJob(cluster, { number, context, deadlineMs, quiet });
     },
     offerVariables: (joined) => offerVariables(context, { joined, yes }),
+    async askToContinueAlone() {
+      const { interactive, ask } = await context.services.openSetup();
+      if (yes || !interactive) return false;
+      const answer = await ask("Let one server continue alone? (yes/no)").catch(() => "");
+      return /^y(es)?$/i.test(answer);
+    },
   };
 }
 

@@ -36,6 +36,16 @@ function describeJoinEvent(event: JoinEvent): readonly string[] {
       return [`Warning: ${event.message}`];
     case "adoption_planned":
       return event.report;
+    case "minimum_explained":
+      return [
+        "With two servers and a witness, min-acknowledgements decides what happens while one server is down:",
+        "  1 (default)  Writes wait for it. Every write is on two servers.",
+        "  0            The other continues alone. If its disk fails too, the writes of that time are lost.",
+      ];
+    case "minimum_kept":
+      return [`The setting was not changed. To choose 0, run: ${event.command}`];
+    case "minimum_set":
+      return [`Set min-acknowledgements = ${event.minimum} on ${event.nodes.join(", ")}`];
     case "replaced":
       return [`Replaced ${event.node}`];
     case "unit_changed":

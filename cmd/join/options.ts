@@ -1,4 +1,5 @@
 /** The options of `xenon invite` and `xenon join`. */
+import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { inviteMsMax } from "../../agent/schemas/join.ts";
 import {
   type CommandLine,
@@ -27,12 +28,22 @@ export interface InviteRequest extends OptionsOf<typeof inviteOptions> {
   readonly nodes: readonly string[];
 }
 
+function parseMinimum(text: string): number {
+  if (text === "0" || text === "1") return Number(text);
+  throw new InvalidArgumentError("Expected 0 or 1.");
+}
+
 export function joinOptions(line: CommandLine) {
   const own = line
     .option("--token-file <file>", "File with the token, mode 0600; default: a prompt or stdin")
     // planReplacement resolves a host name, once this host has a configuration.
     .option("--replace <node>", "Take the place of this dead member", (text) => parseNode(text))
     .option("--witness", "Join as a witness, without MySQL")
+    .option(
+      "--min-acknowledgements <0|1>",
+      "With two servers and a witness, 0 lets one server continue alone; set on all members",
+      parseMinimum,
+    )
     .option("--interface <name>", "Interface for the virtual IP; by default that of this address")
     .option("--discard-data", "Replace this server's data with the cluster's")
     .option(

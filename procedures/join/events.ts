@@ -16,6 +16,9 @@ export type JoinEvent =
   | { readonly kind: "finding"; readonly finding: Finding }
   | { readonly kind: "file_warning"; readonly message: string }
   | { readonly kind: "adoption_planned"; readonly report: readonly string[] }
+  | { readonly kind: "minimum_explained" }
+  | { readonly kind: "minimum_kept"; readonly command: string }
+  | { readonly kind: "minimum_set"; readonly minimum: number; readonly nodes: readonly string[] }
   | { readonly kind: "replaced" | "unit_changed"; readonly node: string }
   | {
     readonly kind: "unknown_to_balancers";

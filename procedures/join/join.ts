@@ -12,10 +12,12 @@ import {
   formCluster,
   gatherMembers,
   invitedHosts,
+  runningAgents,
   vacateAddress,
 } from "./membership.ts";
 import type { Joining } from "./ports.ts";
 import { planReplacement } from "./replacement.ts";
+import { chooseMinimum } from "./acknowledgements.ts";
 
 export interface JoinResult {
   readonly node: string;
@@ -28,6 +30,7 @@ export interface JoinResult {
 
 export async function joinCluster(joining: Joining): Promise<JoinResult> {
   const { progress, cluster: { local } } = joining;
+  const { witness } = joining.settings.config.raft;
   let members = await gatherMembers(joining);
   await planReplacement(joining, members);
   const isNew = await needsPreparation(joining, members);
@@ -45,6 +48,9 @@ export async function joinCluster(joining: Joining): Promise<JoinResult> {
     await progress.update({ founders: [...founders] });
     const missing = await formCluster(joining, founders);
     if (missing.length > 0) {
+      const ids = await runningAgents(joining, founders);
+      const isPair = witness && founders.length === 3;
+      changes.push(await chooseMinimum(joining, { ids, isPair }));
       return { node: local, changed: changes.includes(true), joined: [], waitingFor: missing };
     }
     changes.push(true);
@@ -54,6 +60,13 @@ export async function joinCluster(joining: Joining): Promise<JoinResult> {
   const joined = [local, ...progress.state.founders ?? []];
   const isFirstRun = progress.state.contacts !== undefined;
   changes.push(isFirstRun && await joining.steps.offerVariables(joined));
+  if (
+    witness || members.view.witness !== null || joining.request.minAcknowledgements !== undefined
+  ) {
+    const { view } = await gatherMembers(joining);
+    const isPair = view.witness !== null && view.quorum.n === 3;
+    changes.push(await chooseMinimum(joining, { ids: view.members, isPair }));
+  }
   await progress.remove();
   return { node: local, changed: changes.includes(true), joined, waitingFor: [] };
 }

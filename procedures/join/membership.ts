@@ -93,15 +93,18 @@ export async function invitedHosts(joining: Joining, issuer: string): Promise<re
   return [...new Set([issuer, joining.cluster.local, ...invited])];
 }
 
+export async function runningAgents({ cluster, limits }: Joining, nodes: readonly string[]) {
+  const ping = { method: "node.ping", params: {}, deadlineMs: limits.probeMs } as const;
+  return (await callEach(cluster, nodes, ping)).filter((one) => "ok" in one).map(({ id }) => id);
+}
+
 /** Bootstraps or adopts the hosts if all of them are ready. Otherwise returns those that are not. */
 export async function formCluster(
   joining: Joining,
   nodes: readonly string[],
 ): Promise<readonly string[]> {
   const { cluster, notify } = joining;
-  const ping = { method: "node.ping", params: {}, deadlineMs: joining.limits.probeMs } as const;
-  const running = (await callEach(cluster, nodes, ping)).filter((answer) => "ok" in answer);
-  const servers = await readServers(joining, running.map(({ id }) => id));
+  const servers = await readServers(joining, await runningAgents(joining, nodes));
   const hasData = servers.some((node) => node.server !== null && !isEmptyServer(node));
   // An empty server beside one with data is still waiting for its copy.
   const ready = servers.filter((node) =>

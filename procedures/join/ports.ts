@@ -62,12 +62,16 @@ export interface SharedSteps {
   followJob(number: number): Promise<void>;
   /** Offers the primary's MySQL variables for these members. Returns whether any was set. */
   offerVariables(joined: readonly string[]): Promise<boolean>;
+  /** Whether one of two servers may continue alone. False if the operator cannot be asked. */
+  askToContinueAlone(): Promise<boolean>;
 }
 
 export interface JoinGoal {
   /** The address or host name of a dead member whose place this host takes. */
   readonly replace?: string | undefined;
   readonly discardData?: boolean | undefined;
+  /** The value of `[raft] min-acknowledgements` for all members. */
+  readonly minAcknowledgements?: number | undefined;
 }
 
 export interface Joining extends Host {
