@@ -5,6 +5,7 @@ import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { type Layout, type Zone, Zones } from "../../lab/hosts/zones.ts";
 import { Watchers } from "../../proof/watchers.ts";
 import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 
 interface Scene extends Awaited<ReturnType<Zones["roles"]>> {
   readonly zones: Zones;
@@ -12,6 +13,9 @@ interface Scene extends Awaited<ReturnType<Zones["roles"]>> {
   readonly continuesIn: (zone: Zone) => Promise<NamespaceNode>;
   readonly writes: () => Promise<void>;
 }
+
+/** Long enough for a start and several elections. */
+const electionsMs = 15_000;
 
 const steps: Record<string, (scene: Scene) => Promise<void>> = {
   async "the other zone's agents stop, and its servers keep acknowledging"(
@@ -51,28 +55,31 @@ const steps: Record<string, (scene: Scene) => Promise<void>> = {
     await zones.split(own, other);
     assert.equal(await continuesIn(own), primary);
     await zones.losePower(own);
-    await assertNotElected(other, primary);
+    await assertNotElected(other);
     await zones.returnPower(own);
   },
   async "both zones lose power in turn, and the outdated one returns first"(scene) {
     const { zones, own, other, continuesIn } = scene;
     await zones.losePower(own);
-    const successor = await continuesIn(other);
+    await continuesIn(other);
     await zones.losePower(other);
     await zones.returnPower(own);
-    await assertNotElected(own, successor);
+    await assertNotElected(own);
     await zones.returnPower(other);
   },
 };
 
-/** Waits for an election in this zone to fail, because `holder` has the last writes. */
-async function assertNotElected([node, ...others]: Zone, holder: NamespaceNode): Promise<void> {
-  const status = await node!.waitForStatus(({ role, reasons }) =>
-    role === "LEADER" || reasons.some(({ name }) => name === "writes_elsewhere")
-  );
-  const roles = [status, ...await Promise.all(others.map((one) => one.status()))];
-  assertSafe(roles.every((one) => one?.role !== "LEADER"), "an outdated server was elected");
-  assert.equal(status.reduced?.leader, holder.id);
+/** No server of the zone is elected, and `why` says that the last writes are elsewhere. */
+async function assertNotElected(zone: Zone): Promise<void> {
+  const until = performance.now() + electionsMs;
+  await waitFor(async () => {
+    const statuses = await Promise.all(zone.map((node) => node.status()));
+    assertSafe(statuses.every((one) => one?.role !== "LEADER"), "an outdated server was elected");
+    return performance.now() > until;
+  });
+  const { stdoutTail } = await zone[0]!.xenon(["why", "-o", "json"]);
+  const { advice }: { advice: { name: string }[] } = JSON.parse(stdoutTail);
+  assert.ok(advice.some(({ name }) => name === "writes_elsewhere"), stdoutTail);
 }
 
 export async function testZones(layout: Layout): Promise<void> {

@@ -20,7 +20,7 @@ import {
   waitCount,
 } from "../../../../raft/model/quorum.ts";
 import { gtidFault, type KnownLeader, type State } from "../../../../raft/model/state.ts";
-import type { Config, Position } from "../../../../raft/model/types.ts";
+import type { Config, NodeId, Position, Reduction } from "../../../../raft/model/types.ts";
 import type { Clock } from "../../../ports.ts";
 import { position } from "../../../schemas/positions.ts";
 import { readerName } from "../../../schemas/readers.ts";
@@ -79,6 +79,8 @@ interface Others {
   readonly restarting?: readonly string[];
   /** Whether one of them knows a later leader, whose heartbeats will also arrive here. */
   readonly led?: boolean;
+  /** The newest record of a later leader that they have, and whether its server runs or is starting. */
+  readonly continued?: Reduction & { readonly isBack: boolean } | null;
 }
 
 interface Polled extends Required<Others> {
@@ -134,7 +136,12 @@ export function mayStart(protocol: Config, state: State, situation: Others & Wai
   const reachable = others.filter((id) => heard.includes(id)).length;
   // This server is needed only if it completes a majority. A later term shows that a majority
   // exists.
-  const needed = !led && reachable > 0 && (reachable + 1 >= q || term > lastLeader.term);
+  const needed = !led && reachable > 0 && (reachable + 1 >= q || term > lastLeader.term) &&
+    matters(situation.continued, {
+      self: protocol.id,
+      heard: others.filter((id) => heard.includes(id)),
+      q,
+    });
   if (!needed) return deadMs < aloneMsMax ? "wait" : "start";
   // During a pause no other node is elected, so this one must lead again.
   if (state.paused) return "start";
@@ -150,6 +157,23 @@ export function mayStart(protocol: Config, state: State, situation: Others & Wai
       deadMs < (situation.ahead ? usualStartMsMax : shortWaitMs)
     ? "wait"
     : "start";
+}
+
+/**
+ * After a later leader has continued without this server, its vote matters only if it completes an
+ * election. A needless start would commit the transactions that the leader lacks.
+ */
+function matters(
+  continued: Others["continued"],
+  { self, heard, q }: {
+    readonly self: NodeId;
+    readonly heard: readonly NodeId[];
+    readonly q: number;
+  },
+): boolean {
+  if (!continued) return true;
+  if (continued.isBack) return heard.length < q;
+  return coversReduction(continued, [self, ...heard.filter((id) => id !== continued.leader)]);
 }
 
 /** Consulted before each start of the server. */
@@ -306,6 +330,7 @@ export class Rewind {
       restarting: heard.flatMap(({ id, status }) =>
         status?.mysqld.restarting && !couldVote(id, status) ? id : []
       ),
+      continued: laterReduction(heard.flatMap(({ status }) => status ?? []), lastLeader?.term ?? 0),
       led: heard.some(({ status }) =>
         status !== null && status.leader !== "" && status.term > (lastLeader?.term ?? 0)
       ),
@@ -358,6 +383,17 @@ function lacking(
     extra: parse(extraTransactions(protocol, logged, { base, cluster })),
     markers: parse(protocol.positions.ofOrigin(beyond, cluster)),
   };
+}
+
+function laterReduction(statuses: readonly NodeStatus[], term: number): Polled["continued"] {
+  const [newest] = statuses.flatMap(({ reduced }) => reduced && reduced.term > term ? reduced : [])
+    .sort((one, other) => other.term - one.term);
+  if (newest === undefined) return null;
+  const isBack = statuses.some(({ id, mysql, mysqld }) =>
+    id === newest.leader && (mysql.state === "ALIVE" || mysqld.restarting)
+  );
+  // The brands of ids exist only in the types.
+  return { ...newest as Reduction, isBack };
 }
 
 /** An uncertain voter does not count, because its vote needs all others, including this node's. */

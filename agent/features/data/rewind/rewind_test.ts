@@ -4,7 +4,7 @@ import { endOfLog, fakeBinaryLog } from "../../../../tests/fakes/binary_log.ts";
 import { formatLine, parse } from "../../../../mysql/gtid.ts";
 import type { Event } from "../../../../raft/model/event.ts";
 import type { State } from "../../../../raft/model/state.ts";
-import type { Config } from "../../../../raft/model/types.ts";
+import type { Config, Reduction } from "../../../../raft/model/types.ts";
 import { FakeClock } from "../../../../tests/fakes/clock.ts";
 import { gtidPositions } from "../../../schemas/positions.ts";
 import { laterLeader, mayStart, type OfflineBinlog, Rewind, type RewindOptions } from "./rewind.ts";
@@ -270,4 +270,16 @@ Deno.test("Rewind waits for voters that return together and have yet to start th
   assert.equal(await waitsAfter(protocol.electionMs, down), false, "it did not return");
   assert.equal(await waitsAfter(0, absent), true);
   assert.equal(await waitsAfter(5_000, { ok: alive }), false, "only this server is missing");
+});
+
+Deno.test("a former primary waits for a successor that continued alone, unless its vote is needed", () => {
+  const verdict = (heard: readonly string[], isBack: boolean) => {
+    const record = { leader: "b", term: 4, k: 0, servers: ["a", "b"], since: 0 };
+    const continued = { ...record as unknown as Reduction, isBack };
+    return mayStart(protocol, stateOf({}), { deadMs: 60_000, heard, continued });
+  };
+  assert.equal(verdict(["c"], false), "wait");
+  assert.equal(verdict(["b", "c"], false), "wait");
+  assert.equal(verdict(["b", "c"], true), "wait");
+  assert.equal(verdict(["b"], true), "start");
 });
