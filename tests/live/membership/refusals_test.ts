@@ -160,7 +160,7 @@ async function staysForeign(founder: ClusterNode, foreign: ClusterNode): Promise
 /** Leaves a cluster that was created by mistake. */
 async function leavesItsCluster(node: ClusterNode): Promise<void> {
   const leave = () => node.xenon(["cluster", "leave", "--yes"]);
-  assert.match((await leave()).stderrTail, /next: .*systemctl stop/);
+  assert.match((await leave()).stderrTail, /next: .*kill .*agent\.lock/);
   const data = await executed(node);
   await node.stopAgent("SIGKILL");
   const left = await leave();

@@ -46,7 +46,7 @@ async function readmit({ cluster }: Scene, evicted: readonly ClusterNode[]): Pro
     );
     assert.match(await node.xenonOk("status"), /not a member[^]*evicted/);
     const { sentence = "" } = (await doctor(node)).find(({ name }) => name === "left_out") ?? {};
-    const command = /xenon .*/.exec(sentence)?.[0] ?? assert.fail(sentence);
+    const command = /xenon [^"]*$/.exec(sentence)?.[0] ?? assert.fail(sentence);
     if (command.includes("rebuildme")) await runCommand(node, command);
     else assert.equal(command, `xenon cluster add ${node.id}`);
     await primary.xenonOk("cluster", "add", node.id, "--wait");
