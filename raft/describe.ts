@@ -99,7 +99,10 @@ function describeLeader(config: Config, state: Leader): string {
   const activity = closed ? "Read-only, leading" : stage;
   const reachable = answering(config, state);
   const summary = `${activity} term ${term}, ${reachable.length + 1} of ${n} voters reachable`;
-  if (closed || state.server.health !== "blocked") return summary;
+  const k = awaitedCount(state);
+  if (closed || state.server.health !== "blocked" || state.change?.stage === "lowering") {
+    return summary;
+  }
   const others = otherVoters(membership, config.id);
   const unable = others.flatMap((id) => {
     const reason = reachable.includes(id)
@@ -107,7 +110,6 @@ function describeLeader(config: Config, state: Leader): string {
       : "unreachable";
     return reason === null ? [] : [`${id}: ${reason}`];
   });
-  const k = awaitedCount(state);
   return [`${summary}, writes wait for ${counted(k, "acknowledgement")}`, ...unable].join("; ");
 }
 

@@ -2690,6 +2690,13 @@ var accessSchema = v5.object({
     endedAt: count
   }))
 });
+var reductionSchema = v5.object({
+  leader: id,
+  term: count,
+  k: count,
+  servers: v5.pipe(v5.array(id), v5.maxLength(membersMax), v5.readonly()),
+  since: count
+});
 var membershipSchema = v5.object({
   cluster: id,
   term: v5.exactOptional(count),
@@ -2701,7 +2708,8 @@ var membershipSchema = v5.object({
   override: v5.exactOptional(overrideSchema),
   adoptedPrimary: v5.exactOptional(id),
   ownAccounts: v5.exactOptional(v5.literal(true)),
-  access: v5.exactOptional(accessSchema)
+  access: v5.exactOptional(accessSchema),
+  reduced: v5.exactOptional(v5.nullable(reductionSchema))
 });
 
 // mysql/plans/plan_gtid_mode.ts
@@ -4008,12 +4016,24 @@ var nodeStatusSchema = v16.object({
   witness: v16.nullable(name3),
   /** Every member in the stored order, which is the row order of all tables. */
   members: names2,
-  /** n voters, a quorum of q, and k acknowledgements for each commit. */
+  /** n voters, a quorum of q, and k acknowledgements for each commit; on the leader, the count in force. */
   quorum: v16.object({
     n: count5,
     q: count5,
     k: count5
   }),
+  /** Commits may have completed with a lower wait count; see `Reduction` in `raft/model/types.ts`. */
+  reduced: v16.exactOptional(v16.nullable(v16.object({
+    leader: name3,
+    term: count5,
+    k: count5,
+    servers: names2,
+    since: count5
+  }))),
+  /** The lowest wait count with which this node would continue as the primary. */
+  lowestCount: v16.exactOptional(count5),
+  /** The layout and all agents allow a lower wait count, whatever `min-acknowledgements` is. */
+  reducible: v16.exactOptional(v16.boolean()),
   /** The failure tolerance, and the reasons why it is not higher. */
   margin: v16.object({
     losses: count5,
@@ -4038,6 +4058,8 @@ var nodeStatusSchema = v16.object({
   priority: v16.optional(count5, 100),
   /** `[raft] zone`; empty for none. */
   zone: v16.optional(name3, ""),
+  /** On a leader with a zone: the zone that each other member last reported, by id. */
+  zones: v16.exactOptional(v16.record(v16.string(), name3)),
   /** See `features.ts`. */
   features: v16.exactOptional(v16.pipe(v16.array(name3), v16.readonly())),
   /** Null unless the cluster is read-only. `replacedBy` is the cluster that has its writes. */
@@ -4739,6 +4761,12 @@ var failoverInventorySchema = v24.object({
     term: v24.number()
   })),
   silentMs: v24.nullable(v24.number()),
+  /** The primary that has committed with the lower wait count `k`, and since when. */
+  reduced: v24.exactOptional(v24.object({
+    leader: v24.string(),
+    k: v24.number(),
+    since: v24.number()
+  })),
   /** The GTIDs that this node has, and those that it acknowledged but no longer has. */
   held: v24.string(),
   lost: v24.string(),
@@ -6230,6 +6258,11 @@ var methods = {
   // The envelope has its own version and decoder, in raft.ts.
   "raft.message": internal(v33.unknown(), v33.unknown()),
   "raft.mayLead": internal(none, none),
+  "raft.prepareStop": internal(v33.object({
+    node: v33.string()
+  }), v33.object({
+    loweredTo: v33.nullable(v33.number())
+  })),
   "raft.successors": read(none, renamed(successorsSchema)),
   "raft.tryToLeader": change(none, report),
   "raft.enable": change(none, report),

@@ -7,6 +7,7 @@ import { hasMarker, type Leader, type Redundancy } from "../model/state.ts";
 import { confirmedAt } from "../model/timing.ts";
 import type { Config, Millis, NodeId } from "../model/types.ts";
 import { connected, isCaughtUp } from "../roles/peer_status.ts";
+import type { HeartbeatReply } from "../model/message.ts";
 
 /** The periods, in election timeouts. */
 const periods = {
@@ -44,7 +45,7 @@ export function observeReplicas(config: Config, state: Leader, at: Millis): Lead
   const answeredAt = staying(config, state, at).map((id) => state.acks[id] ?? -Infinity);
   const kth = answeredAt.sort((one, other) => other - one)[fullCount(state) - 1];
   const hasStopped = stopping !== null &&
-    (at >= stopping.until || state.replies[stopping.id]?.serverDown === true);
+    (at >= stopping.until || isOff(state.replies[stopping.id]));
   return updated(state, {
     stopping: hasStopped ? null : stopping,
     sufficedAt: Math.max(sufficedAt, kth ?? -Infinity),
@@ -105,8 +106,12 @@ function present(config: Config, state: Leader, at: Millis): readonly NodeId[] {
     if (id === config.id) return false;
     const reply = state.replies[id];
     if (reply === undefined) return id in state.acks || at - state.since < 2 * config.heartbeatMs;
-    return !reply.serverDown && reply.ineligibleName !== "disabled";
+    return !isOff(reply);
   });
+}
+
+function isOff(reply: HeartbeatReply | undefined): boolean {
+  return reply?.serverDown === true || reply?.ineligibleName === "disabled";
 }
 
 function fullCount({ durable: { membership } }: Leader): number {

@@ -49,7 +49,8 @@ export function drawZoneFaults(random: Random, witness: number, untilMs: number)
   });
   const ofZones = Array.from({ length: 1 + random.below(4) }, () => {
     const zone = random.below(2);
-    const [here, there] = [zoneOf(witness, zone), zoneOf(witness, 1 - zone)];
+    const here = zoneOf(witness, zone);
+    const there = zoneOf(witness, 1 - zone);
     const during = period();
     const each = (kind: FaultKind, at = during.at) =>
       here.map((node) => fault(kind, { ...during, at, node }));

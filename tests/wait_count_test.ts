@@ -1,7 +1,7 @@
 /** When a leader with one replica and a witness changes its wait count. The election timeout is 1 s. */
 import assert from "node:assert/strict";
-import { tellAll } from "../../tests/scenario.ts";
-import { waitCount } from "../model/quorum.ts";
+import { tellAll } from "./scenario.ts";
+import { waitCount } from "../raft/model/quorum.ts";
 
 const replica = (at: number, more = "receiving=a caughtUp") =>
   `heartbeatReply ${at} from=b minAcknowledgements=0 ${more}`;
