@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { tellAll } from "./scenario.ts";
 import { waitCount } from "../raft/model/quorum.ts";
+import { memberBlocker } from "../raft/membership/release.ts";
 
 const replica = (at: number, more = "receiving=a caughtUp") =>
   `heartbeatReply ${at} from=b minAcknowledgements=0 ${more}`;
@@ -124,4 +125,9 @@ Deno.test("no voter is removed under a record", () => {
     const [answer] = tellAll([...lowered, `remove 3900 id=${id}`]).effects;
     assert.equal(answer?.kind === "answer" && answer.refused?.name, "acknowledgements_reduced");
   }
+});
+
+Deno.test("a cluster is not released under a record, because it would keep the lower count", () => {
+  assert.equal(memberBlocker(tellAll(healthy()).node.state), null);
+  assert.match(memberBlocker(tellAll(lowered).node.state) ?? "", /lowered/);
 });

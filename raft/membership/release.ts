@@ -30,6 +30,9 @@ export function memberBlocker(state: State): string | null {
   }
   if (state.readOnly) return 'the cluster is read-only: run "xenon cluster read-write" first';
   if (state.transfer !== null) return "a switchover is in progress";
+  if (state.durable.membership?.reduced) {
+    return 'the wait count is lowered: run "xenon status --wait" first';
+  }
   return state.change === null ? null : "a change of the member list is in progress";
 }
 
