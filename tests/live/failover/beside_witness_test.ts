@@ -21,7 +21,7 @@ for (const role of ["primary", "replica"]) {
       role === "LEADER" && /writes wait/.test(sentence)
     );
     const { advice } = JSON.parse((await survivor.xenon(["why", "-o", "json"])).stdoutTail);
-    const { fix } = advice.find(({ name }: { name: string }) => name === "servers_gone");
+    const { fix } = advice.findLast(({ name }: { name: string }) => name === "servers_gone");
     const command = fix.split(" ").slice(1);
     assert.match(await survivor.xenonOk(...command, "--dry-run"), /ASYNC/);
     await survivor.xenonOk(...command, "--cluster", id ?? "");
