@@ -11,7 +11,7 @@ import { formatAddress, messageOf } from "../../../lib/text.ts";
 import { integer, rowsOf } from "../../../mysql/sql/rows.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
 import type { SourceTransport } from "../../../mysql/replication/source_tls.ts";
-import { type CloneOffer, versionProblem } from "./offer.ts";
+import { type CloneOffer, packetProblems, versionProblem } from "./offer.ts";
 import {
   type Copied,
   type CopyControl,
@@ -122,7 +122,9 @@ async function check(
     add(error);
   }
   // A donor that cannot be cloned needs neither plugin nor account.
-  if (problems.length === 0) await options.offer(request.donor.id, control).catch(add);
+  const { id } = request.donor;
+  const offer = problems.length === 0 && await options.offer(id, control).catch(add);
+  if (offer && id !== options.local?.id) problems.push(...packetProblems(id, offer));
   if (problems.length === 0) await ensureAccount(options, request, control).catch(add);
   return problems;
 }

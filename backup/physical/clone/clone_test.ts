@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { SslMode } from "../../../mysql/client/transport.ts";
 import { cloneStatements } from "./clone.ts";
+import { packetProblems } from "./offer.ts";
 
 function statements(mode: SslMode) {
   return cloneStatements({
@@ -21,4 +22,10 @@ Deno.test("a clone leaves TLS to the server unless it is required or disabled", 
     settings: ["SET GLOBAL clone_ssl_ca = '/ca.pem'"],
     clone: `${usual} REQUIRE SSL`,
   });
+});
+
+Deno.test("a donor needs a max_allowed_packet of 2 MB", () => {
+  assert.match(packetProblems("db2", { packetBytes: 2 ** 20 }).join(), /1048576 on the donor db2/);
+  assert.deepEqual(packetProblems("db2", { packetBytes: 2 ** 21 }), []);
+  assert.deepEqual(packetProblems("db2", {}), []);
 });

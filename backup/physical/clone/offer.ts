@@ -13,6 +13,8 @@ export const offerSchema = v.object({
   /** character_set_filesystem; null if an older agent does not report it. */
   fileNameCharacterSet: v.optional(v.nullable(name), null),
   collation: name,
+  /** max_allowed_packet. Agents up to 0.7.0 do not report it. */
+  packetBytes: v.exactOptional(v.number()),
   /** The libraries of all active plugins. The recipient needs each of them. */
   libraries: v.pipe(v.array(name), v.maxLength(100)),
   /** Always 0. Agents up to 0.4.0 require the key, but do not use it. */
@@ -26,7 +28,7 @@ export const offerQueries = {
   settings: "SELECT @@version AS version, @@innodb_page_size AS page_size, " +
     "@@innodb_data_file_path AS data_file_path, @@character_set_server AS character_set, " +
     "@@GLOBAL.character_set_filesystem AS file_name_character_set, " +
-    "@@collation_server AS collation",
+    "@@collation_server AS collation, @@GLOBAL.max_allowed_packet AS packet_bytes",
   libraries: "SELECT DISTINCT PLUGIN_LIBRARY AS file_name FROM information_schema.PLUGINS " +
     "WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL",
 } as const;
@@ -56,6 +58,7 @@ export function readOffer(
     characterSet: text(settings, "character_set"),
     fileNameCharacterSet: text(settings, "file_name_character_set", "") || null,
     collation: text(settings, "collation"),
+    packetBytes: integer(settings, "packet_bytes"),
     libraries: rowsOf(rows.libraries).map((row) => text(row, "file_name")),
     dataBytes: 0,
   };
@@ -83,6 +86,20 @@ export function versionProblem(donor: string, joiner: Version): string | null {
     return `both servers must run the same version: ${versions}`;
   }
   return null;
+}
+
+/** A clone over the network fails with a smaller max_allowed_packet on the donor. */
+const packetBytesMin = 2 ** 21;
+
+export function packetProblems(
+  donor: string,
+  { packetBytes }: Pick<CloneOffer, "packetBytes">,
+): readonly string[] {
+  if (packetBytes === undefined || packetBytes >= packetBytesMin) return [];
+  return [
+    `max_allowed_packet is ${packetBytes} on the donor ${donor}, and a clone needs ${packetBytesMin}: ` +
+    "run SET PERSIST max_allowed_packet = 67108864 there",
+  ];
 }
 
 function release({ major, minor, patch }: Version): string {
