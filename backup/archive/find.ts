@@ -56,8 +56,8 @@ export interface Match {
   readonly rows: RowCounts;
   /** The number of tables with row events. */
   readonly tables: number;
-  /** The first table that matches the search and has updated rows. */
-  readonly updatedTable: TableName | null;
+  /** The first table that matches the search and has updated or deleted rows. */
+  readonly changedTable: TableName | null;
   /** Whether it changed only rows, and the binary log has their old and new values. */
   readonly reversible: boolean;
   /** Of the server that logged it. */
@@ -188,14 +188,16 @@ export async function matchesIn(
     if (!hasEnoughRows(totalRows(all), search)) continue;
     const statements = matching(all, search);
     if (statements === null || !hasEnoughRows(totalRows(ofTable(all, search)), search)) continue;
-    const update = [...statements, ...ofTable(all, search)].find(({ verb }) => verb === "UPDATE");
+    const change = [...statements, ...ofTable(all, search)].find(({ verb }) =>
+      verb === "UPDATE" || verb === "DELETE"
+    );
     found.push({
       gtid: gtidOf(transaction),
       at,
       history,
       statement: summarizeStatements(statements),
       ...changesOf(all),
-      updatedTable: update ? { schema: update.database, name: update.table! } : null,
+      changedTable: change ? { schema: change.database, name: change.table! } : null,
       serverVersion: file.serverVersion,
     });
     if (found.length > search.limit + 1) found.shift();

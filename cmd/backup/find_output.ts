@@ -169,8 +169,8 @@ function hintsFor({ matches, limited }: Found, history: number | null): readonly
 
 /** By default, the binary log has no column names. An undo reads them from the primary. */
 function previewHint(matches: readonly Match[], limited: boolean): readonly string[] {
-  const updates = matches.filter(({ updatedTable }) => updatedTable !== null);
-  const byTable = Map.groupBy(updates, ({ updatedTable }) => formatTablePattern(updatedTable!));
+  const changing = matches.filter(({ changedTable }) => changedTable !== null);
+  const byTable = Map.groupBy(changing, ({ changedTable }) => formatTablePattern(changedTable!));
   if (byTable.size === 0) return [];
   const commands = [...byTable].sort(([, one], [, other]) => other.length - one.length)
     .slice(0, previewsMax).map(([table, own]) => {

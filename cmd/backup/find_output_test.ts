@@ -11,7 +11,7 @@ function update(number: number, updated: number, more: Partial<Match> = {}): Mat
     statement: "UPDATE rows in shop.customers",
     rows: { inserted: 0, updated, deleted: 0, complete: true },
     tables: 1,
-    updatedTable: { schema: "shop", name: "customers" },
+    changedTable: { schema: "shop", name: "customers" },
     reversible: true,
     serverVersion: "8.4.2",
     ...more,
@@ -45,8 +45,8 @@ Deno.test("the hint names a transaction only if no other matches", () => {
 
 Deno.test("several updates lead to the preview of an undo, for each table", () => {
   const previewsOf = (...matches: Match[]) => outputOf(matches).text?.match(/--from .*/g);
-  const insert = update(6, 0, { updatedTable: null });
-  const other = update(7, 1, { updatedTable: { schema: "shop", name: "a,b" } });
+  const insert = update(6, 0, { changedTable: null });
+  const other = update(7, 1, { changedTable: { schema: "shop", name: "a,b" } });
   assert.deepEqual(previewsOf(insert, other, update(8, 1, { at: day + 1.5 }), update(9, 1)), [
     "--from 1970-01-02T00:00:00Z --to 1970-01-02T00:00:00.001500Z --table shop.customers --dry-run",
     "--from 1970-01-02T00:00:00Z --to 1970-01-02T00:00:00Z --table 'shop.`a,b`' --dry-run",

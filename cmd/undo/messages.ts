@@ -236,7 +236,7 @@ export function adviceFor(
   }
   if (reason === "name") return "correct the name";
   if (reason === "gap" && "from" in selection.range && firstGtid === null) {
-    return "give the GTIDs from xenon backup find, or a later --from";
+    return "run xenon backup find --table TABLE, and use the GTIDs or the later --from that it prints";
   }
   if (reason === "gap" && tables.length === 0) {
     return "choose an earlier time from xenon backup list, and copy the old rows into another schema: " +

@@ -871,11 +871,14 @@ var offerSchema = v.object({
   /** character_set_filesystem; null if an older agent does not report it. */
   fileNameCharacterSet: v.optional(v.nullable(name), null),
   collation: name,
+  /** max_allowed_packet. Agents up to 0.7.0 do not report it. */
+  packetBytes: v.exactOptional(v.number()),
   /** The libraries of all active plugins. The recipient needs each of them. */
   libraries: v.pipe(v.array(name), v.maxLength(100)),
   /** Always 0. Agents up to 0.4.0 require the key, but do not use it. */
   dataBytes: v.pipe(v.number(), v.minValue(0))
 });
+var packetBytesMin = 2 ** 21;
 
 // backup/physical/fixed_settings.ts
 import * as v2 from "valibot";

@@ -53,7 +53,8 @@ export function* compareVariables(
         about,
         severity: entryOf(about).compared === undefined ? "note" : "warning",
         message: `${about} is ${values.join(", ")}, so it changes after a failover`,
-        fix: `set the same ${about} on all members; a persisted value overrides my.cnf`,
+        fix:
+          `set the same ${about} on all members, as "xenon cluster set" does; a persisted value overrides my.cnf`,
       };
     } else if (entryOf(about).listed) {
       yield { name: "setting_differs", ...passed(`${about} is the same everywhere`, about) };

@@ -78,7 +78,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
         `more, see what "xenon cluster failover --to ${id}" would lose`,
     },
     replication_held: remedy(
-      "when the maintenance is done, resume its stopped replication",
+      "when the maintenance is done, resume the stopped replication on that host",
       "xenon mysql release",
     ),
     transactions_uncertain: {
