@@ -25,6 +25,8 @@ import { listed } from "./text.ts";
 import type { Verdict } from "./verdict.ts";
 import type { ProblemName } from "../registry/problems.ts";
 import { describeCopies, fullCount, lowestCountOf, startOf } from "./redundancy.ts";
+import { coversReduction } from "../../../raft/model/quorum.ts";
+import type { NodeId } from "../../../raft/model/types.ts";
 
 /** Empty while a primary can commit, or is about to be elected. */
 export function outageAdvice(
@@ -51,7 +53,8 @@ export function outageAdvice(
   const stopped = statuses.some((status) =>
     status.role !== "WITNESS" && status.mysql.state !== "ALIVE" && !isStoppedByJob(status)
   );
-  if (elsewhere !== null && !stopped) {
+  const startHelps = stopped && coversReduction(elsewhere, statuses.map(({ id }) => id as NodeId));
+  if (elsewhere !== null && !startHelps) {
     const since = startOf(elsewhere);
     return [...cancelJobs(cluster), {
       node: elsewhere.leader,
