@@ -58,6 +58,10 @@ async function measure(layout: Layout) {
       result[side].push(Math.round(ms));
       print(`${layout}, ${side} zone: ${Math.round(ms)} ms`);
       await zones.returnPower(zone);
+      // The leader may not have noticed so short a failure yet.
+      for (const node of zone) {
+        await node.waitForStatus(({ mysql, unfit }) => mysql.state === "ALIVE" && unfit === null);
+      }
     }
   }
   await zones.roles();
