@@ -39,6 +39,7 @@ import {
   sameVoters,
   voters,
   wasEvicted,
+  witnessOf,
 } from "../model/quorum.ts";
 import { reasonMessage } from "../model/reason_messages.ts";
 import { readOnlyPolicy } from "../election/priority.ts";
@@ -432,7 +433,7 @@ function lastAckers(config: Config, state: Leader, leaving: NodeId): Reason | nu
   const { k } = quorum(membership);
   const staying = ackers(membership).filter(({ id }) => id !== leaving && id !== config.id).length;
   if (staying >= k) return null;
-  const witness = membership.members.find((member) => member.kind === "witness")?.id ?? null;
+  const witness = witnessOf(membership)?.id ?? null;
   return { name: "voters_missing", acknowledgements: k, voters: staying, witness };
 }
 

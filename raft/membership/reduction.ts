@@ -10,7 +10,7 @@
  * The record of an earlier term never allows a lower count. `shortage.ts` decides when a step is due.
  */
 import type { OperationDone } from "../model/event.ts";
-import { counted, isLowered, quorum, reducedCount, voters } from "../model/quorum.ts";
+import { counted, isLowered, quorum, reducedCount, voters, witnessOf } from "../model/quorum.ts";
 import { reasonMessage } from "../model/reason_messages.ts";
 import { hasMarker, type Leader } from "../model/state.ts";
 import type { Config, Membership, Millis, Reduction } from "../model/types.ts";
@@ -28,7 +28,7 @@ import {
 /** After each heartbeat reply, starts the step that is due. */
 export function reductionProgress(config: Config, state: Leader, at: Millis): Step {
   const { membership } = state.durable;
-  if (!membership?.members.some(({ kind }) => kind === "witness")) return [state, []];
+  if (membership === null || witnessOf(membership) === undefined) return [state, []];
   const known = withSupport(config, observeReplicas(config, state, at), membership);
   const written = known.durable === state.durable ? [] : [persistingInBackground(known.durable)];
   const [next, effects] = nextStep(config, known, membership, at);

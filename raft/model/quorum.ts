@@ -123,6 +123,11 @@ export function memberOf(membership: Membership | null, id: NodeId): Member | un
   return membership?.members.find((member) => member.id === id);
 }
 
+/** The witness that has a vote, or undefined. While one replaces another, the first in the list. */
+export function witnessOf(membership: Membership | null): Member | undefined {
+  return membership?.members.find(({ kind }) => kind === "witness");
+}
+
 /** Whether a forced failover evicted the node and it has not been added again. */
 export function wasEvicted(membership: Membership | null, id: NodeId): boolean {
   return memberOf(membership, id) === undefined &&

@@ -2,7 +2,7 @@
 import { pollUntil } from "../../../../lib/clock.ts";
 import { plural } from "../../../../lib/text.ts";
 import { canCommitWithout } from "../../../../raft/membership/shortage.ts";
-import { ackers, isLowered, reducedCount } from "../../../../raft/model/quorum.ts";
+import { ackers, isLowered, reducedCount, witnessOf } from "../../../../raft/model/quorum.ts";
 import type { Leader, State } from "../../../../raft/model/state.ts";
 import type { Config, Millis, NodeId } from "../../../../raft/model/types.ts";
 import { connected, hasAnswered } from "../../../../raft/roles/peer_status.ts";
@@ -22,7 +22,7 @@ export async function announceStop(
   { protocol, peers }: Pick<Context, "protocol" | "peers">,
   state: State,
 ): Promise<string | null> {
-  const hasWitness = state.durable.membership?.members.some(({ kind }) => kind === "witness");
+  const hasWitness = witnessOf(state.durable.membership) !== undefined;
   if (!hasWitness || state.role !== "follower" || state.leader === null) return null;
   const { id: leader } = state.leader;
   const answer = await callOrNull(peers, leader, {

@@ -1,6 +1,6 @@
 /** Messages about membership changes: their impact, and which members have stored them. */
 import type { MemberChange } from "../../../../raft/model/event.ts";
-import { memberOf, quorumOf, voters } from "../../../../raft/model/quorum.ts";
+import { memberOf, quorumOf, voters, witnessOf } from "../../../../raft/model/quorum.ts";
 import type { Config, Membership, NodeId } from "../../../../raft/model/types.ts";
 import { hasStored } from "../../../../raft/roles/peer_status.ts";
 import type { State } from "../../../../raft/model/state.ts";
@@ -23,7 +23,7 @@ export function describeChangeImpact(
 
 /** Warns if the witness replaces another one, or adds no failure tolerance. */
 function witnessImpact(membership: Membership): readonly string[] {
-  const before = membership.members.find(({ kind }) => kind === "witness");
+  const before = witnessOf(membership);
   if (before !== undefined) {
     return [`${before.id} is no longer the witness, and leaves: a cluster can have only one`];
   }

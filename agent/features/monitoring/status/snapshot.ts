@@ -15,6 +15,7 @@ import {
   reducedCount,
   voters,
   votesNeeded,
+  witnessOf,
 } from "../../../../raft/model/quorum.ts";
 import { certainAfterRestart } from "../../../../raft/data/uncertain.ts";
 import {
@@ -103,7 +104,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     leader: leaderOf(config, state),
     voters: membership === null ? [] : voters(membership).map((member) => member.id),
     idle: members.filter(({ kind }) => kind === "idle" || kind === "learner").map(({ id }) => id),
-    witness: members.find(({ kind }) => kind === "witness")?.id ?? null,
+    witness: witnessOf(membership)?.id ?? null,
     members: members.map(({ id }) => id),
     ...countsOf(config, state),
     tolerance: toleranceOf(context),
