@@ -179,7 +179,9 @@ async function measureInTurns(
 ): Promise<string[][]> {
   const results = trials.map((): (readonly number[])[] => []);
   for (let run = 0; run < runs; run++) {
-    for (const [index, trial] of trials.entries()) {
+    // The caches warm up from run to run, which favors the system that comes second.
+    const turns = [...trials.entries()];
+    for (const [index, trial] of run % 2 === 0 ? turns : turns.toReversed()) {
       const figures = await row.measure(trial);
       results[index]?.push(figures);
       print(`${trial.name}: ${row.titles[0]}: ${figures.join(", ")}`);
