@@ -11,6 +11,7 @@ Deno.test("MySQL is restarted on three members without losing a write", async (t
   const steps = {
     "invalid option files and a held replica stop nothing": refusals,
     "a failed start ends the run, and another member continues it": failedStart,
+    "a server that writes at its start ends the run before the others do": divergingStart,
     "a failed upgrade command leaves MySQL running": failedUpgrade,
     "an upgrade survives restarts of the agents": interruptedUpgrade,
     "a read-only cluster stays read-only": readOnlyCluster,
@@ -91,6 +92,21 @@ async function failedStart(cluster: Cluster): Promise<void> {
     const status = await node.waitForStatus(Boolean);
     assert.deepEqual([status.term, status.mysqld.pendingRestart], [term + 1, undefined]);
   }
+}
+
+async function divergingStart(cluster: Cluster): Promise<void> {
+  const [first, second, primary] = await plannedOrder(cluster);
+  const script = `${first.sandbox.myCnfPath}.sql`;
+  Deno.writeTextFileSync(script, "CREATE DATABASE at_start;\n");
+  const undos = cluster.nodes.map((node) => node.configureServer(`init_file=${script}`));
+  const untouched = await second.serverProcess();
+  assert.match(await xenon(primary, "cluster restart", 1), /xenon errant show/);
+  assert.deepEqual(await second.serverProcess(), untouched);
+  assert.match(await xenon(primary, `errant show ${first.id}`), /at_start/);
+  for (const undo of undos) undo();
+  await xenon(primary, `errant rebuild ${first.id}`);
+  assert.match(await xenon(primary, "cluster restart"), /Restarted 3 servers/);
+  assert.deepEqual(await first.sql("SHOW DATABASES LIKE 'at_start'"), []);
 }
 
 async function failedUpgrade(cluster: Cluster): Promise<void> {

@@ -19,6 +19,7 @@ import { type Cluster, Refusal } from "../../../transport/rpc/agents.ts";
 import {
   caughtUp,
   type Condition,
+  hasWarning,
   primaryServesClients,
   unhealthy,
 } from "../../../diagnosis/cluster/conditions.ts";
@@ -155,6 +156,8 @@ class ClusterRestart {
     const { remaining, restarted } = this.#progress;
     const gone = remaining.find((id) => !gathered.view.members.includes(id));
     if (gone !== undefined) return fault(`${gone} is no longer a member`);
+    const errant = this.#checkDivergence(gathered);
+    if (errant !== null) return errant;
     const [job] = await runningJobs(this.#options.cluster, gathered, this.#task.number);
     if (job !== undefined && remaining.length > 0) {
       // Two cluster restarts would wait for each other.
@@ -182,6 +185,19 @@ class ClusterRestart {
     if (behind !== null) return work(behind);
     if (isRaiseDue(gathered)) return work("the primary has not raised its wait count again yet");
     return await this.#checkClients(gathered) ?? { gathered, next };
+  }
+
+  /** A server can write at its start, as with `init_file`. The others would then diverge too. */
+  #checkDivergence({ nodes }: Gathered): Delay | null {
+    const { consistent = [] } = this.#progress;
+    const status = statusesOf(nodes).find((one) =>
+      consistent.includes(one.id) && mayHaveDiverged(one)
+    );
+    if (status === undefined) return null;
+    const message = `${status.id} has errant transactions since its restart: ` +
+      `run "xenon errant show ${status.id}", and check init_file and the scheduled events`;
+    if (hasWarning(status, "diverged")) throw new Error(message);
+    return fault(message);
   }
 
   /**
@@ -245,14 +261,17 @@ class ClusterRestart {
     const { id: node } = status;
     const hold = operatorHold(status);
     if (hold !== null) throw new Error(hold);
-    const { remaining, restarted } = this.#progress;
+    const { remaining, restarted, consistent = [] } = this.#progress;
     const position = `${restarted.length + 1} of ${restarted.length + remaining.length}`;
     const isLocal = node === this.#options.cluster.local;
     const current = isLocal ? { node, phase: "check" as const } : await this.#submit(node);
     // The caller waits for the other job, and checks the cluster again.
     if (current === null) return;
     this.#task.report(`Restarting MySQL on ${node} (${position})`);
-    await this.#save({ current });
+    await this.#save({
+      current,
+      consistent: mayHaveDiverged(status) ? consistent : [...consistent, node],
+    });
     await this.#finishCurrent();
   }
 
@@ -349,6 +368,11 @@ class ClusterRestart {
   async #verdict(): Promise<string> {
     return assessCluster(await gatherCluster(this.#options.cluster, restartCallMs)).message;
   }
+}
+
+/** The reason also covers errant transactions that are not classified yet, and may be harmless. */
+function mayHaveDiverged(status: NodeStatus): boolean {
+  return hasReason(status, "diverged") || hasWarning(status, "diverged");
 }
 
 function fault(message: string): Delay {

@@ -13,6 +13,7 @@ const [a = "", b = "", c = ""] = guideNodes;
 const job = { number: 7, step: "", word: "NONE", startedAt: "", endedAt: null, progress: null };
 const { mysql } = statusOf(a);
 const ineligible = (name: string) => ({ ineligible: { message: name, reasons: [{ name }] } });
+const diverged = { ...ineligible("diverged"), warnings: [{ name: "diverged", message: "" }] };
 
 /** Three agents whose servers restart at once. `a` coordinates, and `c` is the primary. */
 class Agents {
@@ -149,6 +150,31 @@ Deno.test("the job stops at the first member on which an application cannot log 
   agents.unusable = [["app", "%", "mysql_native_password"]];
   assert.match(await agents.run(), /^Stopped before the switchover.*app.*mysql_native_password/);
   assert.deepEqual(agents.events, [a]);
+});
+
+Deno.test("the job stops at a member that diverges in its restart, also after an agent restart", async () => {
+  const agents = new Agents();
+  agents.afterFirstRestart = () => agents.changes[a] = diverged;
+  const advice = new RegExp(`xenon errant show ${a}`);
+  assert.match(await agents.run(), advice);
+  assert.match(await agents.run({}, agents.progress), advice);
+  assert.deepEqual(agents.events, [a]);
+  agents.changes[a] = {};
+  assert.match(await agents.run(), /^Restarted 3 servers/);
+  assert.deepEqual(agents.events, [a, b, "switchover", c]);
+});
+
+Deno.test("the next member waits until new errant transactions are classified", async () => {
+  const agents = new Agents();
+  agents.afterFirstRestart = () => agents.changes[a] = ineligible("diverged");
+  assert.match(await agents.run(), /^Stopped after waiting/);
+  assert.deepEqual(agents.events, [a]);
+});
+
+Deno.test("a member that had diverged before does not stop the job", async () => {
+  const agents = new Agents();
+  agents.changes[b] = diverged;
+  assert.match(await agents.run(), /^Restarted 3 servers/);
 });
 
 Deno.test("the job stops at a member of another series that cannot be checked", async () => {
