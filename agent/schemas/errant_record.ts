@@ -89,6 +89,11 @@ export function diverged({ errant, errantRecord: record }: Known): Position {
   return plus(minus(plus(errant, accepted), harmless, memory, cleared), removed);
 }
 
+/** Without the GTIDs that may still turn out to be harmless. */
+export function confirmedDiverged(known: Known): Position {
+  return minus(diverged(known), unclassified(known));
+}
+
 export function emptied({ errantRecord: { memory, cleared } }: Known): Position {
   return minus(memory, cleared);
 }

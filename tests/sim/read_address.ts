@@ -136,7 +136,7 @@ export class ReadAddress {
       ageMs: age.ms(agent.localNow()),
       lagMsMax,
       replicates: server.upstream !== null && server.applierRunning && server.hold === null,
-      ...{ offline: false, excluded: false, stopping: false, unreachable: null },
+      ...{ diverged: false, offline: false, excluded: false, stopping: false, unreachable: null },
     });
     const holds = this.#holds(host) && this.#flaw !== "forgetsHolder";
     return { offer: { address: "", grade, holds, priority: agent.config.priority } };

@@ -1,11 +1,12 @@
 /** Readers at `[vip] read-address`. `make bench-readers` measures the same faults. */
 import assert from "node:assert/strict";
-import { assertSameData } from "../../../sandbox/safety.ts";
+import { assertSameData, catchUp } from "../../../sandbox/safety.ts";
 import { AddressSampler } from "../../lab/hosts/address_sampler.ts";
 import { must } from "../../lab/hosts/cleanup.ts";
 import { Stamps } from "../../lab/stamps.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
+import { writeUnnoticed } from "../support/replica_writes.ts";
 import {
   check,
   holderAmong,
@@ -39,6 +40,17 @@ async function killsAgent({ cluster, holder, other }: Scene): Promise<void> {
   await holder.startAgent();
 }
 
+async function diverges({ cluster, stamps, primary, holder, other }: Scene): Promise<void> {
+  const session = stamps.reads.at(-1)?.session;
+  await writeUnnoticed(holder, "FLUSH PRIVILEGES");
+  await catchUp(holder, [primary], 90);
+  await stamps.progress();
+  assert.equal(stamps.reads.at(-1)?.session, session);
+  await writeUnnoticed(holder, "CREATE DATABASE only_here");
+  await holderAmong(cluster, [other]);
+  await primary.xenonOk("errant", "rebuild", holder.id);
+}
+
 async function findsDuplicate({ cluster, holder }: Scene): Promise<void> {
   const address = `${readAddressBeside(cluster.vip)}/24`;
   const change = (verb: string) =>
@@ -65,6 +77,7 @@ async function releases({ cluster, stamps, primary, holder }: Scene): Promise<vo
 const steps = {
   ...readFaults,
   "a killed agent loses the address": killsAgent,
+  "an errant transaction moves the address, unless it is harmless": diverges,
   "another host with the address is reported": findsDuplicate,
   "excluded replicas leave the address to the primary": excludes,
   "it returns to a replica, where a release leaves it": releases,

@@ -6,6 +6,7 @@ import { startCluster } from "../../lab/start_cluster.ts";
 import type { ReleasedStatus } from "../../../agent/schemas/status.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
+import { writeUnnoticed } from "../support/replica_writes.ts";
 import { naming } from "../support/reports.ts";
 
 const timeoutMs = 90_000;
@@ -258,19 +259,6 @@ async function failOver(cluster: Cluster, primary: ClusterNode): Promise<Cluster
   await primary.startAgent();
   await healthy(cluster);
   return next;
-}
-
-/** The agent is suspended meanwhile, or it might kill the session before the write. */
-async function writeUnnoticed(node: ClusterNode, ...statements: readonly string[]): Promise<void> {
-  const open = "SET GLOBAL super_read_only = OFF";
-  const close = "SET GLOBAL super_read_only = ON";
-  await using root = await node.root();
-  node.signalAgent("SIGSTOP");
-  try {
-    for (const statement of [open, ...statements, close]) await root.query(statement, limit);
-  } finally {
-    node.signalAgent("SIGCONT");
-  }
 }
 
 async function writeByHand(node: ClusterNode, ...statements: readonly string[]): Promise<void> {

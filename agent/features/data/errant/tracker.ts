@@ -13,12 +13,10 @@ import * as record from "../../../schemas/errant_record.ts";
 import type { Context } from "../../context.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import {
-  diverged,
+  confirmedDiverged,
   emptied,
   intersection,
   type Known,
-  minus,
-  unclassified,
 } from "../../../schemas/errant_record.ts";
 import type { ServerView } from "../../../../raft/model/server_view.ts";
 import { commands } from "../../../diagnosis/registry/commands.ts";
@@ -147,7 +145,7 @@ interface Replica {
 
 /** Nothing for transactions that are harmless, or not classified yet. */
 function errantWarnings(replica: Replica, known: Known): readonly Finding[] {
-  const changed = minus(diverged(known), unclassified(known));
+  const changed = confirmedDiverged(known);
   if (changed !== "") {
     const what = intersection(changed, known.errant) === ""
       ? "are empty transactions on the other members, which repairs no data"

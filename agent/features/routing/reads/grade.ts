@@ -16,6 +16,8 @@ export interface Circumstances {
   readonly lagMsMax: Millis;
   /** Both threads run, without a delay. */
   readonly replicates: boolean;
+  /** It has errant transactions that may have changed data. */
+  readonly diverged: boolean;
   readonly offline: boolean;
   readonly excluded: boolean;
   /** MySQL or the agent is about to stop. */
@@ -47,7 +49,7 @@ function dataFault({ id }: Config, state: State, own: Circumstances): string | n
   const kind = memberOf(state.durable.membership, id)?.kind;
   if (kind !== "voter" && kind !== "idle") return "it is joining or leaving the cluster";
   const isInvalid = state.role === "follower" && state.invalid !== null;
-  if (isInvalid || gtidFault(state.durable) !== null || state.server.suspect) {
+  if (isInvalid || own.diverged || gtidFault(state.durable) !== null || state.server.suspect) {
     return "its data may differ from the primary's";
   }
   if (own.ageMs === null) return "it has not caught up yet";

@@ -6,6 +6,7 @@ import { memberOf } from "../../../../raft/model/quorum.ts";
 import type { ServerView } from "../../../../raft/model/server_view.ts";
 import { isLeading, isManaged } from "../../../../raft/model/state.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
+import { confirmedDiverged } from "../../../schemas/errant_record.ts";
 import type { ReadsMessage, ReadsReport } from "../../../schemas/reads.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
@@ -22,7 +23,7 @@ import { type Obstacle, ReadAddressReach } from "./reach.ts";
 
 type Options =
   & Pick<Context, "config" | "protocol" | "clock" | "seed" | "log" | "peers" | "query">
-  & Pick<Context, "state" | "facts" | "reportFindings">
+  & Pick<Context, "state" | "store" | "facts" | "reportFindings">
   & {
     readonly lag: MemberLag;
     readonly readAddress:
@@ -158,7 +159,7 @@ export class Reads {
   }
 
   #rate(): Rated {
-    const { protocol, config, clock, lag, facts } = this.#options;
+    const { protocol, config, clock, lag, facts, store } = this.#options;
     const state = this.#options.state();
     // The primary is the last resort, so it keeps trying.
     const failure = isLeading(state) ? null : this.#keeper?.failure;
@@ -166,6 +167,7 @@ export class Reads {
       ageMs: lag.ageMs(),
       lagMsMax: config.vip?.readLagMsMax ?? 0,
       replicates: replicates(facts()),
+      diverged: state.server.errant && confirmedDiverged(store.current.memory) !== "",
       offline: facts()?.offlineMode ?? false,
       excluded: !config.clients.servesReads,
       stopping: clock.now() < this.#stop.until &&
