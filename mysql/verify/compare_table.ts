@@ -61,6 +61,8 @@ export interface Chunk {
   readonly differences: readonly Difference[];
   /** Null after the last chunk. */
   readonly cursor: TableCursor | null;
+  /** Why only the definition was compared. */
+  readonly rowsOmitted?: string;
 }
 
 const chunkTargetMs = 500;
@@ -103,10 +105,15 @@ async function* compareVersion(
     schema,
     name,
   });
-  if (expected === null || !storesRows(expected) || expected.perServer || replicas.length === 0) {
-    return yield { first: true, key: [], rows: 0, differences, cursor: null };
+  const withoutRows = { first: true, key: [], rows: 0, differences, cursor: null };
+  if (expected === null || replicas.length === 0) return yield withoutRows;
+  const { key, engine, perServer, definition: { layout } } = expected;
+  if (perServer || !storesRows(expected)) {
+    const rowsOmitted = perServer
+      ? "pt-table-checksum writes different rows on each server"
+      : `the engine ${engine} stores no rows`;
+    return yield { ...withoutRows, rowsOmitted };
   }
-  const { key, engine, definition: { layout } } = expected;
   const rows = new RowComparison({ ...comparison, replicas }, { schema, name, layout }, engine);
   let after = from?.layout === layout ? from.after : null;
   do {

@@ -157,6 +157,8 @@ Deno.test("rows that are stored elsewhere or differ by design are not compared",
   for (const table of [{ engine: "FEDERATED" }, { perServer: true }]) {
     const { b, comparison } = comparedServers(50, table);
     b.rows.clear();
-    assert.deepEqual((await compare(comparison)).found, []);
+    const { found, chunks } = await compare(comparison);
+    assert.deepEqual(found, []);
+    assert.ok(chunks[0]?.rowsOmitted?.includes(table.engine ?? "pt-table-checksum"));
   }
 });

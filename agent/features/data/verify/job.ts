@@ -6,7 +6,7 @@ import { waitUnless } from "../../../../lib/clock.ts";
 import { messageOf, plural } from "../../../../lib/text.ts";
 import { compareTable, type Comparison } from "../../../../mysql/verify/compare_table.ts";
 import { equalSmallTables } from "../../../../mysql/verify/small_tables.ts";
-import { compareNames, type TableName } from "../../../../mysql/verify/table.ts";
+import { compareNames, tableLabel, type TableName } from "../../../../mysql/verify/table.ts";
 import type { Cluster } from "../../../transport/rpc/agents.ts";
 import { type ClusterView, gatherCluster } from "../../../diagnosis/cluster/gather.ts";
 import type { JobTask } from "../../../../backup/job/ports.ts";
@@ -230,6 +230,11 @@ export class VerifyJob {
     // Viewers can read a job's output, so it has no key ranges.
     for (const { table, node, kind } of added) {
       this.#task.report(`${table} on ${node}: ${differenceLabels[kind]}`);
+    }
+    if (chunk.rowsOmitted !== undefined) {
+      this.#task.report(
+        `${tableLabel(table)}: only its definition was compared, because ${chunk.rowsOmitted}`,
+      );
     }
     if (added.length > 0) await this.#record(null, false);
     if (this.#progressAt - this.#savedAt >= checkpointEveryMs) await this.#save();
