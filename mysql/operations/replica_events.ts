@@ -5,11 +5,10 @@
  */
 import { messageOf } from "../../lib/text.ts";
 import type { ServerFacts } from "../facts/facts.ts";
-import { type EventRow, eventsQuery, markDoubtful, readEvents } from "../plans/events.ts";
+import { markDoubtful, pendingEventsQuery, readEvents } from "../plans/events.ts";
 import type { Statement } from "../plans/plan.ts";
 import { unlogged } from "../plans/statements.ts";
 import { ApplierBusy } from "../replication/busy_applier.ts";
-import type { Query } from "../sql/rows.ts";
 import type { Executor } from "./executor.ts";
 
 /** Only while the replica has an enabled one-time event. Replication adds none. */
@@ -48,7 +47,7 @@ export class ReplicaEvents {
   }
 
   async #read({ version }: ServerFacts): Promise<void> {
-    const events = await readPending((sql) => this.#executor.sessions.diagnose(sql));
+    const events = readEvents(await this.#executor.sessions.diagnose(pendingEventsQuery));
     this.#hasOverdue = markDoubtful(events, null, version).length > 0;
     if (events.length > 0) this.#checkIn(checkEveryMs);
   }
@@ -65,7 +64,7 @@ export class ReplicaEvents {
       await this.#executor.change("disable overdue events", { warn }, async (runner) => {
         // MySQL 5.7 starts an event despite super_read_only, and it could write meanwhile.
         if ((await runner.query(workersQuery)).length > 0) return;
-        const events = await readPending(runner.query);
+        const events = readEvents(await runner.query(pendingEventsQuery));
         // A vote waits for the queue, and MySQL 5.7 ignores lock_wait_timeout here.
         const statements = markDoubtful(events, null, facts.version)
           .map((one): Statement => ({ ...one, deadline: "quick" }));
@@ -79,9 +78,4 @@ export class ReplicaEvents {
   #checkIn(ms: number): void {
     this.#checkAt = Math.min(this.#checkAt, this.#executor.settings.now() + ms);
   }
-}
-
-/** The enabled one-time events. */
-async function readPending(query: Query): Promise<readonly EventRow[]> {
-  return readEvents(await query(eventsQuery)).filter(({ state, once }) => state === "on" && once);
 }

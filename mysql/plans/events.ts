@@ -104,11 +104,17 @@ export function setScheduler(value: SchedulerNote["value"]): Statement {
 /** Includes the change time, so an altered event no longer matches. */
 type EventKey = readonly [schema: string, name: string, alteredAt: number];
 
-export const eventsQuery = "SELECT EVENT_SCHEMA AS event_schema, EVENT_NAME AS name, " +
+const selectEvents = "SELECT EVENT_SCHEMA AS event_schema, EVENT_NAME AS name, " +
   "DEFINER AS definer, STATUS AS status, SQL_MODE AS sql_mode, " +
   "CHARACTER_SET_CLIENT AS character_set, COLLATION_CONNECTION AS collation, " +
   `UNIX_TIMESTAMP(LAST_ALTERED) AS altered_at, ${isOver} AS is_over, ` +
-  "EXECUTE_AT IS NOT NULL AS is_once FROM information_schema.EVENTS ORDER BY EVENT_SCHEMA, EVENT_NAME";
+  "EXECUTE_AT IS NOT NULL AS is_once FROM information_schema.EVENTS";
+
+export const eventsQuery = `${selectEvents} ORDER BY EVENT_SCHEMA, EVENT_NAME`;
+
+/** The rows of `eventsQuery` for the enabled one-time events. */
+export const pendingEventsQuery =
+  `${selectEvents} WHERE STATUS = 'ENABLED' AND EXECUTE_AT IS NOT NULL`;
 
 /** Reads the rows of `eventsQuery`. */
 export function readEvents(rows: unknown): readonly EventRow[] {
