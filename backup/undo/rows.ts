@@ -16,6 +16,7 @@ export interface RowChange {
 
 export const changeKinds = ["inserted", "updated", "deleted"] as const;
 export type ChangeKind = typeof changeKinds[number];
+export const changeVerbs = { inserted: "insert", updated: "update", deleted: "delete" } as const;
 
 /** Keeps rows outside the heap. Their numbers rise, and 0 stands for null. */
 export interface RowStore {

@@ -5,6 +5,7 @@ import { type Catalog, gapsOf, lineageOf } from "../../backup/repository/catalog
 import { isFuture } from "../../backup/repository/clock_jumps.ts";
 import { presentOf } from "../../backup/repository/ownership.ts";
 import { formatTablePattern, formatTime } from "../../backup/restore/target.ts";
+import { changeKinds, changeVerbs } from "../../backup/undo/rows.ts";
 import { quoteShell } from "../../lib/text.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { formatLine } from "../../mysql/gtid.ts";
@@ -12,7 +13,6 @@ import { parseVersion } from "../../mysql/version.ts";
 import { formatDuration } from "../../raft/model/reason_messages.ts";
 import type { Output } from "../output/formats.ts";
 
-const changes = ["inserted", "updated", "deleted"] as const;
 /** In a longer list, the matches that have the same counts and statement share a line. */
 const fullListMax = 50;
 const groupSizeMin = 5;
@@ -63,7 +63,7 @@ export function findOutput(found: Found, { catalog, primary }: Sources, now: num
         gtid,
         String(history ?? ""),
         statement,
-        ...changes.map((change) => rows.complete ? String(rows[change]) : "unknown"),
+        ...changeKinds.map((change) => rows.complete ? String(rows[change]) : "unknown"),
       ]),
     },
     // A GTID must stay on one line so that it can be copied.
@@ -121,7 +121,7 @@ function widest(texts: readonly string[]): number {
 }
 
 function describeRows({ rows, tables }: Match): string {
-  const counts = changes.filter((change) => rows[change] > 0)
+  const counts = changeKinds.filter((change) => rows[change] > 0)
     .map((change) => `${rows[change]} ${change}`).join(", ");
   if (counts === "") return rows.complete ? "no rows" : "rows unknown";
   const known = tables > 1 ? `${counts} in ${tables} tables` : counts;
@@ -188,7 +188,7 @@ function previewHint(matches: readonly Match[], limited: boolean): readonly stri
 
 /** Leaves out the kinds of change that no match has, because they are other work in that time. */
 function changeFilter(matches: readonly Match[]): string {
-  const kinds = Object.entries({ inserted: "insert", updated: "update", deleted: "delete" })
-    .filter(([count]) => matches.some(({ rows }) => rows[count as typeof changes[number]] > 0));
-  return kinds.length < changes.length ? ` --change ${kinds.map(([, name]) => name).join()}` : "";
+  const verbs = changeKinds.filter((kind) => matches.some(({ rows }) => rows[kind] > 0))
+    .map((kind) => changeVerbs[kind]);
+  return verbs.length < changeKinds.length ? ` --change ${verbs.join()}` : "";
 }

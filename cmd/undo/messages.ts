@@ -4,7 +4,7 @@ import { formatTablePattern, formatTime } from "../../backup/restore/target.ts";
 import type { RefusalReason, UndoRefusal } from "../../backup/undo/refusal.ts";
 import type { Sample, SampleValue, TableCounts } from "../../backup/undo/report.ts";
 import type { Review } from "../../backup/undo/review.ts";
-import { changeKinds } from "../../backup/undo/rows.ts";
+import { changeKinds, changeVerbs } from "../../backup/undo/rows.ts";
 import type { Extent } from "../../backup/undo/scan.ts";
 import { type Filters, type Selection, selectsColumn } from "../../backup/undo/selection.ts";
 import type { ChangeGroup } from "../../backup/undo/table_log.ts";
@@ -30,7 +30,6 @@ const reasonTexts: Readonly<Record<ConflictReason, string>> = {
   children: "other rows reference it",
   rejected: "MySQL does not accept the old values",
 };
-const verbs = { inserted: "insert", updated: "update", deleted: "delete" };
 /** The binary log may lack all rows after these. */
 const withoutRows: readonly RefusalReason[] = [
   "version",
@@ -133,7 +132,7 @@ function printable(line: string): string {
 function groupLine({ change, columns, selected, count }: ChangeGroup, filters: Filters): string {
   const kept = columns?.filter((label) => selected && !selectsColumn(filters, label)) ?? [];
   const names = columns?.filter((label) => !kept.includes(label)).join(", ") ?? "other columns";
-  const changes = plural(count, verbs[change]) + (names && ` of ${names}`);
+  const changes = plural(count, changeVerbs[change]) + (names && ` of ${names}`);
   const rest = kept.length === 0 ? "" : ` (kept: their changes of ${kept.join(", ")})`;
   return `  ${selected ? "Selected" : "Kept"}: ${changes}${rest}`;
 }
