@@ -36,6 +36,7 @@ export const hostChecks = {
   virtual_address_unbound: {
     severity: "warning",
     title: "MySQL does not listen at the virtual IP",
+    details: "Clients then [cannot reach it](clients.md#members-that-clients-cannot-reach).",
     election: "ignored",
     remedy: "change bind_address, and restart MySQL",
   },
