@@ -2,11 +2,16 @@
 import { agentControl } from "../config/agent_control.ts";
 import { isNeverWritable } from "../../raft/election/priority.ts";
 import { callEach, isError } from "../transport/rpc/calls.ts";
-import type { ClusterRestartRequest, RestartInspection } from "../schemas/restart.ts";
+import type {
+  ClusterRestartRequest,
+  RestartInspection,
+  RestartProgress,
+} from "../schemas/restart.ts";
 import type { NodeStatus } from "../schemas/status.ts";
 import { type Cluster, Refusal } from "../transport/rpc/agents.ts";
 import {
   canAcknowledge,
+  hasWarning,
   isAcknowledging,
   primaryServesClients,
   receiverRuns,
@@ -63,18 +68,21 @@ export async function planRestart(
   const inspections = await inspect(cluster, included, request);
   const down = statusesOf(gathered.nodes).filter(isServerDown).map(({ id }) => id);
   const needsRestart = (id: string) => down.includes(id) || !!inspections.get(id)?.pending.length;
-  const alreadyRestarted = unfinishedRun([...inspections.values()], request, date)
+  const unfinished = unfinishedRun([...inspections.values()], request, date);
+  const alreadyRestarted = (unfinished?.restarted ?? [])
     .filter((id) => included.includes(id) && !needsRestart(id));
   const selected = included.filter((id) =>
     id !== witness && !alreadyRestarted.includes(id) && (!request.pending || needsRestart(id))
   );
   const ordered = restartOrder(gathered, selected);
   const warnings = ordered.flatMap(({ id }) => writeOutage(gathered, id, selected) ?? []);
+  const nodes = gathered.nodes.filter(({ id }) => included.includes(id));
   refuseIf([
+    ...newlyDiverged(nodes, unfinished).map(describeDivergence),
     ...selected.flatMap((id) =>
       inspections.get(id)?.problems.map((problem) => `${id}: ${problem}`) ?? []
     ),
-    ...gathered.nodes.filter(({ id }) => included.includes(id)).flatMap((node) =>
+    ...nodes.flatMap((node) =>
       ("ok" in node ? operatorHold(node.ok) : unhealthy(node, gathered.view)) ?? []
     ),
     ...request.force ? [] : warnings.map((warning) => `${warning}; --force accepts that`),
@@ -111,16 +119,37 @@ async function inspect(
   return new Map(answers.flatMap((answer) => "ok" in answer ? [[answer.id, answer.ok]] : []));
 }
 
-/** The members that the newest run restarted, if this request continues that run. */
+/** The newest run, if this request continues it. */
 function unfinishedRun(
   inspections: readonly RestartInspection[],
   { upgrade }: ClusterRestartRequest,
   date: number,
-): readonly string[] {
+): RestartProgress | null {
   const [last] = inspections.flatMap(({ last }) => last ?? [])
     .sort((one, other) => other.savedAt - one.savedAt);
-  if (last === undefined || last.finished || last.upgrade !== upgrade) return [];
-  return date - last.savedAt < continueMs ? last.restarted : [];
+  if (last === undefined || last.finished || last.upgrade !== upgrade) return null;
+  return date - last.savedAt < continueMs ? last : null;
+}
+
+/** An agent up to 0.7.0 has only the warning, which follows the classification. */
+export function mayHaveDiverged(status: NodeStatus): boolean {
+  return status.mayHaveDiverged ?? hasWarning(status, "diverged");
+}
+
+/** The members that may have diverged since this run stopped their servers. */
+export function newlyDiverged(
+  nodes: Gathered["nodes"],
+  run: RestartProgress | null,
+): readonly NodeStatus[] {
+  return statusesOf(nodes).filter(({ id }) => run?.consistent?.includes(id)).filter(
+    mayHaveDiverged,
+  );
+}
+
+export function describeDivergence({ id }: NodeStatus): string {
+  return `${id} has errant transactions since its restart: see "xenon errant show ${id}", and ` +
+    "check init_file and the scheduled events on all members. Then run " +
+    `"xenon errant rebuild ${id}", or pass --skip ${id}`;
 }
 
 const holds = [

@@ -271,6 +271,8 @@ export const nodeStatusSchema = v.object({
   election: v.exactOptional(electionSchema),
   /** Errant transactions, which elections ignore. */
   errant: v.optional(text, ""),
+  /** Errant transactions may have changed data, or are not classified yet. Since 0.8.0. */
+  mayHaveDiverged: v.exactOptional(v.boolean()),
   /** Health warnings: the checks that fail on this node. */
   troubles: v.optional(warnings, []),
   /** Replicas and other binary log readers that are not members; absent if there are none. */

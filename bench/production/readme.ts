@@ -179,7 +179,7 @@ async function measureInTurns(
 ): Promise<string[][]> {
   const results = trials.map((): (readonly number[])[] => []);
   for (let run = 0; run < runs; run++) {
-    // The caches warm up from run to run, which favors the system that comes second.
+    // Throughput rises from run to run, which favors the system that comes second.
     const turns = [...trials.entries()];
     for (const [index, trial] of run % 2 === 0 ? turns : turns.toReversed()) {
       const figures = await row.measure(trial);

@@ -4136,6 +4136,8 @@ var nodeStatusSchema = v16.object({
   election: v16.exactOptional(electionSchema),
   /** Errant transactions, which elections ignore. */
   errant: v16.optional(text4, ""),
+  /** Errant transactions may have changed data, or are not classified yet. Since 0.8.0. */
+  mayHaveDiverged: v16.exactOptional(v16.boolean()),
   /** Health warnings: the checks that fail on this node. */
   troubles: v16.optional(warnings, []),
   /** Replicas and other binary log readers that are not members; absent if there are none. */

@@ -101,6 +101,7 @@ async function divergingStart(cluster: Cluster): Promise<void> {
   const undos = cluster.nodes.map((node) => node.configureServer(`init_file=${script}`));
   const untouched = await second.serverProcess();
   assert.match(await xenon(primary, "cluster restart", 1), /xenon errant show/);
+  assert.match(await xenon(second, "cluster restart", 1), /xenon errant rebuild/);
   assert.deepEqual(await second.serverProcess(), untouched);
   assert.match(await xenon(primary, `errant show ${first.id}`), /at_start/);
   for (const undo of undos) undo();

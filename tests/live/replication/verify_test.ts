@@ -11,6 +11,7 @@ const limit = { deadlineMs: 120_000 };
 
 const steps = {
   "equal data under writes is equal, and a run writes nothing": equalData,
+  "a table whose rows are not compared is named": omittedRows,
   "bad input is refused, and a member that is not compared is no success": badInput,
   "a difference is named and makes the member suspect until it is repaired": difference,
   "a run waits for lag, and resumes after a cancel and an agent restart": resumes,
@@ -73,6 +74,15 @@ async function equalData(cluster: Cluster): Promise<void> {
   assert.deepEqual([code, tables, rows, partial], [0, 2, 9_000, true]);
   assert.equal(await primary.executed(), executed);
   assert.match(await replica.xenonOk("cluster", "status"), /Last verification .*is equal/);
+}
+
+async function omittedRows(cluster: Cluster): Promise<void> {
+  const { primary } = await cluster.roles();
+  await primary.sql("CREATE TABLE shop.merged (id INT PRIMARY KEY) ENGINE = MERGE");
+  await cluster.waitApplied();
+  const { stdoutTail, stderrTail } = await primary.xenon(["cluster", "verify", "--tables=shop"]);
+  assert.match(stdoutTail + stderrTail, /shop\.merged: .*MRG_MyISAM/i);
+  await primary.sql("DROP TABLE shop.merged");
 }
 
 async function badInput(cluster: Cluster): Promise<void> {

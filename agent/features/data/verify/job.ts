@@ -59,6 +59,8 @@ const outageMs = 120_000;
 /** How long to wait for a lagging replica, and how often to check that it still replicates. */
 const lagMs = 1_800_000;
 const lagCheckMs = 30_000;
+/** A job keeps only its last lines, and the differences matter more. */
+const omittedNamesMax = 20;
 
 class ReplicaLags extends Error {
   constructor(readonly id: string) {
@@ -75,6 +77,7 @@ export class VerifyJob {
   #lagged = false;
   #table: TableName | null = null;
   #failures = 0;
+  #omitted = 0;
   #savedAt = -Infinity;
   #progressAt: number;
   readonly #lagReportedAt = new Map<string, number>();
@@ -231,13 +234,17 @@ export class VerifyJob {
     for (const { table, node, kind } of added) {
       this.#task.report(`${table} on ${node}: ${differenceLabels[kind]}`);
     }
-    if (chunk.rowsOmitted !== undefined) {
-      this.#task.report(
-        `${tableLabel(table)}: only its definition was compared, because ${chunk.rowsOmitted}`,
-      );
-    }
+    if (chunk.rowsOmitted !== undefined) this.#reportOmitted(table, chunk.rowsOmitted);
     if (added.length > 0) await this.#record(null, false);
     if (this.#progressAt - this.#savedAt >= checkpointEveryMs) await this.#save();
+  }
+
+  #reportOmitted(table: TableName, reason: string): void {
+    if (++this.#omitted > omittedNamesMax) return;
+    const rest = this.#omitted === omittedNamesMax ? ". Further such tables are not named" : "";
+    this.#task.report(
+      `${tableLabel(table)}: only its definition was compared, because ${reason}${rest}`,
+    );
   }
 
   /** A lock on a former primary blocks no writes, so what it showed proves nothing. */

@@ -135,6 +135,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     ...electionField(context),
     switchover: state.role === "leader" ? shownOrder(context.memory.switchover) : null,
     errant: context.memory.errant,
+    ...context.state.server.errants?.diverged && { mayHaveDiverged: true },
     warnings: context.warnings.map(shownWarning),
     ...context.memory.readers?.length ? { readers: context.memory.readers } : {},
     suspect: context.suspect ?? null,

@@ -25,10 +25,13 @@ import {
 } from "../../../diagnosis/cluster/conditions.ts";
 import { gatherCluster, type Gathered, statusesOf } from "../../../diagnosis/cluster/gather.ts";
 import {
+  describeDivergence,
   describeJob,
   hasReason,
   hasSuccessor,
   isServerDown,
+  mayHaveDiverged,
+  newlyDiverged,
   operatorHold,
   planRestart,
   restartCallMs,
@@ -189,13 +192,9 @@ class ClusterRestart {
 
   /** A server can write at its start, as with `init_file`. The others would then diverge too. */
   #checkDivergence({ nodes }: Gathered): Delay | null {
-    const { consistent = [] } = this.#progress;
-    const status = statusesOf(nodes).find((one) =>
-      consistent.includes(one.id) && mayHaveDiverged(one)
-    );
+    const [status] = newlyDiverged(nodes, this.#progress);
     if (status === undefined) return null;
-    const message = `${status.id} has errant transactions since its restart: ` +
-      `run "xenon errant show ${status.id}", and check init_file and the scheduled events`;
+    const message = describeDivergence(status);
     if (hasWarning(status, "diverged")) throw new Error(message);
     return fault(message);
   }
@@ -368,11 +367,6 @@ class ClusterRestart {
   async #verdict(): Promise<string> {
     return assessCluster(await gatherCluster(this.#options.cluster, restartCallMs)).message;
   }
-}
-
-/** The reason also covers errant transactions that are not classified yet, and may be harmless. */
-function mayHaveDiverged(status: NodeStatus): boolean {
-  return hasReason(status, "diverged") || hasWarning(status, "diverged");
 }
 
 function fault(message: string): Delay {

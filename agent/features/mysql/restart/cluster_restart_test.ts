@@ -13,7 +13,7 @@ const [a = "", b = "", c = ""] = guideNodes;
 const job = { number: 7, step: "", word: "NONE", startedAt: "", endedAt: null, progress: null };
 const { mysql } = statusOf(a);
 const ineligible = (name: string) => ({ ineligible: { message: name, reasons: [{ name }] } });
-const diverged = { ...ineligible("diverged"), warnings: [{ name: "diverged", message: "" }] };
+const diverged = { warnings: [{ name: "diverged", message: "" }] };
 
 /** Three agents whose servers restart at once. `a` coordinates, and `c` is the primary. */
 class Agents {
@@ -152,12 +152,13 @@ Deno.test("the job stops at the first member on which an application cannot log 
   assert.deepEqual(agents.events, [a]);
 });
 
-Deno.test("the job stops at a member that diverges in its restart, also after an agent restart", async () => {
+Deno.test("the job stops at a member that diverges in its restart, until it is repaired", async () => {
   const agents = new Agents();
   agents.afterFirstRestart = () => agents.changes[a] = diverged;
   const advice = new RegExp(`xenon errant show ${a}`);
   assert.match(await agents.run(), advice);
   assert.match(await agents.run({}, agents.progress), advice);
+  assert.match(await agents.run(), advice);
   assert.deepEqual(agents.events, [a]);
   agents.changes[a] = {};
   assert.match(await agents.run(), /^Restarted 3 servers/);
@@ -166,9 +167,10 @@ Deno.test("the job stops at a member that diverges in its restart, also after an
 
 Deno.test("the next member waits until new errant transactions are classified", async () => {
   const agents = new Agents();
-  agents.afterFirstRestart = () => agents.changes[a] = ineligible("diverged");
+  agents.afterFirstRestart = () => agents.changes[a] = { mayHaveDiverged: true };
   assert.match(await agents.run(), /^Stopped after waiting/);
   assert.deepEqual(agents.events, [a]);
+  assert.match(await agents.run({ skip: [a] }), /^Restarted 2 servers/);
 });
 
 Deno.test("a member that had diverged before does not stop the job", async () => {
