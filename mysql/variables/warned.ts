@@ -283,7 +283,7 @@ const replication: readonly Row[] = [
     ...code,
   }],
   ["init_file", {
-    reason: "each start runs statements that ignore super_read_only, and can change this " +
+    reason: "each start runs statements that can turn super_read_only off, and change this " +
       "server's data alone",
     safe: isEmpty,
     fix: "make sure that the file changes no data and leaves read_only alone",

@@ -97,7 +97,7 @@ async function failedStart(cluster: Cluster): Promise<void> {
 async function divergingStart(cluster: Cluster): Promise<void> {
   const [first, second, primary] = await plannedOrder(cluster);
   const script = `${first.sandbox.myCnfPath}.sql`;
-  Deno.writeTextFileSync(script, "CREATE DATABASE at_start;\n");
+  Deno.writeTextFileSync(script, "SET GLOBAL super_read_only = OFF;\nCREATE DATABASE at_start;\n");
   const undos = cluster.nodes.map((node) => node.configureServer(`init_file=${script}`));
   const untouched = await second.serverProcess();
   assert.match(await xenon(primary, "cluster restart", 1), /xenon errant show/);
