@@ -38,6 +38,7 @@ const openKeys = [
     "zone",
     "zones",
     "errant",
+    "mayHaveDiverged",
     "mysqld",
     "uptimeSeconds",
     "counters",

@@ -27,6 +27,7 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     vip: { address: text, held: true },
     readAddress: { address: text, held: false, obstacle: text },
     refusesReads: "excluded",
+    mayHaveDiverged: true,
     clients: { reachable: true, balancers: [{ address: text, intervalMs: 1_000 }] },
     lastSeen: {},
     features: [],
