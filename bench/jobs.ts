@@ -2,6 +2,7 @@
  * The time and peak memory of the jobs that grow with the data, under writes.
  *
  *   make bench-jobs BENCH='--profile wideGigabytes=1,tables=3000 --jobs clone,rebuild'
+ *   make bench-jobs BENCH='--profile gigabytes,tables,connections'   # 2 GB and 30,000 tables
  *   make bench-jobs BENCH='--backups 10'
  *
  * It needs age, zstd, and disk space for five copies of the data. `manual`, `restore`, `drill` and
