@@ -22,6 +22,7 @@ import { type MemberJob, routineKinds } from "./routine_jobs.ts";
 import { listed, oneLine } from "../diagnosis/cluster/text.ts";
 import { readRemovals } from "./upgrade_checks.ts";
 import { assessCluster } from "../diagnosis/cluster/verdict.ts";
+import { commands } from "../diagnosis/registry/commands.ts";
 import { continueAloneHint } from "./wait_count.ts";
 
 /** The keys appear in JSON output. */
@@ -149,7 +150,7 @@ export function newlyDiverged(
 export function describeDivergence({ id }: NodeStatus): string {
   return `${id} has errant transactions since its restart: see "xenon errant show ${id}", and ` +
     "check init_file and the scheduled events on all members. Then run " +
-    `"xenon errant rebuild ${id}", or pass --skip ${id}`;
+    `"${commands.rebuildErrant(id).line}", or pass --skip ${id}`;
 }
 
 const holds = [
