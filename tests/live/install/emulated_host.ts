@@ -16,7 +16,7 @@ import { outputOf, whyNoDebianHosts } from "./debian_hosts.ts";
 const checkout = new URL("../../../", import.meta.url).pathname;
 const packages =
   "mysql-server,zstd,linux-image-cloud-amd64,initramfs-tools,udev,apparmor,openssh-server";
-/** Without KVM, a job with several starts of mysqld takes minutes. */
+/** In the emulator, a job with several starts of mysqld takes minutes. */
 const commandMs = 1_800_000;
 const bootMs = 900_000;
 
@@ -127,7 +127,8 @@ export class EmulatedHost implements AsyncDisposable {
 
 function emulatorCommand(system: string, directory: string): readonly string[] {
   const options = {
-    machine: "accel=kvm:tcg",
+    // Some virtual machines have a /dev/kvm that opens, but cannot boot a kernel.
+    accel: "tcg",
     // The emulation of later vector instructions is slow.
     cpu: "Westmere",
     // A second CPU would add memory barriers to the translated code.
