@@ -10,6 +10,7 @@ import { type KeyRange, nextRowCount, wholeTable } from "./checksum_sql.ts";
 import { type Checksum, tablesPerPage } from "./compared_server.ts";
 import {
   type Definition,
+  isPerServer,
   sameDefinition,
   storesRows,
   type Table,
@@ -29,7 +30,7 @@ export interface ServerChecksums {
 
 interface Recorded extends TableName {
   readonly definition: Definition;
-  /** Null if its state at that position is unknown: changed by DDL, or not in the snapshot. */
+  /** Null if DDL changed the table, it is not in the snapshot, or each server has its own rows. */
   readonly checksum: Checksum | null;
 }
 
@@ -112,7 +113,7 @@ async function* withChecksums(
     const inSnapshot = async () =>
       table?.engine === "InnoDB" || (table?.engine !== "MEMORY" && await isAt(reader, executed));
     const isSame = table !== null && sameDefinition(table.definition, recorded.definition);
-    const checksum = isSame && await inSnapshot()
+    const checksum = isSame && !isPerServer(table) && await inSnapshot()
       ? await tableChecksum(reader, table, signal)
       : null;
     if (checksum === null) await reader.query("ROLLBACK TO unlocked");

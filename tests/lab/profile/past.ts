@@ -69,15 +69,19 @@ export function pastStatements(version: Version): readonly string[] {
     `GRANT SELECT, INSERT, EXECUTE ON *.* TO ${oldAccount.user}`,
     `REVOKE SELECT, INSERT ON mysql.* FROM ${oldAccount.user}`,
     "CREATE USER departed IDENTIFIED BY 'Old-secret-2' PASSWORD EXPIRE ACCOUNT LOCK",
-    "CREATE DATABASE percona",
-    "CREATE TABLE percona.heartbeat (ts VARCHAR(26) NOT NULL, server_id INT UNSIGNED PRIMARY KEY)",
-    `CREATE TABLE percona.checksums (db CHAR(64) NOT NULL, tbl CHAR(64) NOT NULL, chunk INT NOT NULL,
-      chunk_time FLOAT, chunk_index VARCHAR(200), lower_boundary TEXT, upper_boundary TEXT,
-      this_crc CHAR(40) NOT NULL, this_cnt INT NOT NULL, master_crc CHAR(40), master_cnt INT,
-      ts TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP,
-      PRIMARY KEY (db, tbl, chunk))`,
+    ...toolkitSchema,
   ];
 }
+
+export const toolkitSchema = [
+  "CREATE DATABASE percona",
+  "CREATE TABLE percona.heartbeat (ts VARCHAR(26) NOT NULL, server_id INT UNSIGNED PRIMARY KEY)",
+  `CREATE TABLE percona.checksums (db CHAR(64) NOT NULL, tbl CHAR(64) NOT NULL, chunk INT NOT NULL,
+    chunk_time FLOAT, chunk_index VARCHAR(200), lower_boundary TEXT, upper_boundary TEXT,
+    this_crc CHAR(40) NOT NULL, this_cnt INT NOT NULL, master_crc CHAR(40), master_cnt INT,
+    ts TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP,
+    PRIMARY KEY (db, tbl, chunk))`,
+];
 
 /**
  * Statements like those of pt-heartbeat and pt-table-checksum, which Debian's toolkit cannot run from

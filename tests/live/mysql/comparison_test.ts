@@ -21,6 +21,7 @@ import {
   planted,
   plantedRows,
 } from "../../lab/planted_differences.ts";
+import { toolkitJobs, toolkitSchema } from "../../lab/profile/past.ts";
 
 const limitMs = 60_000;
 const { signal } = new AbortController();
@@ -50,6 +51,7 @@ async function run(test: Deno.TestContext, mysqlds: readonly string[]): Promise<
   const pair = { source, replica };
   await test.step("equal tables are equal, and each row is read once", () => equalTables(pair));
   await test.step("checksums are recorded at an exact position", () => recordedPosition(pair));
+  await test.step("a recording omits pt-table-checksum's table", () => perServerRows(pair));
   await test.step("a canceled recording ends its query", () => canceledRecording(pair));
   await test.step("each planted difference is found in its range", () => differences(pair));
   await test.step("definitions are compared", () => definitions(pair));
@@ -171,6 +173,21 @@ async function recordedPosition({ source, replica }: Pair): Promise<void> {
   assert.equal(compared + skipped.length, Object.keys(planted).length + 2);
   const onSource = await compareChecksums(await source.connect(), recorded, signal);
   assert.match(onSource.differences.join("\n"), /^shop\.swapped .*values$/);
+}
+
+async function perServerRows({ source, replica }: Pair): Promise<void> {
+  await source.sql(...toolkitSchema, ...toolkitJobs, "SET binlog_format = ROW");
+  using directory = new TemporaryDirectory();
+  const recorded = await recordChecksums(source.connect, `${directory.path}/sums`, signal);
+  assert.ok(recorded !== null && await replica.reader.hasExecuted(recorded.executed, limitMs));
+  const sql = "SELECT this_crc FROM percona.checksums";
+  assert.notDeepEqual(await replica.reader.query(sql), await source.reader.query(sql));
+  const { differences, skipped } = await compareChecksums(
+    await replica.connect(),
+    recorded,
+    signal,
+  );
+  assert.deepEqual([differences, skipped], [[], ["percona.checksums"]]);
 }
 
 async function canceledRecording({ source }: Pair): Promise<void> {
