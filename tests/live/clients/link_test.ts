@@ -23,24 +23,34 @@ interface Stage {
 /** A switchover that was due would have happened within this time. */
 const observedMs = standardTiming.electionMs + 2_000;
 
-await testWithHosts("the primary is a member that clients can reach", async (test) => {
-  await using cluster = await startCluster({ hosts: "namespace", clientNetwork: true });
-  const workload = cluster.startWorkload({ endpoint: cluster.vipEndpoint, everyMs: 50 });
-  const steps = {
+// An agent remembers the losses of its link for a minute, so these steps have their own cluster.
+await testWithHosts("the primary leaves a link that keeps failing", (test) =>
+  runSteps(test, {
     "short losses of the carrier move nothing": flaps,
+    "a primary that keeps losing it briefly switches over": keepsFlapping,
+  }));
+
+await testWithHosts("the primary is a member that clients can reach", (test) =>
+  runSteps(test, {
     "a primary without a carrier switches over": losesCarrier,
-    "so does one that keeps losing it briefly": keepsFlapping,
     "it stays during a pause, and while no member has a link": stays,
     "the lock of a disconnected client does not keep it": locked,
     "a successor without a carrier passes the role on": successorWithoutCarrier,
     "so does one that does not listen at the virtual IP, unless a proxy does": unbound,
-  };
+  }), whyMissing("haproxy"));
+
+async function runSteps(
+  test: Deno.TestContext,
+  steps: Readonly<Record<string, (stage: Stage) => Promise<void>>>,
+): Promise<void> {
+  await using cluster = await startCluster({ hosts: "namespace", clientNetwork: true });
+  const workload = cluster.startWorkload({ endpoint: cluster.vipEndpoint, everyMs: 50 });
   for (const [name, step] of Object.entries(steps)) {
     await workload.waitForWrites();
     if (!await test.step(name, () => step({ cluster, workload }))) return;
   }
   await cluster.assertNothingLost();
-}, whyMissing("haproxy"));
+}
 
 async function setCarrier(node: NamespaceNode, present: boolean): Promise<void> {
   await node.host.setClientCarrier(present);
