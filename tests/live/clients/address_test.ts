@@ -302,11 +302,12 @@ async function startHolder(host: Host, address: string, more: readonly string[])
   const settings = [address, address.includes(":") ? "64" : "24", hostInterface, `${leaseMs}`];
   const command = [Deno.execPath(), "run", "--quiet", "-A", program, ...settings, ...more];
   const pid = await startDetached(host.command(command), { outputFile });
-  const printed = async (pattern: RegExp) => {
-    const find = () => pattern.exec(Deno.readTextFileSync(outputFile))?.[0] ?? "";
-    await waitFor(() => find() !== "", `the holder prints ${pattern}`);
-    return find();
-  };
+  const output = () => Deno.readTextFileSync(outputFile);
+  const printed = (pattern: RegExp) =>
+    waitFor(
+      () => pattern.exec(output())?.[0],
+      () => `the holder has not printed ${pattern}:\n${output()}`,
+    );
   await printed(/taken/);
   return {
     printed,
