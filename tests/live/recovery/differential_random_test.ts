@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
+import { maintain } from "../../../backup/archive/maintenance.ts";
 import { hashedBytes } from "../../../backup/repository/block_hashes.ts";
 import { gapsOf, lineageOf } from "../../../backup/repository/catalog.ts";
 import type { Repository } from "../../../backup/repository/repository.ts";
@@ -21,6 +22,8 @@ import { beforeChanges, SyntheticBackups } from "./synthetic_backups.ts";
 
 const seed = Number(Deno.env.get("XENON_SEED") ?? 1);
 const rounds = Number(Deno.env.get("XENON_BACKUPS") ?? 20);
+/** Fixed, because monthly backups follow the calendar. A time in the future would count as a clock jump. */
+const startAt = Date.parse("2010-01-20T12:00:00Z");
 const intervalDays = [1, 1, 2, 5];
 const policy = { keepCount: 1, keepDays: 4, keepMonths: 1 };
 const killed = "The process was killed";
@@ -57,8 +60,6 @@ Deno.test(
 );
 
 async function run(random: Random, location?: Location): Promise<void> {
-  // A restore regards commit times in the future as a clock jump.
-  const startAt = Date.now() - (rounds * Math.max(...intervalDays) + 1) * dayMs;
   using scene = await SyntheticBackups.start(location, startAt);
   const { takenAt: firstAt } = await scene.backUp();
   const kinds = new Set<unknown>();
@@ -66,7 +67,7 @@ async function run(random: Random, location?: Location): Promise<void> {
     scene.primary.now += random.pick(intervalDays) * dayMs;
     for (let left = random.below(12); left > 0; left--) changeFile(scene, random);
     await mayBeKilled(scene, random, (repository) => scene.backUp({}, repository));
-    await mayBeKilled(scene, random, (repository) => scene.maintain(policy, repository));
+    await mayBeKilled(scene, random, (repository) => expire(repository, scene.primary.now));
 
     const { backups, ranges, catalog, damage } = await scene.list();
     assert.deepEqual(damage.objects, []);
@@ -87,6 +88,15 @@ async function run(random: Random, location?: Location): Promise<void> {
     }
   }
   assert.deepEqual(kinds, new Set(["full", "differential", "monthly"]));
+}
+
+/**
+ * The storage dates its objects by the real clock. With `storeNow` they count as old, so that a killed
+ * upload is removed, and no longer reserves its base.
+ */
+async function expire(repository: Repository, now: number): Promise<void> {
+  const { error } = await maintain(repository, { history: 1, policy, now, storeNow: now });
+  if (error !== null) throw new Error(error);
 }
 
 /** As after a kill, no later change reaches the storage, and so nothing is cleaned up. */
