@@ -73,12 +73,17 @@ Deno.test("the single file passes arguments and exit codes through", async () =>
 
 Deno.test("the single file looks for config.path beside itself, not beside its cache", async () => {
   await withDirectory(async (directory) => {
+    // Without a config.path, the result would depend on the agents that run on this machine.
+    const copy = `${directory}/bin/xenon`;
     const link = `${directory}/xenon`;
-    await Deno.symlink(built, link);
+    const config = `${directory}/missing.toml`;
+    await Deno.mkdir(`${directory}/bin`);
+    await Deno.copyFile(built, copy);
+    await Deno.writeTextFile(`${directory}/bin/config.path`, config);
+    await Deno.symlink(copy, link);
     const ended = await start(link, ["raft", "nodes"], { XENON_HOME: `${directory}/cache` });
     assert.equal(ended.code, 1);
-    const beside = Deno.realPathSync(built).replace(/[^/]+$/, "config.path");
-    assert.ok(ended.stderr.includes(`"${beside}"`), ended.stderr);
+    assert.ok(ended.stderr.includes(config), ended.stderr);
   });
 });
 
