@@ -92,5 +92,10 @@ Deno.test("root cannot write while a read-only primary is promoted and changes a
   const locked = "SELECT 1 FROM mysql.user WHERE account_locked = 'Y' AND Host = '%'";
   assert.equal(await rows(locked), 10);
   await database.startWrites(0, endless);
-  await waitFor(async () => await rows() > before, "the event does not run again");
+  node.leadsReadOnly = false;
+  // The scheduler stays paused until the agent reconciles the server, as it does after each poll.
+  await waitFor(async () => {
+    await database.reconcilePrimary({ ...request, term: 11 }, await node.facts());
+    return await rows() > before;
+  }, "the event does not run again");
 });
