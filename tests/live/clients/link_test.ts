@@ -24,15 +24,15 @@ interface Stage {
 const observedMs = standardTiming.electionMs + 2_000;
 
 // An agent remembers the losses of its link for a minute, so these steps have their own cluster.
-await testWithHosts("the primary leaves a link that keeps failing", (test) =>
+await testWithHosts("the primary role leaves a link that fails", (test) =>
   runSteps(test, {
     "short losses of the carrier move nothing": flaps,
-    "a primary that keeps losing it briefly switches over": keepsFlapping,
+    "a primary without a carrier switches over": losesCarrier,
+    "so does one that keeps losing it briefly": keepsFlapping,
   }));
 
 await testWithHosts("the primary is a member that clients can reach", (test) =>
   runSteps(test, {
-    "a primary without a carrier switches over": losesCarrier,
     "it stays during a pause, and while no member has a link": stays,
     "the lock of a disconnected client does not keep it": locked,
     "a successor without a carrier passes the role on": successorWithoutCarrier,
