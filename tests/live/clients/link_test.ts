@@ -29,6 +29,7 @@ await testWithHosts("the primary role leaves a link that fails", (test) =>
     "short losses of the carrier move nothing": flaps,
     "a primary without a carrier switches over": losesCarrier,
     "so does one that keeps losing it briefly": keepsFlapping,
+    "when two links return together, the stable one gets the role": returnTogether,
   }));
 
 await testWithHosts("the primary is a member that clients can reach", (test) =>
@@ -84,6 +85,22 @@ async function keepsFlapping({ cluster }: Stage): Promise<void> {
   }
   assert.notEqual(await cluster.waitHealthy(), primary);
   assert.equal(cluster.serverKills(), 0);
+}
+
+/** Follows `keepsFlapping`, so the previous primary's link counts only after an election timeout. */
+async function returnTogether({ cluster, workload }: Stage): Promise<void> {
+  const { primary, replica, other } = await cluster.roles();
+  const flapped = (await reportOf(primary, "history")).changes[0]?.before;
+  const [unstable, stable] = replica.id === flapped ? [replica, other] : [other, replica];
+  assert.equal(unstable.id, flapped);
+  for (const node of [unstable, stable, primary]) await setCarrier(node, false);
+  await delay(observedMs);
+  assert.ok(await primary.isWritable());
+  await Promise.all([unstable, stable].map((node) => setCarrier(node, true)));
+  assert.equal(await cluster.waitForPrimary({ except: primary }), stable);
+  await workload.waitForWrites();
+  await setCarrier(primary, true);
+  assert.equal(await cluster.waitHealthy(), stable);
 }
 
 async function losesCarrier({ cluster, workload }: Stage): Promise<void> {
