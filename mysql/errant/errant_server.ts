@@ -3,6 +3,7 @@
  */
 import { dirname } from "node:path";
 import { magic } from "../binary_log/events.ts";
+import { readPreviousGtids } from "../binary_log/previous_gtids.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { emptyTransaction } from "../sql/empty_transaction.ts";
@@ -66,6 +67,18 @@ export class ErrantServer {
         request,
       )
     );
+  }
+
+  /**
+   * The transactions of all binary logs before the current one, including purged files.
+   * Additions by SET gtid_purged are not among them.
+   */
+  loggedEarlier(): Promise<string> {
+    return this.#parts.sessions.withFresh(async (connection) => {
+      const query = (sql: string) => connection.query(sql, { deadlineMs: readMs });
+      const current = rowsOf(await query("SHOW BINARY LOGS")).at(-1) ?? {};
+      return await readPreviousGtids(query, text(current, "Log_name")) ?? "";
+    });
   }
 
   /** A value that changes with each start of the applier; empty while it is stopped. */

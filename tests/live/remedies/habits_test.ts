@@ -34,7 +34,8 @@ async function unappliedGtid({ primary, replica }: Scene): Promise<string> {
 }
 
 async function verifySuspect({ replica, follow }: Scene, gtid: string): Promise<void> {
-  await replica.waitForStatus(({ suspect }) => suspect?.skipped === gtid);
+  const { suspect } = await replica.waitForStatus(({ suspect }) => Boolean(suspect?.skipped));
+  assert.equal(suspect?.skipped, gtid);
   await follow(replica, "data_suspect");
 }
 
@@ -60,6 +61,23 @@ const steps: Steps = {
     const gtid = await unappliedGtid(scene);
     await scene.replica.waitForStatus(({ mysql }) => !mysql.applierRunning);
     await scene.replica.sql(`SET GLOBAL gtid_purged = '+${gtid}'`, "START REPLICA");
+    await verifySuspect(scene, gtid);
+  },
+  async "transactions that are applied and purged between two polls are no skip"(scene) {
+    const { primary, replica } = scene;
+    replica.signalAgent("SIGSTOP");
+    let gtid: string;
+    try {
+      await primary.sql("UPDATE shop.t SET n = n + 1");
+      await replica.catchUp(await primary.executed());
+      // The report of this skip shows that the agent has evaluated the purge.
+      gtid = await unappliedGtid(scene);
+      await replica.sql(`SET GLOBAL gtid_purged = '+${gtid}'`, "FLUSH LOCAL BINARY LOGS");
+      const logs = await replica.sql("SHOW BINARY LOGS");
+      await replica.sql(`PURGE BINARY LOGS TO '${logs.at(-1)?.Log_name}'`, "START REPLICA");
+    } finally {
+      replica.signalAgent("SIGCONT");
+    }
     await verifySuspect(scene, gtid);
   },
   async "a replica that has skipped an error is not promoted"(scene) {

@@ -15,7 +15,7 @@ import type { Context } from "../../context.ts";
 
 export interface SkipOptions extends Pick<Context, "clock" | "log" | "store" | "state"> {
   readonly administration: {
-    readonly errant: Pick<ErrantServer, "localCommits" | "applierThreads">;
+    readonly errant: Pick<ErrantServer, "localCommits" | "loggedEarlier" | "applierThreads">;
   };
   readonly onSkip: (serverUuid: string, gtids: string) => Promise<void>;
 }
@@ -80,7 +80,8 @@ export class SkippedTransactions {
     if (known === null || keepsRunning && applier === known.applier) {
       return await this.#advance({ serverUuid, ...binlogEnd, applier }, known === null);
     }
-    await this.#report(facts, added);
+    // PURGE BINARY LOGS also adds to gtid_purged what was applied since the last poll.
+    if (added !== "") await this.#report(facts, minus(added, await server.loggedEarlier()));
     const { gtids, end } = await server.localCommits({ from: known, serverId });
     await this.#report(facts, formatLine(gtids));
     await this.#advance({ serverUuid, ...end, applier }, true);
