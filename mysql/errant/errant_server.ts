@@ -7,7 +7,7 @@ import { readPreviousGtids } from "../binary_log/previous_gtids.ts";
 import { DatabaseError } from "../client/client_error.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { emptyTransaction } from "../sql/empty_transaction.ts";
-import type { GtidSet } from "../gtid.ts";
+import { type GtidSet, isEmpty, parse, subtract } from "../gtid.ts";
 import { rowsOf, text } from "../sql/rows.ts";
 import { StatementRunner } from "../operations/statement_runner.ts";
 import { findLocalCommits, type LocalCommits } from "./local_commits.ts";
@@ -70,14 +70,18 @@ export class ErrantServer {
   }
 
   /**
-   * The transactions of all binary logs before the current one, including purged files.
-   * Additions by SET gtid_purged are not among them.
+   * What SET gtid_purged has added beyond `executed`. PURGE BINARY LOGS also adds to gtid_purged,
+   * but only GTIDs that are in the Previous_gtids of the current binary log.
    */
-  loggedEarlier(): Promise<string> {
+  addedToPurged(executed: string): Promise<GtidSet> {
     return this.#parts.sessions.withFresh(async (connection) => {
       const query = (sql: string) => connection.query(sql, { deadlineMs: readMs });
+      const [row = {}] = rowsOf(await query("SELECT @@GLOBAL.gtid_purged AS purged"));
+      const added = subtract(parse(text(row, "purged")), parse(executed));
+      if (isEmpty(added)) return added;
       const current = rowsOf(await query("SHOW BINARY LOGS")).at(-1) ?? {};
-      return await readPreviousGtids(query, text(current, "Log_name")) ?? "";
+      const logged = await readPreviousGtids(query, text(current, "Log_name"));
+      return subtract(added, parse(logged ?? ""));
     });
   }
 

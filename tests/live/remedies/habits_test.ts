@@ -69,12 +69,15 @@ const steps: Steps = {
     let gtid: string;
     try {
       await primary.sql("UPDATE shop.t SET n = n + 1");
-      await replica.catchUp(await primary.executed());
+      const applied = await primary.executed();
+      assert.ok(await replica.catchUp(applied));
       // The report of this skip shows that the agent has evaluated the purge.
       gtid = await unappliedGtid(scene);
       await replica.sql(`SET GLOBAL gtid_purged = '+${gtid}'`, "FLUSH LOCAL BINARY LOGS");
       const logs = await replica.sql("SHOW BINARY LOGS");
       await replica.sql(`PURGE BINARY LOGS TO '${logs.at(-1)?.Log_name}'`, "START REPLICA");
+      const isPurged = `SELECT GTID_SUBSET('${applied}', @@gtid_purged) AS purged`;
+      assert.equal(Number((await replica.sql(isPurged))[0]?.purged), 1);
     } finally {
       replica.signalAgent("SIGCONT");
     }

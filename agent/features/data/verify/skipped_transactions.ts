@@ -15,7 +15,7 @@ import type { Context } from "../../context.ts";
 
 export interface SkipOptions extends Pick<Context, "clock" | "log" | "store" | "state"> {
   readonly administration: {
-    readonly errant: Pick<ErrantServer, "localCommits" | "loggedEarlier" | "applierThreads">;
+    readonly errant: Pick<ErrantServer, "localCommits" | "addedToPurged" | "applierThreads">;
   };
   readonly onSkip: (serverUuid: string, gtids: string) => Promise<void>;
 }
@@ -29,6 +29,7 @@ const saveEveryMs = 60_000;
 export class SkippedTransactions {
   readonly #options: SkipOptions;
   #search: SkipSearch | null;
+  /** The last poll that was evaluated completely. */
   #last: ServerFacts | null = null;
   #running = false;
   #checkedAt = -Infinity;
@@ -51,11 +52,12 @@ export class SkippedTransactions {
     const { clock, log } = this.#options;
     if (facts === null || this.#running || clock.now() - this.#failedAt < retryMs) return;
     this.#running = true;
-    this.#check(facts, this.#last).catch((error) => {
+    this.#check(facts, this.#last).then(() => {
+      if (facts.binlogEnd !== null) this.#last = facts;
+    }, (error) => {
       this.#failedAt = clock.now();
       log.write("warning", `Cannot check for skipped transactions: ${messageOf(error)}`, {});
     }).finally(() => this.#running = false);
-    this.#last = facts;
   }
 
   async #check(facts: ServerFacts, last: ServerFacts | null): Promise<void> {
@@ -67,21 +69,19 @@ export class SkippedTransactions {
     const known = this.#search?.serverUuid === serverUuid ? this.#search : null;
     const wasStopped = last?.serverUuid === serverUuid && last.replication?.applier === "stopped";
     const isSameRun = last?.serverUuid === serverUuid && last.startedAt === facts.startedAt;
-    const added = isSameRun && facts.purged !== last.purged
-      ? minus(facts.purged, last.executed)
-      : "";
+    const hasPurged = isSameRun && facts.purged !== last.purged;
     const keepsRunning = !wasStopped && replication?.applier === "running";
     const isUnchanged = known?.file === binlogEnd.file && known.position === binlogEnd.position;
     const isEarly = keepsRunning && clock.now() - this.#checkedAt < checkEveryMs;
-    if (added === "" && (isUnchanged || isEarly)) return;
+    if (!hasPurged && (isUnchanged || isEarly)) return;
     this.#checkedAt = clock.now();
     const threads = await server.applierThreads();
     const applier = threads === "" ? "" : `${facts.startedAt} ${threads}`;
     if (known === null || keepsRunning && applier === known.applier) {
       return await this.#advance({ serverUuid, ...binlogEnd, applier }, known === null);
     }
-    // PURGE BINARY LOGS also adds to gtid_purged what was applied since the last poll.
-    if (added !== "") await this.#report(facts, minus(added, await server.loggedEarlier()));
+    // gtid_purged is read again, because the poll may precede the start of these threads.
+    if (isSameRun) await this.#report(facts, formatLine(await server.addedToPurged(last.executed)));
     const { gtids, end } = await server.localCommits({ from: known, serverId });
     await this.#report(facts, formatLine(gtids));
     await this.#advance({ serverUuid, ...end, applier }, true);
