@@ -194,7 +194,10 @@ export class Standby {
       const { executed } = await administration.errant.gtids();
       const former = request.until === null && upstream.cluster !== null && { former: upstream };
       request.signal?.throwIfAborted();
-      if (done) await access.set({ readOnly: false, reason: "", ...former }, expected);
+      if (done) {
+        await access.set({ readOnly: false, reason: "", ...former }, expected);
+        this.#drainsUntil = -Infinity;
+      }
       return { done, executed, failure, last: replicator.last };
     });
   }
