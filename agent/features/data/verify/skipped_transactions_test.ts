@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { emptySet, parse, subtract } from "../../../../mysql/gtid.ts";
-import type { State } from "../../../../raft/model/state.ts";
+import { FakeClock } from "../../../../tests/fakes/clock.ts";
+import { memberState } from "../../../../tests/fakes/context.ts";
 import { followerWith } from "../../../../tests/fakes/mysql_server.ts";
 import { Store } from "../../../state/store.ts";
 import { SkippedTransactions } from "./skipped_transactions.ts";
@@ -17,12 +18,12 @@ async function skippedReplica() {
   const files = { read: () => Promise.resolve(null), writeDurably: () => Promise.resolve() };
   const server = { threads: "1", isRefusing: false };
   const reported: string[] = [];
-  let now = 0;
+  const clock = new FakeClock();
   const skips = new SkippedTransactions({
-    clock: { now: () => now, after: () => () => {} },
+    clock,
     log: { write() {} },
     store: await Store.open(files, "state", { member: "m" }),
-    state: () => ({ role: "follower", durable: { membership: {}, term: 1 } }) as State,
+    state: memberState,
     administration: {
       errant: {
         applierThreads: () => Promise.resolve(server.threads),
@@ -36,9 +37,8 @@ async function skippedReplica() {
     onSkip: (_, gtids) => Promise.resolve(void reported.push(gtids)),
   });
   const poll = async (facts: ServerFacts) => {
-    now += 60_000;
     skips.observe(facts);
-    await new Promise((next) => setImmediate(next));
+    await clock.advance(60_000);
   };
   await poll(before);
   server.threads = "2";
