@@ -9,7 +9,9 @@
 
 /** Transaction numbers from `first` to `last`, both included. */
 export interface Interval {
+  /** The lowest transaction number, at least 1. */
   readonly first: bigint;
+  /** The highest transaction number; equal to `first` for a single transaction. */
   readonly last: bigint;
 }
 

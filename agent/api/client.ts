@@ -27,25 +27,43 @@ import {
 import { type ClusterDocument, clusterSchema, decodeRelayed, errorSchema } from "./schemas.ts";
 import { withPort } from "../config/endpoint.ts";
 
+/** The agent and the credentials for {@linkcode createApiClient}. */
 export interface ApiClientOptions {
   /** Any member: "https://db1.example:8801", or "http://db1.example:8801" without TLS. A bare host name means HTTPS on port 8801. */
   readonly agent: string;
+  /** A token from `xenon token create`. Surrounding whitespace is ignored. */
   readonly token: string;
   /** The PEM text of the CA that signed the agents' certificates. Required for HTTPS. */
   readonly ca?: string | undefined;
 }
 
+/** The last argument of every method of an {@linkcode ApiClient}. */
 export interface RequestOptions {
   /** By default a request times out after 90 s, and an event stream after 5 s without an event. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The input is optional if all of its keys are. */
+/**
+ * The input is optional if all of its keys are.
+ *
+ * @internal
+ */
 type Arguments<Input> = Record<never, never> extends Input
   ? [input?: Input, options?: RequestOptions]
   : [input: Input, options?: RequestOptions];
 
-/** One method for each route, named like its operation in the OpenAPI document. Disposing closes idle connections. */
+/**
+ * One method for each route, named like its operation in the OpenAPI document. A method takes the
+ * route's parameters as one object, and rejects with an {@linkcode ApiError}.
+ *
+ * - Reads: `whoami`, `cluster`, `events`, `why`, `history`, `samples`, `node`, `jobs`, `job`,
+ *   `backups` and `audit`.
+ * - Actions, which return an {@linkcode ActionResult}: `switchover`, `pause`, `resume`, `rebuild`,
+ *   `backup` and `cancelJob`.
+ * - `rpc` relays a call for the xenon command; its methods are not a stable interface.
+ *
+ * Disposing of the client closes idle connections.
+ */
 export type ApiClient =
   & Disposable
   & {
@@ -58,14 +76,22 @@ export type ApiClient =
     events(options?: RequestOptions): AsyncGenerator<ClusterDocument>;
   };
 
+/**
+ * A failed request. `status` is 400 for an invalid parameter, 401 for an invalid token, 403 for an
+ * insufficient role, 404 for an unknown member or job, 409 if the cluster's state does not allow
+ * the action, 502 if a member is unreachable, and 503 if the agent is busy or has no quorum.
+ */
 export class ApiError extends Error {
+  /** Identifies the error in logs and stack traces. */
   override readonly name = "ApiError";
   /** The HTTP status; null if there was no response. A change may then have been made all the same. */
   readonly status: number | null;
   /** What to do about it. */
   readonly next: string | null;
+  /** Further lines that explain the message; often empty. */
   readonly details: readonly string[];
 
+  /** Takes the status and the body of an error response, whose `because` becomes the message. */
   constructor(
     status: number | null,
     { because, next, details = [] }: v.InferOutput<typeof errorSchema>,
@@ -88,7 +114,10 @@ interface Connection {
   readonly shared: HttpTransport;
 }
 
-/** Nothing connects before the first request. Throws a TypeError for invalid options. */
+/**
+ * A client for the HTTP API of one agent, which answers for the whole cluster. Nothing connects
+ * before the first request. Throws a TypeError for invalid options.
+ */
 export function createApiClient({ agent, token, ca }: ApiClientOptions): ApiClient {
   const base = baseUrl(agent);
   if (base.protocol === "https:" && ca === undefined) {

@@ -187,11 +187,18 @@ export const routes = {
   },
 } as const satisfies Record<string, RouteDefinition>;
 
+/** @internal */
 export type RouteName = keyof typeof routes;
-/** As a client sends it. */
+/**
+ * The input as a client sends it.
+ *
+ * @internal
+ */
 export type RouteInput<Name extends RouteName> = v.InferInput<typeof routes[Name]["input"]>;
 /** As the handler receives it, with defaults filled in. */
 export type RouteParams<Name extends RouteName> = v.InferOutput<typeof routes[Name]["input"]>;
+
+/** @internal */
 export type RouteResult<Name extends RouteName> = schemas.Body<typeof routes[Name]["result"]>;
 
 /** The names in braces in a route's path. */

@@ -268,13 +268,90 @@ export function decodeRelayed(body: Body<typeof rpcAnswerSchema>): CallResult {
 
 export type Body<Schema extends v.GenericSchema> = DeepReadonly<v.InferOutput<Schema>>;
 
-export type Whoami = Body<typeof whoamiSchema>;
-export type ClusterDocument = Body<typeof clusterSchema>;
-export type Warning = Body<typeof warningSchema>;
-export type Why = Body<typeof whySchema>;
-export type History = Body<typeof historySchema>;
+/**
+ * The bodies that the library exports. `deno doc --lint` rejects a public type that names a schema.
+ *
+ * @internal
+ */
+interface Bodies {
+  whoami: Body<typeof whoamiSchema>;
+  cluster: Body<typeof clusterSchema>;
+  warning: Body<typeof warningSchema>;
+  why: Body<typeof whySchema>;
+  history: Body<typeof historySchema>;
+  job: Body<typeof jobSchema>;
+  nodeDetails: Body<typeof nodeDetailsSchema>;
+  backups: Body<typeof backupsSchema>;
+  action: Body<typeof actionSchema>;
+}
+
+/**
+ * The result of `api.whoami()`: the `name` and `role` of the token, and the `node` that responded.
+ */
+export type Whoami = Bodies["whoami"];
+
+/**
+ * The status of the cluster, from `api.cluster()` and `api.events()`. The main keys are:
+ *
+ * - `verdict`: its `name` is "writes_open" while the primary accepts writes.
+ * - `primary`: the `host:port` of the elected member's agent, or null. It may not be writable.
+ * - `members`: each with its `id` and its `status`, which is null if it did not respond.
+ * - `tolerance`: how many `failures` the cluster can survive.
+ * - `warnings` and `jobs`: each {@linkcode Warning}, and each running {@linkcode Job}.
+ */
+export type ClusterDocument = Bodies["cluster"];
+
+/**
+ * A problem on the member `node`. Identify it by `name`, because `message` may change between
+ * releases. `fix` is the command that resolves it, or null if the message has the remedy.
+ */
+export type Warning = Bodies["warning"];
+
+/**
+ * The result of `api.why()`, as `xenon why` prints it: a `verdict`, the `warnings`, and `sections`
+ * with a `title` and `lines` of explanation.
+ */
+export type Why = Bodies["why"];
+
+/**
+ * The result of `api.history()`. `changes` lists the failovers and switchovers, newest first, each
+ * with its time `at`, the new `primary`, the `previous` one, the `cause` and the `writeDowntime`.
+ * The records of the members in `unreachable` are missing.
+ */
+export type History = Bodies["history"];
+
 export type Samples = Body<typeof samplesSchema>;
-export type Job = Body<typeof jobSchema>;
-export type NodeDetails = Body<typeof nodeDetailsSchema>;
-export type Backups = Body<typeof backupsSchema>;
-export type ActionResult = Body<typeof actionSchema>;
+
+/**
+ * A long operation, whose `kind` is for example "rebuild" or "backup". `node` and `number` identify
+ * it for `api.job()` and `api.cancelJob()`. `state`, `step` and `progress` show how far it is, and
+ * `sentence` is its last log line or its error.
+ */
+export type Job = Bodies["job"];
+
+/**
+ * One member, from `api.node()`. The main keys are:
+ *
+ * - `status`: null if the member did not respond, with the reason in `error`.
+ * - `gtids`: its `executed` set, and what is `missing` or `extra` compared with the primary.
+ * - `errant`: its errant transactions, and the `tables` that they changed.
+ * - `settings`: each `key` with its `value` here and its `primaryValue`.
+ * - `log`: the newest lines of the agent's log.
+ * - `errors`: the parts that could not be read, and why.
+ */
+export type NodeDetails = Bodies["nodeDetails"];
+
+/**
+ * The result of `api.backups()`. `repository` is null if none is configured. Otherwise its
+ * `overview` has the backups and the recoverable range, `lagSeconds` is the age of the oldest
+ * transaction that is not archived, and `error` says why archiving fails. Times are milliseconds
+ * since 1970.
+ */
+export type Backups = Bodies["backups"];
+
+/**
+ * The result of an action such as `api.switchover()`, described in `messages`. `ok` is false only
+ * if a dry run found that the action would be refused; a real refusal throws an {@linkcode
+ * ApiError}. If the action started a job, pass `job` to `api.job()` to follow it.
+ */
+export type ActionResult = Bodies["action"];

@@ -86,7 +86,19 @@ export const auditEntrySchema = v.object({
   count: v.number(),
 });
 
-export type AuditEntry = Readonly<v.InferOutput<typeof auditEntrySchema>>;
+/** @internal */
+type ParsedAuditEntry = Readonly<v.InferOutput<typeof auditEntrySchema>>;
+
+/**
+ * A requested change or a denied request, from `api.audit()`.
+ *
+ * - `at` and `node`: when it was recorded, and by which agent.
+ * - `caller` and `remote`: the credential, such as "token alice", and the IP address.
+ * - `action` and `details`: the route or RPC method, and its parameters as JSON without secrets.
+ * - `result`: "ok", "failed" or "denied", with the reason in `error`.
+ * - `count`: the number of repeated denials that the entry stands for.
+ */
+export type AuditEntry = ParsedAuditEntry;
 
 /** What `xenon undo` writes to the audit log. The numbers count rows. */
 export const undoRecordParams = v.object({

@@ -42,7 +42,21 @@ export const roles = [
   "WITNESS",
 ] as const;
 
-export type Role = typeof roles[number];
+/** @internal */
+type ListedRole = typeof roles[number];
+
+/**
+ * A member's role in the cluster:
+ *
+ * - "LEADER": was elected; its server is the primary or is being promoted.
+ * - "FOLLOWER": votes, and replicates from the primary.
+ * - "CANDIDATE": is asking for votes.
+ * - "IDLE": only replicates, as an idle member or a disabled voter.
+ * - "INVALID": has transactions that the primary lacks; votes, but does not replicate.
+ * - "LEARNER": is joining or being rebuilt, and does not vote.
+ * - "WITNESS": votes, and has no MySQL server.
+ */
+export type Role = ListedRole;
 
 const mysqldStates = ["RUNNING", "NOTRUNNING"] as const;
 
@@ -330,7 +344,19 @@ export const nodeStatusSchema = v.object({
   settings: v.optional(settings, []),
 });
 
-export type ReleasedStatus = DeepReadonly<v.InferOutput<typeof nodeStatusSchema>>;
+/** @internal */
+type ParsedStatus = DeepReadonly<v.InferOutput<typeof nodeStatusSchema>>;
+
+/**
+ * One agent's view of itself and the cluster. The main keys are:
+ *
+ * - `id` and `role`: the agent's `host:port`, and its {@linkcode Role}.
+ * - `leader`: the id of the leader that it follows; empty while that is unknown.
+ * - `members`: the ids of all members.
+ * - `mysql`: its server, with the address in `endpoint` and the GTID set in `executed`.
+ * - `sentence`: a description of its state, for display.
+ */
+export type ReleasedStatus = ParsedStatus;
 export type NodeStatus = Decoded<ReleasedStatus>;
 
 export type DecodedStatus =

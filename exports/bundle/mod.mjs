@@ -437,9 +437,11 @@ function newNonce() {
 // agent/transport/rpc/client.ts
 var usualMs = 1500;
 var CallError = class extends Error {
+  /** Identifies the error in logs and stack traces. */
   name = "CallError";
   /** `kind` distinguishes an unreachable agent, a timeout and a refusal. */
   failure;
+  /** Uses `failure.because` as the message. */
   constructor(failure) {
     super(failure.because);
     this.failure = failure;

@@ -7173,12 +7173,15 @@ function isAddressOrName(host) {
 
 // agent/api/client.ts
 var ApiError = class extends Error {
+  /** Identifies the error in logs and stack traces. */
   name = "ApiError";
   /** The HTTP status; null if there was no response. A change may then have been made all the same. */
   status;
   /** What to do about it. */
   next;
+  /** Further lines that explain the message; often empty. */
   details;
+  /** Takes the status and the body of an error response, whose `because` becomes the message. */
   constructor(status, { because, next, details = [] }) {
     super(because);
     this.status = status;

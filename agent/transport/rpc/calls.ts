@@ -14,7 +14,11 @@ export type CallResult<T = unknown> = { readonly ok: T } | { readonly failed: Ca
 /** A result with the node that it came from. */
 export type NodeResult<T> = { readonly id: string } & CallResult<T>;
 
-/** The kinds cannot change, because `CallError` exposes them. */
+/**
+ * The kinds cannot change, because `CallError` exposes them.
+ *
+ * @internal
+ */
 export type CallFailure =
   /**
    * The host refused the connection, so the agent is not running. Elections rely on that: no other

@@ -8,6 +8,7 @@ import { encodeKeys } from "../../schemas/released_keys.ts";
 
 const usualMs = 1_500;
 
+/** The credentials and the default timeout for {@linkcode createClient}. */
 export interface ClientOptions {
   /** The contents of `rpc.secret-file`. Null if the agents have none, and serve only local callers. */
   readonly secret: string | null;
@@ -17,12 +18,19 @@ export interface ClientOptions {
   readonly deadlineMs?: number;
 }
 
+/** When to stop waiting for one call. */
 export interface CallLimits {
+  /** The timeout in milliseconds from now; the client's `deadlineMs` if absent. */
   readonly deadlineMs?: number;
+  /**
+   * Aborting it rejects the call with the kind "canceled". The agent may still execute the call.
+   */
   readonly signal?: AbortSignal;
 }
 
+/** The parameters and limits of {@linkcode Client.call}. */
 export interface CallOptions extends CallLimits {
+  /** The method's parameters, which are sent as a JSON object; empty if absent. */
   readonly params?: Readonly<Record<string, unknown>>;
   /** The params contain a password, and are encrypted with the secret. */
   readonly confidential?: boolean;
@@ -39,18 +47,31 @@ export interface Client extends Disposable {
   call(agent: string, method: string, options?: CallOptions): Promise<unknown>;
 }
 
+/** @internal */
 type WithReleasedKey<T> = T extends unknown ? Omit<T, "message"> & { readonly because: string }
   : never;
 
-/** Why a call failed. `because` is the message. */
+/**
+ * Why a call failed. `because` is the message, and `kind` is one of these:
+ *
+ * - "refused": the host refused the connection, so the agent is not running.
+ * - "unreachable": there is no route, or the connection broke.
+ * - "timeout": the agent did not respond in time, but may have executed the call.
+ * - "canceled": the caller's signal was aborted.
+ * - "denied": the secret, the certificate or the caller's address was not accepted.
+ * - "rpc": the agent returned an error, which `name` identifies, such as "refused" or "busy".
+ * - "decode": the response could not be read.
+ */
 export type CallFailure = WithReleasedKey<Failure>;
 
 /** A failed call. */
 export class CallError extends Error {
+  /** Identifies the error in logs and stack traces. */
   override readonly name = "CallError";
   /** `kind` distinguishes an unreachable agent, a timeout and a refusal. */
   readonly failure: CallFailure;
 
+  /** Uses `failure.because` as the message. */
   constructor(failure: CallFailure) {
     super(failure.because);
     this.failure = failure;
