@@ -27,6 +27,19 @@ Deno.test("the sources and the examples in their comments type-check", () => {
   return assertSucceeds(deno, "check", "--quiet", "--doc", ...sources);
 });
 
+Deno.test("the library's exports are documented", async () => {
+  // In a single run, a type that only another entry point exports would count as public.
+  for (const path of ["mod.ts", "exports/api.ts", "exports/gtid.ts"]) {
+    await assertSucceeds(deno, "doc", "--lint", path);
+  }
+});
+
+Deno.test("deno install leaves deno.lock unchanged, and has no install script to warn about", async () => {
+  await assertSucceeds(deno, "install", "--frozen", "--lockfile-only", "--cached-only");
+  const { npm } = JSON.parse(Deno.readTextFileSync(`${root}deno.lock`));
+  assert.deepEqual(Object.keys(npm).filter((name) => npm[name].scripts), []);
+});
+
 function isShellScript(path: string): boolean {
   return path.endsWith(".sh") || /^#!.*\b(ba)?sh\b/.test(Deno.readTextFileSync(`${root}${path}`));
 }
