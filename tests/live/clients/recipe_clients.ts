@@ -76,10 +76,7 @@ export async function buildRecipes(directory: string): Promise<readonly Recipe[]
 
 /** The manual's line for php.ini. */
 function phpSetting(): string {
-  const page = Deno.readTextFileSync(new URL("../../../docs/clients.md", import.meta.url));
-  const [, name, value] = /`(mysqlnd\.\w+) = (\w+)`/.exec(page) ?? [];
-  assert.ok(name !== undefined, "clients.md has no setting for php.ini");
-  return `${name}=${value}`;
+  return codeBlocks("clients.md", "Pool settings", "ini").join("").replaceAll(/\s/g, "");
 }
 
 /** A running recipe. It handles its requests one at a time, in order. */
