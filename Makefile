@@ -17,6 +17,8 @@ export DENO_NO_UPDATE_CHECK := 1
 DENO := node_modules/.bin/deno
 RUN_TESTS = $(DENO) run -A tests/run.ts $(if $(RESUME),--resume) $(if $(LANES),--lanes=$(LANES)) \
 	$(if $(SHARD),--shard=$(SHARD)) $(if $(RECORD),--record)
+# A recipe that names $(MAKE) itself would run even with `make -n`, including its tests.
+PREPARE = $(MAKE) --no-print-directory --jobs=2 --output-sync
 # A build reports its commit, so a new commit outdates it.
 GIT_LOG := $(wildcard $(shell git rev-parse --git-path logs/HEAD 2>/dev/null))
 SOURCES := $(shell find . \( -name node_modules -o -name dist -o -name .cache -o -name .git \) -prune \
@@ -33,6 +35,8 @@ FOR_CPU = CPU=$(if $(findstring xenon-,$@),$(OTHER_CPU),$(OWN_CPU))
 # The packages that this machine can build.
 PACKAGES := $(PROGRAM).deb $(if $(shell command -v rpmbuild),$(PROGRAM).rpm)
 NEEDS_PACKAGES = $(if $(PARTS),$(findstring package,$(PARTS))$(findstring /install/,$(PARTS)),$(THOROUGH))
+# `make test test-integration` runs the jobs of both suites in one schedule, which test-integration starts.
+GATE := $(and $(filter test,$(MAKECMDGOALS)),$(filter test-integration,$(MAKECMDGOALS)))
 WRITERS ?= 4
 TIMING ?= standard
 SEED ?=
@@ -47,8 +51,8 @@ CALM ?= 0.5
 # If set, the workload also has 1 MB rows and long transactions.
 MIXED ?=
 
-.PHONY: help build ui compile deb rpm try-deb demo test test-integration test-all ok coverage sim check tidy clean \
-	proof soak release downloads packages servers bench test-compiled test-xtrabackup test-settings \
+.PHONY: help build ui compile deb rpm try-deb demo test test-integration test-changed test-all ok coverage sim \
+	check tidy clean proof soak release downloads packages servers bench test-compiled test-xtrabackup test-settings \
 	ci-container ci-xtrabackup ci-draft-release library
 
 help: ## List the targets.
@@ -84,7 +88,8 @@ demo: dist/xenon ## Run a local three-node cluster through two failovers.
 	XENON_HOME=$$PWD/.cache/demo dist/xenon demo --mysqld "$$mysqld" --writers $(WRITERS)
 
 test: downloads dist/xenon ## Run static checks, unit tests, a simulation and a real cluster; installs nothing.
-	@export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$$PWD/dist/xenon
+	@$(if $(GATE),exit 0)
+	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$$PWD/dist/xenon
 	$(RUN_TESTS) $(PARTS)
 
 test-integration: ## Test faults, the dashboard, S3, HAProxy and MySQL 8.0; as root, installs packages.
@@ -92,10 +97,25 @@ test-all: ## Run all tests, faults and MySQL versions; PARTS='faults series' sel
 test-all: export THOROUGH := 1
 test-integration test-all: $(DENO)
 	@packaging/fetch_tools.sh
-	$(MAKE) --no-print-directory --jobs=2 --output-sync servers \
-		$(if $(NEEDS_PACKAGES),packages,build)
+	$(PREPARE) servers $(if $(NEEDS_PACKAGES),packages,build)
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$$PWD/dist/xenon
-	$(RUN_TESTS) --suite=$@ $(PARTS)
+	$(RUN_TESTS) --suite=$(if $(and $(GATE),$(filter test-integration,$@)),gate,$@) $(PARTS)
+
+test-changed: $(DENO) ## Run make test, and the live tests that the changes since BASE=COMMIT affect; LIST=1 lists them.
+	@selection=(--suite=$@ --base='$(BASE)')
+	plan=$$($(RUN_TESTS) "$${selection[@]}" --list) || { echo "$$plan" >&2; exit 2; }
+	echo "$$plan"
+	[ -z '$(LIST)' ] || exit 0
+	$(PREPARE) downloads
+	targets=(build)
+	if [[ $$plan == *' s  tests/live/'* ]]; then
+		THOROUGH=1 packaging/fetch_tools.sh
+		targets+=(servers)
+	fi
+	[[ $$plan != *' s  tests/live/install/'@(apparmor|npm|package|unit_stop)* ]] || targets+=(packages)
+	$(PREPARE) THOROUGH=1 "$${targets[@]}"
+	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$$PWD/dist/xenon
+	$(RUN_TESTS) "$${selection[@]}" $(PARTS)
 
 test-compiled: compile downloads ## Run the lifecycle test on the result of make compile.
 	@export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$$PWD/dist/xenon-compiled
@@ -148,7 +168,7 @@ bench-%: dist/xenon
 	export XENON_MYSQLD=$$(packaging/fetch_mysql.sh) XENON_PROGRAM=$(CURDIR)/dist/xenon
 	$(DENO) run -A bench/main.ts $* $(BENCH)
 
-check: $(DENO)
+check: $(DENO) ## Check formatting, lint rules, types and the project's rules.
 	@$(RUN_TESTS) tidy
 
 tidy: $(DENO)

@@ -2,25 +2,35 @@
  * The test runner. Without names it runs a whole suite. THOROUGH=1 adds the slow variants of tests.
  * With --check it only lists earlier failures, and fails unless the tests have passed on these sources.
  * With --record it stores the costs of the jobs that passed, by which later runs are scheduled.
+ * The suite test-changed takes --base, and with --list it only prints the tests that it would add.
  *
  *     deno run -A tests/run.ts [--suite=NAME] [--resume | --check] [--lanes=N] [--results=DIRECTORY]
- *         [--shard=NUMBER/COUNT] [--coverage=DIRECTORY] [--record] [PART | FILE]...
+ *         [--shard=NUMBER/COUNT] [--coverage=DIRECTORY] [--record] [--base=COMMIT] [--list]
+ *         [PART | FILE]...
  */
-import { createHash } from "node:crypto";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { writeAllSync } from "../lib/files.ts";
+import { readIfPossible, writeAllSync } from "../lib/files.ts";
 import { allPorts, portsVariable } from "../sandbox/sandbox.ts";
-import { messageOf } from "../lib/text.ts";
+import { messageOf, plural } from "../lib/text.ts";
 import { thorough } from "./live/support/thorough.ts";
+import { affectedBy, Checkout, describeAffected } from "./run/changes.ts";
 import { recordCosts } from "./run/costs.ts";
 import { execute, type Lane } from "./run/execute.ts";
-import { inputsOf } from "./run/inputs.ts";
-import { schedule, slotCount } from "./run/schedule.ts";
-import { exclusive, type Job, select, shardOf, suites } from "./run/suite.ts";
-import { isUnexpected, type Report, type Run, summarize } from "./run/summary.ts";
+import { type Fingerprints, fingerprintsOf } from "./run/fingerprints.ts";
+import { readGroups } from "./run/groups.ts";
+import { inputsByTest, isTest } from "./run/inputs.ts";
+import { predictSeconds, scheduleAll, slotCount } from "./run/schedule.ts";
+import { type Job, select, selectAffected, shardOf, type Suite, suites } from "./run/suite.ts";
+import { isUnexpected, type Report, summarize } from "./run/summary.ts";
 import { listFiles } from "./tidy_lists.ts";
-import { blocksRelease, describeFailure, keepFailure, readFailures } from "./run/failures.ts";
+import {
+  blocksRelease,
+  describeFailure,
+  keepFailure,
+  type KeptFailure,
+  readFailures,
+} from "./run/failures.ts";
 
 const root = new URL("../", import.meta.url).pathname;
 /** Each lane runs a cluster, which takes most of a core. With more, load causes real failovers. */
@@ -33,10 +43,13 @@ const unremarkable = /^(running \d+ tests? from |.* \.\.\. (ok|ignored) ).*\n/gm
 interface Context extends Omit<Lane, "ports"> {
   /** The directory for the log and the report of each job. */
   readonly results: string;
-  /** Identifies a job's inputs and the mode; a report is resumed only with the same one. */
-  readonly fingerprint: (job: Job) => string;
+  readonly fingerprints: (job: Job) => Fingerprints;
+  /** The failures of the jobs in earlier runs of any suite. */
+  readonly earlier: readonly KeptFailure[];
   readonly resume: boolean;
 }
+
+type StoredReport = Report & Fingerprints & { readonly endedAt: number };
 
 try {
   Deno.exit(await main());
@@ -46,45 +59,31 @@ try {
 }
 
 async function main(): Promise<number> {
-  const { values, positionals: names } = parseArgs({
-    args: Deno.args,
-    allowPositionals: true,
-    options: {
-      suite: { type: "string", default: thorough ? "test-all" : "test" },
-      coverage: { type: "string" },
-      resume: { type: "boolean", default: false },
-      check: { type: "boolean", default: false },
-      record: { type: "boolean", default: false },
-      lanes: { type: "string", default: String(lanesDefault) },
-      shard: { type: "string", default: "1/1" },
-      results: { type: "string", default: `${root}.cache/test-results` },
-    },
-  });
-  if (!/^[1-9]\d?$/.test(values.lanes)) throw new RangeError("--lanes takes a number from 1 to 99");
-  const suite = suites.find((name) => name === values.suite);
-  if (suite === undefined) throw new RangeError(`--suite takes one of ${suites.join(", ")}`);
-  if (values.record && !thorough) throw new RangeError("Costs are recorded only by make test-all");
+  const options = parseOptions();
+  const { suite, names, lanes, resume, coverage } = options;
   const startedAt = performance.now();
   const files = listFiles(root);
-  const tests = files.filter((path) => path.endsWith("_test.ts"));
-  const jobs = shardOf(select(tests, { names, suite }), values.shard);
+  const tests = files.filter(isTest);
+  const selected = suite === "test-changed"
+    ? await selectChanged(files, options)
+    : select(tests, { names, suite, thorough });
+  if (options.list) return 0;
+  const jobs = shardOf(selected, options.shard);
   const stop = new AbortController();
   for (const name of ["SIGINT", "SIGTERM"] as const) {
     Deno.addSignalListener(name, () => stop.abort());
   }
-  const results = resolve(values.results);
-  Deno.mkdirSync(results, { recursive: true });
-  const { resume, coverage } = values;
-  const fingerprint = fingerprintsOf(files);
-  const context = { results, fingerprint, resume, coverage, stop: stop.signal };
+  const results = resolve(options.results);
+  const fingerprints = fingerprintsOf(files, read, inputsByTest(readGroups(), files, read));
   const earlier = readFailures(
     results,
-    new Map(jobs.map((job) => [job.name, () => fingerprint(job)])),
+    new Map(jobs.map((job) => [job.name, () => fingerprints(job).ofFailure])),
   );
-  if (values.check) return checkStored(jobs, { suite, earlier }, context);
-  print(`== ${jobs.length} jobs in ${values.lanes} lanes, logs in ${results}`);
-  const reports = await runAll(jobs, Number(values.lanes), context);
-  if (values.record) record(reports, tests);
+  const context = { results, fingerprints, earlier, resume, coverage, stop: stop.signal };
+  if (options.check) return checkStored(jobs, suite, context);
+  print(`== ${jobs.length} jobs in ${lanes} lanes, logs in ${results}`);
+  const reports = await runAll(jobs, lanes, context);
+  if (options.record) record(reports, jobs, tests);
   const ci = !["", "0", "false"].includes(Deno.env.get("CI") ?? "");
   const { text, success } = summarize({
     reports,
@@ -98,21 +97,79 @@ async function main(): Promise<number> {
   return success && !stop.signal.aborted ? 0 : 1;
 }
 
-function record(reports: readonly Report[], tests: readonly string[]): void {
-  const names = select(tests, { names: [], suite: "test-all" }).map(({ name }) => name);
-  const complete = reports.filter((report) => isComplete(report) && report.retried === null);
-  recordCosts(names, new Map(complete.map((report) => [report.name, report])));
+function parseOptions() {
+  const { values, positionals: names } = parseArgs({
+    args: Deno.args,
+    allowPositionals: true,
+    options: {
+      suite: { type: "string", default: thorough ? "test-all" : "test" },
+      base: { type: "string", default: "" },
+      list: { type: "boolean", default: false },
+      coverage: { type: "string" },
+      resume: { type: "boolean", default: false },
+      check: { type: "boolean", default: false },
+      record: { type: "boolean", default: false },
+      lanes: { type: "string", default: String(lanesDefault) },
+      shard: { type: "string", default: "1/1" },
+      results: { type: "string", default: `${root}.cache/test-results` },
+    },
+  });
+  if (!/^[1-9]\d?$/.test(values.lanes)) throw new RangeError("--lanes takes a number from 1 to 99");
+  const suite = suites.find((name) => name === values.suite);
+  if (suite === undefined) throw new RangeError(`--suite takes one of ${suites.join(", ")}`);
+  const isChanged = suite === "test-changed";
+  if (values.record && !thorough && !isChanged) {
+    throw new RangeError("Costs are recorded only by make test-all and make test-changed");
+  }
+  if (isChanged && names.length > 0) {
+    throw new RangeError(`make test-changed selects its own tests; run: make test-all PARTS=...`);
+  }
+  if (!isChanged && (values.list || values.base !== "")) {
+    throw new RangeError("--base and --list need --suite=test-changed");
+  }
+  return { ...values, names, suite, lanes: Number(values.lanes) };
+}
+
+/** The jobs of `make test-changed`. With `list`, it prints those that it adds to `make test`. */
+async function selectChanged(
+  files: readonly string[],
+  options: { readonly base: string; readonly list: boolean; readonly lanes: number },
+): Promise<readonly Job[]> {
+  const checkout = new Checkout(root);
+  const base = checkout.baseOf(options.base);
+  const changed = checkout.changedSince(base, read);
+  // A deleted source still selects the groups of its directory.
+  const inputs = inputsByTest(readGroups(), [...new Set([...files, ...changed])], read);
+  const affected = affectedBy(changed, inputs);
+  const jobs = selectAffected(files.filter(isTest), affected.keys());
+  if (options.list) {
+    const since = checkout.git("log", "-1", '--format=%h ("%s")', base).trim();
+    const minutes = Math.ceil(await predictSeconds(jobs, options.lanes) / 60);
+    print(`The changes since ${since} add ${plural(affected.size, "file")} to make test.`);
+    for (const line of describeAffected(affected)) print(line);
+    print(`By the recorded times, the run takes ${plural(minutes, "minute")}.`);
+  }
+  return jobs;
+}
+
+/** The recorded costs are those of `make test-all`, so only jobs with their slow variants count. */
+function record(reports: readonly Report[], jobs: readonly Job[], tests: readonly string[]): void {
+  const all = select(tests, { names: [], suite: "test-all", thorough: true });
+  const measured = new Set(jobs.filter((job) => job.thorough).map(({ name }) => name));
+  const complete = reports
+    .filter((report) => measured.has(report.name) && isComplete(report) && report.retried === null);
+  recordCosts(
+    all.map(({ name }) => name),
+    new Map(complete.map((report) => [report.name, report])),
+  );
 }
 
 function isComplete({ failure, skips }: Report): boolean {
   return failure === null && !skips.some(isUnexpected);
 }
 
-function checkStored(
-  jobs: readonly Job[],
-  { suite, earlier }: Pick<Run, "suite" | "earlier">,
-  context: Context,
-): number {
+function checkStored(jobs: readonly Job[], suite: Suite, context: Context): number {
+  const { earlier } = context;
   for (const failure of earlier) print(describeFailure(failure));
   const missing = jobs.filter((job) => resumed(job, context)?.failure !== null);
   const blocking = earlier.find(blocksRelease);
@@ -134,8 +191,6 @@ function checkStored(
 }
 
 async function runAll(jobs: readonly Job[], lanes: number, context: Context): Promise<Report[]> {
-  const alone = jobs.filter(({ name }) => exclusive.includes(name));
-  const waiting = jobs.filter((job) => !alone.includes(job));
   const reports: Report[] = [];
   const [firstPort = allPorts.first, ports = allPorts.count] =
     Deno.env.get(portsVariable)?.split("+").map(Number) ?? [];
@@ -156,8 +211,7 @@ async function runAll(jobs: readonly Job[], lanes: number, context: Context): Pr
       `== ${reports.length}/${jobs.length} ${failed ? "FAILED" : "ok"} ${job.name}: ${counts}`,
     );
   };
-  await schedule(alone, 1, run);
-  await schedule(waiting, lanes, run);
+  await scheduleAll(jobs, lanes, run);
   clearInterval(progress);
   return reports;
 }
@@ -167,12 +221,14 @@ async function runJob(job: Job, context: Context & Lane): Promise<Report> {
   const startedAt = performance.now();
   const base = basePath(job, context);
   const logPath = `${base}.log`;
-  const fingerprint = context.fingerprint(job);
+  Deno.mkdirSync(dirname(base), { recursive: true });
+  const fingerprints = context.fingerprints(job);
   const attempt = async () => {
     const result = await execute(job, logPath, context);
     const { failure, errors } = result;
     if (failure === "safety" || failure !== null && !context.stop.aborted) {
-      keepFailure(context.results, { name: job.name, fingerprint, failure, errors }, logPath);
+      const when = { fingerprint: fingerprints.ofFailure, endedAt: Date.now() };
+      keepFailure(context.results, { name: job.name, ...when, failure, errors }, logPath);
     }
     return result;
   };
@@ -185,38 +241,37 @@ async function runJob(job: Job, context: Context & Lane): Promise<Report> {
   }
   const seconds = secondsSince(startedAt);
   const report = { ...result, name: job.name, seconds, logPath, retried, resumed: false };
-  Deno.writeTextFileSync(`${base}.json`, JSON.stringify({ ...report, fingerprint }));
+  const stored: StoredReport = { ...report, ...fingerprints, endedAt: Date.now() };
+  Deno.writeTextFileSync(`${base}.json`, JSON.stringify(stored));
   return report;
 }
 
 /** The stored report if the job passed completely, or failed in a way that must never be retried. */
 function resumed(job: Job, context: Context): Report | null {
-  let stored: Report & { readonly fingerprint: string };
+  let stored: StoredReport;
   try {
     stored = JSON.parse(Deno.readTextFileSync(`${basePath(job, context)}.json`));
   } catch {
     // The job has not run yet, or its report was cut short.
     return null;
   }
-  const keep = isComplete(stored) || stored.failure === "safety";
-  return keep && stored.fingerprint === context.fingerprint(job)
-    ? { ...stored, resumed: true }
-    : null;
+  const { ofPass, ofFailure } = context.fingerprints(job);
+  // The gate can find a fault that a change outside the job's groups has caused.
+  const hasFailedSince = context.earlier
+    .some(({ name, endedAt }) => name === job.name && endedAt > stored.endedAt);
+  const counts = stored.failure === "safety"
+    ? stored.ofFailure === ofFailure
+    : isComplete(stored) && stored.ofPass === ofPass && !hasFailedSince;
+  return counts ? { ...stored, resumed: true } : null;
 }
 
-function basePath({ name }: Job, { results }: Context): string {
-  return `${results}/${name.replaceAll("/", "-")}`;
+/** The reports of the gate are kept apart, so that they never replace those that a release needs. */
+function basePath({ name, thorough }: Job, { results }: Context): string {
+  return `${results}/${thorough ? "full" : "gate"}/${name.replaceAll("/", "-")}`;
 }
 
-/** Reads the files now, so that an edit during the run outdates its results. */
-function fingerprintsOf(files: readonly string[]): Context["fingerprint"] {
-  const contents = new Map(files.map((path) => [path, Deno.readFileSync(`${root}${path}`)]));
-  const read = (path: string) => new TextDecoder().decode(contents.get(path));
-  return (job) => {
-    const hash = createHash("sha256").update(`${thorough} ${Deno.env.get("XENON_MYSQLD")}`);
-    for (const path of inputsOf(job, files, read)) hash.update(path).update(contents.get(path)!);
-    return hash.digest("hex");
-  };
+function read(path: string): string {
+  return readIfPossible(`${root}${path}`) ?? "";
 }
 
 function secondsSince(startedAt: number): number {

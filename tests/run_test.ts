@@ -113,6 +113,19 @@ Deno.test("a set-up timeout is retried and named, and a resumed run keeps the re
   assert.equal(end[1], 3, "the result of another mode does not count");
 });
 
+Deno.test("the gate keeps a report of the full suite, which counts until the file fails", async () => {
+  using sample = new Sample('Deno.test("a", () => { if (Deno.env.get("FAIL")) throw Error(); });');
+  const full = { THOROUGH: "1" };
+  await sample.run([], full);
+  await sample.run();
+  assert.deepEqual((await sample.run(["--check"], full)).end.slice(0, 2), [0, 2]);
+  await sample.run([], { FAIL: "1" });
+  sample.writeCause("a wrong variable");
+  assert.deepEqual((await sample.run(["--check"], full)).end.slice(0, 2), [1, 3]);
+  assert.deepEqual((await sample.run(["--resume"], full)).end.slice(0, 2), [0, 4]);
+  assert.deepEqual((await sample.run(["--check"], full)).end.slice(0, 2), [0, 4]);
+});
+
 Deno.test("a second set-up timeout fails the run", async () => {
   using sample = new Sample('Deno.test("a", timeOut);');
   assert.deepEqual((await sample.run()).end, [1, 2, "0 passed, 1 failed, 0 skipped"]);
@@ -153,16 +166,21 @@ Deno.test("a process that reports no failure and no test counts as failed", () =
   }
 });
 
+function jobsOf(files: readonly string[], suite: Suite, ...names: string[]) {
+  return select(files, { names, suite, thorough: false });
+}
+
 Deno.test("the full suite runs every file once, also a new one that no list names", () => {
   const added = "tests/live/new_test.ts";
   const files = [...listFiles(root).filter((path) => path.endsWith("_test.ts")), added].sort();
-  const pathsOf = (suite: Suite) => select(files, { names: [], suite }).flatMap((job) => job.paths);
+  const pathsOf = (suite: Suite) => jobsOf(files, suite).flatMap((job) => job.paths);
   assert.deepEqual(pathsOf("test-all").sort(), files);
   assert.deepEqual(pathsOf("test-integration").sort(), integration.toSorted());
   const short = new Set(pathsOf("test"));
+  assert.deepEqual(pathsOf("gate").sort(), [...short, ...integration].sort());
   assert.deepEqual(
     files.filter((path) => short.has(path) === path.startsWith("tests/live/")),
-    [...essential, "tests/sim/injected_test.ts"].sort(),
+    [...essential, "tests/sim/long/injected_test.ts"].sort(),
   );
   assert.deepEqual(
     [...essential, ...integration, ...rootless, ...exclusive].filter((path) =>
@@ -170,8 +188,8 @@ Deno.test("the full suite runs every file once, also a new one that no list name
     ),
     [],
   );
-  assert.throws(() => select(files, { names: ["fault"], suite: "test" }), /one of tidy, faults/);
-  assert.throws(() => select(files, { names: ["faults"], suite: "test" }), /use make test-all/);
+  assert.throws(() => jobsOf(files, "test", "fault"), /one of tidy, faults/);
+  assert.throws(() => jobsOf(files, "test", "faults"), /use make test-all/);
 });
 
 Deno.test("the gate runs a live file of every subject", () => {
@@ -182,6 +200,6 @@ Deno.test("the gate runs a live file of every subject", () => {
 
 Deno.test("the longest jobs start first", () => {
   const files = listFiles(root).filter((path) => path.endsWith("_test.ts"));
-  const seconds = select(files, { names: [], suite: "test-all" }).map(({ cost }) => cost.seconds);
+  const seconds = jobsOf(files, "test-all").map(({ cost }) => cost.seconds);
   assert.deepEqual(seconds, seconds.toSorted((left, right) => right - left));
 });

@@ -1,6 +1,8 @@
 /** Enforces the project rules: import direction, sizes, purity, switched-off tests. */
 import assert from "node:assert/strict";
 import plugin from "./lint_plugin.ts";
+import { groupProblems } from "./run/group_problems.ts";
+import { readGroups } from "./run/groups.ts";
 import {
   agentDirectories,
   agentEntryPoints,
@@ -121,6 +123,10 @@ Deno.test("every name on the list of impure files is a directory or file that ex
   const present = (entry: string) => sources.some((path) => path.startsWith(entry));
   const gone = impureFiles.filter((entry) => !present(entry));
   refuseAny(gone.map((entry) => `${entry} is listed as impure but does not exist`));
+});
+
+Deno.test("every source and every live test is in a group", () => {
+  refuseAny(groupProblems(readGroups(), files));
 });
 
 Deno.test("files are named in snake case and stay below their size", () => {

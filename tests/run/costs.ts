@@ -1,4 +1,4 @@
-/** What each job of `make test-all` took on two cores. `RECORD=1` updates costs.json. */
+/** What each job took with its slow variants, on two cores. `RECORD=1` updates costs.json. */
 import type { Usage } from "./usage.ts";
 
 export interface Cost extends Usage {

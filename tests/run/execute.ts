@@ -3,7 +3,6 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { commandsLog, keptLogsVariable } from "../../sandbox/kept_logs.ts";
 import { portsVariable } from "../../sandbox/sandbox.ts";
-import { thorough } from "../live/support/thorough.ts";
 import { readResult, type Result } from "./result.ts";
 import { heavy, type Job, type Part, rootless } from "./suite.ts";
 import { processesOf, sampleOf, type Usage, UsageMeter } from "./usage.ts";
@@ -64,6 +63,7 @@ export async function execute(job: Job, logPath: string, lane: Lane): Promise<Re
         ...inheritedEnvironment(),
         [keptLogsVariable]: keptLogs,
         NO_COLOR: "1",
+        THOROUGH: job.thorough ? "1" : "",
         TMPDIR: temporary,
         XENON_TEST_RUNNER: "1",
         [portsVariable]: ports,
@@ -97,7 +97,7 @@ function inheritedEnvironment(): Record<string, string> {
 }
 
 async function commandOf(job: Job, temporary: string, flags: readonly string[]): Promise<string[]> {
-  const { name, part, paths } = job;
+  const { name, part, paths, thorough } = job;
   const asUser = Deno.uid() !== 0 && rootless.includes(name) &&
     await succeeds([...userNamespace, "true"]);
   return [

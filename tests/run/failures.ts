@@ -6,20 +6,22 @@ import type { Result } from "./result.ts";
 
 export interface Failure extends Pick<Result, "failure" | "errors"> {
   readonly name: string;
-  /** Identifies the job's inputs at that time. */
+  /** Identifies the sources at that time. */
   readonly fingerprint: string;
+  /** Milliseconds since 1970. */
+  readonly endedAt: number;
 }
 
 export interface KeptFailure extends Failure {
   readonly directory: string;
   /** The text of the file `cause`, which a developer writes; empty until then. */
   readonly cause: string;
-  /** The job's inputs have not changed since. */
+  /** The sources have not changed since. */
   readonly isCurrent: boolean;
 }
 
 export function keepFailure(results: string, failure: Failure, logPath: string): void {
-  const time = new Date().toISOString().replaceAll(":", "-");
+  const time = new Date(failure.endedAt).toISOString().replaceAll(":", "-");
   const directory = `${results}/failures/${time}-${basename(failure.name, ".ts")}`;
   Deno.mkdirSync(directory, { recursive: true });
   Deno.writeTextFileSync(`${directory}/failure.json`, JSON.stringify(failure));

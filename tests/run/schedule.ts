@@ -3,7 +3,9 @@
  * a cluster: a cluster's load comes in bursts, and an overload causes real failovers. Jobs without
  * one fill the CPU time that the clusters leave.
  */
+import { FakeClock, settle } from "../fakes/clock.ts";
 import type { Cost } from "./costs.ts";
+import { exclusive, type Job } from "./suite.ts";
 
 /** Two lanes take six agents beside three, but not five beside five. */
 const agentsPerLane = 4.5;
@@ -13,15 +15,38 @@ export function slotCount(lanes: number): number {
   return 2 * lanes - 1;
 }
 
-/** Starts the first jobs that fit. Jobs that run together have different slots, counted from 0. */
-export async function schedule<Job extends { readonly cost: Cost }>(
+/** Runs the exclusive jobs one by one, and then the others in lanes. */
+export async function scheduleAll(
   jobs: readonly Job[],
   lanes: number,
   run: (job: Job, slot: number) => Promise<void>,
 ): Promise<void> {
+  const alone = jobs.filter(({ name }) => exclusive.includes(name));
+  await schedule(alone, 1, run);
+  await schedule(jobs.filter((job) => !alone.includes(job)), lanes, run);
+}
+
+/** How long the jobs take together if each takes its recorded time. */
+export async function predictSeconds(jobs: readonly Job[], lanes: number): Promise<number> {
+  const clock = new FakeClock();
+  const startedAt = clock.now();
+  const run = ({ cost }: Job) =>
+    new Promise<void>((resolve) => clock.after(cost.seconds * 1000, resolve));
+  const finished = scheduleAll(jobs, lanes, run);
+  do await settle(); while (clock.runNext());
+  await finished;
+  return (clock.now() - startedAt) / 1000;
+}
+
+/** Starts the first jobs that fit. Jobs that run together have different slots, counted from 0. */
+export async function schedule<Task extends { readonly cost: Cost }>(
+  jobs: readonly Task[],
+  lanes: number,
+  run: (job: Task, slot: number) => Promise<void>,
+): Promise<void> {
   // The clusters determine the length of a run, so each free slot is offered to them first.
   const waiting = new Set([...jobs.filter(({ cost }) => hasCluster(cost)), ...jobs]);
-  const running = new Map<Job, Promise<void>>();
+  const running = new Map<Task, Promise<void>>();
   const slots = Array.from({ length: slotCount(lanes) }, (_, slot) => slot);
   while (waiting.size + running.size > 0) {
     for (const job of waiting) {

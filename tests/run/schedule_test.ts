@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { Cost } from "./costs.ts";
-import { schedule } from "./schedule.ts";
+import { predictSeconds, schedule } from "./schedule.ts";
+import { exclusive } from "./suite.ts";
 
 const quietCluster = { seconds: 100, cpuSeconds: 40, agents: 3 };
 const busyCluster = { seconds: 100, cpuSeconds: 90, agents: 3 };
@@ -45,4 +46,12 @@ Deno.test("two large jobs do not share two lanes", async () => {
 Deno.test("one lane runs one job at a time, of any size", async () => {
   const costs = { a: twoSites, b: quietCluster, c: simulation };
   assert.deepEqual(await together(1, costs), ["a", "b", "c"]);
+});
+
+Deno.test("the predicted time has the exclusive jobs first, and the others in lanes", async () => {
+  const jobs = [exclusive[0]!, "a", "b", "c", "d"].map((name) =>
+    ({ name, part: "live", paths: [name], cost: busyCluster, thorough: true }) as const
+  );
+  assert.equal(await predictSeconds(jobs, 2), 300);
+  assert.equal(await predictSeconds(jobs, 1), 500);
 });

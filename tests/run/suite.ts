@@ -1,6 +1,7 @@
 /** Which suite and part each test file belongs to, and the order in which the files start. */
 import { isPure } from "../tidy_lists.ts";
 import { type Cost, costOf } from "./costs.ts";
+import { livePath } from "./groups.ts";
 
 export const parts = [
   "tidy",
@@ -16,8 +17,8 @@ export const parts = [
 
 export type Part = typeof parts[number];
 
-/** Named after their make targets. CI runs the first two, and `test-all` includes both. */
-export const suites = ["test", "test-integration", "test-all"] as const;
+/** Named after their make targets, except for `gate`, which is the first two together. */
+export const suites = ["test", "test-integration", "gate", "test-changed", "test-all"] as const;
 
 export type Suite = typeof suites[number];
 
@@ -67,9 +68,6 @@ export const integration: readonly string[] = [
   "support/safety",
 ].map(livePath);
 
-/** It tests the simulator itself, and takes minutes. */
-const injectedBugs = "tests/sim/injected_test.ts";
-
 /** Files whose network namespaces an ordinary user can create inside a user namespace. */
 export const rootless: readonly string[] = [
   "clients/address",
@@ -109,6 +107,15 @@ export interface Job {
   readonly part: Part;
   readonly paths: readonly string[];
   readonly cost: Cost;
+  /** Whether it includes the slow variants of its tests, as in `make test-all`. */
+  readonly thorough: boolean;
+}
+
+export interface Selection {
+  /** Parts or paths; no name means all parts. A named file always runs. */
+  readonly names: readonly string[];
+  readonly suite: Suite;
+  readonly thorough: boolean;
 }
 
 export function partOf(path: string): Part {
@@ -123,16 +130,22 @@ export function partOf(path: string): Part {
 export function suiteOf(path: string): Suite {
   if (essential.includes(path)) return "test";
   if (integration.includes(path)) return "test-integration";
-  return path.startsWith("tests/live/") || path === injectedBugs ? "test-all" : "test";
+  return isLong(path) ? "test-all" : "test";
 }
 
-/**
- * The jobs for `names`, which are parts or paths; no name means all parts. A named file always runs.
- * The longest come first, so that none of them runs alone at the end.
- */
+/** The live files, and the simulations that take minutes. groups.toml declares when they run. */
+export function isLong(path: string): boolean {
+  return /^tests\/(live|sim\/long)\//.test(path);
+}
+
+function runs(suite: Suite, path: string): boolean {
+  if (suite === "gate") return suiteOf(path) !== "test-all";
+  return suite === "test-all" || suiteOf(path) === suite;
+}
+
 export function select(
   files: readonly string[],
-  { names, suite }: { readonly names: readonly string[]; readonly suite: Suite },
+  { names, suite, thorough }: Selection,
 ): readonly Job[] {
   const named = names.filter((name) => name.endsWith("_test.ts"));
   const unknown = names.filter((name) => !named.includes(name) && !parts.includes(name as Part));
@@ -143,13 +156,36 @@ export function select(
   const wanted = files.filter((path) =>
     !named.includes(path) && (names.length === 0 || names.includes(partOf(path)))
   );
-  const chosen = wanted.filter((path) => suite === "test-all" || suiteOf(path) === suite);
+  const chosen = wanted.filter((path) => runs(suite, path));
   if (chosen.length + named.length === 0) {
-    throw new RangeError(`make ${suite} has no tests in ${names.join(", ")}: use make test-all`);
+    throw new RangeError(
+      `The suite ${suite} has no tests in ${names.join(", ")}: use make test-all`,
+    );
   }
-  const groups = [...Map.groupBy(chosen, jobNameOf)].map(([name, paths]) => jobOf(name, paths));
-  const jobs = [...groups, ...new Set(named).values().map((path) => jobOf(path, [path]))];
-  return jobs.sort((left, right) => right.cost.seconds - left.cost.seconds);
+  const pathsByJob = Map.groupBy(chosen, jobNameOf);
+  for (const path of named) pathsByJob.set(path, [path]);
+  return longestFirst([...pathsByJob].map(([name, paths]) => jobOf(name, paths, thorough)));
+}
+
+/**
+ * The jobs of `make test`, and the affected tests. Those include their slow variants, so that their
+ * results also count for `make test-all RESUME=1`.
+ */
+export function selectAffected(
+  files: readonly string[],
+  affected: Iterable<string>,
+): readonly Job[] {
+  const paths = new Set(affected);
+  const others = files.filter((path) => !paths.has(path));
+  return longestFirst([
+    ...select(others, { names: [], suite: "test", thorough: false }),
+    ...paths.values().map((path) => jobOf(path, [path], true)),
+  ]);
+}
+
+/** A long job that starts late would run alone at the end. */
+function longestFirst(jobs: readonly Job[]): readonly Job[] {
+  return jobs.toSorted((left, right) => right.cost.seconds - left.cost.seconds);
 }
 
 /** One machine's share of the jobs. `shard` is "NUMBER/COUNT". */
@@ -166,10 +202,6 @@ function jobNameOf(path: string): string {
   return part === "pure" ? "unit-pure" : path;
 }
 
-function jobOf(name: string, paths: readonly string[]): Job {
-  return { name, part: partOf(paths[0]!), paths, cost: costOf(name) };
-}
-
-function livePath(name: string): string {
-  return `tests/live/${name}_test.ts`;
+function jobOf(name: string, paths: readonly string[], thorough: boolean): Job {
+  return { name, part: partOf(paths[0]!), paths, cost: costOf(name), thorough };
 }

@@ -5,9 +5,12 @@ import type { Result, Skip } from "./result.ts";
 import type { Suite } from "./suite.ts";
 import { describeFailure, type KeptFailure } from "./failures.ts";
 
+const fullSuite = "Longer suite: make test-all (every fault, variant and MySQL series)";
 const longerSuites: Readonly<Record<Suite, readonly string[]>> = {
   "test": ["Longer suites: make test-integration (faults, browser, S3, HAProxy), make test-all"],
-  "test-integration": ["Longer suite: make test-all (every fault, variant and MySQL series)"],
+  "test-integration": [fullSuite],
+  "gate": [fullSuite],
+  "test-changed": [],
   "test-all": [],
 };
 

@@ -1,23 +1,23 @@
 /** A bug that is found proves that some seed reaches its rule, and that a checker depends on it. */
 import assert from "node:assert/strict";
 import { basename } from "node:path";
-import { listFiles } from "../tidy_lists.ts";
-import { basicBugs, type InjectedBug } from "./injected.ts";
-import { disturbanceBugs } from "./injected_disturbances.ts";
-import { electionBugs } from "./injected_elections.ts";
-import { errantBugs } from "./injected_errant.ts";
-import { forcedFailoverBugs } from "./injected_forced_quorum.ts";
-import { linkBugs } from "./injected_links.ts";
-import { ruleBugs } from "./injected_rules.ts";
-import { divergenceBugs } from "./injected_diverged.ts";
-import { timingBugs } from "./injected_time.ts";
-import { profileBugs } from "./injected_profiles.ts";
-import { rebuildBugs } from "./injected_rebuild.ts";
-import { slownessBugs } from "./injected_slowness.ts";
-import { profiles } from "./profiles.ts";
-import { shortTrace } from "./trace.ts";
-import { run } from "./world.ts";
-import { zoneBugs } from "./injected_zones.ts";
+import { listFiles } from "../../tidy_lists.ts";
+import { basicBugs, type InjectedBug } from "../injected.ts";
+import { disturbanceBugs } from "../injected_disturbances.ts";
+import { electionBugs } from "../injected_elections.ts";
+import { errantBugs } from "../injected_errant.ts";
+import { forcedFailoverBugs } from "../injected_forced_quorum.ts";
+import { linkBugs } from "../injected_links.ts";
+import { ruleBugs } from "../injected_rules.ts";
+import { divergenceBugs } from "../injected_diverged.ts";
+import { timingBugs } from "../injected_time.ts";
+import { profileBugs } from "../injected_profiles.ts";
+import { rebuildBugs } from "../injected_rebuild.ts";
+import { slownessBugs } from "../injected_slowness.ts";
+import { profiles } from "../profiles.ts";
+import { shortTrace } from "../trace.ts";
+import { run } from "../world.ts";
+import { zoneBugs } from "../injected_zones.ts";
 
 const bugs = [
   ...basicBugs,
@@ -36,7 +36,7 @@ const bugs = [
 ];
 
 /** The seed that last found each bug. REWRITE=1 updates the file after a change of the core or the model. */
-const seedsFile = new URL("./injected_seeds.json", import.meta.url);
+const seedsFile = new URL("../injected_seeds.json", import.meta.url);
 const knownSeeds: Record<string, number> = JSON.parse(Deno.readTextFileSync(seedsFile));
 
 for (const bug of bugs) {
@@ -127,7 +127,7 @@ const withoutRules = {
 };
 
 Deno.test("every file of raft/ with rules has an injected bug", () => {
-  const files = listFiles(new URL("../../raft", import.meta.url).pathname)
+  const files = listFiles(new URL("../../../raft", import.meta.url).pathname)
     .map((path) => basename(path, ".ts")).filter((name) => !name.endsWith("_test"));
   const listed = [...Object.keys(bugByFile), ...Object.values(withoutRules).flat()];
   assert.deepEqual(files.sort(), listed.sort());
