@@ -102,10 +102,10 @@ test-integration test-all: $(DENO)
 	$(RUN_TESTS) --suite=$(if $(and $(GATE),$(filter test-integration,$@)),gate,$@) $(PARTS)
 
 test-changed: $(DENO) ## Run make test, and the live tests that the changes since BASE=COMMIT affect; LIST=1 lists them.
-	@selection=(--suite=$@ --base='$(BASE)')
+	@selection=(--suite=$@ --base="$${BASE:-}")
 	plan=$$($(RUN_TESTS) "$${selection[@]}" --list) || { echo "$$plan" >&2; exit 2; }
 	echo "$$plan"
-	[ -z '$(LIST)' ] || exit 0
+	[ "$${LIST:-0}" = 0 ] || exit 0
 	$(PREPARE) downloads
 	targets=(build)
 	if [[ $$plan == *' s  tests/live/'* ]]; then

@@ -18,6 +18,7 @@ import { affectedBy, Checkout, describeAffected } from "./run/changes.ts";
 import { recordCosts } from "./run/costs.ts";
 import { execute, type Lane } from "./run/execute.ts";
 import { type Fingerprints, fingerprintsOf } from "./run/fingerprints.ts";
+import { groupProblems } from "./run/group_problems.ts";
 import { readGroups } from "./run/groups.ts";
 import { inputsByTest, isTest } from "./run/inputs.ts";
 import { predictSeconds, scheduleAll, slotCount } from "./run/schedule.ts";
@@ -138,8 +139,11 @@ async function selectChanged(
   const checkout = new Checkout(root);
   const base = checkout.baseOf(options.base);
   const changed = checkout.changedSince(base, read);
+  const groups = readGroups();
+  const problems = groupProblems(groups, files);
+  if (problems.length > 0) throw new RangeError(problems.join("\n"));
   // A deleted source still selects the groups of its directory.
-  const inputs = inputsByTest(readGroups(), [...new Set([...files, ...changed])], read);
+  const inputs = inputsByTest(groups, [...new Set([...files, ...changed])], read);
   const affected = affectedBy(changed, inputs);
   const jobs = selectAffected(files.filter(isTest), affected.keys());
   if (options.list) {

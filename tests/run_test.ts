@@ -126,6 +126,12 @@ Deno.test("the gate keeps a report of the full suite, which counts until the fil
   assert.deepEqual((await sample.run(["--check"], full)).end.slice(0, 2), [0, 4]);
 });
 
+Deno.test("a run with only some steps does not count as a pass", async () => {
+  using sample = new Sample('Deno.test("a", () => {});');
+  await sample.run([], { XENON_ONLY: "one step" });
+  assert.equal((await sample.run(["--check"])).end[0], 1);
+});
+
 Deno.test("a second set-up timeout fails the run", async () => {
   using sample = new Sample('Deno.test("a", timeOut);');
   assert.deepEqual((await sample.run()).end, [1, 2, "0 passed, 1 failed, 0 skipped"]);

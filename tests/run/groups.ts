@@ -57,7 +57,8 @@ export function readGroups(): Groups {
 }
 
 export function parseGroups(text: string): Groups {
-  const file = v.parse(fileSchema, parse(text));
+  const { success, output: file, issues } = v.safeParse(fileSchema, parse(text));
+  if (!success) throw new Error(`groups.toml: ${v.getDotPath(issues[0])}: ${issues[0].message}`);
   const core = groupOf("core", file.core, false);
   const all = [
     core,

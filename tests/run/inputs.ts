@@ -33,6 +33,9 @@ export function inputsByTest(
     const own = code.reachedFrom([test]).difference(omitted);
     const reasons = new Map([...own].map((path) => [path, "test code"]));
     for (const page of code.pagesOf(own)) reasons.set(page, "manual");
+    for (const path of slow.has(test) ? [] : code.sourcesOf(test)) {
+      if (!groups.core.sources.matches(path)) reasons.set(path, "imported");
+    }
     inputs.set(test, reasons);
   }
   const sharedFiles = [...fixtures, ...code.pagesOf(fixtures)];
@@ -73,25 +76,24 @@ export function isTestCode(path: string): boolean {
   return /^(tests|bench)\/.*\.ts$/.test(path);
 }
 
-/** The references from test code to other test code, and to the manual. */
+/** The references from test code to other modules, and to the manual. */
 class TestCode {
   readonly #imports = new Map<string, readonly string[]>();
   readonly #pages = new Map<string, readonly string[]>();
 
   constructor(files: readonly string[], read: Read) {
-    const modules = new Set(files.filter(isTestCode));
-    const pages = new Set(files.filter(isPage));
-    for (const path of modules) {
+    const existing = new Set(files);
+    for (const path of files.filter(isTestCode)) {
       const text = read(path);
       // Any quoted path counts, because some modules are started as a process.
       const targets = [...text.matchAll(/"([\w./]+\.ts)"/g)]
         .map(([, relative = ""]) => join(dirname(path), relative));
-      this.#imports.set(path, targets.filter((target) => modules.has(target)));
+      this.#imports.set(path, targets.filter((target) => existing.has(target)));
       // A page is named by its path, or relative to docs/.
       const named = [...text.matchAll(/(?:docs\/|")([\w/-]+\.md)["`]/g)];
       this.#pages.set(
         path,
-        named.map(([, page]) => `docs/${page}`).filter((page) => pages.has(page)),
+        named.map(([, page]) => `docs/${page}`).filter((page) => existing.has(page)),
       );
     }
   }
@@ -100,9 +102,16 @@ class TestCode {
   reachedFrom(paths: Iterable<string>): Set<string> {
     const reached = new Set(paths);
     for (const path of reached) {
-      for (const target of this.#imports.get(path) ?? []) reached.add(target);
+      for (const target of this.#imports.get(path) ?? []) {
+        if (isTestCode(target)) reached.add(target);
+      }
     }
     return reached;
+  }
+
+  /** The product's modules that this file imports directly. */
+  sourcesOf(path: string): readonly string[] {
+    return this.#imports.get(path)?.filter((target) => !isTestCode(target)) ?? [];
   }
 
   pagesOf(paths: Iterable<string>): readonly string[] {

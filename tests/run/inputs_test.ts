@@ -9,7 +9,7 @@ import { select, selectAffected, shardOf } from "./suite.ts";
 const groupsText = `
   unused = ["lib/notes.txt"]
   [core]
-  sources = ["package.json", "lib/*.ts", "tests/lab/cluster.ts"]
+  sources = ["package-lock.json", "lib/*.ts", "tests/lab/cluster.ts"]
   tests = ["a/core"]
   [groups.undo]
   sources = ["{backup,cmd}/undo/"]
@@ -25,6 +25,7 @@ const page = (prose: string, command: string) =>
 const texts: Readonly<Record<string, string>> = {
   ".vscode/settings.json": "",
   "backup/undo/catalog.ts": "",
+  "backup/undo/decoder.ts": "",
   "backup/undo/rows.ts": "",
   "backup/undo/rows_test.ts": "",
   "cmd/undo/run.ts": "",
@@ -32,16 +33,20 @@ const texts: Readonly<Record<string, string>> = {
   "docs/undo.md": page("Run this.", "xenon undo"),
   "lib/notes.txt": "",
   "lib/text.ts": "",
-  "package.json": '{ "version": "1.0.0-dev" }',
+  "package-lock.json": "",
   "tests/lab/cluster.ts": importing("./hosts.ts"),
   "tests/lab/hosts.ts": "",
-  "tests/live/a/core_test.ts": "",
+  "tests/live/a/core_test.ts": importing("../../../backup/undo/decoder.ts"),
   "tests/live/a/generator.ts": "",
-  "tests/live/a/growth_test.ts": importing("./generator.ts", "./steps.ts"),
+  "tests/live/a/growth_test.ts": importing(
+    "./generator.ts",
+    "./steps.ts",
+    "../../../cmd/undo/run.ts",
+  ),
   "tests/live/a/manual.ts": importing("undo.md"),
   "tests/live/a/manual_test.ts": importing("./manual.ts"),
   "tests/live/a/steps.ts": importing("../../lab/cluster.ts"),
-  "tests/live/a/undo_test.ts": importing("./steps.ts"),
+  "tests/live/a/undo_test.ts": importing("./steps.ts", "../../../lib/text.ts"),
   "tests/tidy_test.ts": "",
 };
 const files = Object.keys(texts);
@@ -60,6 +65,7 @@ function outdatedBy(edits: Readonly<Record<string, string>>, kind: "ofPass" | "o
 
 const selections: readonly (readonly [what: string, path: string, tests: readonly string[]])[] = [
   ["a source selects its group", "cmd/undo/run.ts", ["manual", "undo"]],
+  ["a source selects a file that imports it", "backup/undo/decoder.ts", ["core", "manual", "undo"]],
   ["its own subject selects a slow file", "backup/undo/catalog.ts", ["growth", "manual", "undo"]],
   ["shared code selects only the core set", "lib/text.ts", ["core"]],
   ["a part of a shared fixture selects only the core set", "tests/lab/hosts.ts", ["core"]],
@@ -82,13 +88,15 @@ Deno.test("new prose on a page outdates no result", () => {
   assert.deepEqual(outdatedBy({ "docs/undo.md": page("Type this.", "xenon undo") }, "ofPass"), []);
 });
 
-Deno.test("a new version outdates every result, so that a release runs the slow files", () => {
-  assert.equal(outdatedBy({ "package.json": '{ "version": "1.0.0" }' }, "ofPass").length, 4);
+Deno.test("a new version of xenon or of a dependency outdates every result", () => {
+  assert.equal(outdatedBy({ "package-lock.json": "1.0.0" }, "ofPass").length, 4);
 });
 
 Deno.test("a change in any source can be the fix of a failure, unlike one in another test", () => {
   assert.equal(outdatedBy({ "lib/text.ts": "fixed" }, "ofFailure").length, 4);
-  assert.deepEqual(outdatedBy({ "tests/tidy_test.ts": "changed" }, "ofFailure"), []);
+  for (const path of ["tests/tidy_test.ts", ".vscode/settings.json"]) {
+    assert.deepEqual(outdatedBy({ [path]: "changed" }, "ofFailure"), []);
+  }
 });
 
 Deno.test("each selected file is printed with its time and its reason", () => {

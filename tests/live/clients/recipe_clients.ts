@@ -12,7 +12,7 @@ import { defaultDeadlineMs } from "../../../sandbox/wait.ts";
 import { tableName } from "../../../sandbox/workload.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { within } from "../../../lib/real_clock.ts";
-import { codeBlocks } from "../install/manual.ts";
+import { codeBlocks } from "../support/code_blocks.ts";
 
 export interface Recipe {
   readonly name: string;

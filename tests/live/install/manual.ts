@@ -1,22 +1,13 @@
-/** Reads the code blocks of the manual, and types their commands into terminals on Debian hosts. */
+/** Types the commands of the manual into terminals on Debian hosts. */
 import assert from "node:assert/strict";
 import { stdout } from "node:process";
 import { quoteShell } from "../../../lib/text.ts";
+import { codeBlocks } from "../support/code_blocks.ts";
 import type { DebianHost, DebianHosts } from "./debian_hosts.ts";
 
 const commandMs = 1_200_000;
 /** The manual's address of host N is 10.0.0.N. */
 const documentedAddress = /\b10\.0\.0\.(\d)\b/g;
-
-/** The code blocks between a heading and the next one. */
-export function codeBlocks(page: string, heading: string, language = "sh"): readonly string[] {
-  const text = Deno.readTextFileSync(new URL(`../../../docs/${page}`, import.meta.url));
-  const section = text.split(/(?:^|\n\n)#+ /).find((one) => one.startsWith(`${heading}\n`)) ?? "";
-  const blocks = [...section.matchAll(/^ *```(\w+)\n([^]*?)^ *```$/gm)]
-    .flatMap(([, name, code = ""]) => name === language ? [code] : []);
-  assert.ok(blocks.length > 0, `${page} has no ${language} block under "${heading}"`);
-  return blocks;
-}
 
 /** A reader of the manual, who pastes join tokens, types a password and confirms questions. */
 export class Operator {
