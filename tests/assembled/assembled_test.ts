@@ -1,13 +1,18 @@
 /** All cases run from this file, because each test file would load and compile the agent again. */
 import assert from "node:assert/strict";
 import { withCluster } from "./cluster.ts";
+import "./account_cases.ts";
 import "./config_cases.ts";
+import "./forced_cases.ts";
+import "./maintenance_cases.ts";
 import "./operator_cases.ts";
 import "./power_cases.ts";
 import "./reading_cases.ts";
+import "./restart_cases.ts";
 import "./retention_cases.ts";
 import "./variable_cases.ts";
 import "./witness_cases.ts";
+import "./zone_cases.ts";
 
 Deno.test("a failover repeats with the same logs, to the millisecond", async () => {
   const failOver = () =>

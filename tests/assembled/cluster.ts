@@ -1,5 +1,5 @@
 /**
- * Three real agents and the real commands in this process, on fake hosts with fake MySQL servers.
+ * Real agents and the real commands in this process, on fake hosts with fake MySQL servers.
  *
  *     clusterTest("disabled", async ({ replica, follow }) => {
  *       await replica.xenon("raft disable");
@@ -13,10 +13,13 @@ import { clusterIsHealthy } from "../../agent/diagnosis/cluster/conditions.ts";
 import { newestOf, type StatusResult } from "../../agent/diagnosis/cluster/gather.ts";
 import { decodeKeys, fromReleased, type Released } from "../../agent/schemas/released_keys.ts";
 import { probeMs } from "../../sandbox/agent_client.ts";
+import { assertSafe } from "../../sandbox/safety.ts";
 import type { FakeNetwork } from "../fakes/hosts/network.ts";
 import { withFakeHosts } from "../fakes/hosts/runtime.ts";
+import { type Layout, layouts } from "./layouts.ts";
 import { Member, type Settings } from "./member.ts";
 import { waitFor } from "./wait.ts";
+import { Workload } from "./workload.ts";
 
 type Test<T = unknown> = (cluster: AssembledCluster) => Promise<T>;
 /** Additions to a member's first configuration. */
@@ -26,24 +29,32 @@ export function clusterTest(name: string, test: Test, setup?: Setup): void {
   Deno.test(name, async () => void await withCluster(test, setup));
 }
 
+/** Like `clusterTest`, with other members than three servers. */
+export function layoutTest(layout: Layout, name: string, test: Test, setup?: Setup): void {
+  Deno.test(`${layout}: ${name}`, async () => void await withCluster(test, setup, layout));
+}
+
 /** Runs `test` on a new cluster. Afterwards no advice may remain, and no write may be lost. */
-export function withCluster<T>(test: Test<T>, setup: Setup = () => ({})): Promise<T> {
+export function withCluster<T>(
+  test: Test<T>,
+  setup: Setup = () => ({}),
+  layout: Layout = "3",
+): Promise<T> {
   return withFakeHosts(async (network) => {
-    const cluster = new AssembledCluster(network);
-    const { members } = cluster;
-    const unsupported = () => [...new Set(members.flatMap(({ mysql }) => [...mysql.unsupported]))];
+    const cluster = new AssembledCluster(network, layout, setup);
+    const { hosts } = cluster;
+    const unsupported = () => [...new Set(hosts.flatMap(({ mysql }) => [...mysql.unsupported]))];
     try {
-      for (const member of members) member.editConfig(setup(member));
       await cluster.start();
       const result = await test(cluster);
       await cluster.assertRecovered();
       assert.equal(unsupported().length, 0, "The fake server lacks statements");
       return result;
     } catch (cause) {
-      const logs = members.map((member) => member.log().split("\n").slice(-12).join("\n"));
+      const logs = hosts.map((member) => member.log().split("\n").slice(-12).join("\n"));
       throw new Error(["The cluster's logs:", ...logs, ...unsupported()].join("\n"), { cause });
     } finally {
-      for (const { host } of members) host.killAll();
+      for (const { host } of hosts) host.killAll();
     }
   });
 }
@@ -52,21 +63,46 @@ export function withCluster<T>(test: Test<T>, setup: Setup = () => ({})): Promis
 export class AssembledCluster {
   readonly primary: Member;
   readonly replica: Member;
-  readonly other: Member;
+  /** All members but the primary, including a witness. */
   readonly replicas: readonly Member[];
-  readonly members: readonly Member[];
+  readonly #network: FakeNetwork;
+  readonly #setup: Setup;
+  readonly #hosts: Member[] = [];
+  readonly #members: Member[] = [];
   readonly #acknowledged: string[] = [];
+  #workload: Workload | null = null;
 
-  constructor(network: FakeNetwork) {
-    this.primary = new Member(network, 1);
-    this.replica = new Member(network, 2);
-    this.other = new Member(network, 3);
-    this.replicas = [this.replica, this.other];
-    this.members = [this.primary, ...this.replicas];
+  constructor(network: FakeNetwork, layout: Layout = "3", setup: Setup = () => ({})) {
+    this.#network = network;
+    this.#setup = setup;
+    const [primary, ...replicas] = layouts[layout].map((settings) => this.#install(settings));
+    this.primary = primary!;
+    this.replica = replicas[0]!;
+    this.replicas = replicas;
+  }
+
+  /** The third member. */
+  get other(): Member {
+    return this.replicas[1] ?? assert.fail("This layout has two members");
+  }
+
+  /** Those that must be healthy voters at the end. `startHost` and `retire` change this list. */
+  get members(): readonly Member[] {
+    return this.#members;
+  }
+
+  /** The members that are no witness. */
+  get servers(): readonly Member[] {
+    return this.members.filter(({ isWitness }) => !isWitness);
+  }
+
+  /** The members, and the hosts that were retired. */
+  get hosts(): readonly Member[] {
+    return this.#hosts;
   }
 
   async start(): Promise<void> {
-    for (const { mysql } of this.#servers) mysql.start();
+    for (const { mysql } of this.servers) mysql.start();
     await Promise.all(this.members.map((member) => member.startAgent()));
     await this.primary.xenon(`cluster add ${this.replicas.map(({ id }) => id)}`);
     assert.equal((await this.healthy()).id, this.primary.id);
@@ -75,15 +111,57 @@ export class AssembledCluster {
 
   async assertRecovered(): Promise<void> {
     await this.healthy();
+    await this.#workload?.stop();
     await this.write();
-    await waitFor(
-      () =>
-        this.#servers.every(({ mysql: { storage } }) =>
-          this.#acknowledged.every((sql) => storage.binaryLog.some((logged) => logged.sql === sql))
-        ),
-      "a write is lost",
-    );
+    const logs = () => this.servers.map(({ mysql }) => mysql.storage.writes);
+    const last = this.#acknowledged.at(-1)!;
+    await waitFor(() => logs().every((log) => log.has(last)), "a replica does not catch up");
+    const writes = [
+      ...this.#acknowledged,
+      ...this.#workload?.acknowledged.map(({ sql }) => sql) ?? [],
+    ];
+    for (const log of logs()) {
+      assertSafe(writes.every((sql) => log.has(sql)), "a write is lost");
+      assertSafe(logs().every((other) => log.isSubsetOf(other)), "the servers' data differs");
+    }
   }
+
+  /** Starts the agent of a new host with an empty server. The test must add it or retire it. */
+  readonly startHost = async (settings: Settings = {}): Promise<Member> => {
+    const member = this.#install(settings);
+    if (!member.isWitness) {
+      member.mysql.start();
+      this.#workload?.writeOn(member);
+    }
+    await member.startAgent();
+    return member;
+  };
+
+  /** The cluster must recover without this host, which is not stopped. */
+  readonly retire = (member: Member): void => {
+    this.#members.splice(0, Infinity, ...this.members.filter((one) => one !== member));
+  };
+
+  /** The members with this `raft.zone`. */
+  readonly zone = (name: string): readonly Member[] =>
+    this.members.filter(({ zone }) => zone === name);
+
+  /** Cuts the network between two groups, by default between one and all other hosts, until `heal`. */
+  readonly partition = (
+    one: readonly Member[],
+    other: readonly Member[] = this.hosts.filter((member) => !one.includes(member)),
+  ): void => this.#network.partition(one.map(({ host }) => host), other.map(({ host }) => host));
+
+  readonly heal = (): void => this.#network.heal();
+
+  /** Starts clients that write until the end of the test. */
+  readonly startWorkload = async (): Promise<Workload> => {
+    assert.equal(this.#workload, null, "A workload is running");
+    const workload = this.#workload = new Workload();
+    for (const server of this.servers) workload.writeOn(server);
+    await workload.writes();
+    return workload;
+  };
 
   /** Commits a transaction on the current primary. */
   readonly write = async (): Promise<void> => {
@@ -99,12 +177,13 @@ export class AssembledCluster {
       return among[answers.indexOf(true)];
     }, "there is no primary");
 
-  /** Waits until all members vote and `xenon why` has no advice. Returns the primary. */
+  /** Waits until all members vote and `xenon why` has no advice, except to add a third. Returns the primary. */
   readonly healthy = async (): Promise<Member> => {
+    const losses = Math.floor((this.members.length - 1) / 2);
     await waitFor(async () => {
       const state = await this.#gather();
-      return clusterIsHealthy(state) === null && state.view?.tolerance.losses === 1 &&
-        assessWithAdvice(state).advice.length === 0;
+      return clusterIsHealthy(state) === null && state.view?.tolerance.losses === losses &&
+        assessWithAdvice(state).advice.every(({ name }) => losses === 0 && name === "voters_few");
     }, () => this.#explain("the cluster is not healthy"));
     return await this.writable();
   };
@@ -122,7 +201,7 @@ export class AssembledCluster {
   /** Waits until this advice has a command or statements, and runs them. */
   readonly follow = async (member: Member, name: string): Promise<Advice> => {
     const advice = await this.#find(member, name, ({ fix, sql }) => fix ?? sql);
-    const host = this.members.find(({ id }) => id === advice.on) ?? member;
+    const host = this.hosts.find(({ id }) => id === advice.on) ?? member;
     if (advice.sql) await host.sql(...advice.sql.split("; "));
     for (const command of advice.fix?.split(" && ") ?? []) {
       const isForced = command.includes("--allow-data-loss");
@@ -133,8 +212,17 @@ export class AssembledCluster {
     return advice;
   };
 
-  get #servers(): readonly Member[] {
-    return this.members.filter(({ isWitness }) => !isWitness);
+  /** The host on which `xenon why` runs. */
+  get #observer(): Member {
+    return this.members[2] ?? this.members.at(-1)!;
+  }
+
+  #install(settings: Settings): Member {
+    const member = new Member(this.#network, this.hosts.length + 1);
+    member.editConfig({ ...settings, ...this.#setup(member) });
+    this.#hosts.push(member);
+    this.#members.push(member);
+    return member;
   }
 
   #find(member: Member, name: string, accepts: (advice: Advice) => unknown): Promise<Advice> {
@@ -142,7 +230,7 @@ export class AssembledCluster {
     return waitFor(async () => {
       // The command costs too much for each poll.
       if (!assessWithAdvice(await this.#gather()).advice.some(matches)) return null;
-      const advice: Released<Advice>[] = (await this.other.json("why")).advice;
+      const advice: Released<Advice>[] = (await this.#observer.json("why")).advice;
       return fromReleased(advice).find(matches);
     }, () => this.#explain(`no advice ${name} for ${member.id}`));
   }
@@ -158,6 +246,6 @@ export class AssembledCluster {
   }
 
   async #explain(problem: string): Promise<string> {
-    return `${problem}\n${(await this.other.run("why")).stdout}`;
+    return `${problem}\n${(await this.#observer.run("why")).stdout}`;
   }
 }

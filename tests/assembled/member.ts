@@ -62,6 +62,10 @@ export class Member extends AgentClient {
     return /^witness = true$/m.test(Deno.readTextFileSync(this.configPath));
   }
 
+  get zone(): string | undefined {
+    return /^zone = "(.*)"$/m.exec(Deno.readTextFileSync(this.configPath))?.[1];
+  }
+
   /** Runs a command, whose arguments are separated by spaces. */
   async run(line: string): Promise<{ code: number; stdout: string; stderr: string }> {
     const { exitCode, stdout, stderr } = this.#spawn(line);
@@ -88,6 +92,15 @@ export class Member extends AgentClient {
     return JSON.parse(stdout || assert.fail(stderr));
   }
 
+  /** What `xenon doctor` reports, whatever its exit code. */
+  async findings() {
+    const { stdout, stderr } = await this.run("doctor -o tsv");
+    return (stdout || assert.fail(stderr)).split("\n").slice(1, -1).map((row) => {
+      const [severity, node, name, about, message, fix] = row.split("\t");
+      return { severity, node, name, about, message, fix };
+    });
+  }
+
   /** Doctor must report this check with a matching text, and not after `repair`, which gets the match. */
   async repair(name: string, text: RegExp, repair: (match: string) => unknown): Promise<void> {
     const found = await this.#findings(name);
@@ -97,14 +110,28 @@ export class Member extends AgentClient {
 
   /** Runs statements as root in one session, and returns the rows of the last one. */
   sql(...statements: readonly string[]): Promise<readonly Row[]> {
+    return runStatements(this.connect(), ...statements);
+  }
+
+  /** Opens a session as root, which no partition affects. */
+  connect(): Promise<Connection> {
     const login = { user: "root", password, socketPath: this.mysql.paths.socket };
-    return runStatements(Connection.connect({ ...login, connectMs: 1_000 }), ...statements);
+    return Connection.connect({ ...login, connectMs: 1_000 });
+  }
+
+  /** How many acknowledgements a commit on this server waits for. */
+  async waitCount(): Promise<number> {
+    const [row = {}] = await this.sql(
+      "SELECT @@rpl_semi_sync_source_enabled AS enabled, " +
+        "@@rpl_semi_sync_source_wait_for_replica_count AS replicas",
+    );
+    return Number(row.enabled) * Number(row.replicas);
   }
 
   /** The agent starts MySQL if necessary. */
-  async startAgent(): Promise<void> {
+  async startAgent({ waitsForServer = !this.isWitness } = {}): Promise<void> {
     this.agent = this.#spawn("agent");
-    await this.waitForStatus(({ mysql }) => this.isWitness || mysql.state === "ALIVE");
+    await this.waitForStatus(({ mysql }) => !waitsForServer || mysql.state === "ALIVE");
   }
 
   async stopAgent(signal: Deno.Signal = "SIGTERM"): Promise<void> {
@@ -174,9 +201,8 @@ export class Member extends AgentClient {
   }
 
   async #findings(name: string): Promise<string> {
-    const { stdout, stderr } = await this.run("doctor -o tsv");
-    const rows = (stdout || assert.fail(stderr)).split("\n");
-    return rows.filter((row) => row.split("\t")[2] === name).join("\n");
+    const findings = (await this.findings()).filter((finding) => finding.name === name);
+    return findings.map((finding) => Object.values(finding).join("\t")).join("\n");
   }
 
   #spawn(line: string): FakeProcess {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { text } from "node:stream/consumers";
 import { createApiClient } from "../../agent/api/client.ts";
-import { type AssembledCluster, clusterTest } from "./cluster.ts";
+import { type AssembledCluster, layoutTest } from "./cluster.ts";
 import type { Member, Settings } from "./member.ts";
 import { waitFor } from "./wait.ts";
 
@@ -12,11 +12,7 @@ function witnessTest(
   test: (cluster: AssembledCluster) => Promise<void>,
   settings: Settings = {},
 ): void {
-  clusterTest(name, test, ({ number }) => ({
-    "raft.witness": number === 3,
-    "raft.min-acknowledgements": 0,
-    ...settings,
-  }));
+  layoutTest("2+witness", name, test, () => ({ "raft.min-acknowledgements": 0, ...settings }));
 }
 
 witnessTest(

@@ -11,7 +11,7 @@ const pathCalls = [
   ...["readTextFile", "realPath", "remove", "rename", "stat", "writeFile", "writeTextFile"],
 ];
 const handleCalls = ["read", "seek", "stat", "truncate", "tryLock", "write"];
-const { openSync, readDirSync } = Deno;
+const { openSync, readDirSync, readTextFileSync } = Deno;
 
 export const fileFunctions = {
   ...Object.fromEntries(pathCalls.flatMap((name) => {
@@ -19,6 +19,8 @@ export const fileFunctions = {
     const call: Call = (path, ...rest) => real(onHost(String(path)), ...rest);
     return [[`${name}Sync`, call], [name, promised(call)]];
   })),
+  readTextFileSync: (path: string) =>
+    path === "/proc/uptime" ? `${Deno.osUptime()} 0` : readTextFileSync(onHost(String(path))),
   openSync: open,
   open: promised(open),
   readDirSync: list,

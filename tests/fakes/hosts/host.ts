@@ -23,6 +23,7 @@ export class FakeHost {
   /** By file name. `test`, `touch` and `sync` find every disk writable. */
   readonly programs: Record<string, Program> = {
     bash,
+    setsid: (args, process) => bash(args.slice(args.indexOf("/bin/bash") + 1), process),
     test: () => 0,
     touch: () => 0,
     sync: () => 0,

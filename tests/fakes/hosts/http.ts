@@ -21,9 +21,18 @@ export function serve({ host, port, handler }: HttpOptions): Promise<Listener> {
 export function send(url: URL, init: TransportInit): Promise<Answer> {
   const { method, headers, body, signal, via } = init;
   const client = currentProcess();
-  const found = client.host.network.find(via ?? { host: url.hostname, port: Number(url.port) });
+  const { network, address } = client.host;
+  const endpoint = via ?? { host: url.hostname, port: Number(url.port) };
+  const carry = (call: () => void) => network.carry(address, endpoint.host, call);
+  if (network.isCut(address, endpoint.host)) {
+    return new Promise((resolve, reject) => {
+      signal.addEventListener("abort", () => reject(signal.reason));
+      carry(() => client.run(() => signal.aborted || resolve(send(url, init))));
+    });
+  }
+  const found = network.find(endpoint);
   return new Promise((resolve, reject) => {
-    const fail = (error: Error) => void client.after(latencyMs, () => reject(error));
+    const fail = (error: Error) => carry(() => client.after(latencyMs, () => reject(error)));
     if (found === undefined) return fail(connectionError("ECONNREFUSED"));
     const { process: server, service } = found;
     if (typeof service !== "function") return fail(new NotHttpError());
@@ -45,9 +54,8 @@ export function send(url: URL, init: TransportInit): Promise<Answer> {
         onLimit() {},
       }));
       server.atExit.delete(reset);
-      client.run(() =>
-        resolve({ ...reply, headers: headerReader(reply.headers), body: chunksOf(reply.body) })
-      );
+      const answer = { ...reply, headers: headerReader(reply.headers), body: chunksOf(reply.body) };
+      carry(() => client.run(() => resolve(answer)));
     });
   });
 }

@@ -1,6 +1,7 @@
 /** What fake hosts share: the clock, a directory, and the addresses at which their processes listen. */
 import { isLoopback } from "../../../agent/config/endpoint.ts";
 import { FakeClock } from "../clock.ts";
+import type { FakeHost } from "./host.ts";
 import { currentProcess, type FakeProcess } from "./process.ts";
 
 export type Address = { readonly host: string; readonly port: number } | { readonly path: string };
@@ -18,6 +19,10 @@ export class FakeNetwork {
   readonly clock = new FakeClock();
   readonly directory = Deno.makeTempDirSync({ prefix: "xenon-fake-" });
   readonly #listening = new Map<string, Listening>();
+  /** The pairs of hosts that cannot reach each other. */
+  readonly #cuts = new Set<string>();
+  /** What was sent across a cut. */
+  readonly #held: (() => void)[] = [];
   #stops = 0;
 
   get isClockStopped(): boolean {
@@ -43,6 +48,37 @@ export class FakeNetwork {
 
   find(address: Address): Listening | undefined {
     return this.#listening.get(keyOf(address));
+  }
+
+  /** Drops all packets between the two groups, without an error for the sender. */
+  partition(one: readonly FakeHost[], other: readonly FakeHost[]): void {
+    for (const { address: a } of one) {
+      for (const { address: b } of other) this.#cuts.add(`${a} ${b}`).add(`${b} ${a}`);
+    }
+  }
+
+  heal(): void {
+    this.#cuts.clear();
+    for (const deliver of this.#held.splice(0)) deliver();
+  }
+
+  /** `from` and `to` are the addresses of hosts. */
+  isCut(from: string, to: string): boolean {
+    return this.#cuts.size > 0 && this.#cuts.has(`${from} ${to}`);
+  }
+
+  /** Calls `deliver` now, or at the end of the partition, when TCP would send the data again. */
+  carry(from: string, to: string, deliver: () => void): void {
+    if (this.isCut(from, to)) this.#held.push(deliver);
+    else deliver();
+  }
+
+  /** Resolves once the calling process can reach this address. */
+  reach(address: string): Promise<void> {
+    const process = currentProcess();
+    return new Promise((resolve) =>
+      this.carry(process.host.address, address, () => process.run(resolve))
+    );
   }
 }
 

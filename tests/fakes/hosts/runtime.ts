@@ -157,10 +157,11 @@ function socketFunctions(network: FakeNetwork) {
   const socket = (close = () => {}) => ({ close, [Symbol.dispose]: close });
   return {
     listen: ({ hostname: host, port }: Options) => socket(network.listen({ host, port }, null)),
-    connect: (options: Options) =>
-      network.find({ ...options, host: options.hostname })
-        ? Promise.resolve(socket())
-        : Promise.reject(connectionError("ECONNREFUSED")),
+    async connect({ hostname: host, port }: Options) {
+      await network.reach(host);
+      if (!network.find({ host, port })) throw connectionError("ECONNREFUSED");
+      return socket();
+    },
     networkInterfaces() {
       const { address } = currentProcess().host;
       return [{ name: "eth0", family: "IPv4", address, cidr: `${address}/24` }];

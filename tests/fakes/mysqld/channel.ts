@@ -41,7 +41,9 @@ export class Channel {
 
   stopReceiver(): void {
     this.receives = this.acknowledges = false;
-    this.#dump?.server.close(this.#dump);
+    const dump = this.#dump;
+    this.#dump = null;
+    if (dump !== null) this.#carry(dump, () => dump.server.close(dump));
   }
 
   startApplier(): void {
@@ -89,37 +91,46 @@ export class Channel {
     const { process, storage } = this.server;
     const { SOURCE_HOST: host = "", SOURCE_PORT: port = 3306 } = this.stored.options;
     const { SOURCE_USER: user = "", SOURCE_PASSWORD: password = "" } = this.stored.options;
-    const found = process.host.network.find({ host, port: Number(port) });
+    const { network, address } = process.host;
+    const found = network.isCut(address, host) ? null : network.find({ host, port: Number(port) });
     if (!found?.process.isRunning) throw new ServerError(2003, `Cannot connect to ${host}:${port}`);
-    const dump = this.#dump = (found.service as FakeServer).logIn(
-      { user, password },
-      process.host.address,
-    );
+    const dump = this.#dump = (found.service as FakeServer).logIn({ user, password }, address);
     dump.command = "Binlog Dump GTID";
     dump.variables.set("@replica_uuid", storage.uuid);
     if (this.acknowledges) dump.variables.set("@rpl_semi_sync_replica", "1");
-    dump.onLogged = () => process.after(latencyMs, () => this.#receive());
-    dump.onClose = () => {
-      this.#dump = null;
-      this.#connectAfter(latencyMs);
-    };
+    dump.onLogged = () =>
+      process.after(
+        latencyMs,
+        () => this.#carry(dump, () => process.run(() => this.#receive(dump))),
+      );
+    dump.onClose = () =>
+      this.#carry(dump, () => {
+        if (this.#dump !== dump) return;
+        this.#dump = null;
+        this.#connectAfter(latencyMs);
+      });
     this.#error = null;
     this.#sourceUuid = dump.server.storage.uuid;
-    this.#receive();
+    this.#receive(dump);
   }
 
-  #receive(): void {
-    if (this.#dump === null) return;
-    const source = this.#dump.server;
+  #carry(dump: Session, deliver: () => void): void {
+    const { network, address } = this.server.process.host;
+    network.carry(address, dump.server.process.host.address, deliver);
+  }
+
+  #receive(dump: Session): void {
+    const source = dump.server;
+    if (this.#dump !== dump || !source.sessions.has(dump.id)) return;
     const { binaryLog, binlogBytes } = source.storage;
     const { relayLog } = this.stored;
     const sent = binaryLog.filter((one) =>
-      !relayLog.includes(one) && !this.server.storage.has(one.gtid)
+      !this.server.storage.has(one.gtid) && !relayLog.includes(one)
     );
     relayLog.push(...sent);
     this.#position.read = binlogBytes;
     // What the replica already has is acknowledged only together with a later transaction.
-    if (this.acknowledges && sent.length > 0) this.#dump.acknowledged = binaryLog.length;
+    if (this.acknowledges && sent.length > 0) dump.acknowledged = binaryLog.length;
     source.process.after(latencyMs, () => source.endCommits());
     if (this.applies) this.#apply();
   }

@@ -52,6 +52,8 @@ export const queries: readonly Rule[] = [
     ({ server }) => [{ Log_name: binlogName, File_size: server.storage.binlogBytes }],
   ],
   [/^SHOW BINLOG EVENTS IN \S+ FROM (\d+)/, gtidEvents],
+  // The only binary log has no predecessor.
+  [/^SHOW BINLOG EVENTS IN \S+ LIMIT 3$/, () => [{ Event_type: "Previous_gtids", Info: "" }]],
   [/^SHOW PROCESSLIST$/, ({ server }) => processList(server)],
   [/^SHOW PLUGINS$/, ({ server }) => Array.from(server.storage.plugins, (Name) => ({ Name }))],
   [

@@ -27,8 +27,11 @@ export class Storage {
   readonly channels = new Map<string, StoredChannel>();
   /** It is never rotated, purged or rewound. */
   readonly binaryLog: Transaction[] = [];
+  /** The logged INSERT statements, which stand for the server's rows. */
+  readonly writes = new Set<string>();
   /** Where each transaction starts, and where the log ends. */
   readonly positions = [header.length];
+  readonly #gtids = new Set<string>();
 
   constructor(readonly directory: string) {
     Deno.mkdirSync(directory);
@@ -39,7 +42,7 @@ export class Storage {
   }
 
   has(gtid: string): boolean {
-    return this.binaryLog.some((logged) => logged.gtid === gtid);
+    return this.#gtids.has(gtid);
   }
 
   get binlogBytes(): number {
@@ -49,6 +52,8 @@ export class Storage {
   append(transaction: Transaction): void {
     this.binaryLog.push(transaction);
     const { gtid, sql } = transaction;
+    this.#gtids.add(gtid);
+    if (sql.startsWith("INSERT ")) this.writes.add(sql);
     const file = fakeBinaryLog({ transactions: [{ gtid, ends: sql ? "innodb" : "empty" }] });
     const events = file.subarray(header.length);
     Deno.writeFileSync(`${this.directory}/${binlogName}`, events, { append: true });

@@ -14,16 +14,19 @@ export async function connect(options: ConnectOptions): Promise<Wire> {
   const { socketPath: path, host = "127.0.0.1", port = 3306, connectMs } = options;
   const client = currentProcess();
   const target = path ?? `${host}:${port}`;
-  const server = client.host.network.find(path ? { path } : { host, port })?.service;
+  const { network, address } = client.host;
+  const timedOut = () => timeoutError(`connect to ${target}`, connectMs);
+  if (!path && network.isCut(address, host)) await within(connectMs, network.reach(host), timedOut);
+  const server = network.find(path ? { path } : { host, port })?.service;
   if (!(server instanceof FakeServer)) throw cannotConnect(target, connectionError("ECONNREFUSED"));
   options.connected?.();
   const greeting = new Promise<void>((resolve) =>
     server.process.after(latencyMs, () => client.run(resolve))
   );
-  await within(connectMs, greeting, () => timeoutError(`connect to ${target}`, connectMs));
+  await within(connectMs, greeting, timedOut);
   options.greeted?.();
   try {
-    const session = server.logIn(options, path ? "localhost" : client.host.address);
+    const session = server.logIn(options, path ? "localhost" : address);
     const wire = new FakeWire(client, session);
     return { wire, socket: wire, target, offersTls: true } as unknown as Wire;
   } catch (error) {
@@ -41,7 +44,7 @@ class FakeWire extends EventEmitter {
   constructor(readonly client: FakeProcess, readonly session: Session) {
     super();
     this.threadId = session.id;
-    session.onClose = () => client.after(latencyMs, this.destroy);
+    session.onClose = () => this.#carry(() => client.after(latencyMs, this.destroy));
     client.atExit.add(this.destroy);
   }
 
@@ -51,15 +54,18 @@ class FakeWire extends EventEmitter {
   ): void {
     const { session, session: { server } } = this;
     const reply: typeof done = (error, rows) => {
-      if (server.sessions.has(session.id)) this.client.run(() => done(error, rows));
+      if (!server.sessions.has(session.id)) return;
+      this.#carry(() => this.client.run(() => done(error, rows)));
     };
     const send = () =>
       new Promise((resolve) =>
-        server.process.after(latencyMs, () => {
-          if (server.sessions.has(session.id)) {
-            resolve(execute(session, values.length > 0 ? format(sql, values) : sql));
-          }
-        })
+        this.#carry(() =>
+          server.process.after(latencyMs, () => {
+            if (server.sessions.has(session.id)) {
+              resolve(execute(session, values.length > 0 ? format(sql, values) : sql));
+            }
+          })
+        )
       );
     this.#queue = this.#queue.then(send).then((rows) => reply(null, rows), reply);
   }
@@ -81,7 +87,12 @@ class FakeWire extends EventEmitter {
     this.destroyed = true;
     this.client.atExit.delete(this.destroy);
     // MySQL notices it only after the running statement.
-    this.#queue.then(() => this.session.server.close(this.session));
+    this.#queue.then(() => this.#carry(() => this.session.server.close(this.session)));
     this.client.after(0, () => this.emit("close"));
   };
+
+  #carry(deliver: () => void): void {
+    const { network, address } = this.client.host;
+    network.carry(address, this.session.server.process.host.address, deliver);
+  }
 }

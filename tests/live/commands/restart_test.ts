@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
-import { startCluster } from "../../lab/start_cluster.ts";
 import { assertRecovered, startUnderLoad, waitForJob } from "../rebuild/rebuild_jobs.ts";
 
 Deno.test("MySQL is restarted on three members without losing a write", async (test) => {
@@ -12,31 +11,12 @@ Deno.test("MySQL is restarted on three members without losing a write", async (t
     "invalid option files and a held replica stop nothing": refusals,
     "a failed start ends the run, and another member continues it": failedStart,
     "a server that writes at its start ends the run before the others do": divergingStart,
-    "a failed upgrade command leaves MySQL running": failedUpgrade,
     "an upgrade survives restarts of the agents": interruptedUpgrade,
-    "a read-only cluster stays read-only": readOnlyCluster,
     "a delayed replica with changed options is restarted alone": delayedReplica,
   };
   for (const [name, step] of Object.entries(steps)) {
     if (!await test.step(name, () => step(cluster))) return;
   }
-  await assertRecovered(cluster);
-});
-
-Deno.test("two servers are restarted, and with a witness only if forced", async () => {
-  await using cluster = await startCluster({ size: 2 });
-  cluster.startWorkload({ everyMs: 200 });
-  const primary = await cluster.waitForPrimary();
-  const { term } = await primary.waitForStatus(Boolean);
-  await xenon(primary, "cluster restart");
-  assert.equal((await primary.status())?.term, term + 1);
-  const witness = await cluster.startNode({ witness: true });
-  await primary.xenonOk("cluster", "add", witness.id, "--wait");
-  assert.match(await xenon(witness, "cluster restart", 1), /Writes stop .* --force/);
-  assert.match(await xenon(primary, "mysql restart", 1), /Writes stop .* --force/);
-  const before = await processes(cluster);
-  assert.match(await xenon(witness, "cluster restart --force"), /Restarted 2 servers/);
-  assert.ok((await processes(cluster)).every((one) => !before.includes(one)));
   await assertRecovered(cluster);
 });
 
@@ -110,14 +90,6 @@ async function divergingStart(cluster: Cluster): Promise<void> {
   assert.deepEqual(await first.sql("SHOW DATABASES LIKE 'at_start'"), []);
 }
 
-async function failedUpgrade(cluster: Cluster): Promise<void> {
-  const { replica } = await cluster.roles();
-  Deno.writeTextFileSync(scriptOf(replica), "echo no such package; exit 100");
-  assert.match(await xenon(replica, "mysql restart --upgrade", 1), /code 100.*running again/);
-  const output = Deno.readTextFileSync(`${replica.stateDirectory}/upgrade/output`);
-  assert.equal(output, "no such package\n");
-}
-
 /** The command of the second replica starts mysqld itself, as a package may. */
 async function interruptedUpgrade(cluster: Cluster): Promise<void> {
   const [first, second, primary] = await plannedOrder(cluster);
@@ -155,15 +127,6 @@ async function interruptedUpgrade(cluster: Cluster): Promise<void> {
   assert.equal(job.state, "done", lines.join("\n"));
   for (const node of cluster.nodes) assert.equal(Deno.readTextFileSync(runs(node)), "run\n");
   await xenon(first, "cluster resume");
-}
-
-async function readOnlyCluster(cluster: Cluster): Promise<void> {
-  const { primary } = await cluster.roles();
-  await xenon(primary, "cluster read-only");
-  assert.match(await xenon(primary, "cluster restart"), /Switchover complete[^]*Restarted 3/);
-  assert.equal(await cluster.primary(), null);
-  assert.match(await xenon(primary, "history"), /Stopping MySQL for a restart/);
-  await xenon(primary, "cluster read-write");
 }
 
 async function delayedReplica(cluster: Cluster): Promise<void> {

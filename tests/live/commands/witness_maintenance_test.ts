@@ -1,4 +1,7 @@
-/** Planned work under writes, where only a witness completes the quorum once a server has stopped. */
+/**
+ * Rebuilds and shutdowns under writes, where only a witness completes the quorum once a server has
+ * stopped. tests/assembled/maintenance_cases.ts has restarts and switchovers.
+ */
 import assert from "node:assert/strict";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
@@ -12,8 +15,7 @@ const announcement = /continues alone|only 1 acknowledgement/g;
 const gapMsMax = 5_000;
 
 Deno.test("two servers and a witness", async (test) => {
-  const edit = (text: string) => text.replace("[mysql]\n", '$&upgrade-command = "true"\n');
-  await using cluster = await startCluster({ size: 2, edit });
+  await using cluster = await startCluster({ size: 2 });
   const { step, writes } = await addWitnessAndWriters(cluster, test);
 
   await step("by default, the refusals name the setting", async (_, replica) => {
@@ -24,10 +26,6 @@ Deno.test("two servers and a witness", async (test) => {
     }
     await xenon(replica, "config set raft.min-acknowledgements 0 --cluster --yes", 0);
     await xenon(replica, "cluster restart --dry-run", 0);
-  });
-  await step("an upgrade", async (_, replica) => {
-    await xenon(replica, "cluster restart --upgrade", 2);
-    await assertCount(cluster, 1, { isLowered: false });
   });
   await step("a rebuild", async (_, replica) => {
     await xenon(replica, "mysql rebuildme", 1);
@@ -42,11 +40,6 @@ Deno.test("two servers and a witness", async (test) => {
     await xenon(primary, "mysql restart", 0);
     await assertCount(cluster, 1, { isLowered: false });
   });
-  await step("raft disable on the primary", async (primary) => {
-    await xenon(primary, "raft disable", 1);
-    await writes();
-    await xenon(primary, "raft enable", 0);
-  });
   await cluster.waitHealthy();
   await cluster.assertNothingLost();
 });
@@ -60,28 +53,11 @@ Deno.test("four servers and a witness", async (test) => {
     await xenon(first, "mysql stop", 0);
     await assertCount(cluster, 2, { isLowered: false });
   });
-  await step("a restart of the other three", async (primary) => {
-    await xenon(primary, `cluster restart --skip ${first.id}`, 3);
-    await assertCount(cluster, 2, { isLowered: false });
-  });
-  await step("a rebuild of one of them", async (_, replica) => {
+  await step("a rebuild of a second server", async (_, replica) => {
     await xenon(replica, "mysql rebuildme", 1);
     await assertCount(cluster, 2, { isLowered: false });
   });
-  await step("a switchover while two hosts are down", async (primary, second) => {
-    await xenon(second, "mysql stop", 1);
-    for (const node of [first, second]) await node.kill();
-    await xenon(primary, "cluster switchover", 0);
-    await cluster.waitForPrimary({ except: primary });
-    await assertCount(cluster, 1, { isLowered: true });
-    const refused = await primary.xenon(["mysql", "restart"]);
-    assert.match(refused.stderrTail, /Writes stop .* --force/);
-  });
-  for (const node of cluster.nodes.filter(({ agentAlive }) => !agentAlive)) {
-    await node.startAgent();
-    await node.waitForAgent();
-    await node.xenonOk("mysql", "start");
-  }
+  await first.xenonOk("mysql", "start");
   await cluster.waitHealthy();
   await cluster.assertNothingLost();
 });

@@ -1,4 +1,8 @@
-/** Two zones and a witness keep writing when one zone fails, and never lose an acknowledged write. */
+/**
+ * Two zones and a witness keep writing when one zone fails, and never lose an acknowledged write.
+ * These steps depend on rewinds, unsynced data and waiting commits. tests/assembled/zone_cases.ts has
+ * the other failures.
+ */
 import assert from "node:assert/strict";
 import type { Advice } from "../../../agent/diagnosis/cluster/advice.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
@@ -19,33 +23,11 @@ interface Scene extends Awaited<ReturnType<Zones["roles"]>> {
 /** Long enough for a start and several elections. */
 const electionsMs = 15_000;
 
-const steps: Record<string, (scene: Scene) => Promise<void>> = {
-  async "the other zone's agents stop, and its servers keep acknowledging"(
-    { primary, other, writes },
-  ) {
-    const before = await primary.waitForStatus(() => true);
-    await Promise.all(other.map((node) => node.stopAgent("SIGKILL")));
-    await primary.waitForStatus(({ sentence, quorum: { n, q } }) =>
-      sentence.includes(`${q} of ${n}`)
-    );
-    await writes();
-    assert.equal((await primary.status())?.epoch, before.epoch);
-    await Promise.all(other.map((node) => node.startAgent()));
-  },
+const steps = {
   async "the other zone loses power"({ zones, primary, own, other, continuesIn }) {
     await zones.losePower(other);
     assert.equal(await continuesIn(own), primary);
     await zones.returnPower(other);
-  },
-  async "the primary's zone loses power"({ zones, own, other, continuesIn }) {
-    await zones.losePower(own);
-    await continuesIn(other);
-    await zones.returnPower(own);
-  },
-  async "the other zone is cut off"({ zones, primary, own, other, continuesIn }) {
-    await zones.cutOff(other);
-    assert.equal(await continuesIn(own), primary);
-    await zones.cluster.network.heal();
   },
   async "the primary's zone is cut off"({ zones, primary, own, other, continuesIn, writes }) {
     await zones.cutOff(own);
@@ -74,7 +56,7 @@ const steps: Record<string, (scene: Scene) => Promise<void>> = {
     await assertNotElected(own);
     await zones.returnPower(other);
   },
-};
+} satisfies Record<string, (scene: Scene) => Promise<void>>;
 
 /** No server of the zone is elected, and `why` says that the last writes are elsewhere. */
 async function assertNotElected(zone: Zone): Promise<void> {
@@ -114,7 +96,10 @@ async function rebuildAsAdvised(zones: Zones): Promise<void> {
   }
 }
 
-export async function testZones(layout: Layout): Promise<void> {
+export async function testZones(
+  layout: Layout,
+  names: readonly (keyof typeof steps)[],
+): Promise<void> {
   await testWithHosts(`${layout} survives the loss of a zone`, async (test) => {
     await using zones = await Zones.start(layout);
     const { cluster } = zones;
@@ -137,10 +122,10 @@ export async function testZones(layout: Layout): Promise<void> {
       );
       return primary;
     }
-    for (const [name, step] of Object.entries(steps)) {
+    for (const name of names) {
       const passed = await test.step(name, async () => {
         await writes();
-        await step({ ...await zones.roles(), zones, continuesIn, writes });
+        await steps[name]({ ...await zones.roles(), zones, continuesIn, writes });
         await rebuildAsAdvised(zones);
         await zones.roles();
       });

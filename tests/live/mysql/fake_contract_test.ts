@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { pause } from "../../../lib/real_clock.ts";
 import { accountRows, accountsQuery } from "../../../mysql/accounts/replication_account.ts";
+import { readPreviousGtids } from "../../../mysql/binary_log/previous_gtids.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { findLocalCommits } from "../../../mysql/errant/local_commits.ts";
 import { firstPoll } from "../../../mysql/facts/read_facts.ts";
@@ -137,6 +138,7 @@ async function stateOf(server: Server) {
       pick(replication, "user", "autoPosition", "receiver", "applier", "receiverErrorNumber"),
     transactions: [executed, owned, received].map((gtids) => count(parse(gtids))),
     localCommits: count((await findLocalCommits(query, { from, serverId })).gtids),
+    previousGtids: await readPreviousGtids(query, from.file),
     accounts: accountRows(await query(accountsQuery(["repl"]))),
     acknowledgers: (await query(acknowledgersQuery)).map(({ user }) => user),
     readers: (await readReaders(query, facts.version)).map((reader) =>

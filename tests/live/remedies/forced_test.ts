@@ -10,7 +10,6 @@ import { releasedProgram } from "../support/releases.ts";
 import { testWithSeries } from "../support/series.ts";
 import {
   breakApplier,
-  configure,
   doctor,
   repaired,
   restartAgent,
@@ -20,14 +19,13 @@ import {
   type Scene,
   type Steps,
   stopsAgent,
-  writeOnReplica,
 } from "./steps.ts";
 
 const forced = ({ id }: ClusterNode) => `xenon cluster failover --to ${id} --allow-data-loss`;
 
 /** The part of the refusal's next step that matches. */
-async function refusal(node: ClusterNode, pattern: RegExp, options = ""): Promise<string> {
-  const text = await runCommand(node, forced(node) + options).catch(String);
+async function refusal(node: ClusterNode, pattern: RegExp): Promise<string> {
+  const text = await runCommand(node, forced(node)).catch(String);
   return pattern.exec(text.split("next: ").at(-1) ?? "")?.[0] ?? assert.fail(text);
 }
 
@@ -70,30 +68,6 @@ async function forceWithoutFetch(scene: Scene): Promise<void> {
 }
 
 const steps: Steps = {
-  async "a disabled, stopped and diverged last member with priority 0"(scene) {
-    const { primary, replica, other, advised, write } = scene;
-    const undo = await configure(replica, "raft", "priority = 0");
-    await replica.waitForStatus(({ leader }) => leader !== "");
-    await writeOnReplica(replica, "CREATE DATABASE errant", "DROP DATABASE errant");
-    await advised(replica, "diverged");
-    await replica.sql("STOP REPLICA");
-    await replica.xenonOk("raft", "disable");
-    await lose([primary, other], replica);
-    const errors = (await doctor(replica)).filter(({ severity }) => severity === "error");
-    assert.match(errors[0]?.sentence ?? "", /^No quorum/);
-    assert.doesNotMatch(JSON.stringify(errors), /allow-data-loss/);
-    await runCommand(replica, await refusal(replica, /xenon raft enable/));
-    await runCommand(replica, await refusal(replica, /xenon mysql release/));
-    await runCommand(
-      replica,
-      await refusal(replica, /xenon errant accept \S+ --force/, " --timeout 10"),
-    );
-    await advised(replica, "successor_awaited");
-    await refusal(replica, /priority above 0/);
-    await undo();
-    await write();
-    await readmit(scene, [primary, other]);
-  },
   async "encrypted logs"(scene) {
     await scene.other.sql("SET GLOBAL binlog_encryption = ON");
     await forceWithoutFetch(scene);

@@ -37,15 +37,6 @@ export const settingSteps: Steps = {
     await advised(replica, "init_connect_unsafe");
     await replica.sql("SET GLOBAL init_connect = ''");
   },
-  async "receiver_refused and replica_login_failed"({ cluster, primary, replica, advised }) {
-    const [row] = await replica.sql("SHOW REPLICA STATUS");
-    const alter = `ALTER USER '${row?.Source_User}'@'%' IDENTIFIED BY`;
-    await primary.sql(`${alter} 'another'`);
-    await advised(replica, "replica_login_failed");
-    await replica.sql("STOP REPLICA IO_THREAD", "START REPLICA IO_THREAD");
-    await advised(replica, "receiver_refused");
-    await primary.sql(`${alter} '${cluster.secrets["replication.password"]}'`);
-  },
   async outsider_acknowledges({ cluster, primary, advised }) {
     await using outsider = await cluster.addNode();
     await outsider.startServer();
@@ -75,12 +66,6 @@ export const settingSteps: Steps = {
     await primary.xenonOk("switchover", "--to", replica.id);
     const { message } = await advised(replica, "events_disabled");
     await replica.sql(/ALTER EVENT .* ENABLE/.exec(message)?.[0] ?? "");
-  },
-  async agent_login_failed({ primary, replica, advised }) {
-    await using session = await primary.root();
-    await session.query("ALTER USER root@localhost ACCOUNT LOCK", limit);
-    await advised(replica, "agent_login_failed");
-    await session.query("ALTER USER root@localhost ACCOUNT UNLOCK", limit);
   },
   async "keyless_tables and unsafe_engines"({ primary }) {
     const findings = async (): Promise<{ name: string; fix: string }[]> =>
