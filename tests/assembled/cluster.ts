@@ -154,11 +154,11 @@ export class AssembledCluster {
 
   readonly heal = (): void => this.#network.heal();
 
-  /** Starts clients that write until the end of the test. */
-  readonly startWorkload = async (): Promise<Workload> => {
+  /** Starts clients that write on these servers until the end of the test. */
+  readonly startWorkload = async (servers = this.servers): Promise<Workload> => {
     assert.equal(this.#workload, null, "A workload is running");
     const workload = this.#workload = new Workload();
-    for (const server of this.servers) workload.writeOn(server);
+    for (const server of servers) workload.writeOn(server);
     await workload.writes();
     return workload;
   };

@@ -3,33 +3,30 @@ import assert from "node:assert/strict";
 import { type AssembledCluster, clusterTest, layoutTest } from "./cluster.ts";
 import type { Member } from "./member.ts";
 
-for (const role of ["primary", "replica"]) {
-  layoutTest("2+witness", `a lost ${role} is evicted and replaced`, async (cluster) => {
-    const { primary, replica, other: witness } = cluster;
-    const { cluster: id } = await primary.waitForStatus(({ margin }) => margin.losses === 1);
-    assert.match(await primary.xenon("cluster status"), /writes wait while 1 server is down/);
-    const { writes } = await cluster.startWorkload();
+layoutTest("2+witness", "a lost replica is evicted and replaced", async (cluster) => {
+  const { primary, replica: lost, other: witness } = cluster;
+  const { cluster: id } = await primary.waitForStatus(({ margin }) => margin.losses === 1);
+  assert.match(await primary.xenon("cluster status"), /writes wait while 1 server is down/);
+  const { writes } = await cluster.startWorkload();
 
-    const [lost, survivor] = role === "primary" ? [primary, replica] : [replica, primary];
-    lost.host.killAll();
-    cluster.retire(lost);
-    await survivor.waitForStatus(({ role, sentence }) =>
-      role === "LEADER" && /writes wait/.test(sentence)
-    );
-    const { advice } = await survivor.json("why");
-    const { fix } = advice.findLast(({ name }: { name: string }) => name === "servers_gone");
-    assert.match(await survivor.xenon(`${fix} --dry-run`), /ASYNC/);
-    await survivor.xenon(`${fix} --cluster ${id}`);
-    await writes();
+  lost.host.killAll();
+  cluster.retire(lost);
+  await primary.waitForStatus(({ role, sentence }) =>
+    role === "LEADER" && /writes wait/.test(sentence)
+  );
+  const { advice } = await primary.json("why");
+  const { fix } = advice.findLast(({ name }: { name: string }) => name === "servers_gone");
+  assert.match(await primary.xenon(`${fix} --dry-run`), /ASYNC/);
+  await primary.xenon(`${fix} --cluster ${id}`);
+  await writes();
 
-    const replacement = await cluster.startHost();
-    await survivor.xenon(`cluster add ${replacement.id} --wait`);
-    await survivor.waitForStatus((status) =>
-      status.witness === witness.id && status.margin.losses === 1
-    );
-    await writes();
-  });
-}
+  const replacement = await cluster.startHost();
+  await primary.xenon(`cluster add ${replacement.id} --wait`);
+  await primary.waitForStatus((status) =>
+    status.witness === witness.id && status.margin.losses === 1
+  );
+  await writes();
+});
 
 clusterTest("a disabled, stopped and diverged last member with priority 0", async (cluster) => {
   const { primary, replica, other, advised, write } = cluster;

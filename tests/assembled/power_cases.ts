@@ -1,6 +1,6 @@
 /** The primary loses power before a replica has recovered from its own power failure. */
 import assert from "node:assert/strict";
-import { type AssembledCluster, clusterTest } from "./cluster.ts";
+import { type AssembledCluster, clusterTest, layoutTest } from "./cluster.ts";
 import type { Member } from "./member.ts";
 import { waitFor } from "./wait.ts";
 
@@ -34,6 +34,14 @@ clusterTest("with sync_relay_log = 1, the two replicas suffice", async (cluster)
     append: true,
   });
   return {};
+});
+
+layoutTest("5", "three replicas elect a primary after two hosts lose power", async (cluster) => {
+  const { primary, replica, writable } = cluster;
+  for (const { host } of [replica, primary]) host.losePower();
+  await writable(cluster.replicas);
+  await cluster.write();
+  await Promise.all([primary.startAgent(), replica.startAgent()]);
 });
 
 clusterTest("a forced failover says that it makes an idle member a voter", async (cluster) => {

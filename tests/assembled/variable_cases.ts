@@ -1,7 +1,6 @@
 /** The remedies for MySQL variables and channels that the agent judges without trying them. */
 import assert from "node:assert/strict";
-import { type AssembledCluster, clusterTest } from "./cluster.ts";
-import type { Member } from "./member.ts";
+import { clusterTest } from "./cluster.ts";
 import { waitFor } from "./wait.ts";
 
 clusterTest("server_id_twice", async ({ primary, replica, advised }) => {
@@ -47,38 +46,3 @@ clusterTest("setting: a value of cluster set", async ({ primary }) => {
   const advice = /xenon cluster set replica_parallel_workers=\d+/;
   await primary.repair("setting", advice, (command) => primary.xenon(command));
 });
-
-clusterTest("cluster set: an absent member follows", async (cluster) => {
-  const { primary, replica } = cluster;
-  await withoutErrors(cluster, async () => {
-    await primary.waitForStatus(({ names }) => names?.members?.[replica.id]);
-    await replica.stopAgent("SIGKILL");
-    assert.match(await primary.xenon("cluster set max_connections=321"), /Follows once/);
-    assert.match((await primary.run(`why ${replica.host.name}:8801`)).stdout, /db2/);
-    await replica.startAgent();
-    await waitFor(async () => await valueOf(replica, "max_connections") === "321", "it lacks it");
-    assert.doesNotMatch(await primary.xenon("cluster set"), /not applied/);
-  });
-});
-
-clusterTest("cluster set: replaced configuration files reset nothing", async (cluster) => {
-  const { primary, members } = cluster;
-  const restoreFiles = members.map((member) => member.editConfig({}));
-  await primary.xenon("cluster set max_connections=321");
-  for (const restore of restoreFiles) restore();
-  await Promise.all(members.map((member) => member.xenon("config reload")));
-  await primary.xenon("cluster set long_query_time=3");
-  for (const member of members) assert.equal(await valueOf(member, "max_connections"), "321");
-});
-
-async function valueOf(member: Member, name: string): Promise<string> {
-  return String((await member.sql(`SELECT @@GLOBAL.${name} AS v`))[0]?.v);
-}
-
-/** Runs `work` under writes, none of which may fail. */
-async function withoutErrors(cluster: AssembledCluster, work: () => Promise<void>): Promise<void> {
-  const { writes, errors } = await cluster.startWorkload();
-  await work();
-  await writes();
-  assert.deepEqual(errors, []);
-}

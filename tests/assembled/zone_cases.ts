@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { assertSafe } from "../../sandbox/safety.ts";
 import { type AssembledCluster, layoutTest } from "./cluster.ts";
+import type { Layout } from "./layouts.ts";
 import type { Member } from "./member.ts";
 import { waitFor } from "./wait.ts";
 
@@ -68,8 +69,16 @@ const cases: Record<string, (scene: Scene) => Promise<void>> = {
   },
 };
 
+/** These cases run in only one layout here, and on real servers in the other. */
+const onlyIn: Readonly<Record<string, Layout>> = {
+  "the other zone loses power": "2+2+witness",
+  "both zones reach only the witness, and then the one that continued is lost": "1+1+witness",
+  "both zones lose power in turn, and the outdated one returns first": "2+2+witness",
+};
+
 for (const layout of ["1+1+witness", "2+2+witness"] as const) {
   for (const [name, test] of Object.entries(cases)) {
+    if ((onlyIn[name] ?? layout) !== layout) continue;
     layoutTest(layout, name, async (cluster) => {
       const { primary, servers, zone } = cluster;
       const { writes } = await cluster.startWorkload();

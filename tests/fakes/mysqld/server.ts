@@ -72,6 +72,14 @@ export class FakeServer {
   }
 
   logIn({ user, password, programName: program = "" }: Login, host: string): Session {
+    if (!this.variables.get("protocol_compression_algorithms")!.includes("uncompressed")) {
+      throw new ServerError(3922, "Invalid compression algorithm 'uncompressed'");
+    }
+    // One connection is reserved for an administrator.
+    const reserved = Number(user === "root");
+    if (this.sessions.size >= Number(this.variables.get("max_connections")) + reserved) {
+      throw new ServerError(1040, "Too many connections");
+    }
     this.storage.accounts.check(user, password);
     const id = ++this.#lastSessionId;
     const idle = { command: "Sleep", statement: null, variables: new Map() } as const;

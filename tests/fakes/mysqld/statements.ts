@@ -16,7 +16,7 @@ const rules: readonly Rule[] = [
   [/^SET (.*)/s, set],
   [
     /^RESET PERSIST IF EXISTS `?(\w+)/,
-    ({ server }, name) => void server.storage.persisted.delete(name),
+    ({ server }, name) => server.storage.persist(name, null),
   ],
   [/^INSTALL PLUGIN (\w+)/, installPlugin],
   [/^BEGIN$/, () => {}],
@@ -88,7 +88,7 @@ async function set(session: Session, list: string): Promise<void> {
     }
     const isSwitch = /^(ON|OFF)$/.test(variables.get(name) ?? "");
     const value = { DEFAULT: defaults[name], ...isSwitch && { 0: "OFF", 1: "ON" } }[given] ?? given;
-    if (scope !== "GLOBAL") server.storage.persisted.set(name, value);
+    if (scope !== "GLOBAL") server.storage.persist(name, value);
     if (scope === "PERSIST_ONLY") continue;
     if (name.endsWith("read_only") && value === "ON" && !server.isOn(name)) {
       // MySQL shows super_read_only as ON while the statement still waits.

@@ -23,7 +23,6 @@ export class Storage {
   readonly uuid = crypto.randomUUID();
   readonly accounts = new Accounts();
   readonly plugins = new Set<string>();
-  readonly persisted = new Map<string, string>();
   readonly channels = new Map<string, StoredChannel>();
   /** It is never rotated, purged or rewound. */
   readonly binaryLog: Transaction[] = [];
@@ -39,6 +38,23 @@ export class Storage {
     Deno.writeTextFileSync(`${directory}/binlog.index`, `./${binlogName}\n`);
     for (const name of ["mysql.ibd", "ibtmp1"]) Deno.writeTextFileSync(`${directory}/${name}`, "");
     Deno.writeFileSync(`${directory}/${binlogName}`, header);
+    this.#writePersisted(new Map());
+  }
+
+  /** From mysqld-auto.cnf, which an agent edits while the server is down. */
+  get persisted(): ReadonlyMap<string, string> {
+    const text = Deno.readTextFileSync(`${this.directory}/mysqld-auto.cnf`);
+    const entries: Record<string, { Value: string }> = JSON.parse(text).mysql_dynamic_variables ??
+      {};
+    return new Map(Object.entries(entries).map(([name, { Value }]) => [name, Value]));
+  }
+
+  /** Null removes the variable. */
+  persist(name: string, value: string | null): void {
+    const values = new Map(this.persisted);
+    if (value === null) values.delete(name);
+    else values.set(name, value);
+    this.#writePersisted(values);
   }
 
   has(gtid: string): boolean {
@@ -58,6 +74,12 @@ export class Storage {
     const events = file.subarray(header.length);
     Deno.writeFileSync(`${this.directory}/${binlogName}`, events, { append: true });
     this.positions.push(this.binlogBytes + events.length);
+  }
+
+  #writePersisted(values: ReadonlyMap<string, string>): void {
+    const entries = Object.fromEntries([...values].map(([name, Value]) => [name, { Value }]));
+    const text = JSON.stringify({ Version: 2, mysql_dynamic_variables: entries });
+    Deno.writeTextFileSync(`${this.directory}/mysqld-auto.cnf`, text);
   }
 }
 

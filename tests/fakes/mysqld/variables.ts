@@ -24,6 +24,8 @@ export const defaults: Readonly<Record<string, string>> = {
   lower_case_table_names: "0",
   max_binlog_size: "1073741824",
   max_relay_log_size: "0",
+  net_read_timeout: "30",
+  net_retry_count: "10",
   offline_mode: "OFF",
   partial_revokes: "OFF",
   performance_schema_session_connect_attrs_size: "512",

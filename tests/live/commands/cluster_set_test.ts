@@ -1,4 +1,4 @@
-/** `cluster set` and host names, under writes. */
+/** `cluster set` and host names, under writes. tests/assembled/cluster_set_cases.ts has more cases. */
 import assert from "node:assert/strict";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
@@ -22,21 +22,9 @@ Deno.test("cluster set", async (t) => {
   await using cluster = await startCluster({ mysqld, editServer: withDirectory });
   await guardSteps(t, cluster);
   await t.step("invalid values change nothing", () => withoutErrors(cluster, invalidValues));
-  await t.step("set, change by hand and reset", () => withoutErrors(cluster, setAndReset));
-  await t.step("absent and emptied members follow", () => withoutErrors(cluster, absentMember));
+  await t.step("values that MySQL rewrites", () => withoutErrors(cluster, rewrittenValues));
+  await t.step("a rebuilt member follows", () => withoutErrors(cluster, rebuiltMember));
   await t.step("static values", () => withoutErrors(cluster, staticValues));
-  await t.step("replaced configuration files reset nothing", async () => {
-    for (const { configPath } of cluster.nodes) {
-      Deno.writeTextFileSync(
-        configPath,
-        Deno.readTextFileSync(configPath).replaceAll(/^variables.*/gm, ""),
-      );
-    }
-    const primary = await cluster.waitHealthy();
-    await Promise.all(cluster.nodes.map((node) => node.call("node.reload")));
-    await set(primary, "net_read_timeout=33");
-    assert.deepEqual(await valuesOf("max_connections", cluster.nodes), ["321", "321", "321"]);
-  });
   await t.step("host names, and a pending restart of the agent", async () => {
     const { primary, replica } = await cluster.roles();
     await assert.rejects(primary.xenonOk("why", Deno.hostname()), /Several members/);
@@ -57,17 +45,6 @@ Deno.test("cluster set cannot lock out a cluster of one member", async () => {
 });
 
 const nameOf = (node: ClusterNode) => `${Deno.hostname()}:${node.address.agentPort}`;
-
-/** Runs the command that the warning recommends. */
-async function followWarning(node: ClusterNode, warning: string): Promise<void> {
-  const { troubles } = await node.waitForStatus(({ troubles }) =>
-    troubles.some(({ name }) => name === warning)
-  );
-  await node.xenonOk(
-    ...troubles.find(({ name }) => name === warning)?.fix?.split(" ").slice(1) ?? [],
-  );
-  await node.waitForStatus(({ troubles }) => troubles.every(({ name }) => name !== warning));
-}
 
 async function invalidValues(cluster: Cluster): Promise<void> {
   const { primary } = await cluster.roles();
@@ -101,44 +78,32 @@ async function invalidValues(cluster: Cluster): Promise<void> {
   assert.deepEqual(JSON.parse(await set(primary, "-o", "json")).variables, []);
 }
 
-async function setAndReset(cluster: Cluster): Promise<void> {
-  const { primary, replica, other } = await cluster.roles();
-  const timeouts = () => valuesOf("net_read_timeout", [primary, replica, other]);
-  await other.sql("SET GLOBAL net_read_timeout = 31");
+/** MySQL shows most of these values in another form than they were given in. */
+async function rewrittenValues(cluster: Cluster): Promise<void> {
+  const { primary, replica } = await cluster.roles();
   await set(
     replica,
-    "net_read_timeout=40",
+    "max_connections=321",
     "collation_server=utf8mb4_bin",
     "innodb_buffer_pool_size=200M",
     "long_query_time=0.5",
     "sql_mode=",
     "optimizer_switch=mrr=off",
   );
-  await replica.sql("SET GLOBAL net_read_timeout = 41");
-  assert.match(await set(primary), /is "41" instead of/);
-  await followWarning(replica, "variable_not_set");
-  assert.deepEqual(await timeouts(), ["40", "40", "40"]);
-  await replica.sql("SET GLOBAL net_read_timeout = 42");
-  await primary.sql("SET GLOBAL time_zone = '+02:00'");
-  await followWarning(replica, "setting_differs");
-  await set(primary, "--reset", "net_read_timeout");
-  assert.deepEqual(await timeouts(), ["30", "42", "31"]);
+  const { variables } = JSON.parse(await set(primary, "-o", "json"));
+  assert.deepEqual(
+    new Set(variables.map(({ state }: { state: string }) => state)),
+    new Set(["applied"]),
+  );
   assert.match(await primary.xenonOk("cluster", "restart", "--pending", "--dry-run"), /No member/);
 }
 
-async function absentMember(cluster: Cluster): Promise<void> {
-  const { primary, replica } = await cluster.roles();
-  await replica.stopAgent("SIGKILL");
-  assert.match(await set(primary, "max_connections=321"), /Follows once/);
-  assert.ok((await primary.xenon(["why", nameOf(replica)])).stdoutTail.includes(replica.id));
-  await replica.startAgent();
-  const follows = () => valuesOf("max_connections", [replica]).then(([value]) => value === "321");
-  await cluster.waitFor(follows);
+async function rebuiltMember(cluster: Cluster): Promise<void> {
+  const { replica } = await cluster.roles();
   if (!has(replica.sandbox.version, "the plugin clone")) return;
-  assert.doesNotMatch(await set(primary), /not applied/);
   await replica.sql("RESET PERSIST max_connections");
   await replica.xenonOk("mysql", "rebuildme", "--force");
-  await cluster.waitFor(follows);
+  await cluster.waitFor(async () => (await valuesOf("max_connections", [replica]))[0] === "321");
 }
 
 async function staticValues(cluster: Cluster): Promise<void> {

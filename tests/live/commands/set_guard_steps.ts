@@ -1,6 +1,5 @@
 /** Values that `cluster set` accepts, and that break logins, replication or the next start. */
 import assert from "node:assert/strict";
-import { encodeState } from "../../../agent/state/codec.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
@@ -36,11 +35,9 @@ export async function guardSteps(t: Deno.TestContext, cluster: Cluster): Promise
   await workload.waitForWrites();
   await t.step("a value that breaks logins is undone on the first replica", () => logins(cluster));
   await t.step("so is one that stops the applier", () => applier(cluster));
-  await t.step("a member that returns undoes it by itself", () => returning(cluster));
   if (has(cluster.nodes[0]!.sandbox.version, "SET PERSIST")) {
     await t.step("a restart that is unusable is repeated without it", () => restart(cluster));
     await t.step("so is one that refuses logins", () => lockedRestart(cluster));
-    await t.step("a trial that its agent does not finish is undone", () => brokenTrial(cluster));
     await t.step("a value that had started before is reset", () => resetUnusable(cluster));
   }
   await cluster.assertNothingLost();
@@ -121,23 +118,6 @@ async function applier(cluster: Cluster): Promise<void> {
   await assertUnchanged(cluster);
 }
 
-async function returning(cluster: Cluster): Promise<void> {
-  const { primary, replica } = await cluster.roles();
-  await replica.stopAgent("SIGKILL");
-  {
-    await using _ = await occupy(cluster, [replica]);
-    await set(primary, "max_connections=32");
-    await replica.startAgent();
-    await replica.waitForStatus(({ troubles }) =>
-      troubles.some(({ name, sentence }) => name === "variable_not_set" && /undone/.test(sentence))
-    );
-    assert.deepEqual(await valuesOf("max_connections", [primary, replica]), ["32", "200"]);
-  }
-  await set(primary, "--reset", "max_connections");
-  await cluster.waitHealthy();
-  await assertUnchanged(cluster);
-}
-
 async function restart(cluster: Cluster): Promise<void> {
   const { primary, replicas } = await cluster.roles();
   const name = "performance_schema_digests_size";
@@ -175,22 +155,6 @@ async function lockedRestart(cluster: Cluster): Promise<void> {
   await set(primary, "--reset", "back_log");
   assert.equal(await cluster.waitHealthy(), primary);
   assert.deepEqual(await valuesOf("back_log", cluster.nodes), before);
-}
-
-/** Leaves the state of an agent that was killed after its SET GLOBAL, with logins broken. */
-async function brokenTrial(cluster: Cluster): Promise<void> {
-  const { primary, replica } = await cluster.roles();
-  await set(primary, "net_retry_count=11");
-  await replica.stopAgent("SIGKILL");
-  const state = JSON.parse(Deno.readTextFileSync(replica.statePath));
-  state.payload.memory.variables.net_retry_count.incomplete = true;
-  Deno.writeTextFileSync(replica.statePath, encodeState(state.payload));
-  await replica.sql("SET GLOBAL protocol_compression_algorithms = 'zstd'");
-  await replica.startAgent();
-  await cluster.waitFor(() => replica.log().includes("unusable with net_retry_count=11 (logins"));
-  assert.equal(await cluster.waitHealthy(), primary);
-  await set(primary, "--reset", "net_retry_count");
-  await assertUnchanged(cluster);
 }
 
 async function resetUnusable(cluster: Cluster): Promise<void> {

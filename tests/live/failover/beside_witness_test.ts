@@ -1,6 +1,6 @@
 /**
  * The primary is lost beside a witness, and the printed command brings writes back.
- * tests/assembled/forced_cases.ts also loses the replica.
+ * tests/assembled/forced_cases.ts loses the replica instead.
  */
 import assert from "node:assert/strict";
 import { assertSameData } from "../../../sandbox/safety.ts";

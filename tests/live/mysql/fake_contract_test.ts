@@ -5,6 +5,7 @@ import { pause } from "../../../lib/real_clock.ts";
 import { accountRows, accountsQuery } from "../../../mysql/accounts/replication_account.ts";
 import { readPreviousGtids } from "../../../mysql/binary_log/previous_gtids.ts";
 import { Connection } from "../../../mysql/client/client.ts";
+import type { DatabaseError } from "../../../mysql/client/client_error.ts";
 import { findLocalCommits } from "../../../mysql/errant/local_commits.ts";
 import { firstPoll } from "../../../mysql/facts/read_facts.ts";
 import { count, parse } from "../../../mysql/gtid.ts";
@@ -74,15 +75,20 @@ interface Server {
 
 Deno.test("the fake server behaves like MySQL", async (test) => {
   const expected: unknown[] = [];
-  await withFakeHosts(async (network) => {
+  const expectedLogins = await withFakeHosts(async (network) => {
     for await (const { read } of perform(await fake(network, 1), await fake(network, 2))) {
       await pause(2_000);
       expected.push(await read());
     }
+    return await refusedLogins(await fake(network, 3));
   });
   await using first = await LabServer.start(1);
   await using second = await LabServer.start(2);
-  for await (const { name, read } of perform(await real(first), await real(second))) {
+  const source = await real(first);
+  await test.step("logins that a variable prevents", async () => {
+    assert.deepEqual(await refusedLogins(source), expectedLogins);
+  });
+  for await (const { name, read } of perform(source, await real(second))) {
     const state = expected.shift();
     const isSame = await test.step(name, async () => {
       await nullOnTimeout(
@@ -115,6 +121,31 @@ async function* perform(source: Server, replica: Server) {
   }
 }
 
+/** For each setting, how many logins succeed beside one session, and the error of the next. */
+async function refusedLogins(server: Server) {
+  await using admin = await server.connect();
+  const query = (sql: string) => admin.query(sql, limit);
+  const refusals = [];
+  for (
+    const [name, value] of [["protocol_compression_algorithms", "'zstd'"], ["max_connections", 3]]
+  ) {
+    await waitFor(async () =>
+      Number((await query("SHOW GLOBAL STATUS LIKE 'Threads_connected'"))[0]?.Value) === 1
+    );
+    const before = (await query(`SELECT @@GLOBAL.${name} AS v`))[0]?.v;
+    await query(`SET GLOBAL ${name} = ${value}`);
+    await using sessions = new AsyncDisposableStack();
+    let logins = 0;
+    try {
+      for (; logins < 9; logins++) sessions.use(await server.connect());
+    } catch (error) {
+      refusals.push({ name, logins, errno: (error as DatabaseError).errno });
+    }
+    await query(`SET GLOBAL ${name} = ${Number(before) || `'${before}'`}`);
+  }
+  return refusals;
+}
+
 /** What an agent reads, without paths, positions and UUIDs. */
 async function stateOf(server: Server) {
   await using connection = await server.connect();
@@ -138,6 +169,9 @@ async function stateOf(server: Server) {
       pick(replication, "user", "autoPosition", "receiver", "applier", "receiverErrorNumber"),
     transactions: [executed, owned, received].map((gtids) => count(parse(gtids))),
     localCommits: count((await findLocalCommits(query, { from, serverId })).gtids),
+    netVariables: await query("SHOW GLOBAL VARIABLES LIKE 'net_re%'").then((rows) =>
+      rows.map(({ Value }) => Value)
+    ),
     previousGtids: await readPreviousGtids(query, from.file),
     accounts: accountRows(await query(accountsQuery(["repl"]))),
     acknowledgers: (await query(acknowledgersQuery)).map(({ user }) => user),
