@@ -70,6 +70,7 @@ export const agentDirectories: readonly string[] = [
   "agent/features/data/backup/",
   "agent/features/data/verify/",
   "agent/features/mysql/restart/",
+  "agent/features/mysql/start/",
   "agent/features/monitoring/metrics/",
   "agent/features/web/auth/",
   "agent/features/cluster/join/",

@@ -72,6 +72,7 @@ export class Node implements RunningNode {
     if (!this.#services.protocol.witness) watch.start();
     healthChecks.start();
     using _stateDirectory = this.#parts.stateDirectory.start();
+    using _safeStart = this.#services.protocol.witness ? null : this.#parts.safeStart.start();
     operations.start();
     this.#parts.standby.start();
     try {
@@ -313,6 +314,10 @@ export class Node implements RunningNode {
     this.#parts.unlogged.observe(facts);
     this.#services.objects.observe();
     const at = clock.now();
+    // A start can leave read_only off while super_read_only reads ON. In the other roles, a request
+    // that still waits looks the same.
+    const isOpen = facts?.readOnly === false && this.state.role === "follower";
+    if (isOpen) view = { ...view, superWritable: true, writable: !facts.offlineMode };
     const complete = completeView(view, config.mysql.followerSysvars.settings, {
       unappliedMs: this.#parts.downtime.observe(this.state, view, at),
       ...reconciler.beforeReport(view, facts),

@@ -38,6 +38,7 @@ import { MemberContacts } from "../features/monitoring/checks/member_contacts.ts
 import { HealthProbes } from "../features/monitoring/checks/probes.ts";
 import { type Cooldown, cooldownOf } from "../features/mysql/watch/cooldown.ts";
 import type { LeaderEnd } from "../features/mysql/watch/view.ts";
+import { SafeStart } from "../features/mysql/start/safe_start.ts";
 import { Watch } from "../features/mysql/watch/watch.ts";
 import { DowntimeEstimator } from "../features/monitoring/status/downtime.ts";
 import { ApplierSizing } from "../features/cluster/failover/applier_sizing.ts";
@@ -81,6 +82,7 @@ export class NodeParts {
   readonly rewind: Rewind;
   readonly readerWarnings: ReaderWarnings;
   readonly errants: ErrantReconciler;
+  readonly safeStart: SafeStart;
   readonly watch: Watch;
   readonly health: Health;
   readonly stateDirectory: StateDirectoryCheck;
@@ -133,6 +135,7 @@ export class NodeParts {
     });
     const beforeSkip = (gtids: string) => this.skips.expect(gtids);
     this.errants = new ErrantReconciler({ ...context, beforeSkip });
+    this.safeStart = new SafeStart(context);
     this.watch = this.#createWatch(node);
     this.health = new Health(context);
     this.readerWarnings = new ReaderWarnings(context);
@@ -173,7 +176,14 @@ export class NodeParts {
       busy: () => this.interpreter.busy || context.jobs().controlReason !== null,
     });
     const { exchanges, interpreter, throttle, applier } = this;
-    this.reconciler = new Reconciler({ ...context, interpreter, errants, throttle, applier });
+    this.reconciler = new Reconciler({
+      ...context,
+      interpreter,
+      errants,
+      throttle,
+      applier,
+      beforePreparation: () => this.safeStart.beforePreparation(),
+    });
     const archiveHold = () => backups.purgeHold();
     const { fencer } = interpreter;
     this.operations = new Operations({ ...context, ...node, watch, fencer, reads, archiveHold });
@@ -234,7 +244,8 @@ export class NodeParts {
       ...this.#context,
       cooldown: () => this.cooldown(),
       released: () => this.#context.release.released,
-      startBlocker: (requested) => this.rewind.startBlocker(requested),
+      startBlocker: async (requested) =>
+        await this.rewind.startBlocker(requested) ?? await this.safeStart.startBlocker(requested),
       errant: (facts, following) => this.errants.observe(facts, following),
       following: () => {
         const { role, durable } = this.loop.state;

@@ -6,6 +6,7 @@
 import { basename } from "node:path";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { has } from "../../mysql/capabilities.ts";
+import { parsePersisted, skipStartNames } from "../../mysql/server/next_start.ts";
 import type { LogLocation, ServerVariables } from "../../mysql/server/server_variables.ts";
 import { parseVersion, type Version } from "../../mysql/version.ts";
 import type { Directories } from "./directories.ts";
@@ -90,12 +91,14 @@ export function persistedSettings(
   { version, timestampMs }: { readonly version: Version; readonly timestampMs: number },
 ): string | null {
   if (!has(version, "SET PERSIST")) return null;
-  const on: Entry = {
-    Value: "ON",
-    Metadata: { Host: "localhost", User: "xenon", Timestamp: timestampMs * 1_000 },
-  };
+  const old = parsePersisted(before ?? "");
+  // The later of read_only and super_read_only wins.
+  const Timestamp = Math.max(timestampMs * 1_000, (old?.get("read_only")?.at ?? 0) + 1);
+  const on: Entry = { Value: "ON", Metadata: { Host: "localhost", User: "xenon", Timestamp } };
   const skip = dialectOf(version).variables.skipReplicaStart;
-  const skipStart: Entries = skip === undefined ? {} : { [skip]: on };
+  const skipStart: Entries = Object.fromEntries(
+    skipStartNames.filter((name) => name === skip || old?.has(name)).map((name) => [name, on]),
+  );
   const readOnly: Entries = { super_read_only: on };
   const kept = parse(before);
   // Newer servers also read format 1, and convert it at the next SET PERSIST.

@@ -239,7 +239,11 @@ const lockState = /^Waiting for (global read|commit) lock/;
 
 /** The statements of a fence, identical in every version. */
 export const fenceSql = {
-  requestSuperReadOnly: "SET GLOBAL super_read_only = ON",
+  /**
+   * The first assignment normally sets both. It does nothing on a server that has turned read_only off
+   * during its start: that one accepts writes, although super_read_only reads ON.
+   */
+  requestSuperReadOnly: "SET GLOBAL super_read_only = ON, GLOBAL read_only = ON",
   kill: (id: number) => `KILL CONNECTION ${id}`,
   /** Must run before `sessions`. */
   look: "SELECT @@GLOBAL.super_read_only AS super_read_only, @@GLOBAL.read_only AS read_only, " +

@@ -7,6 +7,9 @@
  * a service, systemctl starts and stops it.
  */
 
+import { resolve } from "node:path";
+import { writeAtomically } from "../../lib/files.ts";
+import { endingReadOnly, initFileEffects } from "./next_start.ts";
 import { isEnding, isReleased, type Liveness } from "./process_stat.ts";
 import { describeResult, run, startDetached, succeeded } from "../../lib/process.ts";
 import { realIndex } from "../binary_log/files.ts";
@@ -125,6 +128,11 @@ export class MysqlServer {
   /** The options that would stop its next start; see `findOptionErrors`. */
   async optionErrors(mysqld: string, running: readonly string[]): Promise<readonly OptionError[]> {
     return await findOptionErrors({ mysqld, args: (await startOf(this.#settings)).args }, running);
+  }
+
+  /** The arguments of its unit, or the agent's own without the read-only options. */
+  async startArguments(): Promise<readonly string[]> {
+    return (await startOf(this.#settings)).args;
   }
 
   /** Its data, log, redo and undo directories, as the option files name them. */
@@ -276,6 +284,7 @@ export class MysqlServer {
       settings.mysqld,
       ...ownArguments(settings),
       ...closed ? readOnlyStartOptions(version, namedLibraries(ownArguments(settings))) : [],
+      ...closed ? await readOnlyInitFile(ownArguments(settings), version, paths) : [],
     ], { outputFile: errorLog });
     const process = livingProcess(pid);
     if (process === null) {
@@ -305,6 +314,22 @@ export class MysqlServer {
       this.whyItDied(),
     );
   }
+}
+
+/** An init_file that would make the server writable is replaced by a copy with one more statement. */
+async function readOnlyInitFile(
+  args: readonly string[],
+  { major, minor }: Version,
+  { dataDirectory }: ServerPaths,
+): Promise<readonly string[]> {
+  const name = readWritten(args, `${major}.${minor}`).options.get("init-file");
+  if (!name) return [];
+  // mysqld reports a file that is missing.
+  const text = await Deno.readTextFile(resolve(dataDirectory, name)).catch(() => "");
+  if (!initFileEffects(text).writable) return [];
+  const copy = `${dataDirectory}/xenon-init.sql`;
+  await writeAtomically(copy, endingReadOnly(text), { owner: await Deno.stat(dataDirectory) });
+  return [`--init-file=${copy}`];
 }
 
 /**

@@ -9,10 +9,11 @@ import type { Version } from "../version.ts";
 
 /** The semi-sync timeout: 49 days, effectively infinite. */
 const neverMs = 4_294_967_295;
+const firstOption = "--super-read-only=ON";
 
 /**
- * Command-line options, which override the option file and persisted settings. `libraries` are the
- * plugin libraries that the option file loads.
+ * Command-line options. They override the option files, but not what follows them in `next_start.ts`.
+ * `libraries` are the plugin libraries that the option file loads.
  */
 export function readOnlyStartOptions(version: Version, libraries = ""): readonly string[] {
   const older = has(version, "the libraries semisync_master and semisync_slave");
@@ -26,7 +27,7 @@ export function readOnlyStartOptions(version: Version, libraries = ""): readonly
   const dialect = dialectOf(version, names, ofReplica ?? names);
   const { semiSyncSource: source, semiSyncReplica: replica, variables } = dialect;
   return [
-    "--super-read-only=ON",
+    firstOption,
     variables.skipReplicaStart === "skip_replica_start"
       ? "--skip-replica-start=ON"
       : "--skip-slave-start",
@@ -37,6 +38,13 @@ export function readOnlyStartOptions(version: Version, libraries = ""): readonly
     `--loose-${dashed(replica.enabled)}=OFF`,
     `--loose-${dashed(source.timeout)}=${neverMs}`,
   ];
+}
+
+/** The arguments of a server without those that the agent has added, which come last. */
+export function withoutStartOptions(args: readonly string[]): readonly string[] {
+  const first = args.lastIndexOf(firstOption);
+  const isAgents = first >= 0 && args.slice(first).some((arg) => arg.endsWith(`=${neverMs}`));
+  return isAgents ? args.slice(0, first) : args;
 }
 
 /** From 8.0.26 on each plugin has an old and a new library. A server given both loads neither. */

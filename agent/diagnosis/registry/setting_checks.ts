@@ -49,6 +49,13 @@ export const settingChecks = {
     remedy: "correct the error in MySQL's error log, and start MySQL",
     command: commands.startMysql,
   },
+  start_unsafe: {
+    severity: "warning",
+    title: "MySQL could restart writable, or with unsafe replication",
+    details: "See [A safe start](requirements.md#a-safe-start).",
+    election: "ignored",
+    remedy: "remove the persisted variable, option or statement that the message names",
+  },
   server_id_twice: {
     severity: "error",
     title: "Two members have the same server_id",

@@ -1,4 +1,4 @@
-/** doctor names the mysqld_safe of a real server, and its advice leaves that server running. */
+/** Starts of mysqld that the agent does not control: by mysqld_safe, and with other settings. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { readHostFacts } from "../../../agent/features/monitoring/checks/read_host_facts.ts";
@@ -11,6 +11,14 @@ import { livingProcess } from "../../../mysql/server/server_process.ts";
 import { configOf } from "../../fakes/host_facts.ts";
 import { LabServer } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { startSteps } from "./start_steps.ts";
+import { runSteps } from "./steps.ts";
+
+Deno.test("a former primary restarts read-only", async (test) => {
+  await using cluster = await startCluster();
+  await runSteps(test, cluster, startSteps(cluster.nodes[0]!));
+});
 
 await testWithSeries(
   "doctor names mysqld_safe",

@@ -59,6 +59,8 @@ export interface ReconcilerOptions extends
   readonly errants: Pick<ErrantReconciler, "skip">;
   readonly throttle: Pick<Throttle, "adjust">;
   readonly applier: Pick<ApplierSizing, "observe">;
+  /** Reports the operator's persisted values that the preparation would replace. */
+  readonly beforePreparation?: () => Promise<void>;
 }
 
 /** Runs one round at a time. */
@@ -139,6 +141,8 @@ export class Reconciler {
       return this.#lastBlocker;
     }
     if (run !== this.#prepared) {
+      await this.#options.beforePreparation?.();
+      if (this.#options.interpreter.busy || this.#options.state().role !== "follower") return null;
       await this.#options.database.prepare();
       this.#prepared = run;
     }
@@ -234,6 +238,8 @@ export class Reconciler {
     if (interpreter.busy || state.transfer !== null) return null;
     const run = runOf(poll.view);
     if (run !== this.#prepared) {
+      await this.#options.beforePreparation?.();
+      if (this.#options.state().op !== state.op) return null;
       // The server was writable when this agent started, and the previous agent's statement may
       // still be running.
       await database.prepare(true);

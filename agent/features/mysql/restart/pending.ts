@@ -144,7 +144,7 @@ function statAll(paths: readonly string[]): Promise<(Deno.FileInfo | null)[]> {
 }
 
 /** A text that changes with any of the files. */
-async function fingerprintOf(paths: readonly string[]): Promise<string> {
+export async function fingerprintOf(paths: readonly string[]): Promise<string> {
   return (await statAll(paths)).map((file) => [file?.ino, file?.size, file?.mtime?.getTime()]).join(
     " ",
   );

@@ -1,0 +1,208 @@
+/**
+ * Keeps the next start of a member's mysqld read-only and without replication, whoever starts it.
+ *
+ * The agent restores its own persisted variables, and reports every value that it replaces. It leaves
+ * an operator's read_only = OFF in place where a later super_read_only overrides it. It only warns
+ * about option files, arguments and init_file.
+ */
+import { persistedSettings } from "../../../../backup/files/first_start.ts";
+import { mayExist, unlessMissing, writeAtomically } from "../../../../lib/files.ts";
+import { Periodic } from "../../../../lib/periodic.ts";
+import { serialQueue } from "../../../../lib/serial_queue.ts";
+import { messageOf } from "../../../../lib/text.ts";
+import { has } from "../../../../mysql/capabilities.ts";
+import { databaseCauseOf } from "../../../../mysql/client/client_error.ts";
+import { persistReadOnly } from "../../../../mysql/plans/plan_prepare.ts";
+import {
+  isSafelyPersisted,
+  type Persisted,
+  persistedOff,
+  readOnlyOffWins,
+} from "../../../../mysql/server/next_start.ts";
+import { versionOf } from "../../../../mysql/server/server.ts";
+import type { Version } from "../../../../mysql/version.ts";
+import { isManaged } from "../../../../raft/model/state.ts";
+import { listed } from "../../../diagnosis/cluster/text.ts";
+import { describe, type Finding } from "../../../diagnosis/registry/finding.ts";
+import type { Context } from "../../context.ts";
+import { acceptsWrites, checkPersisted, checkStart, startsWritable } from "./findings.ts";
+import { type StartFacts, StartFiles } from "./start_files.ts";
+
+type Options = Pick<
+  Context,
+  | "clock"
+  | "date"
+  | "log"
+  | "state"
+  | "facts"
+  | "jobs"
+  | "node"
+  | "query"
+  | "location"
+  | "mysqlServer"
+  | "recordEvent"
+  | "reportFindings"
+>;
+
+const intervalMs = 1_000;
+const retryMs = 30_000;
+/** How long the status mentions a value that the agent has replaced. */
+const noteMs = 3_600_000;
+
+export class SafeStart {
+  readonly #options: Options;
+  readonly #files: StartFiles;
+  readonly #queued = serialQueue();
+  /** The files for which statements were last run, and their error. */
+  #tried: { facts: StartFacts; at: number; failure: Finding | null } | null = null;
+  /** Whether the agent's entries have been seen, so that their absence is an operator's change. */
+  #wasSafe = false;
+  /** Of the executable, while the agent refuses to start it. */
+  #refusedVersion: Version | null = null;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#files = new StartFiles(options);
+  }
+
+  start(): Disposable {
+    return new Periodic({ ...this.#options, run: () => this.#check(false), intervalMs }).start();
+  }
+
+  /** The preparation of a server removes a persisted read_only. This does it first, and reports it. */
+  beforePreparation(): Promise<void> {
+    return this.#check(true);
+  }
+
+  /** Corrects mysqld-auto.cnf of the stopped server. Returns why it must not start, or null. */
+  async startBlocker(requested: boolean): Promise<string | null> {
+    const { state, location, mysqlServer, log } = this.#options;
+    if (!isManaged(state().durable)) return null;
+    try {
+      const version = this.#refusedVersion ?? await versionOf(location.mysqld);
+      const facts = await this.#queued(() => this.#files.read(version, null));
+      await this.#correctFile(facts);
+      // The agent cannot add options to a unit. Without another primary, the cluster may need this server.
+      const now = state();
+      const refuses = !requested && !mysqlServer.startsReadOnly && now.role === "follower" &&
+        now.leader !== null && startsWritable(facts.own, version);
+      this.#refusedVersion = refuses ? version : null;
+      const findings = checkStart(facts.own, version);
+      this.#options.reportFindings("start", findings);
+      return refuses ? `it would start writable, because ${findings.map(describe)[0]}` : null;
+    } catch (error) {
+      log.write("warning", `Cannot check that MySQL starts read-only: ${messageOf(error)}`, {});
+      return null;
+    }
+  }
+
+  #check(removesReadOnly: boolean): Promise<void> {
+    const { log } = this.#options;
+    return this.#queued(() => this.#checkRunning(removesReadOnly)).catch((error) =>
+      log.write("debug", `Cannot check the next start of MySQL: ${messageOf(error)}`, {})
+    );
+  }
+
+  async #checkRunning(removesReadOnly: boolean): Promise<void> {
+    const { state, facts: polled, node, jobs, reportFindings, clock } = this.#options;
+    if (!isManaged(state().durable)) {
+      this.#wasSafe = false;
+      return reportFindings("start", []);
+    }
+    const server = polled();
+    const pid = node()?.serverProcess?.pid;
+    if (server === null || pid === undefined || jobs().controlReason !== null) return;
+    this.#refusedVersion = null;
+    const { version } = server;
+    const read = () => this.#files.read(version, pid);
+    let facts = await read();
+    const { persisted } = facts;
+    const removes = removesReadOnly && persisted?.has("read_only") === true;
+    if (persisted === null || !has(version, "SET PERSIST")) this.#tried = null;
+    else if (isSafelyPersisted(persisted, version) && !removes) {
+      this.#tried = null;
+      this.#wasSafe = true;
+    } else if (removes || this.#tried?.facts !== facts || clock.now() - this.#tried.at >= retryMs) {
+      const statements = persistReadOnly(server).map(({ sql }) => sql);
+      const failure = await this.#persist(statements, { persisted, removes, read });
+      facts = await read();
+      this.#tried = { facts, at: clock.now(), failure };
+    }
+    const ofOwn = checkStart(facts.own, version);
+    const ofRepeated = facts.repeated === null ? [] : checkStart(facts.repeated, version);
+    reportFindings("start", [
+      ...this.#tried?.failure ? [this.#tried.failure] : checkPersisted(facts, server.durability),
+      ...ofOwn.length > 0 ? ofOwn : ofRepeated,
+    ]);
+  }
+
+  /** Returns the warning if a statement fails. */
+  async #persist(
+    statements: readonly string[],
+    { persisted, removes, read }: {
+      readonly persisted: Persisted;
+      readonly removes: boolean;
+      readonly read: () => Promise<StartFacts>;
+    },
+  ): Promise<Finding | null> {
+    const { query, state } = this.#options;
+    const reset = "RESET PERSIST IF EXISTS read_only";
+    try {
+      for (const sql of statements.filter((sql) => sql !== reset)) {
+        // A release gives the persisted variables back to the operator.
+        if (!isManaged(state().durable)) return null;
+        await query(sql);
+      }
+      this.#reportReplaced(persisted);
+      // The entry of read_only is still the later one if the clock was ahead.
+      if (removes || readOnlyOffWins((await read()).persisted ?? persisted)) {
+        await query(reset);
+        const value = persisted.get("read_only")?.value;
+        this.#report(`removed the persisted read_only = ${value}`);
+      }
+      return null;
+    } catch (error) {
+      // A server that has stopped responding is reported elsewhere.
+      if (databaseCauseOf(error)?.kind !== "sql") throw error;
+      const sql = [...new Set([...statements, reset])].join("; ");
+      const message = `the agent cannot persist a read-only start (${messageOf(error)}), so ` +
+        `after a restart MySQL can ${acceptsWrites}`;
+      return { name: "start_unsafe", message, fix: `run in MySQL: ${sql}`, sql };
+    }
+  }
+
+  /** For a value that was persisted just before a crash, or while the agent was down. */
+  async #correctFile({ persisted, persistedPath: path, version }: StartFacts): Promise<void> {
+    const { mysqlServer, date } = this.#options;
+    if (persisted === null || isSafelyPersisted(persisted, version)) return;
+    const { dataDirectory } = await mysqlServer.paths();
+    // A new file would keep mysqld from initializing an empty directory.
+    if (!await mayExist(`${dataDirectory}/mysql.ibd`)) return;
+    const before = await unlessMissing(Deno.readTextFile(path));
+    const text = persistedSettings(before, { version, timestampMs: date() });
+    // Something else may have started the server, which then writes the file too.
+    if (text === null || await mysqlServer.identify() !== null) return;
+    await writeAtomically(path, text, { mode: 0o640, owner: await Deno.stat(dataDirectory) });
+    this.#reportReplaced(persisted);
+  }
+
+  #reportReplaced(before: Persisted): void {
+    const off = persistedOff(before);
+    if (off.length > 0) this.#report(`changed the persisted ${listed(off, "and")} from OFF to ON`);
+    else if (this.#wasSafe && !readOnlyOffWins(before)) {
+      this.#report("restored the persisted variables that were removed");
+    }
+    this.#wasSafe = false;
+  }
+
+  #report(change: string): void {
+    const { clock, recordEvent, reportFindings } = this.#options;
+    const message =
+      `the agent ${change}, because MySQL must start read-only and without replication`;
+    recordEvent("change_reverted", message.replace("the", "The"));
+    const fix = "remove the statement from any script that would repeat it";
+    const note: Finding = { name: "start_unsafe", severity: "note", message, fix };
+    const endsAt = clock.now() + noteMs;
+    reportFindings("start_corrected", () => clock.now() < endsAt ? [note] : []);
+  }
+}

@@ -1,0 +1,79 @@
+/** Reads what the next start of mysqld would read: its options, persisted variables and init_file. */
+import { resolve } from "node:path";
+import { unlessMissing } from "../../../../lib/files.ts";
+import { serverArguments } from "../../../../mysql/server/choose_process.ts";
+import {
+  parsePersisted,
+  type Persisted,
+  persistedFileName,
+} from "../../../../mysql/server/next_start.ts";
+import type { ServerOptions } from "../../../../mysql/server/option_files.ts";
+import { readWritten } from "../../../../mysql/server/server_location.ts";
+import { argumentsOf } from "../../../../mysql/server/server_process.ts";
+import { withoutStartOptions } from "../../../../mysql/server/start_options.ts";
+import type { Version } from "../../../../mysql/version.ts";
+import type { AgentContext } from "../../context.ts";
+import { fingerprintOf } from "../restart/pending.ts";
+
+/** One way in which the server can be started. */
+export interface Start {
+  readonly options: ServerOptions;
+  readonly initFile: { readonly path: string; readonly text: string } | null;
+}
+
+export interface StartFacts {
+  readonly version: Version;
+  readonly persistedPath: string;
+  /** Null if the file is damaged, or the agent cannot read it. */
+  readonly persisted: Persisted | null;
+  /** The start by the agent or the unit. */
+  readonly own: Start;
+  /** A start with the running server's arguments, as by mysqld_safe or an operator. */
+  readonly repeated: Start | null;
+}
+
+/** Reading the arguments of a unit runs systemctl. */
+const argumentsMs = 60_000;
+
+export class StartFiles {
+  readonly #context: Pick<AgentContext, "mysqlServer" | "clock">;
+  #own = { at: -Infinity, args: [] as readonly string[] };
+  #last: { fingerprint: string; paths: readonly string[]; facts: StartFacts } | null = null;
+
+  constructor(context: Pick<AgentContext, "mysqlServer" | "clock">) {
+    this.#context = context;
+  }
+
+  /** Returns the same object until something changes, because reads block while a disk is stalled. */
+  async read(version: Version, pid: number | null): Promise<StartFacts> {
+    const { mysqlServer, clock } = this.#context;
+    if (clock.now() - this.#own.at >= (pid === null ? 1_000 : argumentsMs)) {
+      this.#own = { at: clock.now(), args: await mysqlServer.startArguments() };
+    }
+    const files = await fingerprintOf(this.#last?.paths ?? []);
+    const fingerprint = JSON.stringify([version.text, pid, this.#own.args, files]);
+    if (this.#last?.fingerprint === fingerprint) return this.#last.facts;
+    const { dataDirectory } = await mysqlServer.paths();
+    const persistedPath = `${dataDirectory}/${persistedFileName}`;
+    const persisted = await unlessMissing(Deno.readTextFile(persistedPath))
+      .then((text) => parsePersisted(text ?? "{}"), () => null);
+    const paths = [persistedPath];
+    const startWith = async (args: readonly string[]): Promise<Start> => {
+      const written = readWritten(args, `${version.major}.${version.minor}`);
+      const { options } = written;
+      paths.push(...written.paths, ...written.directories);
+      const name = options.get("init-file");
+      if (!name) return { options, initFile: null };
+      const path = resolve(dataDirectory, name);
+      paths.push(path);
+      // mysqld does not start without that file.
+      return { options, initFile: { path, text: await Deno.readTextFile(path).catch(() => "") } };
+    };
+    const running = pid === null ? null : serverArguments(argumentsOf(pid));
+    const own = await startWith(this.#own.args);
+    const repeated = running && await startWith(withoutStartOptions(running));
+    const facts = { version, persistedPath, persisted, own, repeated };
+    this.#last = { fingerprint, paths: [...new Set(paths)], facts };
+    return facts;
+  }
+}

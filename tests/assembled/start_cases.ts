@@ -1,0 +1,33 @@
+/** Option files with which a unit would start MySQL writable. */
+import assert from "node:assert/strict";
+import { clusterTest } from "./cluster.ts";
+import type { Member } from "./member.ts";
+
+function addOptions({ mysql: { paths } }: Member, ...lines: string[]): void {
+  Deno.writeTextFileSync(paths.defaultsFile, `${lines.join("\n")}\n`, { append: true });
+}
+
+clusterTest("start_unsafe: a later file turns the read-only start off", async (cluster) => {
+  const { replica, advised } = cluster;
+  const later = replica.writeFile("later.cnf", "[mysqld]\nsuper_read_only = OFF\n", 0o644);
+  addOptions(replica, "persisted_globals_load = OFF", `!include ${later}`);
+  const { message } = await advised(replica, "start_unsafe");
+  assert.match(message, /add "super_read_only = ON" .* remove other values/);
+  assert.match((await replica.run("status")).stdout, /olerates 1 failure/);
+  replica.writeFile("later.cnf", "[mysqld]\n");
+});
+
+clusterTest("start_unsafe: a former primary's unit is not started writable", async (cluster) => {
+  const { primary, replicas, advised, writable } = cluster;
+  const script = primary.writeFile("init.sql", "DO 1;\n");
+  addOptions(primary, `init_file = ${script}`);
+  await cluster.healthy();
+  primary.writeFile("init.sql", "SET GLOBAL read_only = OFF;\n");
+  await advised(primary, "start_unsafe");
+  primary.signalServer("SIGKILL");
+  await writable(replicas);
+  await primary.waitForStatus(({ sentence }) => sentence.includes("it would start writable"));
+  assert.equal(primary.mysql.process, null);
+  assert.match((await advised(primary, "start_unsafe")).message, /remove that statement/);
+  primary.writeFile("init.sql", "DO 1;\n");
+});
