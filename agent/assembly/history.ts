@@ -101,7 +101,8 @@ function openWebhooks(
   return Webhooks.open({
     ...context,
     parts: () => history.parts,
-    historyEvents: () => config.webhooks.healthEvents ? history.events : [],
+    sendsHealthEvents: () => config.webhooks.healthEvents,
+    historyEvents: () => history.events,
     findOutage: () => findOutage(context),
     primaryStatus: () => primaryStatus(context),
     urls: () => config.webhooks.urls,
@@ -130,8 +131,8 @@ async function findOutage({ peers, self }: AgentContext): Promise<Outage | null>
   };
 }
 
-async function primaryStatus({ config, node, peers, self }: AgentContext) {
-  const own = config.webhooks.healthEvents ? node()?.status() : undefined;
+async function primaryStatus({ node, peers, self }: AgentContext) {
+  const own = node()?.status();
   if (!own?.leader) return null;
   const status = own.leader === self ? own : await statusOrNull(peers, own.leader, roundDeadlineMs);
   return status !== null && servesClients(status) ? status : null;

@@ -5,6 +5,7 @@ import "./account_cases.ts";
 import "./cluster_set_cases.ts";
 import "./config_cases.ts";
 import "./forced_cases.ts";
+import "./health_event_cases.ts";
 import "./maintenance_cases.ts";
 import "./operator_cases.ts";
 import "./power_cases.ts";

@@ -3,6 +3,7 @@
  * Every member tracks them, so that a new primary neither repeats one nor omits its end. Only the
  * primary sends them. Pure.
  */
+import { plural } from "../../../../lib/text.ts";
 import type { HealthEvent, HealthRecord } from "../../../schemas/health_events.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
 import type { Planned, WebhookEvent } from "./webhook_event.ts";
@@ -35,12 +36,18 @@ const eventsMax = 16;
 const conditions = {
   tolerance: {
     types: ["tolerance_reduced", "tolerance_restored"],
-    cause: ({ tolerance, quorum }: PrimaryStatus) =>
-      tolerance.losses < quorum.n - quorum.q ? tolerance.reasons[0]?.name ?? "unknown" : undefined,
+    // Removing a failed member lowers what the voters can tolerate, but restores nothing.
+    cause: ({ tolerance, quorum }: PrimaryStatus, afterFailure: boolean) =>
+      tolerance.losses < Math.max(Number(afterFailure), quorum.n - quorum.q)
+        ? tolerance.reasons[0]?.name ?? "unknown"
+        : undefined,
     text: ({ tolerance, quorum }: PrimaryStatus, cause?: string) => {
-      if (cause === undefined) return "The cluster has its full failure tolerance again";
       const actual = Math.max(0, tolerance.losses);
-      const full = quorum.n - quorum.q;
+      const full = Math.max(1, quorum.n - quorum.q);
+      if (cause === undefined) {
+        return "The cluster has its full failure tolerance again: " +
+          `${quorum.n} voters tolerate ${plural(actual, "failure")}`;
+      }
       const causes = tolerance.reasons.map(({ name, node }) =>
         node === null ? titleOf(name) : `${node}: ${titleOf(name)}`
       );
@@ -62,14 +69,20 @@ const conditions = {
 export function watchHealth(
   memory: HealthMemory,
   status: PrimaryStatus,
-  { self, at, date }: { readonly self: string; readonly at: number; readonly date: number },
+  { self, at, date, forcedAsynchronous = false }: {
+    readonly self: string;
+    readonly at: number;
+    readonly date: number;
+    /** A forced failover has left too few voters to tolerate a failure. */
+    readonly forcedAsynchronous?: boolean;
+  },
 ): HealthMemory {
   let { record } = memory;
   const differsSince: HealthMemory["differsSince"] = {};
   for (const condition of ["tolerance", "backup"] as const) {
     const { types, cause, text } = conditions[condition];
-    const name = cause(status);
     const wasOpen = record.open.includes(condition);
+    const name = cause(status, wasOpen || forcedAsynchronous);
     if (wasOpen === (name !== undefined)) continue;
     const since = memory.differsSince[condition] ?? at;
     if (at - since < (wasOpen ? endedMs : lastsMs)) {

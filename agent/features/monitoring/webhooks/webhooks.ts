@@ -24,6 +24,7 @@ import { sha256 } from "../../../credentials/hashes.ts";
 import * as v from "valibot";
 import { messageOf } from "../../../../lib/text.ts";
 import { parseJson } from "../../../../lib/json.ts";
+import { isForcedAsynchronous } from "../../../../raft/model/quorum.ts";
 import { MemberNames } from "../../../../lib/member_names.ts";
 
 /** Returns null on success, otherwise the reason, which contains no secret. */
@@ -42,9 +43,9 @@ export interface WebhooksOptions extends Pick<Context, "clock" | "date" | "log" 
   readonly post: Post;
   /** Asks the members; null if there is a primary. */
   readonly findOutage: () => Promise<Outage | null>;
-  /** Empty if health events are off. */
+  readonly sendsHealthEvents?: () => boolean;
   readonly historyEvents?: () => readonly HistoryEvent[];
-  /** Null if there is no primary, or health events are off. */
+  /** Null if there is no primary. */
   readonly primaryStatus: () => Promise<PrimaryStatus | null>;
   readonly store: Pick<Store, "current" | "remember">;
 }
@@ -56,6 +57,7 @@ const firstWaitMs = 1_000;
 const waitMsMax = 300_000;
 /** Older events are dropped; they remain in the history. */
 const ageMsMax = 86_400_000;
+const noHealthEvents: HealthMemory["record"] = { open: [], events: [] };
 
 /** The URL's origin, for logs and replies. Its path and query may contain a secret. */
 function shownUrl(url: string): string {
@@ -84,7 +86,7 @@ export class Webhooks {
     this.#options = options;
     this.#delivered = delivered;
     this.#leaderlessSinceMs = options.date();
-    const { healthEvents: record = { open: [], events: [] } } = options.store.current.memory;
+    const { healthEvents: record = noHealthEvents } = options.store.current.memory;
     this.#health = { record, differsSince: {} };
     const run = () => this.#checkOutage().then(() => this.#checkHealth());
     this.#outageCheck = new Periodic({ ...options, run, intervalMs: outageEveryMs }).start();
@@ -112,7 +114,7 @@ export class Webhooks {
     this.#soon ??= this.#options.clock.after(checkAfterMs, () => {
       this.#soon = null;
       const urls = this.#options.urls();
-      void this.#delivered.know(urls.map(keyOf)).then(() => {
+      void this.#delivered.know(urls.map(keyOf), this.#sendsHealthEvents).then(() => {
         for (const url of urls) this.#receiver(url).hurry();
       });
     });
@@ -149,6 +151,10 @@ export class Webhooks {
     for (const receiver of this.#receivers.values()) receiver.stop();
   }
 
+  get #sendsHealthEvents(): boolean {
+    return this.#options.sendsHealthEvents?.() ?? false;
+  }
+
   #post(url: string, event: WebhookEvent, signal: AbortSignal): Promise<string | null> {
     const { config, post, store: { current: { durable, memory } } } = this.#options;
     const names = new MemberNames(
@@ -172,10 +178,19 @@ export class Webhooks {
 
   async #checkHealth(): Promise<void> {
     const { primaryStatus, self, clock, date, store } = this.#options;
-    const status = await primaryStatus();
-    if (status === null) return;
     const { record } = this.#health;
-    this.#health = watchHealth(this.#health, status, { self, at: clock.now(), date: date() });
+    if (this.#sendsHealthEvents !== (this.#delivered.healthSince !== undefined)) this.checkSoon();
+    if (this.#sendsHealthEvents) {
+      const status = await primaryStatus();
+      if (status === null) return;
+      const forcedAsynchronous = isForcedAsynchronous(store.current.durable.membership);
+      const now = { self, at: clock.now(), date: date(), forcedAsynchronous };
+      this.#health = watchHealth(this.#health, status, now);
+    } else {
+      // When the events are turned on again, they begin with the state of that time.
+      const isEmpty = record.open.length + record.events.length === 0;
+      this.#health = { record: isEmpty ? record : noHealthEvents, differsSince: {} };
+    }
     if (this.#health.record === record) return;
     this.checkSoon();
     await store.remember({ healthEvents: this.#health.record });
@@ -204,10 +219,10 @@ export class Webhooks {
           self,
           this.#options.historyEvents?.() ?? [],
           parts,
-        );
-        const health = [...this.#health.record.events, ...redundancy].map((event) =>
-          plannedHealthEvent(self, event)
-        );
+        ).filter(({ at }) => at >= (this.#delivered.healthSince ?? Infinity));
+        const health =
+          (this.#sendsHealthEvents ? [...this.#health.record.events, ...redundancy] : [])
+            .map((event) => plannedHealthEvent(self, event));
         return [...all, ...health].sort((one, other) => one.dueMs - other.dueMs).filter((
           { event, dueMs },
         ) => date() - dueMs < ageMsMax && this.#delivered.lacks(key, event));
@@ -316,9 +331,12 @@ const text = v.pipe(v.string(), v.maxLength(200));
 const schema = v.object({
   version: v.literal(1),
   urls: v.record(text, v.object({ since: v.pipe(v.number(), v.finite()), got: v.array(text) })),
+  /** Since when health events have been on; absent while they are off. */
+  healthSince: v.optional(v.pipe(v.number(), v.finite())),
 });
 
-type Urls = v.InferOutput<typeof schema>["urls"];
+type Delivered = Omit<v.InferOutput<typeof schema>, "version">;
+type Urls = Delivered["urls"];
 
 interface DeliveredOptions extends Pick<Context, "date" | "log" | "files"> {
   readonly path: string;
@@ -328,12 +346,14 @@ interface DeliveredOptions extends Pick<Context, "date" | "log" | "files"> {
 class DeliveredEvents {
   readonly #options: DeliveredOptions;
   #urls: Urls;
-  /** A newly configured URL receives only events after this time. */
+  #healthSince: number | undefined;
+  /** A new URL, and health events that were just turned on, begin at this time. */
   #checkedAt: number;
 
-  private constructor(options: DeliveredOptions, urls: Urls) {
+  private constructor(options: DeliveredOptions, { urls, healthSince }: Delivered) {
     this.#options = options;
     this.#urls = urls;
+    this.#healthSince = healthSince;
     this.#checkedAt = options.date();
   }
 
@@ -342,19 +362,26 @@ class DeliveredEvents {
     const { files, path, log } = options;
     try {
       const read = v.safeParse(schema, parseJson(await files.read("openWebhooks", path) ?? ""));
-      return new DeliveredEvents(options, read.success ? read.output.urls : {});
+      return new DeliveredEvents(options, read.success ? read.output : { urls: {} });
     } catch (error) {
       log.write("warning", `Cannot read the webhook delivery record: ${messageOf(error)}`, {});
-      return new DeliveredEvents(options, {});
+      return new DeliveredEvents(options, { urls: {} });
     }
   }
 
-  /** Updates the set of configured URLs. */
-  async know(keys: readonly string[]): Promise<void> {
+  get healthSince(): number | undefined {
+    return this.#healthSince;
+  }
+
+  /** Updates the set of configured URLs, and whether health events are on. */
+  async know(keys: readonly string[], sendsHealthEvents: boolean): Promise<void> {
     const since = this.#checkedAt;
     this.#checkedAt = this.#options.date();
     const known = Object.keys(this.#urls);
-    if (known.length === keys.length && keys.every((key) => known.includes(key))) return;
+    const before = this.#healthSince;
+    this.#healthSince = sendsHealthEvents ? before ?? since : undefined;
+    const sameUrls = known.length === keys.length && keys.every((key) => known.includes(key));
+    if (sameUrls && before === this.#healthSince) return;
     const urls = keys.map((key) => [key, this.#urls[key] ?? { since, got: [] }] as const);
     await this.#save(Object.fromEntries(urls));
   }
@@ -375,7 +402,7 @@ class DeliveredEvents {
   async #save(urls: Urls): Promise<void> {
     this.#urls = urls;
     const { files, path, log } = this.#options;
-    const written = `${JSON.stringify({ version: 1, urls })}\n`;
+    const written = `${JSON.stringify({ version: 1, urls, healthSince: this.#healthSince })}\n`;
     await files.writeDurably("saveWebhooks", path, written).catch((error) => {
       log.write("warning", `Cannot write the webhook delivery record: ${messageOf(error)}`, {});
     });
