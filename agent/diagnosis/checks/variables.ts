@@ -1,5 +1,6 @@
 /** The MySQL variables that a member needs or should have, and why. Pure. */
 import type { OptionError } from "../../../mysql/server/option_files.ts";
+import { missingOptions } from "../../../mysql/server/next_start.ts";
 import { nearestName } from "../../config/nearest_name.ts";
 import { literal, polledValues } from "../../../mysql/variables/corrections.ts";
 import {
@@ -27,7 +28,12 @@ export function checkVariables(
   options: OptionFiles,
   { mysql }: Config,
 ): readonly Result[] {
-  return [...recommendations(server), ...ofOptions(options), ...ofNextStart(server, options)].map(
+  const ofFiles = [
+    ...ofOptions(options),
+    ...ofNextStart(server, options),
+    ...stoppedStart(server, options),
+  ];
+  return [...recommendations(server), ...ofFiles].map(
     (variable) => {
       const { name, problem, severity = "warning", fix } = variable;
       if (problem === null) return passed(`${name} is set correctly`, name);
@@ -139,6 +145,21 @@ function* readOnlyStart(
   const problem = `no option file sets super_read_only, and MySQL ${version.text} cannot persist ` +
     "it: if started without the agent, the server accepts errant writes";
   yield { name: "super_read_only", value: "ON", problem: startsReadOnly ? null : problem };
+}
+
+function* stoppedStart(
+  { facts: { version } }: ServerSettingFacts,
+  { written }: OptionFiles,
+): Recommendations {
+  if (has(version, "the variable skip_slave_start")) return;
+  const name = "skip_slave_start";
+  const problem = `no option file sets ${name}, and MySQL ${version.text} cannot persist it: if ` +
+    "started without the agent, the server may replicate from a former primary";
+  yield {
+    name,
+    value: "ON",
+    problem: missingOptions(written, version).includes(name) ? problem : null,
+  };
 }
 
 /** The lines of the option files that no variable shows. */

@@ -207,6 +207,13 @@ Deno.test("performance_schema that nothing has turned off points to its sizes", 
   assert.match(fixes("OFF"), /^add "performance_schema = ON"/);
 });
 
+Deno.test("skip_slave_start must be in an option file if it cannot be persisted", () => {
+  const about = (written: Record<string, string>) =>
+    findings(serverWith({ version: old }), written).map(({ about }) => about);
+  assert.ok(about({}).includes("skip_slave_start"));
+  assert.ok(!about({ "skip-slave-start": "ON" }).includes("skip_slave_start"));
+});
+
 const nine = { major: 9, minor: 7, patch: 4, text: "9.7.4" };
 
 const relay = { name: "relay_log_recovery", value: "OFF" };
