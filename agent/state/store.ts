@@ -189,6 +189,11 @@ export class Store {
     return this.#stored;
   }
 
+  /** The number of characters in the file. */
+  get fileLength(): number {
+    return this.#encode().length;
+  }
+
   /** Resolves when the state is on disk. */
   async saveDurable(durable: Durable): Promise<void> {
     this.#stored = { ...this.#stored, durable };
@@ -219,13 +224,16 @@ export class Store {
   }
 
   async #write(): Promise<void> {
+    await this.#files.writeDurably("saveState", this.#path, this.#encode()).catch((cause) => {
+      throw new StateWriteError(messageOf(cause), { cause });
+    });
+  }
+
+  #encode(): string {
     const { durable, memory } = this.#stored;
     const payload = { durable: encodeDurable(durable), memory } as unknown as Json;
     // Agents up to 0.7.0 would drop the record, and could then elect a server that lacks writes.
-    const text = encodeState(payload, durable.membership?.reduced ? 2 : 1);
-    await this.#files.writeDurably("saveState", this.#path, text).catch((cause) => {
-      throw new StateWriteError(messageOf(cause), { cause });
-    });
+    return encodeState(payload, durable.membership?.reduced ? 2 : 1);
   }
 }
 

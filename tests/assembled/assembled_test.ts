@@ -13,6 +13,7 @@ import "./reading_cases.ts";
 import "./restart_cases.ts";
 import "./retention_cases.ts";
 import "./start_cases.ts";
+import "./state_disk_cases.ts";
 import "./variable_cases.ts";
 import "./witness_cases.ts";
 import "./zone_cases.ts";

@@ -40,6 +40,7 @@ import { gtidPositions as positions, position } from "../../schemas/positions.ts
 import type { NodeStatus } from "../../schemas/status.ts";
 import {
   canAcknowledge,
+  cannotWriteState,
   electionOf,
   hasServingPrimary,
   hasWarning,
@@ -261,8 +262,10 @@ function outcomeOf(gathered: Gathered, lost: readonly string[]): Omit<Loss, "nod
   const left = statusesOf(nodes).filter(({ id }) => view.voters.includes(id) && !lost.includes(id));
   const canCommit = (primary: string) => {
     const status = left.find(({ id }) => id === primary) ?? view;
-    // Only a quorum can lower the wait count.
-    const k = left.length >= q ? lowestCountOf(status) : status.quorum.k;
+    // The wait count is lowered only once a quorum has stored that.
+    const k = left.filter((one) => !cannotWriteState(one)).length >= q
+      ? lowestCountOf(status)
+      : status.quorum.k;
     return acknowledgers(gathered).filter((id) => id !== primary && !lost.includes(id)).length >= k;
   };
   if (!lost.includes(view.id)) {
@@ -471,7 +474,7 @@ function describeTolerance(left: number, spareServers: number): string {
   return `tolerates ${left === 0 ? "no further failure" : plural(left, "failure")}`;
 }
 
-/** Why this voter could not take over within seconds, by its last reply. A witness only needs to respond. */
+/** Why this voter could not take over within seconds, by its last reply. A witness only needs to vote. */
 function unableBy(
   config: Config,
   state: Leader,
@@ -479,7 +482,7 @@ function unableBy(
 ): string | null {
   const reply = state.replies[id];
   if (!answers || (reply === undefined && kind !== "witness")) return "silent";
-  if (kind === "witness" || reply === undefined) return null;
+  if (kind === "witness" || reply === undefined) return reply?.healthWarning ?? null;
   // A node that is never writable still votes, acknowledges, and passes on the transactions that only it has.
   if (reply.ineligible !== null && !isNeverPrimary(state, id)) {
     return reply.ineligibleName ?? "server_unfit";

@@ -14,6 +14,7 @@ import {
 import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
 import { nextLeader } from "./prediction.ts";
 import { describeUpstream, listed, oneLine, timeOf } from "./text.ts";
+import { withTrait } from "../registry/checks.ts";
 import { named } from "../registry/problems.ts";
 import type { verdictNames } from "../../schemas/assessment.ts";
 import { describeCopies, describeReduction, lowestCountOf, startOf } from "./redundancy.ts";
@@ -268,7 +269,7 @@ function expectedElection(gathered: Gathered): string {
   if (votes < needed) {
     const howMany = votes === 0 ? "none" : `only ${votes}`;
     const [blocked] = statusesOf(gathered.nodes).flatMap(({ id, warnings }) =>
-      warnings.filter(named("replication_stop_blocked"))
+      warnings.filter(withTrait("preventsVote"))
         .map(({ message }) => `on ${id}, ${oneLine(message)}`)
     );
     return `${howMany} of them can vote, because ${blocked ?? "voting needs a running MySQL"}`;

@@ -116,7 +116,7 @@ export const dataChecks = {
     severity: "error",
     title: "The agent cannot write to its state directory",
     election: "unhealthy",
-    traits: ["preventsVote"],
+    traits: ["preventsVote", "failsPrimary"],
     remedy: "free space in raft.meta-datadir, or make it writable",
   },
   disk_nearly_full: {

@@ -41,7 +41,7 @@ export interface ExchangesOptions extends
   readonly counters: Counters;
   readonly reads: Pick<Reads, "attachment" | "receive" | "prepareStop">;
   readonly health: Pick<Health, "warnings">;
-  readonly stateDirectory: Pick<StateDirectoryCheck, "suspension">;
+  readonly stateDirectory: Pick<StateDirectoryCheck, "suspension" | "isUnwritable">;
 }
 
 /** Added to the switchover timeout for an operator's command. */
@@ -142,9 +142,18 @@ export class Exchanges {
     }
     const attached = readsIn(params);
     if (attached !== null) reads.receive(envelope.from, attached);
-    const answer = encodeEnvelope(this.#envelope(envelope.from, await this.ask(envelope)));
+    const message = this.#withWitnessWarning(await this.ask(envelope));
+    const answer = encodeEnvelope(this.#envelope(envelope.from, message));
     const reply = attached === null ? answer : withReads(answer, reads.attachment());
     return baseline === null ? reply : abbreviate(reply, baseline);
+  }
+
+  /** A server's warning reaches the Raft core with each poll of MySQL, and a witness has no polls. */
+  #withWitnessWarning(reply: Message): Message {
+    const { protocol, stateDirectory } = this.#options;
+    return reply.kind === "heartbeatReply" && protocol.witness && stateDirectory.isUnwritable
+      ? { ...reply, healthWarning: "state_unwritable" }
+      : reply;
   }
 
   #envelope(to: NodeId, message: Message): Envelope {

@@ -1,10 +1,10 @@
 /** Reports a state directory that cannot be written, before an election needs it. */
-import { isExhaustion } from "../../../../lib/errno.ts";
+import { isExhaustion, isOutOfSpace } from "../../../../lib/errno.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { Context } from "../../context.ts";
 
-type Options = Pick<Context, "config" | "clock" | "files" | "reportFindings">;
+type Options = Pick<Context, "config" | "clock" | "files" | "store" | "reportFindings">;
 
 const intervalMs = 10_000;
 const failedIntervalMs = 1_000;
@@ -13,8 +13,8 @@ export class StateDirectoryCheck {
   readonly #options: Options;
   #suspension: string | null = null;
   #testFailure: string | null = null;
-  /** The last failure says nothing about the disk. */
-  #isExhausted = false;
+  /** For the last failure. */
+  #remedy = "";
 
   constructor(options: Options) {
     this.#options = options;
@@ -23,6 +23,11 @@ export class StateDirectoryCheck {
   /** Why the node takes no part in the protocol; null if it does. */
   get suspension(): string | null {
     return this.#suspension;
+  }
+
+  /** Whether the last write has failed, of the state file or of the test file. */
+  get isUnwritable(): boolean {
+    return (this.#suspension ?? this.#testFailure) !== null;
   }
 
   start(): Disposable {
@@ -36,9 +41,10 @@ export class StateDirectoryCheck {
   }
 
   async #test(): Promise<number> {
-    const { files, config } = this.#options;
+    const { files, config, store } = this.#options;
     const path = `${config.raft.stateDirectory}/write-test`;
-    this.#testFailure = await files.writeDurably("testState", path, "\n")
+    // A nearly full disk can have room for a smaller file than the state file.
+    this.#testFailure = await files.writeDurably("testState", path, "\n".repeat(store.fileLength))
       .then(() => null, (error) => this.#describe(error));
     this.#report();
     return this.#testFailure === null ? intervalMs : failedIntervalMs;
@@ -46,7 +52,7 @@ export class StateDirectoryCheck {
 
   #describe(error: unknown): string {
     if (error instanceof Error && error.cause !== undefined) return this.#describe(error.cause);
-    this.#isExhausted = isExhaustion(error);
+    this.#remedy = remedyFor(error);
     const directory = JSON.stringify(this.#options.config.raft.stateDirectory);
     const reason = messageOf(error).replace(/ \(os error.*/s, "");
     return `this node cannot vote, because its agent cannot write to ${directory}: ${reason}`;
@@ -54,13 +60,20 @@ export class StateDirectoryCheck {
 
   #report(): void {
     const message = this.#suspension ?? this.#testFailure;
-    const action = this.#isExhausted
-      ? "raise the agent's limit of open files, or free memory or files on the host"
-      : "free space on that disk or repair it";
-    const fix = `${action}; the agent then continues by itself`;
+    const fix = `${this.#remedy}; the agent then continues by itself`;
     this.#options.reportFindings(
       "state",
       message === null ? [] : [{ name: "state_unwritable", message, fix }],
     );
   }
+}
+
+function remedyFor(error: unknown): string {
+  if (isExhaustion(error)) {
+    return "raise the agent's limit of open files, or free memory or files on the host";
+  }
+  if (isOutOfSpace(error)) return "free space on that disk";
+  return error instanceof Deno.errors.PermissionDenied
+    ? "let the agent's user write to that directory and its files"
+    : "repair that disk, and mount it read-write";
 }
