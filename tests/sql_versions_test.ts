@@ -33,6 +33,8 @@ const openName = new RegExp(
 /** Files that are used only with servers that have the feature, as their own tests show. */
 const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "agent/features/mysql/settings/server_variables.ts": "SET PERSIST",
+  "agent/features/mysql/start/findings.ts": "SET PERSIST",
+  "agent/features/mysql/start/safe_start.ts": "SET PERSIST",
   "backup/physical/clone/clone.ts": "the plugin clone",
   "backup/physical/clone/local_clone.ts": "the plugin clone",
   "backup/physical/clone/statement.ts": "the plugin clone",

@@ -175,15 +175,8 @@ export class NodeParts {
       readSettings: (version) => readApplierSettings(context, version),
       busy: () => this.interpreter.busy || context.jobs().controlReason !== null,
     });
-    const { exchanges, interpreter, throttle, applier } = this;
-    this.reconciler = new Reconciler({
-      ...context,
-      interpreter,
-      errants,
-      throttle,
-      applier,
-      beforePreparation: () => this.safeStart.beforePreparation(),
-    });
+    const { exchanges, interpreter } = this;
+    this.reconciler = this.#createReconciler();
     const archiveHold = () => backups.purgeHold();
     const { fencer } = interpreter;
     this.operations = new Operations({ ...context, ...node, watch, fencer, reads, archiveHold });
@@ -254,6 +247,11 @@ export class NodeParts {
       leaderEnd,
       report: onPoll,
     });
+  }
+
+  #createReconciler(): Reconciler {
+    const { interpreter, errants, throttle, applier, safeStart } = this;
+    return new Reconciler({ ...this.#context, interpreter, errants, throttle, applier, safeStart });
   }
 
   #createProbes(): HealthProbes {

@@ -15,7 +15,6 @@ import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "
 import { nextLeader } from "./prediction.ts";
 import { describeUpstream, listed, oneLine, timeOf } from "./text.ts";
 import { withTrait } from "../registry/checks.ts";
-import { named } from "../registry/problems.ts";
 import type { verdictNames } from "../../schemas/assessment.ts";
 import { describeCopies, describeReduction, lowestCountOf, startOf } from "./redundancy.ts";
 

@@ -65,7 +65,7 @@ async function assertReported(node: ClusterNode, text: string): Promise<void> {
 
 function writeInitFile(node: ClusterNode): { readonly path: string; readonly undo: () => void } {
   const path = `${node.sandbox.myCnfPath}.sql`;
-  Deno.writeTextFileSync(path, "SET GLOBAL read_only = OFF; -- for a script");
+  Deno.writeTextFileSync(path, "SET GLOBAL read_only = OFF;\n");
   return { path, undo: node.configureServer(`init_file=${path}`) };
 }
 

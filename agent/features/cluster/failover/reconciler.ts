@@ -60,7 +60,7 @@ export interface ReconcilerOptions extends
   readonly throttle: Pick<Throttle, "adjust">;
   readonly applier: Pick<ApplierSizing, "observe">;
   /** Reports the operator's persisted values that the preparation would replace. */
-  readonly beforePreparation?: () => Promise<void>;
+  readonly safeStart?: { beforePreparation(facts: ServerFacts): Promise<void> };
 }
 
 /** Runs one round at a time. */
@@ -141,7 +141,7 @@ export class Reconciler {
       return this.#lastBlocker;
     }
     if (run !== this.#prepared) {
-      await this.#options.beforePreparation?.();
+      await this.#options.safeStart?.beforePreparation(facts);
       if (this.#options.interpreter.busy || this.#options.state().role !== "follower") return null;
       await this.#options.database.prepare();
       this.#prepared = run;
@@ -238,7 +238,7 @@ export class Reconciler {
     if (interpreter.busy || state.transfer !== null) return null;
     const run = runOf(poll.view);
     if (run !== this.#prepared) {
-      await this.#options.beforePreparation?.();
+      await this.#options.safeStart?.beforePreparation(poll.facts);
       if (this.#options.state().op !== state.op) return null;
       // The server was writable when this agent started, and the previous agent's statement may
       // still be running.

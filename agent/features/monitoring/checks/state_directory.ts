@@ -1,5 +1,5 @@
 /** Reports a state directory that cannot be written, before an election needs it. */
-import { isExhaustion, isOutOfSpace } from "../../../../lib/errno.ts";
+import { isExhaustion, isInaccessible, isOutOfSpace } from "../../../../lib/errno.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { Context } from "../../context.ts";
@@ -73,7 +73,7 @@ function remedyFor(error: unknown): string {
     return "raise the agent's limit of open files, or free memory or files on the host";
   }
   if (isOutOfSpace(error)) return "free space on that disk";
-  return error instanceof Deno.errors.PermissionDenied
-    ? "let the agent's user write to that directory and its files"
+  return isInaccessible(error)
+    ? "make sure that the directory exists, and that the agent's user may write to it and its files"
     : "repair that disk, and mount it read-write";
 }

@@ -12,6 +12,7 @@ import { serialQueue } from "../../../../lib/serial_queue.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { has } from "../../../../mysql/capabilities.ts";
 import { databaseCauseOf } from "../../../../mysql/client/client_error.ts";
+import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { persistReadOnly } from "../../../../mysql/plans/plan_prepare.ts";
 import {
   isSafelyPersisted,
@@ -45,6 +46,8 @@ type Options = Pick<
 >;
 
 const intervalMs = 1_000;
+/** Reading the arguments of a unit runs systemctl. */
+const argumentsMs = 60_000;
 const retryMs = 30_000;
 /** How long the status mentions a value that the agent has replaced. */
 const noteMs = 3_600_000;
@@ -66,12 +69,14 @@ export class SafeStart {
   }
 
   start(): Disposable {
-    return new Periodic({ ...this.#options, run: () => this.#check(false), intervalMs }).start();
+    const { clock, facts, jobs } = this.#options;
+    const run = () => this.#check(jobs().controlReason === null ? facts() : null, false);
+    return new Periodic({ clock, run, intervalMs }).start();
   }
 
   /** The preparation of a server removes a persisted read_only. This does it first, and reports it. */
-  beforePreparation(): Promise<void> {
-    return this.#check(true);
+  beforePreparation(server: ServerFacts): Promise<void> {
+    return this.#check(server, true);
   }
 
   /** Corrects mysqld-auto.cnf of the stopped server. Returns why it must not start, or null. */
@@ -80,7 +85,7 @@ export class SafeStart {
     if (!isManaged(state().durable)) return null;
     try {
       const version = this.#refusedVersion ?? await versionOf(location.mysqld);
-      const facts = await this.#queued(() => this.#files.read(version, null));
+      const facts = await this.#queued(() => this.#files.read(version, null, intervalMs));
       await this.#correctFile(facts);
       // The agent cannot add options to a unit. Without another primary, the cluster may need this server.
       const now = state();
@@ -96,25 +101,23 @@ export class SafeStart {
     }
   }
 
-  #check(removesReadOnly: boolean): Promise<void> {
+  #check(server: ServerFacts | null, removesReadOnly: boolean): Promise<void> {
     const { log } = this.#options;
-    return this.#queued(() => this.#checkRunning(removesReadOnly)).catch((error) =>
+    return this.#queued(() => this.#checkRunning(server, removesReadOnly)).catch((error) =>
       log.write("debug", `Cannot check the next start of MySQL: ${messageOf(error)}`, {})
     );
   }
 
-  async #checkRunning(removesReadOnly: boolean): Promise<void> {
-    const { state, facts: polled, node, jobs, reportFindings, clock } = this.#options;
+  async #checkRunning(server: ServerFacts | null, removesReadOnly: boolean): Promise<void> {
+    const { state, node, reportFindings, clock } = this.#options;
     if (!isManaged(state().durable)) {
       this.#wasSafe = false;
       return reportFindings("start", []);
     }
-    const server = polled();
-    const pid = node()?.serverProcess?.pid;
-    if (server === null || pid === undefined || jobs().controlReason !== null) return;
+    if (server === null) return;
     this.#refusedVersion = null;
     const { version } = server;
-    const read = () => this.#files.read(version, pid);
+    const read = () => this.#files.read(version, node()?.serverProcess?.pid ?? null, argumentsMs);
     let facts = await read();
     const { persisted } = facts;
     const removes = removesReadOnly && persisted?.has("read_only") === true;
@@ -127,6 +130,7 @@ export class SafeStart {
       const failure = await this.#persist(statements, { persisted, removes, read });
       facts = await read();
       this.#tried = { facts, at: clock.now(), failure };
+      this.#wasSafe = facts.persisted !== null && isSafelyPersisted(facts.persisted, version);
     }
     const ofOwn = checkStart(facts.own, version);
     const ofRepeated = facts.repeated === null ? [] : checkStart(facts.repeated, version);
@@ -192,7 +196,6 @@ export class SafeStart {
     else if (this.#wasSafe && !readOnlyOffWins(before)) {
       this.#report("restored the persisted variables that were removed");
     }
-    this.#wasSafe = false;
   }
 
   #report(change: string): void {

@@ -32,9 +32,6 @@ export interface StartFacts {
   readonly repeated: Start | null;
 }
 
-/** Reading the arguments of a unit runs systemctl. */
-const argumentsMs = 60_000;
-
 export class StartFiles {
   readonly #context: Pick<AgentContext, "mysqlServer" | "clock">;
   #own = { at: -Infinity, args: [] as readonly string[] };
@@ -44,10 +41,13 @@ export class StartFiles {
     this.#context = context;
   }
 
-  /** Returns the same object until something changes, because reads block while a disk is stalled. */
-  async read(version: Version, pid: number | null): Promise<StartFacts> {
+  /**
+   * Returns the same object until something changes, because reads block while a disk is stalled. The
+   * unit's arguments may be `argumentsMs` old.
+   */
+  async read(version: Version, pid: number | null, argumentsMs: number): Promise<StartFacts> {
     const { mysqlServer, clock } = this.#context;
-    if (clock.now() - this.#own.at >= (pid === null ? 1_000 : argumentsMs)) {
+    if (clock.now() - this.#own.at >= argumentsMs) {
       this.#own = { at: clock.now(), args: await mysqlServer.startArguments() };
     }
     const files = await fingerprintOf(this.#last?.paths ?? []);
