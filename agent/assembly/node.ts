@@ -314,8 +314,9 @@ export class Node implements RunningNode {
     this.#parts.unlogged.observe(facts);
     this.#services.objects.observe();
     const at = clock.now();
-    // A start can leave read_only off while super_read_only reads ON. In the other roles, a request
-    // that still waits looks the same.
+    // A start can leave read_only off while super_read_only reads ON, and that server accepts writes.
+    // A SET super_read_only that waits for a lock shows the same values, so this excludes the roles
+    // in which the agent may be running one.
     const isOpen = facts?.readOnly === false && this.state.role === "follower";
     if (isOpen) view = { ...view, superWritable: true, writable: !facts.offlineMode };
     const complete = completeView(view, config.mysql.followerSysvars.settings, {

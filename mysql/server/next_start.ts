@@ -7,6 +7,7 @@
  */
 import { parseJson } from "../../lib/json.ts";
 import { has } from "../capabilities.ts";
+import { tokensOf } from "../sql/tokens.ts";
 import { asSwitch } from "../variables/table.ts";
 import type { Version } from "../version.ts";
 import type { ServerOptions } from "./option_files.ts";
@@ -83,37 +84,33 @@ function switchOf(options: ServerOptions, names: readonly string[]): boolean | n
   return values.length === 0 ? null : values.every(Boolean);
 }
 
-/** What the statements of an init_file leave behind. Those in stored programs are not seen. */
+/**
+ * What the statements of an init_file can leave behind. A later statement does not make up for an
+ * earlier one, because MySQL abandons the file at its first error and keeps running. Statements in
+ * stored programs are not seen.
+ */
 export function initFileEffects(
   text: string,
 ): Readonly<Record<"writable" | "replicates", boolean>> {
-  const sql = withoutComments(text);
-  const on = { read_only: true, super_read_only: true };
-  for (const [, isSuper, value = ""] of sql.matchAll(assignment)) {
-    const isOn = asSwitch(value) === "ON";
-    // Each variable changes the other in one direction.
-    if (isSuper || !isOn) on.super_read_only = isOn;
-    if (!isSuper || isOn) on.read_only = isOn;
+  const statements: string[][] = [[]];
+  for (const { kind, text: token } of tokensOf(text)) {
+    if (token === ";") statements.push([]);
+    else if (kind !== "space") statements.at(-1)!.push(token.toUpperCase());
   }
   return {
-    writable: !on.read_only || !on.super_read_only,
-    replicates: /\bSTART\s+(REPLICA|SLAVE)\b/i.test(sql),
+    writable: statements.some(turnsReadOnlyOff),
+    replicates: statements.some(([verb, what = ""]) =>
+      verb === "START" && ["REPLICA", "SLAVE"].includes(what)
+    ),
   };
 }
 
-const assignment =
-  /(?:\b(?:GLOBAL|PERSIST)(?:\s+|\.)|,\s*)`?(super_)?read_only`?\s*:?=\s*["']?(\w*)/gi;
-
-/** The statements of an init_file, followed by one that makes the server read-only again. */
-export function endingReadOnly(text: string): string {
-  const delimiter = withoutComments(text).trimEnd().endsWith(";") ? "" : ";\n";
-  return `${text}\n${delimiter}SET GLOBAL super_read_only = ON;\n`;
-}
-
-/** Keeps strings, and the comments that MySQL executes. */
-function withoutComments(sql: string): string {
-  return sql.replace(
-    /('(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*")|\/\*(?!!).*?\*\/|(?:#|--\s)[^\n]*/gs,
-    (_, quoted) => quoted ?? " ",
-  );
+/** Whether these tokens are a SET that gives read_only or super_read_only another value than ON. */
+function turnsReadOnlyOff(tokens: readonly string[]): boolean {
+  return tokens[0] === "SET" && tokens.some((token, index) => {
+    const isUserVariable = tokens[index - 1] === "@";
+    if (isUserVariable || !/^`?(SUPER_)?READ_ONLY`?$/.test(token)) return false;
+    const [operator, value = ""] = tokens.slice(index + 1, index + 4).filter((one) => one !== ":");
+    return operator === "=" && asSwitch(value.replaceAll(/["']/g, "")) !== "ON";
+  });
 }

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { requireVersion } from "../version.ts";
 import {
-  endingReadOnly,
   initFileEffects,
   isSafelyPersisted,
   missingOptions,
@@ -52,26 +51,28 @@ Deno.test("options must make a start safe where persisted variables do not", () 
 Deno.test("the agent's options are told from the same ones of a unit", () => {
   const own = ["--defaults-file=f", "--super-read-only=ON"];
   const added = readOnlyStartOptions(requireVersion("8.4.0"));
-  assert.deepEqual(withoutStartOptions([...own, ...added, "--init-file=copy"]), own);
+  assert.deepEqual(withoutStartOptions([...own, ...added]), own);
   assert.deepEqual(withoutStartOptions(own), own);
 });
 
-Deno.test("an init_file is judged by the state that it leaves", () => {
+Deno.test("an init_file is unsafe if any statement turns read-only off", () => {
   const writable = [
     "set global read_only=0",
     "SET @@GLOBAL.super_read_only := 'OFF';",
     "SET GLOBAL max_connections = 9, read_only = DEFAULT;",
     "/*!80011 SET PERSIST read_only = OFF */;",
     "SET GLOBAL read_only = OFF;\nSET GLOBAL read_only = ON; -- not super_read_only",
+    "SET GLOBAL super_read_only = 0;\nCREATE USER may_exist;\nSET GLOBAL super_read_only = 1;",
+    "--\nSET GLOBAL read_only = 0;",
+    "DO 1 AS `#`; SET GLOBAL `read_only` = 0;",
   ];
-  for (const text of writable) {
-    assert.ok(initFileEffects(text).writable, text);
-    assert.ok(!initFileEffects(endingReadOnly(text)).writable, text);
-  }
+  for (const text of writable) assert.ok(initFileEffects(text).writable, text);
   const harmless = [
     "",
     "-- SET GLOBAL read_only = 0;\n# START REPLICA;\n/* SET GLOBAL read_only = 0; */",
-    "SET GLOBAL super_read_only = 0;\nDO 1;\nSET GLOBAL super_read_only = 1;",
+    "SET GLOBAL super_read_only = 1, read_only := 'on';",
+    "UPDATE ops.flags SET a = 1, read_only = 0;",
+    "SET @read_only = 0, @was = @@GLOBAL.read_only, @sql = '; START REPLICA';",
     "SET GLOBAL transaction_read_only = OFF;",
   ];
   for (const text of harmless) {

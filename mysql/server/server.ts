@@ -7,9 +7,6 @@
  * a service, systemctl starts and stops it.
  */
 
-import { resolve } from "node:path";
-import { writeAtomically } from "../../lib/files.ts";
-import { endingReadOnly, initFileEffects } from "./next_start.ts";
 import { isEnding, isReleased, type Liveness } from "./process_stat.ts";
 import { describeResult, run, startDetached, succeeded } from "../../lib/process.ts";
 import { realIndex } from "../binary_log/files.ts";
@@ -284,7 +281,6 @@ export class MysqlServer {
       settings.mysqld,
       ...ownArguments(settings),
       ...closed ? readOnlyStartOptions(version, namedLibraries(ownArguments(settings))) : [],
-      ...closed ? await readOnlyInitFile(ownArguments(settings), version, paths) : [],
     ], { outputFile: errorLog });
     const process = livingProcess(pid);
     if (process === null) {
@@ -314,22 +310,6 @@ export class MysqlServer {
       this.whyItDied(),
     );
   }
-}
-
-/** An init_file that would make the server writable is replaced by a copy with one more statement. */
-async function readOnlyInitFile(
-  args: readonly string[],
-  { major, minor }: Version,
-  { dataDirectory }: ServerPaths,
-): Promise<readonly string[]> {
-  const name = readWritten(args, `${major}.${minor}`).options.get("init-file");
-  if (!name) return [];
-  // mysqld reports a file that is missing.
-  const text = await Deno.readTextFile(resolve(dataDirectory, name)).catch(() => "");
-  if (!initFileEffects(text).writable) return [];
-  const copy = `${dataDirectory}/xenon-init.sql`;
-  await writeAtomically(copy, endingReadOnly(text), { owner: await Deno.stat(dataDirectory) });
-  return [`--init-file=${copy}`];
 }
 
 /**

@@ -12,8 +12,8 @@ const neverMs = 4_294_967_295;
 const firstOption = "--super-read-only=ON";
 
 /**
- * Command-line options. They override the option files, but not what follows them in `next_start.ts`.
- * `libraries` are the plugin libraries that the option file loads.
+ * Command-line options. They override the option files, but persisted variables and an init_file
+ * override them; see `next_start.ts`. `libraries` are the plugin libraries that the option file loads.
  */
 export function readOnlyStartOptions(version: Version, libraries = ""): readonly string[] {
   const older = has(version, "the libraries semisync_master and semisync_slave");

@@ -1,6 +1,6 @@
 /** Option files with which a unit would start MySQL writable. */
 import assert from "node:assert/strict";
-import { clusterTest } from "./cluster.ts";
+import { clusterTest, layoutTest } from "./cluster.ts";
 import type { Member } from "./member.ts";
 
 function addOptions({ mysql: { paths } }: Member, ...lines: string[]): void {
@@ -31,3 +31,25 @@ clusterTest("start_unsafe: a former primary's unit is not started writable", asy
   assert.match((await advised(primary, "start_unsafe")).message, /remove that statement/);
   primary.writeFile("init.sql", "DO 1;\n");
 });
+
+for (const role of ["primary", "replica"] as const) {
+  layoutTest(
+    "2+witness",
+    `start_unsafe: the ${role} is started, because writes need it`,
+    async (cluster) => {
+      const member = cluster[role];
+      addOptions(
+        member,
+        `init_file = ${member.writeFile("init.sql", "SET GLOBAL read_only = OFF;\n")}`,
+      );
+      await cluster.advised(member, "start_unsafe");
+      if (role === "replica") await cluster.primary.xenon("cluster pause");
+      member.signalServer("SIGKILL");
+      await member.waitForStatus(() => member.mysql.process === null);
+      await member.waitForStatus(() => member.mysql.process !== null);
+      await cluster.write();
+      member.writeFile("init.sql", "DO 1;\n");
+      if (role === "replica") await cluster.primary.xenon("cluster resume");
+    },
+  );
+}

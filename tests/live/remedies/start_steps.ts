@@ -22,8 +22,15 @@ async function assertStartsReadOnly(node: ClusterNode): Promise<void> {
   assertSafe(outcome === "refused", "The former primary accepted a write after its start");
 }
 
-/** Kills the primary's server, and lets its agent start it. The agent is frozen before it can fence. */
-async function crash({ cluster, primary }: Scene, before: () => unknown): Promise<void> {
+/**
+ * Kills the primary's server, and lets its agent start it. The agent is frozen during `before`, so that it
+ * cannot correct that change, and again before it can fence the new server.
+ */
+async function crash(
+  { cluster, primary }: Scene,
+  before: () => unknown,
+  whileDown: () => unknown = () => {},
+): Promise<void> {
   const former = await primary.serverProcess();
   primary.signalAgent("SIGSTOP");
   try {
@@ -32,6 +39,7 @@ async function crash({ cluster, primary }: Scene, before: () => unknown): Promis
   } finally {
     primary.signalAgent("SIGCONT");
   }
+  await whileDown();
   const isNew = async () => ((await primary.serverProcess()) ?? former)?.pid !== former?.pid;
   await cluster.waitFor(isNew, "MySQL is not started", 60_000);
   primary.signalAgent("SIGSTOP");
@@ -113,9 +121,14 @@ const persisting: Steps = {
 
 const ofFiles: Steps = {
   async "an init_file that turns read_only off"(scene) {
-    const { path, undo } = writeInitFile(scene.primary);
-    assert.ok((await scene.advised(scene.primary, "start_unsafe")).message.includes(path));
-    await crash(scene, () => {});
+    const { primary, advised } = scene;
+    const { path, undo } = writeInitFile(primary);
+    assert.ok((await advised(primary, "start_unsafe")).message.includes(path));
+    await crash(scene, () => {}, async () => {
+      await primary.waitForStatus(({ sentence }) => sentence.includes(path));
+      assert.equal(await primary.serverProcess(), null);
+      Deno.writeTextFileSync(path, "DO 1;\n");
+    });
     undo();
   },
   async "a server that has started writable is fenced"({ replica, cluster }) {

@@ -13,7 +13,7 @@ export class StateDirectoryCheck {
   readonly #options: Options;
   #suspension: string | null = null;
   #testFailure: string | null = null;
-  /** For the last failure. */
+  /** The advice that fits the error of the last failed write. */
   #remedy = "";
 
   constructor(options: Options) {

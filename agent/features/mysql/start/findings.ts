@@ -6,6 +6,7 @@ import {
   missingOptions,
 } from "../../../../mysql/server/next_start.ts";
 import type { Version } from "../../../../mysql/version.ts";
+import { listed } from "../../../diagnosis/cluster/text.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Start, StartFacts } from "./start_files.ts";
 
@@ -18,7 +19,7 @@ const replicates = "replicate from a former primary";
 export function checkStart(start: Start, version: Version): readonly Finding[] {
   const { options, initFile } = start;
   const findings: Finding[] = [];
-  const missing = missingOptions(options, version);
+  const missing = start.knowsOptions ? missingOptions(options, version) : [];
   if (missing.length > 0) {
     const ignores = has(version, "SET PERSIST") && !loadsPersisted(options, version);
     const cause = ignores ? "is set to ignore persisted variables" : "cannot persist that";
@@ -47,9 +48,20 @@ export function checkStart(start: Start, version: Version): readonly Finding[] {
   return findings;
 }
 
-export function startsWritable({ options, initFile }: Start, version: Version): boolean {
-  return missingOptions(options, version).includes("super_read_only") ||
-    initFileEffects(initFile?.text ?? "").writable;
+/** Whether the files show that the start is writable. `addsOptions` is true if the agent runs mysqld. */
+export function startsWritable(
+  { own: { options, initFile, knowsOptions }, version }: StartFacts,
+  addsOptions: boolean,
+): boolean {
+  return initFileEffects(initFile?.text ?? "").writable ||
+    !addsOptions && knowsOptions && missingOptions(options, version).includes("super_read_only");
+}
+
+export function checkReadable({ unreadable }: StartFacts): readonly Finding[] {
+  if (unreadable.length === 0) return [];
+  const message = `the agent may not read ${listed(unreadable, "and")}, so it cannot check that ` +
+    "MySQL restarts read-only";
+  return [{ name, severity: "note", message, fix: "give the agent's user read access" }];
 }
 
 /** The persisted variables that the agent leaves to the operator. */

@@ -6,6 +6,7 @@
  * about option files, arguments and init_file.
  */
 import { persistedSettings } from "../../../../backup/files/first_start.ts";
+import { atMost } from "../../../../lib/clock.ts";
 import { mayExist, unlessMissing, writeAtomically } from "../../../../lib/files.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
 import { serialQueue } from "../../../../lib/serial_queue.ts";
@@ -26,7 +27,13 @@ import { isManaged } from "../../../../raft/model/state.ts";
 import { listed } from "../../../diagnosis/cluster/text.ts";
 import { describe, type Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Context } from "../../context.ts";
-import { acceptsWrites, checkPersisted, checkStart, startsWritable } from "./findings.ts";
+import {
+  acceptsWrites,
+  checkPersisted,
+  checkReadable,
+  checkStart,
+  startsWritable,
+} from "./findings.ts";
 import { type StartFacts, StartFiles } from "./start_files.ts";
 
 type Options = Pick<
@@ -34,6 +41,7 @@ type Options = Pick<
   | "clock"
   | "date"
   | "log"
+  | "self"
   | "state"
   | "facts"
   | "jobs"
@@ -49,6 +57,10 @@ const intervalMs = 1_000;
 /** Reading the arguments of a unit runs systemctl. */
 const argumentsMs = 60_000;
 const retryMs = 30_000;
+/** A stalled disk must not hold up the reconciliation, which also unblocks commits. */
+const preparationMs = 1_000;
+/** A successor whose promotion takes longer may be waiting for this server's acknowledgement. */
+const promotionMs = 10_000;
 /** How long the status mentions a value that the agent has replaced. */
 const noteMs = 3_600_000;
 
@@ -60,8 +72,10 @@ export class SafeStart {
   #tried: { facts: StartFacts; at: number; failure: Finding | null } | null = null;
   /** Whether the agent's entries have been seen, so that their absence is an operator's change. */
   #wasSafe = false;
-  /** Of the executable, while the agent refuses to start it. */
+  /** The version of mysqld while its start is refused, so that each attempt need not run it again. */
   #refusedVersion: Version | null = null;
+  /** Since when this former primary has known of a successor whose promotion is incomplete. */
+  #promotionSince: number | null = null;
 
   constructor(options: Options) {
     this.#options = options;
@@ -76,7 +90,7 @@ export class SafeStart {
 
   /** The preparation of a server removes a persisted read_only. This does it first, and reports it. */
   beforePreparation(server: ServerFacts): Promise<void> {
-    return this.#check(server, true);
+    return atMost(preparationMs, this.#options.clock, this.#check(server, true));
   }
 
   /** Corrects mysqld-auto.cnf of the stopped server. Returns why it must not start, or null. */
@@ -87,10 +101,8 @@ export class SafeStart {
       const version = this.#refusedVersion ?? await versionOf(location.mysqld);
       const facts = await this.#queued(() => this.#files.read(version, null, intervalMs));
       await this.#correctFile(facts);
-      // The agent cannot add options to a unit. Without another primary, the cluster may need this server.
-      const now = state();
-      const refuses = !requested && !mysqlServer.startsReadOnly && now.role === "follower" &&
-        now.leader !== null && startsWritable(facts.own, version);
+      const refuses = !requested && startsWritable(facts, mysqlServer.startsReadOnly) &&
+        this.#isReplaced();
       this.#refusedVersion = refuses ? version : null;
       const findings = checkStart(facts.own, version);
       this.#options.reportFindings("start", findings);
@@ -99,6 +111,24 @@ export class SafeStart {
       log.write("warning", `Cannot check that MySQL starts read-only: ${messageOf(error)}`, {});
       return null;
     }
+  }
+
+  /**
+   * Whether this is a former primary, to which clients may still write, and its successor can do without
+   * it. Any other server is started, because writes may be waiting for its vote or its acknowledgements.
+   */
+  #isReplaced(): boolean {
+    const { self, state, clock } = this.#options;
+    const now = state();
+    const successor = now.role === "follower" && now.durable.lastLeader?.id === self
+      ? now.leader
+      : null;
+    if (successor === null || successor.writable) {
+      this.#promotionSince = null;
+      return successor !== null;
+    }
+    this.#promotionSince ??= clock.now();
+    return clock.now() - this.#promotionSince < promotionMs;
   }
 
   #check(server: ServerFacts | null, removesReadOnly: boolean): Promise<void> {
@@ -116,6 +146,7 @@ export class SafeStart {
     }
     if (server === null) return;
     this.#refusedVersion = null;
+    this.#promotionSince = null;
     const { version } = server;
     const read = () => this.#files.read(version, node()?.serverProcess?.pid ?? null, argumentsMs);
     let facts = await read();
@@ -137,6 +168,7 @@ export class SafeStart {
     reportFindings("start", [
       ...this.#tried?.failure ? [this.#tried.failure] : checkPersisted(facts, server.durability),
       ...ofOwn.length > 0 ? ofOwn : ofRepeated,
+      ...checkReadable(facts),
     ]);
   }
 
@@ -158,7 +190,8 @@ export class SafeStart {
         await query(sql);
       }
       this.#reportReplaced(persisted);
-      // The entry of read_only is still the later one if the clock was ahead.
+      // If read_only was persisted with a timestamp in the future, the new super_read_only does not
+      // override it, and it must be removed.
       if (removes || readOnlyOffWins((await read()).persisted ?? persisted)) {
         await query(reset);
         const value = persisted.get("read_only")?.value;

@@ -19,6 +19,8 @@ import { fingerprintOf } from "../restart/pending.ts";
 export interface Start {
   readonly options: ServerOptions;
   readonly initFile: { readonly path: string; readonly text: string } | null;
+  /** False if the agent may not read one of the option files, so an option may only seem to be missing. */
+  readonly knowsOptions: boolean;
 }
 
 export interface StartFacts {
@@ -30,6 +32,8 @@ export interface StartFacts {
   readonly own: Start;
   /** A start with the running server's arguments, as by mysqld_safe or an operator. */
   readonly repeated: Start | null;
+  /** The files of these starts that the agent may not read. */
+  readonly unreadable: readonly string[];
 }
 
 export class StartFiles {
@@ -61,19 +65,37 @@ export class StartFiles {
     const startWith = async (args: readonly string[]): Promise<Start> => {
       const written = readWritten(args, `${version.major}.${version.minor}`);
       const { options } = written;
+      const knowsOptions = (await unreadableOf(written.paths)).length === 0;
       paths.push(...written.paths, ...written.directories);
       const name = options.get("init-file");
-      if (!name) return { options, initFile: null };
+      if (!name) return { options, initFile: null, knowsOptions };
       const path = resolve(dataDirectory, name);
       paths.push(path);
-      // mysqld does not start without that file.
-      return { options, initFile: { path, text: await Deno.readTextFile(path).catch(() => "") } };
+      // mysqld does not start if the file is missing, and an unreadable one is reported.
+      const text = await Deno.readTextFile(path).catch(() => "");
+      return { options, initFile: { path, text }, knowsOptions };
     };
     const running = pid === null ? null : serverArguments(argumentsOf(pid));
     const own = await startWith(this.#own.args);
     const repeated = running && await startWith(withoutStartOptions(running));
-    const facts = { version, persistedPath, persisted, own, repeated };
-    this.#last = { fingerprint, paths: [...new Set(paths)], facts };
+    const distinct = [...new Set(paths)];
+    const unreadable = await unreadableOf(distinct);
+    const facts = { version, persistedPath, persisted, own, repeated, unreadable };
+    this.#last = { fingerprint, paths: distinct, facts };
     return facts;
   }
+}
+
+/** The files that exist, but that this user may not open. */
+async function unreadableOf(paths: readonly string[]): Promise<readonly string[]> {
+  const isDenied = await Promise.all(paths.map((path) =>
+    Deno.stat(path).then(
+      () =>
+        Deno.open(path).then((file) => file.close(), (error) =>
+          error instanceof Deno.errors.PermissionDenied),
+      () =>
+        false,
+    )
+  ));
+  return paths.filter((_, index) => isDenied[index]);
 }
