@@ -45,7 +45,10 @@ export function describe(config: Config, state: State): string {
       if (state.invalid !== null) {
         const ineligible = ineligibleReason(config, state);
         const fault = gtidFault(state.durable);
-        if (ineligible && (ineligible.name === "acknowledged_only_here" || fault !== null)) {
+        const hasOnlyCopy = ["acknowledged_only_here", "gtids_reused"].includes(
+          ineligible?.name ?? "",
+        );
+        if (ineligible && (hasOnlyCopy || fault !== null)) {
           return `Not following ${state.leader?.id ?? "a leader"}: ${reasonMessage(ineligible)}`;
         }
         return `Not following ${state.leader?.id ?? "a leader"}: ${unfollowable(state.invalid)}; ` +
@@ -220,7 +223,7 @@ function sinceOf({ since }: Replica): string {
 /** Formats a message as one line, omitting nested objects and default values. */
 function describeMessage(message: Message): string {
   const shown = Object.entries(message).filter(([key, value]) =>
-    !["kind", "refusedName", "ineligibleName", "minAcknowledgements"].includes(key) &&
+    !["kind", "refusedName", "ineligibleName", "minAcknowledgements", "origin"].includes(key) &&
     (typeof value !== "object" || value === null) &&
     (!["errant", "transferGranted"].includes(key) || value === true) &&
     (!["unapplied", "applyingMs"].includes(key) || value !== 0) &&

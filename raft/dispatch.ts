@@ -20,6 +20,9 @@ import {
   yieldToRival,
 } from "./roles/candidate.ts";
 import { committedField } from "./data/committed.ts";
+import { evidenceForCandidate } from "./data/evidence.ts";
+import { heardField } from "./data/heard.ts";
+import { onRevertNotice } from "./data/reverted.ts";
 import { finishRequest, refuseVote, type Step, verdict } from "./roles/common.ts";
 import { onLeaderResigned, onTransferGrant } from "./roles/follower.ts";
 import { isBootstrapped, onBootstrapMessage } from "./membership/bootstrap.ts";
@@ -192,6 +195,8 @@ function preVote(
     termOfVoter,
     membership,
     ...committedField(state),
+    ...heardField(config, state.durable),
+    ...evidenceForCandidate(config, state, message),
     ...pauseField(state, event.at),
   });
   if (refused === null) {
@@ -332,8 +337,13 @@ function request(
   switch (message.kind) {
     case "resign": {
       const follows = state.leader?.id === from && state.leader.term === message.term;
-      if (!follows || request === null) return refuse({ name: "not_following", node: from });
-      return onLeaderResigned(config, state, { term: message.term, request, at });
+      const [known, written] = message.reverted
+        ? onRevertNotice(config, state, { from, at })
+        : [state, []];
+      const [next, effects] = follows && request !== null
+        ? onLeaderResigned(config, known, { term: message.term, request, at })
+        : [known, reply(event, verdict(known, { name: "not_following", node: from }))];
+      return [next, [...written, ...effects]];
     }
     case "transferGrant":
       return onTransferGrant(config, state, { grant: message, from, request, at });

@@ -21,6 +21,7 @@ import { withAsynchronous } from "./data/committed.ts";
 import { hasDeletedRelayLog, withoutStaleAcknowledged } from "./data/held.ts";
 import { onFetched } from "./data/fetch.ts";
 import { onBinlogClosed, onGtidReset } from "./data/gtid_reset.ts";
+import { onEvidenceConfirmed, withoutReleased, withPolledEvidence } from "./data/reverted.ts";
 import { leaveDemoted } from "./switchover/transfer.ts";
 import { leaderOperation, leaderServer, leaderTick, leaseLost } from "./roles/leader.ts";
 import { caughtUpWithLeader, missingOf, noticeSkipped } from "./data/lost.ts";
@@ -87,6 +88,7 @@ export function start(
     suspectInterimAt: null,
     yieldedAt: -Infinity,
     awaitsLeaderUntil: -Infinity,
+    evidence: null,
     role: "follower",
     leader: null,
     invalid: null,
@@ -107,7 +109,7 @@ export function start(
 export function step(config: Config, state: State, event: Event): Step {
   const [timed, answers] = expirePause(config, state, event.at);
   const [before, fencing] = checkLease(config, timed, event.at);
-  const [next, effects] = dispatch(config, before, event);
+  const [next, effects] = dispatch(config, before, withoutReleased(config, before, event));
   const [last, more] = expireRequest(config, withoutStaleAcknowledged(next), event.at);
   checkState(config, state, last);
   return [last, [...answers, ...fencing, ...effects, ...more]];
@@ -138,7 +140,8 @@ function dispatch(config: Config, state: State, event: Event): Step {
       return tick(config, state, event.at);
     case "server": {
       const durable = withAsynchronous(config, state.durable, event.view);
-      const [next, effects] = serverSeen(config, { ...state, durable }, event);
+      const polled = withPolledEvidence(config, { ...state, durable }, event);
+      const [next, effects] = serverSeen(config, polled, event);
       const changed = next.durable.asynchronousTerm !== state.durable.asynchronousTerm;
       return [next, changed ? [...effects, persistingInBackground(next.durable)] : effects];
     }
@@ -210,7 +213,8 @@ function roleTick(config: Config, state: State, at: Millis): Step {
 
 /** Handles a poll: detects restarts, and fences a writable server on any node but the leader. */
 function serverSeen(config: Config, state: State, event: Event & { kind: "server" }): Step {
-  const faulty = onGtidReset(config, state, event) ?? onBinlogClosed(config, state, event);
+  const faulty = onGtidReset(config, state, event) ?? onBinlogClosed(config, state, event) ??
+    onEvidenceConfirmed(config, state, event);
   if (faulty !== null) return faulty;
   if (state.role === "leader") return leaderServer(config, state, event);
   if (state.role === "fencing" && state.pollDeadline !== null) {

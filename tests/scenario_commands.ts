@@ -154,6 +154,10 @@ export function positionOf(words: Words, key: string): Position {
   return text(words, key, "") as Position;
 }
 
+function optionalSet(words: Words, key: string): Record<string, Position> {
+  return words.given.has(key) ? { [key]: positionOf(words, key) } : {};
+}
+
 export function number(words: Words, key: string, fallback: number): number {
   return Number(words.given.get(key) ?? fallback);
 }
@@ -193,6 +197,7 @@ function view(words: Words, state: State): ServerView {
     incarnation: run(words),
     position: words.given.has("position") ? positionOf(words, "position") : state.server.position,
     ...words.given.has("busy") && { busy: true },
+    ...words.given.has("owned") && { owned: positionOf(words, "owned") },
     errant: words.given.has("errant"),
     origin: text(words, "origin", "a"),
     purged: positionOf(words, "purged"),
@@ -270,13 +275,16 @@ function toMessage(words: Words, state: State): Message {
       const said = {
         ...{ term, membership, source, sentAt: words.at, base, loaded, writable },
         ...words.given.has("interim") ? { interim: true } : {},
+        ...optionalSet(words, "record"),
         ...words.given.has("spare") ? { forHeld: { spare: true, purged: loaded } } : {},
         ...first === undefined ? {} : { first: first.split(",") as NodeId[] },
       };
       return { kind: "heartbeat", ...said, logEnd: null, transfer: null, ...pauseNotice(words) };
     }
-    case "preVote":
-      return { kind: "preVote", term, membership, position, unapplied, ...pauseNotice(words) };
+    case "preVote": {
+      const said = { term, membership, position, unapplied, origin: from };
+      return { kind: "preVote", ...said, ...pauseNotice(words) };
+    }
     case "vote": {
       const transferGranted = words.given.has("transferGranted");
       return {
@@ -291,7 +299,7 @@ function toMessage(words: Words, state: State): Message {
       };
     }
     case "resign":
-      return { kind: "resign", term };
+      return { kind: "resign", term, ...words.given.has("reverted") && { reverted: true } };
     case "transferGrant":
       return grant(words, { term, position });
     case "takeover":
@@ -391,11 +399,13 @@ function listOf(words: Words): Membership | null {
 }
 
 function recordOf(words: Words) {
-  const committed = words.given.has("committed")
-    ? { committed: positionOf(words, "committed") }
-    : {};
+  const sets = ["committed", "heard", "evidence"].map((key) => optionalSet(words, key));
   const refusedName = words.given.get("refusedName");
-  return { membership: listOf(words), ...committed, ...refusedName && { refusedName } };
+  return {
+    membership: listOf(words),
+    ...Object.assign({}, ...sets),
+    ...refusedName && { refusedName },
+  };
 }
 
 function toAnswer(
@@ -456,6 +466,7 @@ function toAnswer(
         ...more,
         ...access,
         ...reductionWords(words),
+        ...optionalSet(words, "heard"),
       };
     }
     case "resignReply":

@@ -22,6 +22,7 @@ import {
 } from "../features/monitoring/status/snapshot.ts";
 import type { NodeStatus } from "../schemas/status.ts";
 import { completeView, type LeaderEnd } from "../features/mysql/watch/view.ts";
+import { CommittedRecord } from "../features/cluster/failover/committed_record.ts";
 import { NodeParts } from "./parts.ts";
 import type { RestartSteps, RunningNode, StopOptions } from "../features/context.ts";
 import type { Services } from "./build.ts";
@@ -37,12 +38,14 @@ export class Node implements RunningNode {
   readonly #startedAt: number;
   #leaderKnownAt: number | null = null;
   #roleSince: number;
+  readonly #heard: CommittedRecord;
   #lastMessage = "";
   #leaderEnd: LeaderEnd | null = null;
   #introducedTo: string | null = null;
 
   constructor(services: Services) {
     this.#services = services;
+    this.#heard = new CommittedRecord(services, "heard");
     this.#startedAt = services.clock.now();
     this.#roleSince = this.#startedAt;
     this.#parts = new NodeParts(services, {
@@ -359,6 +362,7 @@ export class Node implements RunningNode {
     } else {
       this.#leaderEnd = null;
     }
+    this.#heard.keep(state.durable.heard);
     rewind.changed(state);
     this.#parts.fetcher.changed(state);
     this.#parts.standby.changed();

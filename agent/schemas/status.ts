@@ -159,6 +159,8 @@ const electionSchema = v.object({
   promised: text,
   bound: v.exactOptional(text),
   committed: v.exactOptional(text),
+  /** What it has heard of the last leader's commits; absent while it knows a leader. */
+  heard: v.exactOptional(text),
   lastLeader: v.nullable(v.object({ term: count, id: name })),
   checked: v.exactOptional(
     v.pipe(v.array(v.object({ term: count, id: name, origin: name })), v.readonly()),

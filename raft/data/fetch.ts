@@ -13,7 +13,7 @@ import {
 } from "../membership/forced_quorum.ts";
 import type { InventoryReply } from "../model/message.ts";
 import { quorum, voters } from "../model/quorum.ts";
-import type { State } from "../model/state.ts";
+import { isRevertName, type State } from "../model/state.ts";
 import { type Config, EMPTY_POSITION, type NodeId, type Position } from "../model/types.ts";
 
 type FetchConfig = Pick<Config, "id" | "positions">;
@@ -39,7 +39,9 @@ export function fetchable(config: FetchConfig, own: InventoryReply, source: Fetc
     last.id !== source.id && last.id !== config.id;
   const reseeded = config.positions.seeds(source.position, cluster) !==
     config.positions.seeds(own.position, cluster);
-  const usable = continues && !mayBeExtra && !reseeded && source.ineligibleName !== "gtids_reset";
+  const mayReuse = source.ineligibleName === "gtids_reset" ||
+    [own, source].some(({ ineligibleName }) => isRevertName(ineligibleName));
+  const usable = continues && !mayBeExtra && !reseeded && !mayReuse;
   return usable ? subtract(source.position, own.position) : EMPTY_POSITION;
 }
 

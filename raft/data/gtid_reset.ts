@@ -12,7 +12,7 @@ import { persisting, type Step } from "../roles/common.ts";
 import type { Event } from "../model/event.ts";
 import { otherVoters } from "../model/quorum.ts";
 import { sameRun, withoutBound } from "./uncertain.ts";
-import { gtidFault, type State } from "../model/state.ts";
+import { gtidFault, type State, withoutFault } from "../model/state.ts";
 import type { Config, Durable } from "../model/types.ts";
 import { fenceServer, resign } from "../roles/resignation.ts";
 
@@ -38,9 +38,8 @@ export function onGtidReset(
   if (before !== term) return null;
   // Its vote no longer proves that a candidate has the writes that it committed.
   const uncertain = "its GTID history was reset";
-  const { binlogClosed: _, ...rest } = state.durable;
   const durable: Durable = {
-    ...withoutBound(rest),
+    ...withoutBound(withoutFault(state.durable)),
     resetOrigin: view.origin,
     uncertain,
     resigned: term,
@@ -68,7 +67,12 @@ export function onBinlogClosed(
     return state.role === "leader" ? resign(config, { ...state, server: view }, how) : null;
   }
   const resigned = Math.max(before.resigned, lastLeader.term);
-  const durable: Durable = { ...before, resetOrigin: origin, binlogClosed: true, resigned };
+  const durable: Durable = {
+    ...withoutFault(before),
+    resetOrigin: origin,
+    binlogClosed: true,
+    resigned,
+  };
   return stopLeading(config, { ...state, durable, server: view }, how);
 }
 

@@ -2,6 +2,7 @@
 import { committedLacking, type Recorded } from "../data/committed.ts";
 import { divergedRefusal } from "../data/diverged.ts";
 import { withErrant } from "../data/errant.ts";
+import { heardLacking } from "../data/heard.ts";
 import type { Reason } from "../model/reason.ts";
 import {
   type Config,
@@ -14,7 +15,7 @@ import { type Certainty, grantOf, isElected, type Requirement, type Standing } f
 import { coversReduction } from "../model/quorum.ts";
 
 /** A reachable voter. */
-export interface Elector extends Certainty, Standing, Pick<Durable, "committed"> {
+export interface Elector extends Certainty, Standing, Pick<Durable, "committed" | "heard"> {
   /** It could grant a vote now. */
   readonly votes: boolean;
   /** What its vote would require of a candidate. */
@@ -53,7 +54,13 @@ export function defeatOf(
   });
   const own = { ...candidate, granted: grantOf(config, cluster, { candidate, voter: candidate }) };
   const wins = (given: typeof ballots) => isElected(sizes, own, given);
-  if (wins(ballots.filter(({ refused }) => refused === null))) return null;
+  if (wins(ballots.filter(({ refused }) => refused === null))) {
+    const [first] = electors.flatMap((one) => {
+      const lacks = heardLacking(config, { membership, members: [one] }, all);
+      return lacks === EMPTY_POSITION ? [] : { nodes: [one.id], lacks };
+    });
+    return first === undefined ? null : { name: "committed_missing", ...first };
+  }
   const refuser = ballots.find(({ refused }) => refused !== null);
   if (refuser?.refused && wins(ballots)) {
     const lacks = config.positions.subtract(refuser.promised, all);

@@ -57,6 +57,7 @@ export function ineligibleReason(
   const excluded = excludedByOperator(config, durable) ?? gtidFault(durable);
   if (excluded !== null) return excluded;
   if (invalid !== undefined && invalid !== null) {
+    if (invalid.kind === "reused") return { name: "gtids_reused", transactions: invalid.set };
     const transactions = acknowledgedPart(config, durable, invalid.set);
     if (invalid.kind === "extra" && transactions !== EMPTY_POSITION) {
       return { name: "acknowledged_only_here", transactions };

@@ -10,7 +10,15 @@
  */
 import type { InventoryReply, OverrideRequest } from "../model/message.ts";
 import { connected } from "../roles/peer_status.ts";
-import { type Follower, isLeading, type Leader, type State } from "../model/state.ts";
+import {
+  type Follower,
+  gtidFault,
+  isLeading,
+  isRevertName,
+  type Leader,
+  type State,
+  withoutFault,
+} from "../model/state.ts";
 import {
   type Config,
   type Durable,
@@ -36,6 +44,7 @@ import {
 } from "../model/quorum.ts";
 import { defeatOf } from "../election/election.ts";
 import { errantField } from "../data/errant.ts";
+import { heardField, heardLacking } from "../data/heard.ts";
 import { requiredOfCandidate } from "../data/held.ts";
 import { campaignRefusal } from "../election/eligibility.ts";
 import type { Reason, ReasonName } from "../model/reason.ts";
@@ -67,6 +76,8 @@ export function inventory(config: Config, state: State, at: Millis): InventoryRe
     lastLeader: durable.lastLeader,
     checked: durable.checked,
     ...durable.committed === undefined ? {} : { committed: durable.committed },
+    // The record of a live leader may be newer than the reply of that leader.
+    ...!follows && heardField(config, durable),
     ...durable.bound === undefined ? {} : { bound: durable.bound },
     position: server.position,
     ...errantField(server),
@@ -214,21 +225,22 @@ function newestList(replies: InventoryResult): Membership | null {
   );
 }
 
-/** Transactions in any member's commit record that `position` lacks. */
+/** Transactions in any member's commit record or heard record that `position` lacks. */
 export function committedLost(
   config: PositionConfig,
   position: Position,
   { membership, replies }: Known,
 ): Position {
-  return [...replies.values()].map((reply) =>
-    committedLacking(config, { ...reply, membership }, position)
-  )
-    .reduce(config.positions.union, EMPTY_POSITION);
+  const members = [...replies.values()];
+  return members.map((reply) => committedLacking(config, { ...reply, membership }, position))
+    .reduce(config.positions.union, heardLacking(config, { membership, members }, position));
 }
 
 const losses: readonly (string | null)[] = [
   "transactions_lost",
   "committed_missing",
+  "server_reverted",
+  "gtids_reused",
 ] satisfies ReasonName[];
 
 /**
@@ -369,7 +381,13 @@ export function onForcedQuorum(
   if (refused !== null) return [state, answer(state, refused)];
   // Promised transactions that the server no longer has are given up too.
   const promised = server.health === "alive" ? server.position : durable.promised;
-  const next = { ...withTerm(durable, term), membership, promised };
+  // The operator has chosen the data of this server as it is.
+  const isChosen = asked.from === config.id && isRevertName(gtidFault(durable)?.name);
+  const next = {
+    ...withTerm(isChosen ? withoutFault(durable) : durable, term),
+    membership,
+    promised,
+  };
   if (state.role === "leader") {
     const [fencing, effects] = fenceServer({ ...state, durable: next }, {
       name: "majority_given_up",
@@ -377,7 +395,7 @@ export function onForcedQuorum(
     return [fencing, [...effects, persisting(next), ...answer(fencing, null)]];
   }
   const [seed, electionAt] = electionTimer(config, state, at);
-  const known = { leader: null, ballot: null, why: null };
+  const known = { leader: null, ballot: null, why: null, ...isChosen && { receiverStopped: null } };
   const after: Follower = { ...state, ...known, durable: next, seed, electionAt };
   return [after, [persisting(next), ...answer(after, null)]];
 }

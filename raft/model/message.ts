@@ -47,6 +47,8 @@ export interface Heartbeat {
   readonly skip?: Position;
   /** Its commit record, while that has commits that too few replicas acknowledged; see committed.ts. */
   readonly committed?: Position;
+  /** Its own commits in this term; see heard.ts. */
+  readonly record?: Position;
   /** The end of the primary's binary log at the last poll. Opaque to the protocol. */
   readonly logEnd: string | null;
   /** The promotion is complete: marker acknowledged, and server writable if the cluster is. */
@@ -103,6 +105,8 @@ export interface HeartbeatReply {
   readonly reduced?: true;
   /** See `Config`. Versions up to 0.7.0 omit it, and do not support a `Reduction`. */
   readonly minAcknowledgements?: number;
+  /** Its heard record, if the heartbeat had less; see evidence.ts. */
+  readonly heard?: Position;
   /** Why the heartbeat was refused, or null. */
   readonly refused: string | null;
   readonly refusedName?: string;
@@ -156,6 +160,8 @@ export interface HeartbeatReply {
  */
 export interface PreVote extends Partial<Pick<Durable, "checked">> {
   readonly kind: "preVote";
+  /** The server_uuid. Versions up to 0.8.0 omit it. */
+  readonly origin?: string;
   readonly term: number;
   readonly membership: Membership;
   readonly position: Position;
@@ -184,6 +190,9 @@ export interface PreVoteReply {
   /** See committed.ts for both. */
   readonly committed?: Position;
   readonly restarted?: boolean;
+  /** See heard.ts and evidence.ts. */
+  readonly heard?: Position;
+  readonly evidence?: Position;
   readonly pause?: PauseNotice;
 }
 
@@ -230,6 +239,8 @@ export interface VoteReply {
 export interface Resign {
   readonly kind: "resign";
   readonly term: number;
+  /** The sender's server went back in time, so a pause must not wait for it; see reverted.ts. */
+  readonly reverted?: true;
 }
 
 export interface ResignReply {
@@ -289,7 +300,8 @@ export interface Inventory {
   readonly kind: "inventory";
 }
 
-export interface InventoryReply extends Partial<Pick<Durable, "checked" | "committed" | "bound">> {
+export interface InventoryReply
+  extends Partial<Pick<Durable, "checked" | "committed" | "heard" | "bound">> {
   readonly kind: "inventoryReply";
   readonly term: number;
   readonly membership: Membership | null;

@@ -106,6 +106,8 @@ export interface Facts {
   transactions_lost: Transactions;
   committed_missing: Transactions & { readonly self: NodeId };
   acknowledged_only_here: Transactions;
+  server_reverted: Transactions;
+  gtids_reused: Transactions;
   transactions_extra: Transactions;
   transactions_skipped: Transactions;
   transactions_uncertain: WithCause;

@@ -75,6 +75,12 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   acknowledged_only_here: ({ transactions }) =>
     `only this server has ${transactions}, which clients saw committed: keep its data, and see ` +
     "docs/snapshots.md",
+  server_reverted: ({ transactions }) =>
+    "the server went back in time, as after a revert to a snapshot: it has lost its own " +
+    `transactions ${transactions}`,
+  gtids_reused: ({ transactions }) =>
+    `the cluster has lost ${transactions} because a member went back in time, and this server has ` +
+    "them: keep its data, and see docs/snapshots.md",
   transactions_extra: ({ transactions }) =>
     `the server has ${transactions}, which the primary lacks`,
   transactions_skipped: ({ transactions }) =>

@@ -36,6 +36,8 @@ export interface ServerView {
   readonly errant: boolean;
   /** Omitted if there never were any. */
   readonly errants?: Errants;
+  /** GTIDs of running transactions, including commits that wait for acknowledgements. */
+  readonly owned?: Position;
   /** The server_uuid. */
   readonly origin: string;
   /** Executed transactions that are not in the binary log, so no replica can get them from here. */

@@ -74,6 +74,13 @@ export interface Common {
    * reachable. Infinity while the node is out of contact. See `awaitLeader` in candidate.ts.
    */
   readonly awaitsLeaderUntil: Millis;
+  /**
+   * Transactions of this server that another member has and it seems to lack, the polls that have confirmed
+   * that, and when the next one may begin. See reverted.ts.
+   */
+  readonly evidence:
+    | { readonly set: Position; readonly polls: number; readonly since: Millis }
+    | null;
 }
 
 export interface Follower extends Common {
@@ -89,10 +96,11 @@ export interface Follower extends Common {
 
 /**
  * `extra`: transactions that the primary lacks. `lost`: transactions that the primary has but
- * replication never delivers (see lost.ts).
+ * replication never delivers (see lost.ts). `reused`: transactions that the primary wrote and
+ * then lost (see reverted.ts).
  */
 export interface Unfollowable {
-  readonly kind: "extra" | "lost";
+  readonly kind: "extra" | "lost" | "reused";
   readonly set: Position;
 }
 
@@ -143,6 +151,8 @@ export interface Candidate extends Common {
   readonly answered: readonly NodeId[];
   /** This node or a responder has restarted since it last heard a leader; see committed.ts. */
   readonly afterRestart: boolean;
+  /** The heard records in the replies; see heard.ts. */
+  readonly records: readonly Pick<Durable, "heard">[];
   readonly votes: Readonly<Record<NodeId, VoteReply>>;
   readonly giveUpAt: Millis;
   /** When the votes were requested. A new leader's lease runs from this time. */
@@ -324,7 +334,21 @@ export function isManaged({ membership, bootstrap, term }: Durable): boolean {
 }
 
 /** Why the server's GTID set does not describe its data, or null; see gtid_reset.ts. */
-export function gtidFault({ resetOrigin, origin, binlogClosed }: Durable): Reason | null {
+export function gtidFault(durable: Durable): Reason | null {
+  const { resetOrigin, origin, binlogClosed, reverted, reused } = durable;
   if (resetOrigin === undefined || resetOrigin !== origin) return null;
+  if (reverted) return { name: "server_reverted", transactions: reverted.transactions };
+  if (reused) return { name: "gtids_reused", transactions: reused };
   return { name: binlogClosed ? "binlog_closed" : "gtids_reset" };
+}
+
+/** Whether the fault is one of `reverted.ts`. The GTID set still describes a consistent copy then. */
+export function isRevertName(name: string | undefined): boolean {
+  return name === "server_reverted" || name === "gtids_reused";
+}
+
+/** Drops the record of a fault, which may be that of an earlier server. */
+export function withoutFault(durable: Durable): Durable {
+  const { resetOrigin: _, binlogClosed: __, reverted: ___, reused: ____, ...rest } = durable;
+  return rest;
 }

@@ -265,6 +265,8 @@ export interface Durable {
    * The commit record of this node's last leadership, or a record that it lacks; see committed.ts.
    */
   readonly committed?: Position;
+  /** What heartbeats have reported of the last leader's commits; see heard.ts. */
+  readonly heard?: Position;
   /** The leader that the receiver last followed; null while that is ambiguous. */
   readonly lastLeader: { readonly term: number; readonly id: NodeId } | null;
   /**
@@ -303,10 +305,17 @@ export interface Durable {
    * The server_uuid that `promised` refers to. A different one means that the data was replaced.
    */
   readonly origin: string;
-  /** The server_uuid of a primary whose GTID set does not describe its data; see gtid_reset.ts. */
+  /** The server_uuid of a server whose GTID set does not describe its data; see gtid_reset.ts. */
   readonly resetOrigin?: string;
   /** The cause of `resetOrigin` was a closed binary log instead of a reset. */
   readonly binlogClosed?: true;
+  /**
+   * The cause was that the server went back in time and lost these transactions; see reverted.ts. If it
+   * was writable afterwards, it may have commits that no other server has.
+   */
+  readonly reverted?: { readonly transactions: Position; readonly wasWritable: boolean };
+  /** The cause was that a primary has reused these GTIDs for other transactions. */
+  readonly reused?: Position;
   /** The term in which this node's commits may not have waited for acknowledgements; see committed.ts. */
   readonly asynchronousTerm?: number;
   /** The cluster has a witness, and the agents of all members support `Membership.reduced`. */

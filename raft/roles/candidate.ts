@@ -27,6 +27,9 @@ import {
   withTerm,
 } from "./common.ts";
 import { committedLacking, hasRestarted, recordsAwaited, withRecordOf } from "../data/committed.ts";
+import { notOnServer } from "../data/evidence.ts";
+import { heardLacking } from "../data/heard.ts";
+import { withEvidence } from "../data/reverted.ts";
 import { campaignRefusal } from "../election/eligibility.ts";
 import { becomeLeader } from "./leader.ts";
 import { pauseField, pauseRefusal } from "../maintenance/pause.ts";
@@ -66,7 +69,7 @@ export interface Campaign {
 /** Starts an election. If the node is ineligible, records the reason and restarts the timer. */
 export function campaign(config: Config, state: Follower, how: Campaign): Step {
   const requested = how.transferGranted === true || state.pendingRequest?.kind === "campaign";
-  const refused = campaignRefusal(config, state) ??
+  const refused = campaignRefusal(config, state) ?? unconfirmedRevert(config, state) ??
     (requested ? null : pauseRefusal(config, state));
   const membership = state.durable.membership;
   if (refused !== null || membership === null) {
@@ -85,6 +88,7 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
     willing: [],
     answered: [],
     afterRestart: hasRestarted(state),
+    records: [],
     votes: how.votes ?? {},
     transferGranted: how.transferGranted ?? false,
     giveUpAt: how.at +
@@ -99,11 +103,16 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
   return [candidate, requestPreVotes(config, candidate, how.at)];
 }
 
+function unconfirmedRevert({ id }: Config, { evidence }: Follower): Reason | null {
+  return evidence && { name: "committed_missing", self: id, transactions: evidence.set };
+}
+
 function requestPreVotes(config: Config, state: Candidate, at: Millis): readonly Effect[] {
   const { term, unapplied, server, durable: { membership, checked } } = state;
   if (membership === null) return [];
   return toAll(otherVoters(membership, config.id), {
     kind: "preVote",
+    origin: server.origin,
     term,
     membership,
     position: latestPosition(config, state),
@@ -144,6 +153,11 @@ export function preVoteAnswered(
   heard: { readonly from: NodeId; readonly reply: PreVoteReply; readonly at: Millis },
 ): Step {
   const { from, reply, at } = heard;
+  const transactions = notOnServer(config, state, reply.evidence ?? EMPTY_POSITION);
+  if (transactions !== EMPTY_POSITION) {
+    const why = { name: "committed_missing", self: config.id, transactions } as const;
+    return lose(config, withEvidence(state, transactions, at), { at, why });
+  }
   if (state.phase !== "preVoting" || reply.term !== state.term) return [state, []];
   if (excludesSelf(config, state, reply.membership)) {
     return adoptNewerList(config, state, { from, membership: reply.membership, at });
@@ -162,15 +176,25 @@ export function preVoteAnswered(
     willing: reply.refused === null ? withSender(state.willing) : state.willing,
     answered: withSender(state.answered),
     afterRestart: state.afterRestart || reply.restarted === true,
+    records: reply.heard === undefined ? state.records : [...state.records, { heard: reply.heard }],
     why: voteRefused(from, reply) ?? state.why,
   };
   if (!hasPreVoteQuorum(config, asked)) return [asked, []];
   const waiting = awaitLeader(config, asked, at);
   if (waiting !== null) return waiting;
-  if (recordsAwaited(config, asked).length === 0) {
-    return prepareVote(config, asked, at, EMPTY_POSITION);
-  }
+  if (recordsAwaited(config, asked).length === 0) return endPreVote(config, asked, at);
   return [{ ...asked, giveUpAt: state.askedAt + config.electionMs }, []];
+}
+
+/** The voters of a quorum have every acknowledged write, unless one of them went back in time. */
+function endPreVote(config: Config, state: Candidate, at: Millis): Step {
+  const { durable, records, server } = state;
+  const all = withErrant(config, latestPosition(config, state), server.errants?.set);
+  const known = { membership: durable.membership, members: [durable, ...records] };
+  const transactions = heardLacking(config, known, all);
+  if (transactions === EMPTY_POSITION) return prepareVote(config, state, at, EMPTY_POSITION);
+  const why = { name: "committed_missing", self: config.id, transactions } as const;
+  return lose(config, state, { at, why });
 }
 
 /**
@@ -349,7 +373,7 @@ export function candidateTick(config: Config, state: Candidate, at: Millis): Ste
   if (at < state.giveUpAt) return [state, []];
   // Stop waiting for the commit records of unreachable voters.
   if (state.phase === "preVoting" && hasPreVoteQuorum(config, state)) {
-    return prepareVote(config, state, at, EMPTY_POSITION);
+    return endPreVote(config, state, at);
   }
   const isolated = state.phase === "preVoting" &&
     !hasPreVoteQuorum(config, { ...state, willing: state.answered });

@@ -73,6 +73,7 @@ export function commonOf(state: State): Common {
     suspectInterimAt: state.suspectInterimAt,
     yieldedAt: state.yieldedAt,
     awaitsLeaderUntil: state.awaitsLeaderUntil,
+    evidence: state.evidence,
   };
 }
 

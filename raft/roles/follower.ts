@@ -13,6 +13,7 @@ import {
   withWhy,
 } from "./common.ts";
 import { requiredOfCandidate } from "../data/held.ts";
+import { revertNotices } from "../data/reverted.ts";
 import { isUnrewound } from "../switchover/downtime.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
 import { lagField, type Policy, policyField } from "../election/priority.ts";
@@ -33,7 +34,9 @@ export function followerTick(config: Config, state: Follower, at: Millis): Step 
   const suspended = state.leader !== null && at - state.electionAt > config.requestMs;
   const awaitsLeaderUntil = suspended ? Infinity : state.awaitsLeaderUntil;
   // Forget the leader, even if this node cannot campaign.
-  return campaign(config, { ...state, leader: null, awaitsLeaderUntil }, { at, ask: true });
+  const leaderless = { ...state, leader: null, awaitsLeaderUntil };
+  const [next, effects] = campaign(config, leaderless, { at, ask: true });
+  return [next, state.paused ? [...effects, ...revertNotices(config, state)] : effects];
 }
 
 /**

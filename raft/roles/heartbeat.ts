@@ -30,6 +30,9 @@ import {
   withTerm,
 } from "./common.ts";
 import { withRecordOf } from "../data/committed.ts";
+import { evidenceForLeader, lostByLeader } from "../data/evidence.ts";
+import { withHeard } from "../data/heard.ts";
+import { withReused } from "../data/reverted.ts";
 import { readinessFields } from "../switchover/downtime.ts";
 import { invariant } from "../model/invariant.ts";
 import { lostOwn, markInvalid } from "../data/lost.ts";
@@ -67,9 +70,10 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
   );
   const [seed, electionAt] = electionTimer(config, { ...state, defersToLastLeader: false }, at);
   const adopted = adopt(state.durable, heartbeat);
-  const durable = heartbeat.committed
+  const recorded = heartbeat.committed
     ? withRecordOf(config, adopted, heartbeat.committed)
     : adopted;
+  const durable = withReused(config, { ...state, durable: recorded }, heartbeat);
   const isNew = known === null || known.term !== heartbeat.term;
   const next: Follower = {
     ...state,
@@ -98,8 +102,9 @@ export function followerHeartbeat(config: Config, state: Follower, heard: Receiv
     why: null,
   };
   const written = durable === state.durable ? [] : [persisting(durable)];
-  const [after, effects] = config.witness ? [next, []] : replicate(config, next, heard);
-  return [after, [...written, ...effects, ...heartbeatAnswer(config, after as Follower, heard)]];
+  const [replicating, effects] = config.witness ? [next, []] : replicate(config, next, heard);
+  const after = withHeard(config, replicating as Follower, heartbeat);
+  return [after, [...written, ...effects, ...heartbeatAnswer(config, after, heard)]];
 }
 
 /** Adopts the term and member list. Returns the same object if nothing changed. */
@@ -126,7 +131,7 @@ function replicate(config: Config, state: Follower, heard: ReceivedHeartbeat): S
     return [{ ...stopped, why: outOfCluster(config, state, heard) }, effects];
   }
   if (state.ballot !== null || repointedAlready(config, state, heartbeat)) return [state, []];
-  if (state.durable.lastLeader?.term === heartbeat.term) {
+  if (state.durable.lastLeader?.term === heartbeat.term && gtidFault(state.durable) === null) {
     // Replication cannot deliver transactions that the server has skipped.
     return state.invalid === null ? followLeader(config, state, heard) : [state, []];
   }
@@ -151,7 +156,9 @@ function outOfCluster(config: Config, state: Follower, heard: ReceivedHeartbeat)
   if (!wasEvicted(membership, config.id)) return { name: "member_removed" };
   const { health, position } = state.server;
   const by = { base, loaded, cluster: membership.cluster };
-  const transactions = health === "alive" ? extraTransactions(config, position, by) : null;
+  const extra = health === "alive" ? extraTransactions(config, position, by) : null;
+  const fault = gtidFault(state.durable);
+  const transactions = fault?.name === "gtids_reused" ? fault.transactions : extra;
   return { name: "left_out", self: config.id, node: from, transactions };
 }
 
@@ -172,7 +179,11 @@ function unfollowableBy(
   by: { readonly position: Position; readonly heartbeat: Heartbeat },
 ): Unfollowable | null {
   const { position, heartbeat } = by;
-  if (gtidFault(state.durable) !== null) return { kind: "extra", set: position };
+  const fault = gtidFault(state.durable);
+  if (fault?.name === "gtids_reused") return { kind: "reused", set: fault.transactions };
+  if (fault !== null) return { kind: "extra", set: position };
+  const reused = lostByLeader(config, state, by);
+  if (reused !== EMPTY_POSITION) return { kind: "reused", set: reused };
   const { base, loaded, membership } = heartbeat;
   const extra = extraTransactions(config, position, { base, loaded, cluster: membership.cluster });
   if (extra !== EMPTY_POSITION) return { kind: "extra", set: extra };
@@ -224,7 +235,7 @@ export function checkAgainstLeader(
     errant,
   );
   const invalid = unfollowableBy(config, state, { position, heartbeat });
-  if (invalid?.kind === "extra") {
+  if (invalid !== null && invalid.kind !== "lost") {
     const [stopped, effects] = stopReplicating(state);
     const why = { name: "leader_lacks", node: from, transactions: invalid.set } as const;
     return [{ ...stopped, invalid, why }, effects];
@@ -295,6 +306,7 @@ export function heartbeatReply(
       ...isReadOnly(durable) ? { readOnly: true } : {},
       ...durable.membership?.reduced && { reduced: true },
       minAcknowledgements: config.minAcknowledgements,
+      ...evidenceForLeader(config, durable, heard.heartbeat),
       ...reportedRefusal(heard.refused),
       position: server.position,
       errant: server.errant,

@@ -35,6 +35,8 @@ import { isNewer, memberOf, quorum, storedBy, withVersion } from "../model/quoru
 import type { Reason } from "../model/reason.ts";
 import { withoutBound, withUnsafeSettings } from "../data/uncertain.ts";
 import { checkedBy } from "../data/diverged.ts";
+import { heardButLost } from "../data/evidence.ts";
+import { onReverted } from "../data/reverted.ts";
 import { fenceDeadline, gracePeriodMs } from "../model/timing.ts";
 import { checkReplicasConnected } from "../switchover/followable.ts";
 import { divergedBy, readOnlyBy, withErrant } from "../data/errant.ts";
@@ -154,6 +156,9 @@ export function heartbeatAnswered(
   },
 ): Step {
   const { from, member, reply, at } = heard;
+  // This comes first, because a fence hides which of the commits had completed.
+  const lost = heardButLost(config, state, reply);
+  if (lost !== EMPTY_POSITION) return onReverted(config, state, lost);
   if (reply.term > state.durable.term) {
     return fenceServer(state, { name: "later_term", node: from, term: reply.term });
   }

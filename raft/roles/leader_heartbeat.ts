@@ -5,6 +5,7 @@ import { isLeading, type Leader } from "../model/state.ts";
 import { type Config, EMPTY_POSITION, type Millis } from "../model/types.ts";
 import { firstField, loadedBy } from "./peer_status.ts";
 import { toAll } from "./common.ts";
+import { recordField } from "../data/heard.ts";
 import { heldField } from "../data/held.ts";
 import { invariant } from "../model/invariant.ts";
 import { pauseField } from "../maintenance/pause.ts";
@@ -36,6 +37,7 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     loaded: loadedBy(config, state),
     ...skipField(state.server.errants?.skip),
     ...state.server.unacknowledged && { committed: state.durable.committed ?? EMPTY_POSITION },
+    ...recordField(config, state),
     logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
     writable: isLeading(state),
     ...state.stage === "interim" ? { interim: true } : {},

@@ -6,7 +6,7 @@ import type { Effect, Following } from "../../raft/model/effect.ts";
 import type { Event } from "../../raft/model/event.ts";
 import type { Envelope, Message } from "../../raft/model/message.ts";
 import { isManaged, isReadOnly, type State } from "../../raft/model/state.ts";
-import { silence } from "../../raft/roles/common.ts";
+import { silence, type Step } from "../../raft/roles/common.ts";
 import { type Departure, ignoresAfterRelease } from "../../raft/membership/release.ts";
 import { StateFile } from "./state_file.ts";
 import { waitCount } from "../../raft/model/quorum.ts";
@@ -56,7 +56,7 @@ export class SimAgent {
   alive = false;
   pausedUntil = 0;
   dateOffset = 86_400_000;
-  #recordAt = 0;
+  #recordAt = { committed: 0, heard: 0 };
   readonly #askers = new Askers();
   #effects: Effect[] = [];
   #writing = false;
@@ -74,7 +74,7 @@ export class SimAgent {
   startedAt = -Infinity;
   /** The term for which this agent promoted its server, until the fence. */
   #leads: number | null = null;
-  readonly #clockOffset: number;
+  #clockOffset: number;
 
   constructor(index: number, world: Environment, disk: Durable) {
     this.index = index;
@@ -99,8 +99,28 @@ export class SimAgent {
     return this.stateFile.content;
   }
 
-  /** Starts a new process from the state on disk. */
-  boot(): void {
+  /** Whether a change of the server or the state file is in progress. */
+  get isBusy(): boolean {
+    return this.#writing || this.#work?.busy === true || this.#urgentWork?.busy === true;
+  }
+
+  /** For a leader. The result restores the state file of the stopped agent, and optionally its memory. */
+  snapshot(): (memory: boolean) => void {
+    const { disk, state } = this;
+    const at = this.localNow();
+    return (memory) => {
+      this.stateFile.reset(disk);
+      if (!memory || state === null) return;
+      // The monotonic clock continues from the snapshot.
+      const backMs = this.localNow() - at;
+      this.#clockOffset -= backMs;
+      this.dateOffset += backMs;
+      this.boot([state, [{ kind: "resumeLeading", term: state.durable.term }]]);
+    };
+  }
+
+  /** Starts a new process from the state on disk, or continues with the given step. */
+  boot(restored?: Step): void {
     const { clock, core, config, random } = this.#environment;
     this.run++;
     this.alive = true;
@@ -132,7 +152,7 @@ export class SimAgent {
     });
     const seed = 1 + random.below(2 ** 31);
     const from = { at: this.localNow(), date: this.localNow() + this.dateOffset, seed };
-    const [state, effects] = core.start(config, this.disk, from);
+    const [state, effects] = restored ?? core.start(config, this.disk, from);
     this.#adopt(state, effects);
     this.#poll(run);
   }
@@ -156,20 +176,25 @@ export class SimAgent {
   }
 
   pollNow(): void {
-    if (!this.alive || this.isWitness || this.#environment.clock.now < this.pausedUntil) return;
+    if (!this.alive || this.#environment.clock.now < this.pausedUntil) return;
+    if (this.#environment.writesHeard) this.#writeRecord("heard");
+    if (this.isWitness) return;
     this.#watch.poll();
-    this.#writeCommitRecord();
+    this.#writeRecord("committed");
   }
 
   /** As committed_record.ts does. */
-  #writeCommitRecord(): void {
+  #writeRecord(key: "committed" | "heard"): void {
     const { clock, backgroundWrites } = this.#environment;
     const { latest } = this.stateFile;
-    const committed = this.state?.durable.committed;
-    if (!backgroundWrites || clock.now < this.#recordAt) return;
-    if (committed === undefined || committed === latest.committed) return;
-    this.#recordAt = Infinity;
-    this.stateFile.write({ ...latest, committed }, () => this.#recordAt = clock.now + recordMs);
+    const record = this.state?.durable[key];
+    if (!backgroundWrites || clock.now < this.#recordAt[key]) return;
+    if (record === undefined || record === latest[key]) return;
+    this.#recordAt[key] = Infinity;
+    this.stateFile.write(
+      { ...latest, [key]: record },
+      () => this.#recordAt[key] = clock.now + recordMs,
+    );
   }
 
   crash(): void {
@@ -185,7 +210,7 @@ export class SimAgent {
     this.#effects = [];
     this.#writing = false;
     this.stateFile.reset();
-    this.#recordAt = 0;
+    this.#recordAt = { committed: 0, heard: 0 };
     this.#askers.clear();
     this.#following = null;
     this.#tickAt = Infinity;

@@ -22,6 +22,8 @@ export type CheckerName =
   | "oneCluster"
   | "disabledNeverVotes"
   | "numberedOnce"
+  | "rowsKept"
+  | "noFalseRevert"
   | "neverMixed"
   | "oneAddress"
   | "oneReadAddress"
@@ -152,6 +154,9 @@ export class Checkers implements Observer {
     const list = after.membership;
     const former = before.membership;
     if (former !== null && (list === null || isNewer(former, list))) went("the list became older");
+    if ((after.reverted ?? after.reused) && !this.#servers.some((one) => one.wentBack)) {
+      throw new Violation("noFalseRevert", `${nameOf(index)} reports a revert, but there was none`);
+    }
     if (after.resigned < before.resigned) went("a resignation was reverted");
     this.#bootstrappedOnce(after.membership);
     // After catching up with a later leader, a node drops the promised transactions that this
@@ -263,6 +268,14 @@ export class Checkers implements Observer {
     for (const [origin, number] of this.#acknowledged) {
       const kept = Math.max(...left.map(({ position }) => position.count(origin)));
       this.#acknowledged.set(origin, Math.min(number, kept));
+    }
+  }
+
+  /** A host has returned to a snapshot. From now on, only rows show which writes are kept. */
+  reverted(index: number): void {
+    this.forcedFailover([]);
+    for (const ballot of this.#votes.keys()) {
+      if (ballot.endsWith(`/${index}`)) this.#votes.delete(ballot);
     }
   }
 

@@ -22,6 +22,7 @@ export interface Environment {
   readonly addressMs: number;
   readonly backgroundWrites: boolean;
   readonly realDetection: boolean;
+  readonly writesHeard: boolean;
   readonly indexOf: (id: NodeId) => number;
   /** For a reply, the number of the request. */
   readonly post: (envelope: Envelope) => void;

@@ -4,6 +4,7 @@
  * Setting super_read_only blocks behind them, and each way of ending the wait has different
  * consequences.
  */
+import type { Position } from "../../raft/model/types.ts";
 import { RelayLog } from "./relay_log.ts";
 import { ErrantRecord } from "./errant.ts";
 import { compactPositions, MARKER, type Transaction, TransactionSet } from "./transactions.ts";
@@ -117,6 +118,8 @@ export class FakeServer extends ServerFaults {
   readonly errant = new ErrantRecord();
   /** For the checkers only: the term for which this process was promoted. */
   openedFor: number | null = null;
+  /** For the checkers only: it has lost transactions of its own. */
+  wentBack = false;
   onAppended: () => void = () => {};
   /** Called when a new local transaction gets its GTID. */
   onNumbered: (transaction: Transaction) => void = () => {};
@@ -246,6 +249,11 @@ export class FakeServer extends ServerFaults {
     for (const transaction of this.binlog.slice(0, end)) this.purged.add(transaction);
   }
 
+  /** Error 1236: the replica has transactions of this server's UUID that its binary log lacks. */
+  isBehind(replica: FakeServer): boolean {
+    return replica.position.count(this.origin) > this.#lastNumber();
+  }
+
   /** Whether the binary log has everything that the replica lacks. */
   canServe(replica: FakeServer): boolean {
     return compactPositions.contains(replica.position.text(), this.purged.text());
@@ -265,11 +273,29 @@ export class FakeServer extends ServerFaults {
     const purged = this.purged.clone();
     return () => {
       Object.assign(this, files);
+      this.wentBack = true;
       this.purged = purged;
       this.committed = this.binlog.length;
       this.executed = TransactionSet.of(this.binlog);
       this.locked.clear();
       this.forgetReceived(this.relay.length);
+    };
+  }
+
+  /** For a primary without waiting commits. The result continues this process, after `snapshot`. */
+  snapshotMemory(): () => void {
+    const { process, boot, semiSync, readOnly, superReadOnly, exposure, openedFor } = this;
+    return () => {
+      this.start(0);
+      Object.assign(this, {
+        process,
+        boot,
+        semiSync,
+        readOnly,
+        superReadOnly,
+        exposure,
+        openedFor,
+      });
     };
   }
 
@@ -403,12 +429,23 @@ export class FakeServer extends ServerFaults {
     this.syncsRelayLog = this.settings.syncRelayLog;
   }
 
-  #numbered(): Transaction {
+  /** As gtid_owned: this server's own commits that are waiting. */
+  get owned(): Position {
+    const first = this.executed.count(this.origin) + 1;
+    const last = this.#lastNumber();
+    return (last < first ? "" : `${this.origin}${first}-${last}`) as Position;
+  }
+
+  #lastNumber(): number {
     let number = this.executed.count(this.origin);
     for (let index = this.committed; index < this.binlog.length; index++) {
       if (this.binlog[index]?.origin === this.origin) number++;
     }
-    const transaction = { origin: this.origin, number: number + 1 };
+    return number;
+  }
+
+  #numbered(): Transaction {
+    const transaction = { origin: this.origin, number: this.#lastNumber() + 1 };
     this.onNumbered(transaction);
     return transaction;
   }
@@ -417,6 +454,7 @@ export class FakeServer extends ServerFaults {
   #loseTail(): void {
     for (let lost = 0; lost < unsyncedMax && this.binlog.at(-1)?.origin === this.origin; lost++) {
       this.binlog.pop();
+      this.wentBack = true;
     }
     this.executed = TransactionSet.of(this.binlog);
   }

@@ -119,9 +119,8 @@ export class Hosts {
   }
 
   /** The lost hosts return after all. */
-  returnLost(): void {
-    const lost = [...this.#lost];
-    this.#lost.clear();
+  returnLost(lost = [...this.#lost]): void {
+    for (const index of lost) this.#lost.delete(index);
     for (const index of lost) this.#powerBack(index);
   }
 

@@ -95,6 +95,21 @@ export function onMessage<Kind extends Message["kind"]>(
   });
 }
 
+/** A message without these fields, as an older agent reads it. */
+export function dropFields(message: Message, keys: readonly string[]): Message {
+  const kept = Object.entries(message).filter(([key]) => !keys.includes(key));
+  return Object.fromEntries(kept) as Message;
+}
+
+/** Drops these fields from every incoming message. */
+export function withoutFields(...keys: readonly string[]): Core {
+  return withEvents((event) => {
+    if (event.kind !== "received") return event;
+    const message = dropFields(event.envelope.message, keys);
+    return { ...event, envelope: { ...event.envelope, message } };
+  });
+}
+
 /** Forges one vote, so that an election is won without a majority. */
 export const majorityOffByOne: Core = {
   ...realCore,

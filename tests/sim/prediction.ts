@@ -154,7 +154,11 @@ export function writesAfterSettling({ clock, checkers }: SimCluster): boolean {
 }
 
 /** Runs the advised commands in order until writes return. One may reveal the need for another. */
-export function followAdvice(cluster: SimCluster, fetchers = new Fetchers(cluster)): void {
+export function followAdvice(
+  cluster: SimCluster,
+  fetchers = new Fetchers(cluster),
+  isDone = () => writesAfterSettling(cluster),
+): void {
   for (let round = 0; round < 3; round++) {
     const seen = gather(cluster);
     // The remedy is a change of the configuration, which is not modeled.
@@ -164,9 +168,9 @@ export function followAdvice(cluster: SimCluster, fetchers = new Fetchers(cluste
         [];
       if (to === undefined) continue;
       failOver(cluster, fetchers, { index: indexOf(cluster, to), forced: forced !== undefined });
-      if (writesAfterSettling(cluster)) return;
+      if (isDone()) return;
     }
-    if (writesAfterSettling(cluster)) return;
+    if (isDone()) return;
   }
   throw new Violation(
     "predicted",
@@ -254,12 +258,13 @@ function withSource(server: FakeServer): ReturnType<typeof factsOf> {
 }
 
 function withGtids(election: NonNullable<NodeStatus["election"]>): typeof election {
-  const { promised, bound, committed = "", checked = [] } = election;
+  const { promised, bound, heard, committed = "", checked = [] } = election;
   return {
     ...election,
     promised: gtidsOf(promised as Position),
     committed: gtidsOf(committed as Position),
     ...bound !== undefined && { bound: gtidsOf(bound as Position) },
+    ...heard !== undefined && { heard: gtidsOf(heard as Position) },
     checked: checked.map((leader) => ({ ...leader, origin: uuidOf(leader.origin) })),
   };
 }

@@ -15,6 +15,7 @@ import { forcePromotion, type SitesRun, switchOverStandby, switchSites } from ".
 import { Sites, type SitesOptions } from "./sites.ts";
 import { PlainUpstream } from "./plain_upstream.ts";
 import { zoneProfiles } from "./zone_profiles.ts";
+import { revertProfiles } from "./reverts.ts";
 import { readProfiles } from "./read_profiles.ts";
 
 type Draw = (random: Random) => readonly Fault[];
@@ -445,12 +446,14 @@ export const profiles = {
   forcedPromotion: sites({ standbys: ["B", "C"], forced: true }, forcePromotion),
   ...linkProfiles,
   ...zoneProfiles,
+  ...revertProfiles,
   ...readProfiles(),
 } satisfies Record<string, RunOptions>;
 
 /** The general mix. Other runs lack these additions, so that their recorded seeds stay valid. */
 export const generalMix: RunOptions = {
   zonesPart: 0.3,
+  writesHeard: true,
   realDetection: true,
   moreFaults: (random) =>
     random.chance(0.5) ? drawPortAndClockFaults(random, { nodes: 7, untilMs: 12_000 }) : [],

@@ -117,7 +117,7 @@ export class Replication {
   #connect(replica: FakeServer): void {
     const source = this.#servers[replica.receiver.source ?? -1];
     if (!source || !replica.alive || !replica.receiver.running || replica.upstream) return;
-    if (replica.relayLog.lost || !source.canServe(replica)) return;
+    if (replica.relayLog.lost || !source.canServe(replica) || source.isBehind(replica)) return;
     const from = source.index;
     const to = replica.index;
     const cut = this.#network.isCut(from, to) || this.#network.isCut(to, from);

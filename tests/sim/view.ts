@@ -33,6 +33,7 @@ export function viewOf(
     ...server.errant.view(seen.flaws),
     origin: server.origin,
     purged: server.purged.text(),
+    owned: server.owned,
     superWritable: server.alive && !seen.hung && !server.superReadOnly,
     writable: server.alive && !seen.hung && !server.superReadOnly && !server.readOnly,
     waitsFor: server.alive && !seen.hung && server.semiSync.on ? server.semiSync.k : 0,

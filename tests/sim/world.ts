@@ -80,6 +80,8 @@ export interface RunOptions {
   readonly stableFromMs?: number;
   /** Continues after a healthy leader was deposed, so that an injected bug can go on to lose data. */
   readonly allowsDeposing?: boolean;
+  /** A host that returns with its memory still has its lease and the virtual IP. */
+  readonly ignoresLeases?: boolean;
   /** The end of the fault phase, for faults that take minutes. */
   readonly faultsEndMs?: number;
   /** Only the faults lose messages. */
@@ -88,6 +90,8 @@ export interface RunOptions {
   readonly backgroundWrites?: boolean;
   /** Runs the real failure detection, instead of the model with which older seeds were recorded. */
   readonly realDetection?: boolean;
+  /** Members write their heard record every second, which they did not when older seeds were recorded. */
+  readonly writesHeard?: boolean;
   /** The bootstrap of a fresh cluster keeps the first host as its primary. */
   readonly adopts?: boolean;
   /** False if operators rebuild no replica. */
@@ -304,6 +308,7 @@ function build(
       core,
       backgroundWrites,
       realDetection: options.realDetection ?? false,
+      writesHeard: options.writesHeard ?? false,
       config: configs[server.index] as Config,
       site: { server, replication, clock, random: random.fork(), flaws, rewinds },
       address: addresses[server.index] as HostAddress,
@@ -379,12 +384,13 @@ function watchTime(
     readonly agents: readonly SimAgent[];
     readonly servers: readonly FakeServer[];
   },
-  { stableFromMs = Infinity, allowsDeposing = false }: RunOptions,
+  { stableFromMs = Infinity, allowsDeposing = false, ignoresLeases = false }: RunOptions,
 ): readonly HostAddress[] {
   const { clock, random, agents, servers } = world;
   const addresses = servers.map(({ index }) =>
     new HostAddress(index, { clock, random: random.fork() })
   );
+  if (ignoresLeases) return addresses;
   const checks = new TimeChecks(clock, { agents, addresses, servers, stableFromMs });
   checkers.onOpened = checks.opened;
   const leaders = new HealthyLeaders(clock, agents);

@@ -4,6 +4,7 @@
  */
 import { unreplicableSet } from "../../../raft/roles/peer_status.ts";
 import { acknowledgedPart } from "../../../raft/data/committed.ts";
+import { ineligibleReason } from "../../../raft/election/eligibility.ts";
 import { answering } from "../../../raft/describe.ts";
 import { gapToOthers } from "../../../raft/switchover/followable.ts";
 import { memberOf } from "../../../raft/model/quorum.ts";
@@ -14,6 +15,12 @@ import type { Finding } from "../registry/finding.ts";
 import { rebuildRemedy } from "./remedies.ts";
 import { truncate } from "../../../lib/text.ts";
 import { commands } from "../registry/commands.ts";
+
+const saveAndRebuild = {
+  fix: 'run "xenon mysql rebuildme --force", which saves them to files, then apply the ' +
+    "missing ones to the primary as new transactions",
+  command: commands.rebuild({ force: true }),
+};
 
 /** The leader checks its replicas, and a diverged node itself. `purged` is the local gtid_purged. */
 export function* checkData(config: Config, state: State, purged: string): Iterable<Finding> {
@@ -26,12 +33,24 @@ export function* checkData(config: Config, state: State, purged: string): Iterab
       '"xenon mysql rebuildme --force", which keeps the old data';
     return yield { name: "only_copy", message, fix, command: commands.rebuild({ force: true }) };
   }
+  if (fault?.name === "server_reverted") {
+    if (!state.durable.reverted?.wasWritable) return;
+    const message = "it was writable after it went back in time, so writes of that moment may " +
+      "exist ONLY ON THIS SERVER, or on a replica that was behind";
+    const fix = `${saveAndRebuild.fix}, and run "xenon cluster verify"`;
+    return yield { name: "only_copy", message, ...saveAndRebuild, fix };
+  }
+  const reused = ineligibleReason(config, state);
+  if (reused?.name === "gtids_reused") {
+    const message = `a rebuild would remove the only copy of ${shortened(reused.transactions)}, ` +
+      "even if the primary has these GTIDs";
+    const fix = "copy these transactions to the primary first, as docs/snapshots.md describes";
+    return yield { name: "only_copy", message, fix };
+  }
   if (fault !== null) {
     const message = "writes since the reset of its GTID history may exist ONLY ON THIS SERVER, " +
       "because replicas skip reused GTIDs";
-    const fix = 'run "xenon mysql rebuildme --force", which saves them to files, then apply the ' +
-      "missing ones to the primary as new transactions";
-    return yield { name: "only_copy", message, fix, command: commands.rebuild({ force: true }) };
+    return yield { name: "only_copy", message, ...saveAndRebuild };
   }
   if (state.role !== "follower" || state.invalid?.kind !== "extra") return;
   const { positions } = config;

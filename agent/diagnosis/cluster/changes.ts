@@ -194,6 +194,7 @@ const causeTitles: Readonly<Record<string, string>> = {
   replicas_unconnected: "Too few replicas could connect to the primary",
   virtual_ip_unreachable: "Clients could not reach the primary at the virtual IP",
   commits_unacknowledged: "The primary completed commits without acknowledgements",
+  server_reverted: "The primary went back in time",
   gtids_reset: "The primary's GTID history was reset",
   binlog_closed: "The primary closed its binary log after an error",
   promotion_failed: "The promotion of another member failed",

@@ -10,11 +10,11 @@ import {
 import { downOrStarting, oneLine } from "./text.ts";
 import { gtidPositions, position } from "../../schemas/positions.ts";
 import type { Elector } from "../../../raft/election/election.ts";
-import type { Position } from "../../../raft/model/types.ts";
+import { EMPTY_POSITION, type Position } from "../../../raft/model/types.ts";
 import { isHeldName } from "../../../raft/data/held.ts";
 import { isNeverWritable } from "../../../raft/election/priority.ts";
 import type { ReasonName } from "../../../raft/model/reason.ts";
-import { contains, parse } from "../../../mysql/gtid.ts";
+import { contains, count, parse } from "../../../mysql/gtid.ts";
 import { type CheckName, withTrait } from "../registry/checks.ts";
 import { named } from "../registry/problems.ts";
 import { fullCount } from "./redundancy.ts";
@@ -288,6 +288,8 @@ const minorBlockers: readonly string[] = [
   "transactions_uncertain",
   "transactions_lost",
   "committed_missing",
+  "server_reverted",
+  "gtids_reused",
   "no_vote",
   "paused",
   "priority_zero",
@@ -305,9 +307,34 @@ function isUncertain(status: NodeStatus): boolean {
 }
 
 /** The set that voters compare: executed plus retrieved, without errant transactions. */
-export function votingPosition({ mysql, errant }: NodeStatus): Position {
+export function votingPosition({ mysql, errant, election, ineligible }: NodeStatus): Position {
   const all = gtidPositions.union(position(mysql.executed), position(mysql.received));
-  return gtidPositions.subtract(all, position(errant));
+  // The fence of a reverted server may have released commits, which do not count.
+  const released = election && isReverted({ ineligible })
+    ? gtidPositions.subtract(all, position(election.promised))
+    : EMPTY_POSITION;
+  return gtidPositions.subtract(all, gtidPositions.union(position(errant), released));
+}
+
+/** Whether the server went back in time, and lost its own transactions. */
+export function isReverted({ ineligible }: Pick<NodeStatus, "ineligible">): boolean {
+  return ineligible?.reasons.some(named("server_reverted")) ?? false;
+}
+
+/**
+ * Without a leader: the number of transactions that an election requires and no reachable member has. It is
+ * 0 while a server that may have them is down.
+ */
+export function lostEverywhere({ nodes, view }: Gathered): number {
+  const { subtract, union } = gtidPositions;
+  const statuses = statusesOf(nodes);
+  const servers = statuses.filter(({ id, role }) => role !== "WITNESS" && id !== view.witness);
+  if (view.leader !== "" || servers.some(({ mysql }) => mysql.state !== "ALIVE")) return 0;
+  const hasReverted = servers.some(isReverted);
+  const required = statuses
+    .flatMap(({ election }) => [election?.heard, hasReverted ? election?.promised : ""])
+    .map((set) => position(set ?? "")).reduce(union, EMPTY_POSITION);
+  return Number(count(parse(servers.map(votingPosition).reduce(subtract, required))));
 }
 
 /** Several attempts fit into this time. */

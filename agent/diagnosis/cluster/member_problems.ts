@@ -77,6 +77,10 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     server_stalled: remedy("check its load and disk; to stop waiting", "xenon mysql kill"),
     transactions_extra: rebuild,
     transactions_skipped: rebuild,
+    server_reverted: remedy(
+      "it must not be the primary, because it would reuse GTIDs; rebuild it on that host",
+      commands.rebuild({ force: true }),
+    ),
     committed_missing: {
       message: "bring back MySQL on the former primary; if no server has those transactions any " +
         `more, see what "xenon cluster failover --to ${id}" would lose`,
@@ -200,6 +204,7 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
   if (!view.members.includes(id)) names.delete("replication_held");
   // Waiting does not help a replica that cannot catch up.
   const needsRebuild = names.has("transactions_extra") || names.has("transactions_skipped") ||
+    names.has("server_reverted") ||
     status.warnings.some((one) => needsOf(one, status)?.kind === "rebuild");
   if (names.has("applier_failed") || needsRebuild) names.delete("transactions_uncertain");
   if (needsRebuild && view.leader !== "") names.delete("committed_missing");

@@ -1,5 +1,6 @@
 /** The commands that end an outage of writes, with the cheapest first, or replace a lost host. */
 import { count, parse } from "../../../mysql/gtid.ts";
+import { plural } from "../../../lib/text.ts";
 import { isUnreachable } from "../../transport/rpc/calls.ts";
 import { gtidPositions } from "../../schemas/positions.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
@@ -11,10 +12,12 @@ import {
   commitsWait,
   hasServingPrimary,
   isCrashing,
+  isReverted,
   isStoppedByJob,
   isUnreachableOnlyFromHere,
   lacksServers,
   leaderReaches,
+  lostEverywhere,
   mayAcceptWrites,
   overdueElectionMs,
   votingPosition,
@@ -68,7 +71,8 @@ export function outageAdvice(
       message: `bring this member back with its data: it has all writes since ${since}`,
     }, ...forced];
   }
-  if (hasFailedApplier(target) || votes < needed && !noQuorum && !stopped) {
+  const cannotFetch = lostEverywhere(cluster) > 0 && statuses.some(isReverted);
+  if (hasFailedApplier(target) || cannotFetch || votes < needed && !noQuorum && !stopped) {
     return [...cancelJobs(cluster), ...forced];
   }
   const what = noQuorum
@@ -191,7 +195,8 @@ function lastResorts(cluster: Gathered, target: NodeStatus, name: ProblemName): 
     !gtidPositions.contains(votingPosition(target), votingPosition(status))
   ).map(({ id }) => id);
   const allReturn = failing.every((node) => "ok" in node && isReturning(node.ok));
-  if (allReturn && ahead.length === 0 && !discards) return [];
+  const gone = lostEverywhere(cluster);
+  if (allReturn && ahead.length === 0 && !discards && gone === 0) return [];
   const lost = others.filter((node) => "failed" in node).map(({ id }) => id);
   const membersAhead = listed(ahead, "and");
   const { elsewhere } = nextLeader(cluster);
@@ -200,6 +205,7 @@ function lastResorts(cluster: Gathered, target: NodeStatus, name: ProblemName): 
   const costs = [
     awaitsLeader && "first starts MySQL without a rewind",
     evicted.length > 0 && `evicts ${listed(evicted, "and")}`,
+    gone > 0 && `loses ${plural(gone, "transaction")} that no reachable member has`,
     lost.length > 0 && name !== "servers_gone" &&
     `loses any writes that exist only on ${listed(lost, "or")}`,
     elsewhere !== null && elsewhere.leader !== target.id &&

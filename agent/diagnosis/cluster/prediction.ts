@@ -47,6 +47,7 @@ import {
   isAcknowledging,
   isCrashing,
   isIntended,
+  isReverted,
   votingPosition,
 } from "./conditions.ts";
 import {
@@ -110,7 +111,8 @@ export function nextLeader(gathered: Gathered, lost: readonly string[] = []): Fo
   const ranked = left.filter(({ id }) => id !== view.witness).map((node) => {
     const result = results.find(({ id }) => id === node.id);
     const wins = elected.some(({ id, readOnly }) => id === node.id && !readOnly);
-    const blocker = blockerOf(node, wins) ?? (interim ? null : dataBlocker(result?.defeat));
+    const blocker = blockerOf(node, wins) ??
+      (interim ? null : dataBlocker(gathered, result?.defeat));
     const { priority = PRIORITY_MAX, zone = "", ...preference } = preferenceOf(node);
     const rank = "failed" in node ? 2 : Number(blocker !== null);
     return {
@@ -173,7 +175,10 @@ function blockerOf(node: StatusResult, wins: boolean): CandidateOutlook["blocker
   return runs ? null : { name, message: `it is ${role}` };
 }
 
-function dataBlocker(defeat: Defeat | null = null): CandidateOutlook["blocker"] {
+function dataBlocker(
+  { nodes }: Gathered,
+  defeat: Defeat | null = null,
+): CandidateOutlook["blocker"] {
   if (defeat === null || defeat.name === "votes_missing" || defeat.name === "votes_conditional") {
     return null;
   }
@@ -181,10 +186,15 @@ function dataBlocker(defeat: Defeat | null = null): CandidateOutlook["blocker"] 
   if (name === "writes_elsewhere") {
     return { name, message: `it may lack writes that ${voter} committed with fewer copies` };
   }
-  const message = name === "candidate_stray"
-    ? `it has transactions that the last primary of ${voter} lacked`
-    : `it lacks ${plural(Number(count(parse(lacks))), "transaction")} that ${voter} has`;
-  return { name, message };
+  if (name === "candidate_stray") {
+    return { name, message: `it has transactions that the last primary of ${voter} lacked` };
+  }
+  const lacked = plural(Number(count(parse(lacks))), "transaction");
+  const holder = statusesOf(nodes).find(({ id }) => id === voter);
+  const onlyKnows = holder !== undefined &&
+    (holder.role === "WITNESS" ||
+      isReverted(holder) && !positions.contains(votingPosition(holder), lacks));
+  return { name, message: `it lacks ${lacked} that ${voter} ${onlyKnows ? "knows of" : "has"}` };
 }
 
 function preferenceOf(node: StatusResult): Preference {

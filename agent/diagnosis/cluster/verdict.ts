@@ -1,4 +1,5 @@
 /** The first line of `cluster status` and `why`: whether the cluster accepts writes and, if not, what to do. */
+import { plural } from "../../../lib/text.ts";
 import { formatDuration } from "../../../raft/model/reason_messages.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import {
@@ -6,7 +7,9 @@ import {
   electionOf,
   hasLostQuorum,
   hasWarning,
+  isReverted,
   lacksServers,
+  lostEverywhere,
   overdueElectionMs,
   primaryServesClients,
   readLockOf,
@@ -253,6 +256,12 @@ function expectedElection(gathered: Gathered): string {
     }
     const once = interim ? `, once it has received the transactions that only ${interim} has` : "";
     return `${winner} should be promoted within seconds${once}`;
+  }
+  const reverted = statusesOf(gathered.nodes).find(isReverted);
+  const gone = lostEverywhere(gathered);
+  if (reverted !== undefined && gone > 0) {
+    return `${reverted.id} went back in time, and no reachable member has ` +
+      `${plural(gone, "transaction")} that it lost`;
   }
   if (uncertain.length > 0) {
     const absent = gathered.nodes.filter((node) =>

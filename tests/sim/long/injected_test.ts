@@ -13,6 +13,7 @@ import { divergenceBugs } from "../injected_diverged.ts";
 import { timingBugs } from "../injected_time.ts";
 import { profileBugs } from "../injected_profiles.ts";
 import { rebuildBugs } from "../injected_rebuild.ts";
+import { revertBugs } from "../injected_reverts.ts";
 import { slownessBugs } from "../injected_slowness.ts";
 import { profiles } from "../profiles.ts";
 import { shortTrace } from "../trace.ts";
@@ -33,6 +34,7 @@ const bugs = [
   ...slownessBugs,
   ...rebuildBugs,
   ...zoneBugs,
+  ...revertBugs,
 ];
 
 /** The seed that last found each bug. REWRITE=1 updates the file after a change of the core or the model. */
@@ -80,11 +82,13 @@ const bugByFile = {
   downtime: "a stalled leader ignores the backlog of its successors",
   eligibility: "a candidate forgets a commit record that it lacks",
   errant: "a diverged node is made writable",
+  evidence: "a reverted candidate ignores what a voter has of its own transactions",
   fetch: "a candidate keeps the position from before its fetch",
   followable: "a primary with purged logs does not yield to a member that has them",
   follower: "a transfer grant counts as a vote",
   forced_quorum: "a failover can be forced while a leader is heard",
   gtid_reset: "a reset of the primary's GTID history goes unnoticed",
+  heard: "heartbeats carry no record",
   heartbeat: "extra transactions are judged again with every heartbeat",
   held: "a relay log is deleted before a leader is elected",
   interim: "a read-only node is made writable",
@@ -98,6 +102,7 @@ const bugByFile = {
   release: "the quorum of a release counts members instead of voters",
   resignation: "a stalled leader resigns during a pause",
   resume: "an unfinished promotion is resumed",
+  reverted: "a pause waits for a reverted primary",
   seed: "voters demand the transactions that a seed discarded",
   shortage: "commits wait again for a replica that keeps failing",
   site_promotion: "a site that follows a third one accepts a demotion",

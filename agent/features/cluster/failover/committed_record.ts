@@ -1,4 +1,4 @@
-/** Keeps the leader's record of its committed GTID set on disk; see `raft/data/committed.ts`. */
+/** Keeps a leader's commit record, or another member's heard record, on disk; see `raft/data/`. */
 import { messageOf } from "../../../../lib/text.ts";
 import type { Position } from "../../../../raft/model/types.ts";
 import type { Clock, Log } from "../../../ports.ts";
@@ -13,23 +13,27 @@ export interface CommittedRecordOptions {
   readonly store: Pick<Store, "current" | "saveDurable">;
 }
 
+type RecordKey = "committed" | "heard";
+
 /** Writes outside the Raft loop, so that a slow disk does not delay heartbeats. */
 export class CommittedRecord {
   readonly #options: CommittedRecordOptions;
+  readonly #key: RecordKey;
   #nextAt = -Infinity;
   #failed = false;
 
-  constructor(options: CommittedRecordOptions) {
+  constructor(options: CommittedRecordOptions, key: RecordKey = "committed") {
+    this.#key = key;
     this.#options = options;
   }
 
-  /** Called at every poll; writes only if the set has changed. */
-  keep(committed: Position | undefined): void {
+  /** Called at every poll or event; writes only if the set has changed. */
+  keep(record: Position | undefined): void {
     const { clock, store, log } = this.#options;
-    if (committed === undefined || clock.now() < this.#nextAt) return;
-    if (committed === store.current.durable.committed && !this.#failed) return;
+    if (record === undefined || clock.now() < this.#nextAt) return;
+    if (record === store.current.durable[this.#key] && !this.#failed) return;
     this.#nextAt = Infinity;
-    store.saveDurable({ ...store.current.durable, committed }).then(() => {
+    store.saveDurable({ ...store.current.durable, [this.#key]: record }).then(() => {
       this.#failed = false;
     }, (error) => {
       const message = `Cannot record the committed GTID set: ${messageOf(error)}`;

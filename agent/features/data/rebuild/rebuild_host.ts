@@ -1,5 +1,5 @@
 /** Gives a rebuild this node's status and that of the other members. */
-import { gtidFault } from "../../../../raft/model/state.ts";
+import { gtidFault, type State } from "../../../../raft/model/state.ts";
 import type { CheckedFiles, ClusterState, Host, LocalNode } from "../../../../backup/job/ports.ts";
 import { formatLine, parse, union } from "../../../../mysql/gtid.ts";
 import { createCopyCalls } from "../copies/copy_calls.ts";
@@ -93,6 +93,13 @@ export function createRebuildHost(
   };
 }
 
+/** Whether the server may have transactions that the primary lacks although it has their GTIDs. */
+function mayHaveReusedGtids({ durable }: State): boolean {
+  const name = gtidFault(durable)?.name;
+  if (name === "server_reverted") return durable.reverted?.wasWritable === true;
+  return name === "gtids_reset" || name === "gtids_reused";
+}
+
 function localOf(node: RunningNode): LocalNode {
   const status = node.status();
   const state = node.state;
@@ -115,7 +122,7 @@ function localOf(node: RunningNode): LocalNode {
     onlyCopy: status.warnings.find(named("only_copy"))?.message ?? null,
     unloggedWrites: status.warnings.find(named("unlogged_writes"))?.message,
     extraRows: status.suspect?.extraRows === true,
-    reusedGtids: gtidFault(state.durable)?.name === "gtids_reset",
+    reusedGtids: mayHaveReusedGtids(state),
     binlogClosed: gtidFault(state.durable)?.name === "binlog_closed",
     message: status.message,
   };

@@ -2,6 +2,7 @@
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { isOperatorDelay } from "../../../../mysql/plans/plan_throttle.ts";
 import { receivesOrRestarts } from "../../../../mysql/plans/plan_follow.ts";
+import { heardField } from "../../../../raft/data/heard.ts";
 import { inForce } from "../../../../raft/data/committed.ts";
 import { divergedBy } from "../../../../raft/data/errant.ts";
 import { isHeld, requiredOfCandidate } from "../../../../raft/data/held.ts";
@@ -268,6 +269,7 @@ function electionField(
     promised: config.positions.union(durable.promised, required),
     ...bound !== undefined && { bound },
     committed: inForce(config, durable),
+    ...leaderOf(config, state) === "" && heardField(config, durable),
     lastLeader,
     checked,
   };

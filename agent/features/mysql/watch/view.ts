@@ -56,6 +56,7 @@ export function serverViewOf(facts: ServerFacts, context: ViewContext): ServerVi
     incarnation: context.incarnation,
     position: positionFromFacts(facts, context.errant),
     errant: context.errant !== "",
+    owned: position(facts.owned),
     origin: facts.serverUuid,
     purged: position(facts.purged),
     superWritable: !facts.superReadOnly,

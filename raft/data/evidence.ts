@@ -1,0 +1,106 @@
+/**
+ * Evidence that a server went back in time: another member has transactions with its server_uuid that
+ * it lacks. A rewind and a rebuild change that UUID, so nothing else removes them. `reverted.ts` acts
+ * on the evidence.
+ */
+import type { Heartbeat, HeartbeatReply, PreVote, PreVoteReply } from "../model/message.ts";
+import { type Common, type Follower, hasMarker, type Leader } from "../model/state.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type NodeId,
+  type Position,
+} from "../model/types.ts";
+import { replicates } from "../roles/peer_status.ts";
+import { replaces } from "../sites/seed.ts";
+import { withErrant } from "./errant.ts";
+import { heardInForce } from "./heard.ts";
+
+/** On a voter: the candidate's own transactions that it lacks, and this node has or has heard of. */
+export function evidenceForCandidate(
+  config: Config,
+  { durable, server }: Common,
+  { origin, position, errantSet, membership: { cluster } }: PreVote,
+): Pick<PreVoteReply, "evidence"> {
+  const { markerTerm, ofOrigin, subtract, union } = config.positions;
+  const known = [durable.promised, server.position, heardInForce(config, durable)].reduce(union);
+  if (origin === undefined || markerTerm(known, cluster) < markerTerm(position, cluster)) return {};
+  const evidence = ofOrigin(subtract(known, withErrant(config, position, errantSet)), origin);
+  return evidence === EMPTY_POSITION ? {} : { evidence };
+}
+
+/** On a member: its heard record, if that has more of the leader's own commits than this heartbeat. */
+export function evidenceForLeader(
+  config: Config,
+  durable: Durable,
+  { record = EMPTY_POSITION, base }: Heartbeat,
+): Pick<HeartbeatReply, "heard"> {
+  const { ofOrigin, subtract } = config.positions;
+  if (durable.heard === record) return {};
+  const heard = heardInForce(config, durable);
+  const more = subtract(ofOrigin(subtract(heard, record), base.origin), base.position);
+  return more === EMPTY_POSITION ? {} : { heard };
+}
+
+/** The commits in a member's heard record that the leader lacks. It reported them, so no poll is needed. */
+export function heardButLost(config: Config, state: Leader, { heard }: HeartbeatReply): Position {
+  return heard === undefined ? EMPTY_POSITION : unknownToLeader(config, state, heard);
+}
+
+/**
+ * The leader's own transactions in a member's set that it has not executed. With an older marker, the
+ * member knows only a history that a promotion has already replaced.
+ */
+function unknownToLeader(config: Config, state: Leader, theirs: Position): Position {
+  const { markerTerm, ofOrigin, subtract } = config.positions;
+  const { base, server, durable: { membership, term } } = state;
+  const cluster = membership?.cluster ?? "";
+  const marker = hasMarker(state) ? term : markerTerm(base.position, cluster);
+  // A resumed leader may not have polled its server yet.
+  if (server.origin !== base.origin || markerTerm(theirs, cluster) < marker) return EMPTY_POSITION;
+  const executed = withErrant(config, server.position, server.errants?.set);
+  return subtract(subtract(ofOrigin(theirs, base.origin), executed), base.position);
+}
+
+/**
+ * The leader's own transactions that only members which do not replicate have, to be confirmed by later polls. MySQL refuses a replica
+ * that is ahead, so a connected one has waiting commits, or a GTID that an operator has committed there.
+ */
+export function unknownOnReplicas(config: Config, state: Leader): Position {
+  const unknown = Object.entries(state.replies).flatMap(([id, { position }]) =>
+    replicates(config, state, id as NodeId) ? [] : unknownToLeader(config, state, position)
+  ).reduce(config.positions.union, EMPTY_POSITION);
+  return config.positions.subtract(unknown, state.server.owned ?? EMPTY_POSITION);
+}
+
+/** The part of `set` that was neither executed nor waiting at the last poll. */
+export function notOnServer(config: Config, { server }: Common, set: Position): Position {
+  const { subtract } = config.positions;
+  const executed = withErrant(config, server.position, server.errants?.set);
+  return subtract(subtract(set, server.owned ?? EMPTY_POSITION), executed);
+}
+
+/**
+ * On a replica without the leader's marker: the transactions of its last leader that the cluster has lost.
+ * Those of another server may have been unacknowledged, unless the replica has heard of their commit.
+ */
+export function lostByLeader(
+  config: Config,
+  { durable, following }: Follower,
+  { position, heartbeat }: { readonly position: Position; readonly heartbeat: Heartbeat },
+): Position {
+  const { contains, markerTerm, ofOrigin, subtract } = config.positions;
+  const { base, membership, term } = heartbeat;
+  const last = durable.checked.at(-1);
+  // A voter that has compared the data connects early, and may get an account before the marker.
+  if (last === undefined || last.term >= term || following?.term === term) return EMPTY_POSITION;
+  const isSeeded = replaces(config, membership.cluster, {
+    seeded: base.position,
+    former: position,
+  });
+  if (isSeeded || markerTerm(position, membership.cluster) >= term) return EMPTY_POSITION;
+  const lost = ofOrigin(subtract(position, base.position), last.origin);
+  const wasCommitted = !contains(subtract(lost, heardInForce(config, durable)), lost);
+  return last.origin === base.origin || wasCommitted ? lost : EMPTY_POSITION;
+}

@@ -1,0 +1,113 @@
+/**
+ * A server that went back in time would give the GTIDs of its lost transactions to new ones. Once the
+ * evidence of `evidence.ts` is confirmed, it neither leads nor follows until its data is replaced.
+ */
+import type { Effect } from "../model/effect.ts";
+import type { Event } from "../model/event.ts";
+import type { Heartbeat } from "../model/message.ts";
+import { otherVoters } from "../model/quorum.ts";
+import { type Follower, gtidFault, isLeading, type State, withoutFault } from "../model/state.ts";
+import { retryTimer } from "../model/timing.ts";
+import {
+  type Config,
+  type Durable,
+  EMPTY_POSITION,
+  type Millis,
+  type NodeId,
+  type Position,
+} from "../model/types.ts";
+import { persisting, type Step, toAll } from "../roles/common.ts";
+import { fenceServer } from "../roles/resignation.ts";
+import { lostByLeader, notOnServer, unknownOnReplicas } from "./evidence.ts";
+import { withoutBound } from "./uncertain.ts";
+
+type Poll = Event & { readonly kind: "server" };
+
+/** One poll can miss a transaction that commits between its readings of the executed and the owned set. */
+const confirmingPolls = 2;
+
+/** Adds evidence, unless some is already waiting for its polls. */
+export function withEvidence<S extends State>(state: S, set: Position, at: Millis): S {
+  if (set === EMPTY_POSITION || state.evidence !== null) return state;
+  return { ...state, evidence: { set, polls: 0, since: at } };
+}
+
+/** Drops the evidence that this poll refutes, and looks for more in the replies of the members. */
+export function withPolledEvidence(config: Config, state: State, { view, at }: Poll): State {
+  if (view.health !== "alive" && view.health !== "blocked") return state;
+  const polled = { ...state, server: view };
+  if (state.evidence !== null) {
+    const { polls, since } = state.evidence;
+    const own = config.positions.ofOrigin(state.evidence.set, view.origin);
+    const set = notOnServer(config, polled, own);
+    const counted = view.logEndAt >= since ? { polls: polls + 1, since: at } : { polls, since };
+    return { ...state, evidence: set === EMPTY_POSITION ? null : { set, ...counted } };
+  }
+  if (polled.role !== "leader") return state;
+  return withEvidence(state, unknownOnReplicas(config, polled), at);
+}
+
+/** Acts on evidence that the polls have confirmed. Null if there is none. */
+export function onEvidenceConfirmed(config: Config, state: State, { view }: Poll): Step | null {
+  const { evidence } = state;
+  if (evidence === null || evidence.polls < confirmingPolls) return null;
+  return onReverted(config, { ...state, server: view }, evidence.set);
+}
+
+/** Records that the server has lost these transactions of its own, and fences it. */
+export function onReverted(config: Config, state: State, transactions: Position): Step {
+  const { server, durable: before } = state;
+  const durable: Durable = {
+    ...withoutBound(withoutFault(before)),
+    resetOrigin: before.origin,
+    reverted: { transactions, wasWritable: isLeading(state) },
+    uncertain: "it went back in time",
+    promised: [before.promised, server.position, transactions].reduce(config.positions.union),
+    resigned: state.role === "leader" ? before.term : before.resigned,
+  };
+  const next = { ...state, durable, evidence: null };
+  const [fencing, effects] = fenceServer(next, { name: "server_reverted", transactions });
+  return [fencing, [...effects, persisting(durable), ...revertNotices(config, next)]];
+}
+
+/** The fence may have released waiting commits with reused GTIDs, or a marker. Neither may decide a vote. */
+export function withoutReleased(config: Config, { durable }: State, event: Event): Event {
+  if (gtidFault(durable)?.name !== "server_reverted") return event;
+  const { subtract } = config.positions;
+  const promised = (set: Position) => subtract(set, subtract(set, durable.promised));
+  if (event.kind === "receiverStopped") return { ...event, position: promised(event.position) };
+  if (event.kind !== "server" || event.view.origin !== durable.origin) return event;
+  return { ...event, view: { ...event.view, position: promised(event.view.position) } };
+}
+
+/** The notice stops the receivers. It is repeated in a pause, in which the voters wait for their last leader. */
+export function revertNotices(config: Config, { durable }: State): readonly Effect[] {
+  if (gtidFault(durable)?.name !== "server_reverted") return [];
+  const notice = { kind: "resign", term: durable.term, reverted: true } as const;
+  return toAll(otherVoters(durable.membership, config.id), notice);
+}
+
+/** A voter forgets that this node was its last leader, which lets it campaign in a pause. */
+export function onRevertNotice(
+  config: Config,
+  state: Follower,
+  { from, at }: { readonly from: NodeId; readonly at: Millis },
+): readonly [Follower, readonly Effect[]] {
+  if (state.durable.lastLeader?.id !== from) return [state, []];
+  const durable = { ...state.durable, lastLeader: null };
+  const [seed, electionAt] = retryTimer(config, state, at);
+  return [{ ...state, durable, seed, electionAt }, [persisting(durable)]];
+}
+
+/**
+ * On a replica: records that a promoted leader has lost transactions which this server has. Their GTIDs
+ * can be reused, and every later leader would then seem to have them.
+ */
+export function withReused(config: Config, state: Follower, heartbeat: Heartbeat): Durable {
+  const { durable, server: { position, origin } } = state;
+  const isPromoted = heartbeat.writable || heartbeat.interim === true;
+  if (!isPromoted || origin !== durable.origin || gtidFault(durable) !== null) return durable;
+  const reused = lostByLeader(config, state, { position, heartbeat });
+  if (reused === EMPTY_POSITION) return durable;
+  return { ...withoutFault(durable), resetOrigin: origin, reused };
+}

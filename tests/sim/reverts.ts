@@ -1,0 +1,257 @@
+/**
+ * The primary returns to a snapshot of its disk, or of its disk and memory; see raft/data/reverted.ts.
+ * GTIDs may then be reused, so these runs compare rows.
+ */
+import { checkData } from "../../agent/diagnosis/checks/data.ts";
+import { assessWithAdvice } from "../../agent/diagnosis/cluster/assessment.ts";
+import { isLowered } from "../../raft/model/quorum.ts";
+import { isLeading } from "../../raft/model/state.ts";
+import type { SimAgent } from "./agent.ts";
+import { Violation } from "./checkers.ts";
+import type { FakeServer } from "./fake_mysql.ts";
+import type { SimCluster } from "./forced_quorum.ts";
+import { dropFields } from "./injected_core.ts";
+import { followAdvice, gather, writesAfterSettling } from "./prediction.ts";
+import type { Random } from "./random.ts";
+import { threeVoters } from "./shape.ts";
+import type { Transaction } from "./transactions.ts";
+import { nameOf } from "./view.ts";
+import type { RunOptions } from "./world.ts";
+import { zoneShape } from "./zones.ts";
+
+const layouts = {
+  three: threeVoters,
+  pair: zoneShape(1),
+  pairWaiting: { ...zoneShape(1), minAcknowledgements: 1 },
+  zones: zoneShape(2),
+};
+
+/** What happens to the replicas. Without a witness or a replica that has heard of them, writes can be lost. */
+const fates = [
+  "reachable",
+  /** One replica misses the writes since the snapshot, and is back for the revert. */
+  "oneBehind",
+  /** All of them do. With a minimum of 0, only the primary has those writes. */
+  "allBehind",
+  /** The others miss the writes, and the replica that has them is down during the revert. */
+  "returnsLater",
+] as const;
+
+export interface RevertPlan {
+  readonly memory: boolean;
+  readonly paused: boolean;
+  readonly fate: typeof fates[number];
+  /** The agents of the other members restart during the revert, so only their disks count. */
+  readonly restarts: boolean;
+  /** They read no field that 0.8.0 lacks, so only their positions are evidence, and a pause must end. */
+  readonly olderAgents: boolean;
+}
+
+/** The parts of the plan that are not given are drawn. */
+export function revertRun(
+  layout: keyof typeof layouts,
+  given: Partial<RevertPlan> = {},
+): RunOptions {
+  let revert: Revert;
+  return {
+    shape: layouts[layout],
+    ...{ priorities: false, forcesFailover: false, rebuilds: false, lossless: true },
+    ...{ faults: [], faultsEndMs: 1_000, writesHeard: true, ignoresLeases: true },
+    extend({ cluster, random }) {
+      const fate = random.pick(fates);
+      // Without a witness, nothing tells such a primary in time; see docs/snapshots.md.
+      const isUndetectable = layout === "three" && fate === "returnsLater";
+      revert = new Revert(cluster, random, {
+        fate,
+        memory: random.chance(0.5) && !isUndetectable,
+        paused: random.chance(0.6),
+        restarts: random.chance(0.3),
+        olderAgents: false,
+        ...given,
+      });
+    },
+    afterRecovery: () => revert.run(),
+  };
+}
+
+export const revertProfiles = {
+  revertedPrimary: revertRun("three"),
+  revertedPair: revertRun("pair"),
+  revertedWaitingPair: revertRun("pairWaiting"),
+  revertedBesideOlder: revertRun("pair", { fate: "reachable", olderAgents: true }),
+  revertedZones: revertRun("zones"),
+} satisfies Record<string, RunOptions>;
+
+/** A heard record is this much older than the last commit, including its way to the witness's disk. */
+const unheardMs = 1_500;
+
+class Revert {
+  readonly #cluster: SimCluster;
+  readonly #random: Random;
+  readonly #plan: RevertPlan;
+  /** When each row was acknowledged. */
+  readonly #acknowledged = new Map<Transaction, number>();
+  #revertedAt = Infinity;
+
+  constructor(cluster: SimCluster, random: Random, plan: RevertPlan) {
+    this.#cluster = cluster;
+    this.#random = random;
+    this.#plan = plan;
+    for (const agent of plan.olderAgents ? cluster.agents : []) {
+      const receive = agent.receive.bind(agent);
+      agent.receive = (envelope, answer) => {
+        const message = dropFields(envelope.message, ["record", "origin", "reverted"]);
+        receive({ ...envelope, message }, answer);
+      };
+    }
+    let rows = 0;
+    for (const server of cluster.servers) {
+      const { onAcknowledged } = server;
+      server.onNumbered = (transaction) => Object.assign(transaction, { row: ++rows });
+      server.onAcknowledged = (session) => {
+        onAcknowledged(session);
+        if (session.transaction) this.#acknowledged.set(session.transaction, cluster.clock.now);
+      };
+    }
+  }
+
+  run(): void {
+    try {
+      this.#run();
+    } catch (error) {
+      if (error instanceof Violation) error.message += ` (${JSON.stringify(this.#plan)})`;
+      throw error;
+    }
+  }
+
+  #run(): void {
+    const { clock, hosts, agents, servers, checkers } = this.#cluster;
+    const { memory, paused, fate, restarts } = this.#plan;
+    const wait = (min: number, max: number) =>
+      clock.run(clock.now + this.#random.between(min, max));
+    const primary = agents.find(({ state }) => state !== null && isLeading(state))!;
+    const server = servers[primary.index]!;
+    const replicas = agents.filter((agent) => agent !== primary && !agent.isWitness);
+    const [first, ...rest] = replicas.map(({ index }) => index) as [number, ...number[]];
+    const keeps = rest.length > 1 ? [first, rest[0]!] : [first];
+    const behind = {
+      reachable: [],
+      oneBehind: rest.slice(-1),
+      allBehind: [first, ...rest],
+      returnsLater: rest.slice(-1),
+    }[fate];
+    if (paused) hosts.operators.report("pause", primary.index, 600_000);
+    wait(500, 1_500);
+    const cut = (action: "cut" | "restore") => {
+      for (const index of behind) this.#cluster.network[action](primary.index, index, "all");
+    };
+    const cutsFirst = fate !== "allBehind" || primary.config.minAcknowledgements > 0 ||
+      this.#random.chance(0.5);
+    if (!cutsFirst) cut("cut");
+    wait(0, 2_000);
+    while (server.commitsWait || primary.isBusy) wait(0.1, 1);
+    const [restoreServer, restoreAgent] = [server.snapshot(), primary.snapshot()];
+    const restoreMemory = server.snapshotMemory();
+    if (cutsFirst) cut("cut");
+    wait(3_000, 5_000);
+
+    const term = primary.disk.term;
+    hosts.lose(primary.index);
+    this.#revertedAt = clock.now;
+    cut("restore");
+    if (fate === "returnsLater") { for (const index of keeps) hosts.lose(index); }
+    const others = agents.filter((agent) => agent !== primary && agent.alive);
+    if (restarts) { for (const agent of others) agent.crash(); }
+    wait(50, this.#random.pick([300, 3_000]));
+    if (restarts) { for (const agent of others) agent.boot(); }
+    restoreServer();
+    checkers.reverted(primary.index);
+    if (memory) restoreMemory();
+    restoreAgent(memory);
+    hosts.returnLost([primary.index]);
+    if (fate === "returnsLater") {
+      wait(2_000, 8_000);
+      hosts.returnLost();
+    }
+    if (paused && this.#plan.olderAgents) {
+      wait(8_000, 10_000);
+      hosts.operators.report("pause", primary.index, 1);
+    }
+    this.#demandOutcome(primary, term);
+  }
+
+  #demandOutcome(reverted: SimAgent, term: number): void {
+    const cluster = this.#cluster;
+    const { agents, servers, hosts } = cluster;
+    const isSaved = this.#plan.fate === "reachable" || this.#plan.fate === "oneBehind";
+    const leader = () => agents.find(({ state }) => state?.role === "leader");
+    const hasLeader = () => (writesAfterSettling(cluster), leader() !== undefined);
+    const forced = !hasLeader();
+    if (isSaved && isLowered(reverted.disk) && reverted.disk.term > term) {
+      throw new Violation("rowsKept", "the reverted server has lowered its wait count");
+    }
+    if (forced && isSaved) throw new Violation("liveness", "the complete copy was not elected");
+    if (forced) followAdvice(cluster, undefined, hasLeader);
+    const primary = servers[leader()!.index]!;
+    this.#demandRows(primary, { isSaved, forced });
+    // That advice also asks for a comparison, which finds the replicas that got a reused GTID.
+    const verifies = reverted.disk.reverted?.wasWritable === true;
+    // A rebuild needs a donor that can commit.
+    if (!writesAfterSettling(cluster)) followSetting(cluster);
+    for (const { index, state } of agents) {
+      const differs = verifies && foreignRow(primary, servers[index]!) !== undefined;
+      if (state?.role === "follower" && (state.invalid || differs)) hosts.rebuild(index, primary);
+    }
+    if (!writesAfterSettling(cluster)) throw new Violation("liveness", "writes did not return");
+    for (const server of servers) {
+      const row = foreignRow(servers[leader()!.index]!, server);
+      if (row === undefined) continue;
+      const who = nameOf(server.index);
+      throw new Violation("rowsKept", `${who} has another row for ${row.origin}${row.number}`);
+    }
+  }
+
+  /** A row that the primary lacks must be reported by a server that has it, or by a forced failover. */
+  #demandRows(
+    primary: FakeServer,
+    { isSaved, forced }: Record<"isSaved" | "forced", boolean>,
+  ): void {
+    const { agents, servers } = this.#cluster;
+    const keepsRows = (agent: SimAgent) =>
+      [...checkData(agent.config, agent.state!, "")].some(({ name }) => name === "only_copy");
+    for (const [row, at] of this.#acknowledged) {
+      if (hasRow(primary, row)) continue;
+      const holders = agents.filter(({ index }) => hasRow(servers[index]!, row));
+      const mustBeSaved = isSaved && at <= this.#revertedAt;
+      const isUnknown = holders.length === 0 && (forced || at > this.#revertedAt - unheardMs);
+      if (!mustBeSaved && (isUnknown || holders.some(keepsRows))) continue;
+      const lost = `${
+        nameOf(primary.index)
+      } lacks the acknowledged row of ${row.origin}${row.number}`;
+      throw new Violation("rowsKept", mustBeSaved ? lost : `${lost}, and no member reports it`);
+    }
+  }
+}
+
+/** Lowers the minimum of acknowledgements, if that is advised. */
+function followSetting(cluster: SimCluster): void {
+  for (const { node, fix = "" } of assessWithAdvice(gather(cluster)).advice) {
+    const [, minimum] = /^xenon config set raft.min-acknowledgements (\d)$/.exec(fix) ?? [];
+    const agent = cluster.agents.find(({ config }) => config.id === node);
+    if (minimum && agent) Object.assign(agent.config, { minAcknowledgements: Number(minimum) });
+  }
+}
+
+const rowsByLog = new WeakMap<readonly Transaction[], { length: number; rows: Set<unknown> }>();
+
+/** A server also has what its relay log holds. */
+function hasRow({ binlog, relay }: FakeServer, { row }: Transaction): boolean {
+  if (rowsByLog.get(binlog)?.length !== binlog.length) {
+    rowsByLog.set(binlog, { length: binlog.length, rows: new Set(binlog.map((one) => one.row)) });
+  }
+  return rowsByLog.get(binlog)!.rows.has(row) || relay.some((one) => one.row === row);
+}
+
+function foreignRow(primary: FakeServer, replica: FakeServer): Transaction | undefined {
+  return replica.binlog.find((transaction) => !hasRow(primary, transaction));
+}
