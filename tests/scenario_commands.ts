@@ -327,6 +327,7 @@ function reductionWords(words: Words) {
     ...words.given.has("minAcknowledgements") &&
       { minAcknowledgements: number(words, "minAcknowledgements", 1) },
     ...words.given.has("reduced") && { reduced: true } as const,
+    ...words.given.has("sourceUnreachable") && { sourceUnreachable: true },
     ...words.given.has("serverDown") && { serverDown: true },
   };
 }

@@ -197,6 +197,7 @@ const messageSchema = v.variant("kind", [
     unappliedMs,
     applyingMs: v.optional(number, 0),
     serverDown: v.exactOptional(v.boolean()),
+    sourceUnreachable: v.exactOptional(v.boolean()),
     repointing: v.exactOptional(v.boolean()),
     canTakeOver: v.exactOptional(v.boolean()),
     trouble: warning,

@@ -121,13 +121,15 @@ function possibleLoss(inventory: FailoverInventory, to: string): readonly Line[]
   ];
 }
 
-function lastPrimaryLine({ lastLeader, silentMs }: FailoverInventory, to: string): Line {
+function lastPrimaryLine({ lastLeader, silentMs, lost }: FailoverInventory, to: string): Line {
   const ago = silentMs === null ? "" : `, last contact ${seconds(silentMs)} ago`;
   if (lastLeader === null) return { node: to, message: `does not know the last primary${ago}` };
   const { id, term } = lastLeader;
+  const limit = lost === ""
+    ? "; it can lack only transactions that other nodes committed since"
+    : "";
   const message = id === to
-    ? `was the last primary (term ${term}); it can lack only transactions ` +
-      "that other nodes committed since"
+    ? `was the last primary (term ${term})${limit}`
     : `was the last primary (term ${term}${ago}); its transactions that ` +
       `${to} did not receive will be lost`;
   return { node: id, message };
@@ -176,7 +178,9 @@ function sectionsOf({ inventory, leads, keepsWrites }: Eviction, to: string): re
           node,
           message: "stays a member if its MySQL can be started",
         })),
-        ...keepsWrites ? [] : [{ node: "", message: partitionWarning }],
+        ...keepsWrites || inventory.silent.length === 0
+          ? []
+          : [{ node: "", message: partitionWarning }],
       ],
     },
     {

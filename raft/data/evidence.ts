@@ -56,7 +56,9 @@ function unknownToLeader(config: Config, state: Leader, theirs: Position): Posit
   const { markerTerm, ofOrigin, subtract } = config.positions;
   const { base, server, durable: { membership, term } } = state;
   const cluster = membership?.cluster ?? "";
-  const marker = hasMarker(state) ? term : markerTerm(base.position, cluster);
+  // The server may be writable before the promotion is reported as complete.
+  const isMarked = hasMarker(state) || markerTerm(server.position, cluster) === term;
+  const marker = isMarked ? term : markerTerm(base.position, cluster);
   // A resumed leader may not have polled its server yet.
   if (server.origin !== base.origin || markerTerm(theirs, cluster) < marker) return EMPTY_POSITION;
   const executed = withErrant(config, server.position, server.errants?.set);

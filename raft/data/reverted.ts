@@ -5,8 +5,9 @@
 import type { Effect } from "../model/effect.ts";
 import type { Event } from "../model/event.ts";
 import type { Heartbeat } from "../model/message.ts";
-import { otherVoters } from "../model/quorum.ts";
+import { isLowered, otherVoters } from "../model/quorum.ts";
 import { type Follower, gtidFault, isLeading, type State, withoutFault } from "../model/state.ts";
+import type { ServerView } from "../model/server_view.ts";
 import { retryTimer } from "../model/timing.ts";
 import {
   type Config,
@@ -37,9 +38,13 @@ export function withPolledEvidence(config: Config, state: State, { view, at }: P
   if (view.health !== "alive" && view.health !== "blocked") return state;
   const polled = { ...state, server: view };
   if (state.evidence !== null) {
+    const markerOf = ({ position }: ServerView) =>
+      config.positions.markerTerm(position, state.durable.membership?.cluster ?? "");
     const { polls, since } = state.evidence;
     const own = config.positions.ofOrigin(state.evidence.set, view.origin);
-    const set = notOnServer(config, polled, own);
+    // A new marker ends the history that the evidence belongs to.
+    const isOutdated = markerOf(view) > markerOf(state.server);
+    const set = isOutdated ? EMPTY_POSITION : notOnServer(config, polled, own);
     const counted = view.logEndAt >= since ? { polls: polls + 1, since: at } : { polls, since };
     return { ...state, evidence: set === EMPTY_POSITION ? null : { set, ...counted } };
   }
@@ -57,10 +62,12 @@ export function onEvidenceConfirmed(config: Config, state: State, { view }: Poll
 /** Records that the server has lost these transactions of its own, and fences it. */
 export function onReverted(config: Config, state: State, transactions: Position): Step {
   const { server, durable: before } = state;
+  // Under a lowered count, a promotion may just have ended.
+  const wasWritable = isLeading(state) || state.role === "leader" && isLowered(before);
   const durable: Durable = {
     ...withoutBound(withoutFault(before)),
     resetOrigin: before.origin,
-    reverted: { transactions, wasWritable: isLeading(state) },
+    reverted: { transactions, wasWritable },
     uncertain: "it went back in time",
     promised: [before.promised, server.position, transactions].reduce(config.positions.union),
     resigned: state.role === "leader" ? before.term : before.resigned,

@@ -32,6 +32,7 @@ import {
 import { failureOf, persisting, persistingInBackground, type Step } from "../roles/common.ts";
 import { heartbeats } from "../roles/leader_heartbeat.ts";
 import { hasStored } from "../roles/peer_status.ts";
+import { yieldsToCutOffReplica } from "../switchover/followable.ts";
 import {
   afterLowering,
   afterRaising,
@@ -76,6 +77,8 @@ function nextStep(config: Config, state: Leader, membership: Membership, at: Mil
   if (reduced?.term === state.durable.term) {
     return isConfirmed(config, state, membership) ? lower(config, state, reduced, at) : [state, []];
   }
+  // After one write on this server alone, no other could take over.
+  if (k === 0 && !reduced && yieldsToCutOffReplica(config, state, at)) return [state, []];
   const record: Reduction = {
     leader: config.id,
     term: state.durable.term,

@@ -135,6 +135,8 @@ export interface HeartbeatReply {
   readonly serverDown?: boolean;
   /** Its receiver has not tried to connect to the leader's server yet. */
   readonly repointing?: boolean;
+  /** The network keeps its receiver from the leader's server. Versions up to 0.8.0 omit it. */
+  readonly sourceUnreachable?: boolean;
   /** During a promotion: it has executed everything that the leader was elected with. */
   readonly canTakeOver?: boolean;
   /** See `ServerView`. */

@@ -65,6 +65,8 @@ export interface ServerView {
   readonly receivingFrom: string | null;
   /** The same, but also while the receiver connects or after it has failed. */
   readonly triedSource?: string | null;
+  /** The receiver is started, but the network keeps it from its source. */
+  readonly sourceUnreachable?: boolean;
   /**
    * End of the server's binary log, opaque; null if unknown. Replicas compare their position with
    * it.

@@ -130,7 +130,7 @@ export function readinessFields(
   config: Config,
   state: Member,
   { term, source, base, writable, interim }: Heartbeat,
-): Pick<HeartbeatReply, "serverDown" | "repointing" | "canTakeOver"> {
+): Pick<HeartbeatReply, "serverDown" | "repointing" | "sourceUnreachable" | "canTakeOver"> {
   const { server, durable, pendingRequest } = state;
   if (config.witness) return {};
   if (server.health === "dead" || server.health === "hung") return { serverDown: true };
@@ -145,7 +145,12 @@ export function readinessFields(
   const canTakeOver = !writable && !interim && idle && !isLastChoice && pendingRequest === null &&
     (ahead || durable.lastLeader?.term === term) &&
     config.positions.contains(server.position, base.position);
-  return { ...repointing && { repointing }, ...canTakeOver && { canTakeOver } };
+  const sourceUnreachable = !ahead && !repointing && server.sourceUnreachable === true;
+  return {
+    ...repointing && { repointing },
+    ...sourceUnreachable && { sourceUnreachable },
+    ...canTakeOver && { canTakeOver },
+  };
 }
 
 /** A former primary that kept its unacknowledged transactions cannot follow, but it can be elected. */

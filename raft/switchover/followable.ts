@@ -92,6 +92,20 @@ export function checkReplicasConnected(config: Config, state: Leader, at: Millis
   return { ...state, noReplicasSince: state.noReplicasSince ?? at };
 }
 
+/**
+ * Whether this leader will resign once its commits are blocked, for a replica that cannot reach its server.
+ * Clients may not reach it either.
+ */
+export function yieldsToCutOffReplica(config: Config, state: Leader, at: Millis): boolean {
+  const { paused, replies, durable: { membership } } = state;
+  if (membership === null || paused) return false;
+  const isCutOff = otherVoters(membership, config.id).some((id) =>
+    replies[id]?.sourceUnreachable && replies[id].ineligible === null &&
+    hasAnswered(config, state, { id, at })
+  );
+  return isCutOff && isReplaceable(config, state, membership, at);
+}
+
 /** Whether a voter could take over from this leader, whose commits are blocked. */
 function isReplaceable(config: Config, state: Leader, membership: Membership, at: Millis): boolean {
   const unconnected = otherVoters(membership, config.id).filter((id) =>

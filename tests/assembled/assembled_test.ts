@@ -12,6 +12,7 @@ import "./power_cases.ts";
 import "./reading_cases.ts";
 import "./restart_cases.ts";
 import "./retention_cases.ts";
+import "./revert_cases.ts";
 import "./start_cases.ts";
 import "./state_disk_cases.ts";
 import "./variable_cases.ts";

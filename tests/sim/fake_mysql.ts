@@ -109,6 +109,8 @@ export class FakeServer extends ServerFaults {
   receiver: Receiver = nobody;
   /** rpl_semi_sync_replica_enabled; a running receiver keeps what it started with. */
   acknowledges = false;
+  /** A firewall has ended or refused the receiver's last connection. */
+  firewalled = false;
   /** This server's connection to its source. */
   upstream: Connection | null = null;
   /** Connections of replicas. */

@@ -103,11 +103,21 @@ export function dropFields(message: Message, keys: readonly string[]): Message {
 
 /** Drops these fields from every incoming message. */
 export function withoutFields(...keys: readonly string[]): Core {
-  return withEvents((event) => {
-    if (event.kind !== "received") return event;
-    const message = dropFields(event.envelope.message, keys);
-    return { ...event, envelope: { ...event.envelope, message } };
-  });
+  return withEvents((event) => withoutKeys(event, keys));
+}
+
+/** The heard record would prevent the loss that many other bugs cause. Agents up to 0.8.0 have none. */
+export function withoutHeardRecord(core: Core): Core {
+  return {
+    ...core,
+    step: (config, state, event) => core.step(config, state, withoutKeys(event, ["record"])),
+  };
+}
+
+function withoutKeys(event: Event, keys: readonly string[]): Event {
+  if (event.kind !== "received") return event;
+  const message = dropFields(event.envelope.message, keys);
+  return { ...event, envelope: { ...event.envelope, message } };
 }
 
 /** Forges one vote, so that an election is won without a majority. */

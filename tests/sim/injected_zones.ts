@@ -5,7 +5,7 @@ import type { Reduction } from "../../raft/model/types.ts";
 import { type Core, realCore } from "./core.ts";
 import type { SimCluster } from "./forced_quorum.ts";
 import type { InjectedBug } from "./injected.ts";
-import { onMessage, withEvents, withState } from "./injected_core.ts";
+import { onMessage, withEvents, withoutFields, withState } from "./injected_core.ts";
 import { healthyZones, within, withOlderAgent, zoneFaults, zoneProfiles } from "./zone_profiles.ts";
 
 const witness = 2;
@@ -142,6 +142,12 @@ export const zoneBugs: readonly InjectedBug[] = [
       }),
     },
     ...losesWrite,
+  },
+  {
+    name: "a primary whose port is closed lowers its count and stays",
+    options: { ...zoneProfiles.closedPrimary, core: withoutFields("sourceUnreachable") },
+    foundBy: ["liveness"],
+    seedsMax: 5,
   },
   {
     name: "killsServerAlone",

@@ -97,6 +97,7 @@ export class Replication {
       connection.unresponsiveSince = null;
     } else {
       connection.unresponsiveSince ??= this.#clock.now;
+      replica.firewalled = !this.#network.firewalls.admits("mysql", { client: to, host: from });
       if (this.#clock.now - connection.unresponsiveSince > this.netTimeoutMs) this.drop(connection);
     }
   }
@@ -122,7 +123,8 @@ export class Replication {
     const to = replica.index;
     const cut = this.#network.isCut(from, to) || this.#network.isCut(to, from);
     const { account } = replica.receiver;
-    if (!this.#network.firewalls.admits("mysql", { client: to, host: from })) return;
+    replica.firewalled = !this.#network.firewalls.admits("mysql", { client: to, host: from });
+    if (replica.firewalled) return;
     if (cut || !source.alive || source.hung || source.locked.has(account)) return;
     const connection: Connection = {
       source,

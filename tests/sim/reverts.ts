@@ -140,6 +140,7 @@ class Revert {
       allBehind: [first, ...rest],
       returnsLater: rest.slice(-1),
     }[fate];
+    hosts.operators.keepsPause = true;
     if (paused) hosts.operators.report("pause", primary.index, 600_000);
     wait(500, 1_500);
     const cut = (action: "cut" | "restore") => {
@@ -175,7 +176,7 @@ class Revert {
     }
     if (paused && this.#plan.olderAgents) {
       wait(8_000, 10_000);
-      hosts.operators.report("pause", primary.index, 1);
+      hosts.operators.report("pause", primary.index, 0);
     }
     this.#demandOutcome(primary, term);
   }

@@ -45,6 +45,7 @@ export function viewOf(
     ineligible: whyIneligible(server),
     receivingFrom: upstream === null ? null : `${nameOf(upstream.source.index)}:${mysqlPort}`,
     triedSource: running && source !== null ? `${nameOf(source)}:${mysqlPort}` : null,
+    sourceUnreachable: running && upstream === null && server.firewalled,
     logEnd: server.alive ? String(server.binlog.length) : null,
     // The model uses the end of the binary log at the time when the receiver started.
     logEndAt: Infinity,

@@ -109,6 +109,22 @@ function isolatedDuringRaise(cluster: SimCluster): void {
   demandRedundancy(cluster);
 }
 
+/** No other host reaches the primary's MySQL. With `both`, that also holds for the replica's. */
+function closedPrimary(cluster: SimCluster, both = false): void {
+  const { agents, network, servers, clock, checkers } = cluster;
+  demandRedundancy(cluster);
+  const { index, config } = agents.find(({ state }) => state?.role === "leader")!;
+  const before = checkers.leaderCount;
+  for (const host of both ? [0, 1] : [index]) {
+    network.firewalls.add("cutMysqlPort", { client: host, host });
+  }
+  within(cluster, 10, "the takeover", () => servers[1 - index]!.writable);
+  demandWrites(cluster);
+  clock.run(clock.now + 15 * config.electionMs);
+  if (checkers.leaderCount > before + 1) throw new Violation("primaryStays", "it moved back");
+  demandWrites(cluster);
+}
+
 /** One agent drops the record from every list, as 0.7.0 does, and no leader knows that. */
 export function withOlderAgent(serversPerZone: number): RunOptions {
   return {
@@ -127,12 +143,20 @@ export function withOlderAgent(serversPerZone: number): RunOptions {
   };
 }
 
+/** A receiver notices its lost source before blocked commits alone lower the count. */
+const slowElections = { electionMs: 1200, leaseMs: 950 };
+
 export const zoneProfiles = {
   zones: { zonesPart: 1, realDetection: true, copies: true },
   serversInTurn: healthyZones(1, zonesInTurn),
   zonesInTurn: healthyZones(2, zonesInTurn),
   flappingReplica: healthyZones(1, flappingReplica),
   isolatedDuringRaise: { ...healthyZones(1, isolatedDuringRaise), rewinds: true },
+  closedPrimary: { ...healthyZones(1, closedPrimary), rewinds: true, timing: slowElections },
+  closedServers: {
+    ...healthyZones(1, (cluster) => closedPrimary(cluster, true)),
+    ...{ rewinds: true, timing: slowElections },
+  },
   serversWithOlderAgent: withOlderAgent(1),
   zonesWithOlderAgent: withOlderAgent(2),
 } satisfies Record<string, RunOptions>;

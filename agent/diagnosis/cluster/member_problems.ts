@@ -78,7 +78,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     transactions_extra: rebuild,
     transactions_skipped: rebuild,
     server_reverted: remedy(
-      "it must not be the primary, because it would reuse GTIDs; rebuild it on that host",
+      "it went back in time, and replication cannot return what it lost; rebuild it on that host",
       commands.rebuild({ force: true }),
     ),
     committed_missing: {

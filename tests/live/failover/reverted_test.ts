@@ -44,8 +44,10 @@ for (const minimum of [0, 1]) {
         return namesCause &&
           advice.find((one) => one.node === node.id && command.test(one.fix ?? ""));
       }, () => JSON.stringify(advice));
-      console.log((await witness.xenon(["why"])).stdoutTail);
-      await node.xenonOk(...fix.split(" ").slice(1));
+      Deno.writeTextFileSync("/tmp/ev/why", (await witness.xenon(["why"])).stdoutTail, {
+        append: true,
+      }); //DEBUG
+      await node.xenonOk(...fix.split(" ").slice(1), ...fix.includes("config") ? ["--yes"] : []);
     };
     // A copy needs a primary that can commit.
     if (minimum === 1) await follow(replica, /min-acknowledgements/);

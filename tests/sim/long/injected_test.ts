@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { listFiles } from "../../tidy_lists.ts";
+import { realCore } from "../core.ts";
+import { withoutHeardRecord } from "../injected_core.ts";
 import { basicBugs, type InjectedBug } from "../injected.ts";
 import { disturbanceBugs } from "../injected_disturbances.ts";
 import { electionBugs } from "../injected_elections.ts";
@@ -162,10 +164,12 @@ function storeSeed({ name }: InjectedBug, seed: number): void {
 }
 
 /** The violation that the bug causes with this seed, or null. */
-function withBug({ options, foundBy, leavesGap = false }: InjectedBug, seed: number): Found | null {
+function withBug(bug: InjectedBug, seed: number): Found | null {
+  const { options, options: { core: given = realCore }, foundBy, leavesGap = false } = bug;
+  const core = revertBugs.includes(bug) ? given : withoutHeardRecord(given);
   try {
     const allowsDeposing = !foundBy.includes("leaderStays");
-    const { violation } = run(seed, { ...plain, allowsDeposing, ...options });
+    const { violation } = run(seed, { ...plain, allowsDeposing, ...options, core });
     if (violation === null) return null;
     return { expected: foundBy.includes(violation.checker), message: violation.message };
   } catch (error) {

@@ -12,6 +12,7 @@ import { relayLogFile, relayLogLost } from "../../../../mysql/binary_log/relay_l
 import type { Setting } from "../../../../mysql/sql/sysvars.ts";
 import { whyIneligible } from "../../../../mysql/eligibility.ts";
 import { delaySecondsOf, describeHolds } from "../../../../mysql/replication/operator_holds.ts";
+import { receiverCause } from "../../../../mysql/replication/receiver_causes.ts";
 import type { Cause, Reason } from "../../../../raft/model/reason.ts";
 import { reasonMessage } from "../../../../raft/model/reason_messages.ts";
 import type { Incarnation, Position, RelayLog } from "../../../../raft/model/types.ts";
@@ -64,6 +65,7 @@ export function serverViewOf(facts: ServerFacts, context: ViewContext): ServerVi
     ineligible: ineligibility(facts, context.ineligible),
     receivingFrom: replication?.receiver === "running" && !context.sourceLost ? source : null,
     triedSource: tried ? source : null,
+    sourceUnreachable: context.sourceLost || cannotConnect(facts),
     logEnd: facts.binlogEnd === null ? null : `${facts.binlogEnd.file}:${facts.binlogEnd.position}`,
     logEndAt: context.at,
     caughtUp: context.caughtUp,
@@ -83,6 +85,13 @@ export function serverViewOf(facts: ServerFacts, context: ViewContext): ServerVi
     processRestartForgets: processForgets(facts),
     hostRestartForgets: processForgets(facts) ?? hostForgets(facts),
   };
+}
+
+/** An attempt whose packets are dropped has no error until it times out. */
+function cannotConnect({ replication }: ServerFacts): boolean {
+  if (replication?.receiver !== "connecting") return false;
+  const { receiverErrorNumber: error, receiverError } = replication;
+  return error === 0 || receiverCause(error, receiverError) === "network";
 }
 
 /** The Raft core recognizes a replica that does not apply by the reason's name; see `raft/data/held.ts`. */
