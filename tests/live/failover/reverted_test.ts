@@ -5,6 +5,7 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { refusal } from "../backup/copy_steps.ts";
 import { countRows, patienceMs, write } from "../replication/replica_steps.ts";
 import { reportOf } from "../support/reports.ts";
 
@@ -32,28 +33,28 @@ for (const minimum of [0, 1]) {
     await revert();
 
     await replica.waitForStatus(({ role }) => role === "LEADER");
-    const follow = async (node: ClusterNode, command: RegExp) => {
-      let advice: readonly Advice[] = [];
-      const { fix = "" } = await waitFor(async () => {
-        advice = (await reportOf(witness, "why")).advice as readonly Advice[];
-        const harmful = advice.find(({ node, fix }) =>
-          fix?.includes(`--to ${primary.id}`) || node === replica.id && fix?.includes("rebuildme")
-        );
-        assertSafe(harmful === undefined, `the advice discards the only copy: ${harmful?.fix}`);
-        const namesCause = advice.some(({ name }) => name === "server_reverted");
-        return namesCause &&
-          advice.find((one) => one.node === node.id && command.test(one.fix ?? ""));
-      }, () => JSON.stringify(advice));
-      Deno.writeTextFileSync("/tmp/ev/why", (await witness.xenon(["why"])).stdoutTail, {
-        append: true,
-      }); //DEBUG
-      await node.xenonOk(...fix.split(" ").slice(1), ...fix.includes("config") ? ["--yes"] : []);
-    };
-    // A copy needs a primary that can commit.
-    if (minimum === 1) await follow(replica, /min-acknowledgements/);
-    await cluster.waitForPrimary();
-    await write(replica, 30);
-    await follow(primary, /rebuildme/);
+    let advice: readonly Advice[] = [];
+    const { node, fix = "" } = await waitFor(async () => {
+      advice = (await reportOf(witness, "why")).advice as readonly Advice[];
+      const harmful = advice.find(({ node, fix }) =>
+        fix?.includes(`--to ${primary.id}`) || node === replica.id && fix?.includes("rebuildme")
+      );
+      assertSafe(harmful === undefined, `the advice discards the only copy: ${harmful?.fix}`);
+      const first = advice.find(({ fix }) => fix !== undefined);
+      return first?.name === "server_reverted" && first;
+    }, () => JSON.stringify(advice));
+    assert.equal(node, primary.id);
+    const rebuild = fix.split(" ").slice(1);
+    if (minimum === 0) {
+      await write(await cluster.waitForPrimary(), 30);
+    } else {
+      // The promotion waits for this server, so the account for clones cannot be replicated.
+      const said = refusal(await primary.xenon(rebuild));
+      const [, statements = ""] = /"(SET sql_log_bin = 0; .*?)"/.exec(said) ?? assert.fail(said);
+      await replica.sql(...statements.split("; "));
+    }
+    await primary.xenonOk(...rebuild);
+    if (minimum === 1) await write(await cluster.waitForPrimary(), 30);
 
     await replica.waitForStatus(({ margin, reduced }) => margin.losses === 1 && !reduced);
     assertSafe(await countRows(replica) === 55, "acknowledged rows were lost");
