@@ -26,6 +26,7 @@ import { onRevertNotice } from "./data/reverted.ts";
 import { finishRequest, refuseVote, type Step, verdict } from "./roles/common.ts";
 import { onLeaderResigned, onTransferGrant } from "./roles/follower.ts";
 import { isBootstrapped, onBootstrapMessage } from "./membership/bootstrap.ts";
+import { onInvitation } from "./membership/readmission.ts";
 import { beginTransfer } from "./switchover/transfer.ts";
 import { followerHeartbeat, heartbeatReply } from "./roles/heartbeat.ts";
 import { heartbeatAnswered } from "./roles/leader.ts";
@@ -56,6 +57,10 @@ type Request = Message & {
 
 /** Handles a message, and replies if the sender waits for a reply. */
 export function onMessage(config: Config, state: State, event: Received): Step {
+  const invited = onInvitation(config, state, event.envelope.message);
+  if (invited !== null) {
+    return [invited[0], [...invited[1], ...reply(event, verdict(invited[0], null))]];
+  }
   const rejection = senderRefusal(config, state, event.envelope);
   if (rejection !== null) {
     const why = {

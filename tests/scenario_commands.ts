@@ -10,6 +10,7 @@ import type {
   NodeId,
   Override,
   Position,
+  Reduction,
   Source,
 } from "../raft/model/types.ts";
 import type { ServerView } from "../raft/model/server_view.ts";
@@ -133,11 +134,24 @@ export function members(words: Words): Membership {
     epoch: number(words, "epoch", 1),
     members: list,
     ...(words.given.has("adopted") ? { adoptedPrimary: id(words, "adopted") } : {}),
+    ...words.given.has("alone") && { reduced: aloneRecord(words) },
     ...(words.given.has("former") ? { override: givenUp(words) } : {}),
   };
   if (!words.given.has("unsettled")) return told;
   const newVoter = text(words, "newVoter", "");
   return { ...told, unsettled: true, ...(newVoter === "" ? {} : { newVoter: newVoter as NodeId }) };
+}
+
+/** `alone=a`: that leader of the list's term has lowered its wait count to 0. */
+function aloneRecord(words: Words): Reduction {
+  const servers = ["a", "b"] as NodeId[];
+  return {
+    leader: id(words, "alone"),
+    term: number(words, "listTerm", 0),
+    k: 0,
+    servers,
+    since: 0,
+  };
 }
 
 function givenUp(words: Words): Override {
@@ -305,7 +319,7 @@ function toMessage(words: Words, state: State): Message {
     case "takeover":
       return { kind: "takeover", term };
     case "inventory":
-      return { kind: "inventory" };
+      return { kind: "inventory", ...words.given.has("alone") && { invitation: membership } };
     case "override": {
       const before = { term: number(words, "beforeTerm", 0), epoch: membership.epoch - 1 };
       return { kind: "override", membership, before };

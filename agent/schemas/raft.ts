@@ -288,7 +288,7 @@ const messageSchema = v.variant("kind", [
     begun: v.optional(v.boolean(), false),
   }),
   v.object({ kind: v.literal("foundingGo"), cluster: id, first: id }),
-  v.object({ kind: v.literal("survey") }),
+  v.object({ kind: v.literal("survey"), invitation: v.exactOptional(membershipSchema) }),
   v.object({
     kind: v.literal("surveyReply"),
     term: count,

@@ -297,9 +297,11 @@ export type BootstrapMessage =
   | { readonly kind: "bootstrapStore"; readonly membership: Membership; readonly begun: boolean }
   | { readonly kind: "bootstrapStart"; readonly cluster: string; readonly first: NodeId };
 
-/** Asks for a node's GTID set and leader before a forced failover. Changes nothing. */
+/** Asks for a node's GTID set and leader before a forced failover. Changes nothing on a member. */
 export interface Inventory {
   readonly kind: "inventory";
+  /** The sender's list, for a node that may have lost its own; see readmission.ts. */
+  readonly invitation?: Membership;
 }
 
 export interface InventoryReply

@@ -60,6 +60,8 @@ export const fixedMessages = {
   no_cluster: "the node is not in a cluster yet",
   no_member: "the node is not a member of this cluster",
   state_file_new: "the node has a new state file and must be added again",
+  member_readmitted:
+    "the node has lost its state file, and is a member again because it has the last writes",
   // Elections.
   majority_given_up: "an operator is forcing a failover",
   majority_silent: "no majority answered in time",

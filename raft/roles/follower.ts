@@ -14,6 +14,7 @@ import {
 } from "./common.ts";
 import { requiredOfCandidate } from "../data/held.ts";
 import { revertNotices } from "../data/reverted.ts";
+import { invitations } from "../membership/readmission.ts";
 import { isUnrewound } from "../switchover/downtime.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
 import { lagField, type Policy, policyField } from "../election/priority.ts";
@@ -36,7 +37,8 @@ export function followerTick(config: Config, state: Follower, at: Millis): Step 
   // Forget the leader, even if this node cannot campaign.
   const leaderless = { ...state, leader: null, awaitsLeaderUntil };
   const [next, effects] = campaign(config, leaderless, { at, ask: true });
-  return [next, state.paused ? [...effects, ...revertNotices(config, state)] : effects];
+  const notices = state.paused ? revertNotices(config, state) : [];
+  return [next, [...effects, ...notices, ...invitations(config, state.durable)]];
 }
 
 /**

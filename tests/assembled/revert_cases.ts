@@ -1,9 +1,14 @@
-/** The primary of two servers and a witness returns to a snapshot of its disk. */
+/** The primary of two servers and a witness returns to a snapshot of its disk, or without its state file. */
 import assert from "node:assert/strict";
 import { binlogName } from "../fakes/mysqld/storage.ts";
-import { clusterTest } from "./cluster.ts";
+import { type AssembledCluster, clusterTest } from "./cluster.ts";
 import type { Member } from "./member.ts";
 import { waitFor } from "./wait.ts";
+
+const pair = ({ number }: Member) => ({
+  "raft.witness": number === 3,
+  "raft.min-acknowledgements": 0,
+});
 
 /** The result powers the host off, and restores its binary log and state file. */
 function snapshot({ host, mysql: { storage }, stateDirectory }: Member): () => void {
@@ -48,5 +53,39 @@ clusterTest(
     assert.match(plan, RegExp(gtid));
     await follow(primary, "forced_failover");
   },
-  ({ number }) => ({ "raft.witness": number === 3, "raft.min-acknowledgements": 0 }),
+  pair,
+);
+
+async function loseStateFile({ primary, replica, write }: AssembledCluster): Promise<void> {
+  replica.host.losePower();
+  await write();
+  primary.host.losePower();
+  Deno.removeSync(primary.stateDirectory, { recursive: true });
+  primary.mysql.start();
+  await primary.startAgent();
+}
+
+clusterTest(
+  "a lone primary without its state file is elected once the replica is back",
+  async (cluster) => {
+    const { primary, replica, writable } = cluster;
+    await loseStateFile(cluster);
+    await replica.startAgent();
+    assert.equal(await writable(), primary);
+  },
+  pair,
+);
+
+clusterTest(
+  "without the replica, the advised failover keeps the writes of that primary",
+  async (cluster) => {
+    const { primary, replica, advised, follow, write } = cluster;
+    await loseStateFile(cluster);
+    await advised(primary, "transactions_uncertain");
+    await follow(primary, "forced_failover");
+    await write();
+    await replica.startAgent();
+    await primary.xenon(`cluster add ${replica.id} --wait`);
+  },
+  pair,
 );

@@ -150,6 +150,12 @@ export const zoneBugs: readonly InjectedBug[] = [
     seedsMax: 5,
   },
   {
+    name: "a lone primary without its state file stays outside the cluster",
+    options: { ...zoneProfiles.loneWithoutState, core: withoutFields("invitation") },
+    foundBy: ["liveness", "predicted"],
+    seedsMax: 5,
+  },
+  {
     name: "killsServerAlone",
     options: { ...zoneProfiles.isolatedDuringRaise, flaws: { killsServerAlone: true } },
     foundBy: ["killNeeded"],

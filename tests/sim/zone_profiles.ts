@@ -1,7 +1,10 @@
 /** Fault profiles for two zones and a witness. */
 import { isLowered } from "../../raft/model/quorum.ts";
+import { freshDurable } from "../../raft/model/types.ts";
 import { Violation } from "./checkers.ts";
 import type { SimCluster } from "./forced_quorum.ts";
+import { followAdvice } from "./prediction.ts";
+import type { Random } from "./random.ts";
 import type { RunOptions } from "./world.ts";
 import { drawZoneFaults, zoneOf, zoneShape } from "./zones.ts";
 
@@ -125,6 +128,42 @@ function closedPrimary(cluster: SimCluster, both = false): void {
   demandWrites(cluster);
 }
 
+/** The primary continues alone, and loses its state file, with or without a restart of its server. */
+function loneWithoutState(cluster: SimCluster, random: Random): void {
+  const { agents, hosts, clock } = cluster;
+  demandRedundancy(cluster);
+  const leader = agents.find(({ state }) => state?.role === "leader")!;
+  const replica = 1 - leader.index;
+  hosts.lose(replica);
+  demandWrites(cluster);
+  clock.run(clock.now + random.between(0, 2_000));
+  if (random.chance(0.5)) hosts.lose(leader.index);
+  leader.crash();
+  leader.stateFile.reset(freshDurable("new"));
+  clock.run(clock.now + random.between(10, 2_000));
+  if (hosts.down.has(leader.index)) hosts.returnLost([leader.index]);
+  else leader.boot();
+  clock.run(clock.now + random.between(0, 4_000));
+  if (random.chance(0.5)) {
+    hosts.returnLost();
+    within(cluster, 12, "the election", () => leader.state?.role === "leader");
+    demandWrites(cluster);
+    return demandRedundancy(cluster);
+  }
+  // The advice evicts the replica, and the checkers allow no loss of what the primary has.
+  clock.run(clock.now + 5_000);
+  followAdvice(cluster);
+  if (leader.state?.role !== "leader") throw new Violation("liveness", "it is not the leader");
+}
+
+function loneWithoutStateRun(): RunOptions {
+  let random: Random;
+  return {
+    ...healthyZones(1, (cluster) => loneWithoutState(cluster, random)),
+    extend: (run) => void (random = run.random),
+  };
+}
+
 /** One agent drops the record from every list, as 0.7.0 does, and no leader knows that. */
 export function withOlderAgent(serversPerZone: number): RunOptions {
   return {
@@ -157,6 +196,7 @@ export const zoneProfiles = {
     ...healthyZones(1, (cluster) => closedPrimary(cluster, true)),
     ...{ rewinds: true, timing: slowElections },
   },
+  loneWithoutState: loneWithoutStateRun(),
   serversWithOlderAgent: withOlderAgent(1),
   zonesWithOlderAgent: withOlderAgent(2),
 } satisfies Record<string, RunOptions>;

@@ -224,6 +224,12 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
         "and add it again. No voter can be removed while redundancy is reduced",
     };
   }
+  if (view.reduced?.k === 0 && view.reduced.leader === id) {
+    remedies.state_file_new = {
+      message: "it lost its state file, and had the only copy of the last writes. Keep its data: " +
+        "it becomes a member again within seconds once MySQL runs with that data",
+    };
+  }
   const eviction = reasons.find(named("left_out"));
   // On an evicted host, the view may be that host's own.
   remedies.left_out = readmission(

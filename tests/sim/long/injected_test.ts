@@ -99,6 +99,7 @@ const bugByFile = {
   operator: "a restart forgets that the node is disabled",
   pause: "a new leader forgets that the former leader was heard in a pause",
   quorum: "an election is won with one vote less than a majority",
+  readmission: "a lone primary without its state file stays outside the cluster",
   rebuild: "the bound of a rebuilt voter is empty",
   reduction: "the wait count is lowered before the voters have stored the record",
   release: "the quorum of a release counts members instead of voters",
