@@ -3980,6 +3980,8 @@ var electionSchema = v16.object({
   promised: text4,
   bound: v16.exactOptional(text4),
   committed: v16.exactOptional(text4),
+  /** What it has heard of the last leader's commits; absent while it knows a leader. */
+  heard: v16.exactOptional(text4),
   lastLeader: v16.nullable(v16.object({
     term: count5,
     id: name3

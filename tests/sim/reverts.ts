@@ -151,7 +151,8 @@ class Revert {
     if (!cutsFirst) cut("cut");
     wait(0, 2_000);
     while (server.commitsWait || primary.isBusy) wait(0.1, 1);
-    const [restoreServer, restoreAgent] = [server.snapshot(), primary.snapshot()];
+    const restoreServer = server.snapshot();
+    const restoreAgent = primary.snapshot();
     const restoreMemory = server.snapshotMemory();
     if (cutsFirst) cut("cut");
     wait(3_000, 5_000);
@@ -226,9 +227,7 @@ class Revert {
       const mustBeSaved = isSaved && at <= this.#revertedAt;
       const isUnknown = holders.length === 0 && (forced || at > this.#revertedAt - unheardMs);
       if (!mustBeSaved && (isUnknown || holders.some(keepsRows))) continue;
-      const lost = `${
-        nameOf(primary.index)
-      } lacks the acknowledged row of ${row.origin}${row.number}`;
+      const lost = `the primary lacks the acknowledged row of ${row.origin}${row.number}`;
       throw new Violation("rowsKept", mustBeSaved ? lost : `${lost}, and no member reports it`);
     }
   }
