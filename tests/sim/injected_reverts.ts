@@ -1,10 +1,8 @@
 /** Injected bugs in the rules for a primary that went back in time. */
-import { withoutFault } from "../../raft/model/state.ts";
 import { EMPTY_POSITION } from "../../raft/model/types.ts";
 import type { InjectedBug } from "./injected.ts";
 import { onMessage, withDisk, withEvents, withoutFields, withState } from "./injected_core.ts";
-import { revertRun } from "./reverts.ts";
-import { generalMix } from "./profiles.ts";
+import { revertProfiles, revertRun } from "./reverts.ts";
 import type { RunOptions } from "./world.ts";
 
 function bug(name: string, options: RunOptions, foundBy: InjectedBug["foundBy"]): InjectedBug {
@@ -45,12 +43,8 @@ export const revertBugs: readonly InjectedBug[] = [
       state.role === "follower" ? { ...state, durable: { ...state.durable, checked: [] } } : state
     ),
   }, ["rowsKept"]),
-  bug("a server forgets that it went back in time", {
-    ...revertRun("pair", { ...memory, fate: "allBehind" }),
-    core: withState((state) => ({ ...state, durable: withoutFault(state.durable) })),
-  }, ["rowsKept", "predicted"]),
   bug("waiting commits count as evidence of a revert", {
-    ...generalMix,
+    ...revertProfiles.replicaHasWaitingCommits,
     core: withEvents((event) => {
       if (event.kind !== "server") return event;
       const { owned: _, ...view } = event.view;

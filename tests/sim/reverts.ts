@@ -74,7 +74,24 @@ export function revertRun(
   };
 }
 
+/** Without a revert: a replica receives commits that wait for a second one, and then loses its connection. */
+const replicaHasWaitingCommits: RunOptions = {
+  ...{ shape: { hosts: 5, founders: 5, idle: [] }, faults: [], lossless: true, faultsEndMs: 1_000 },
+  ...{ priorities: false, forcesFailover: false },
+  afterRecovery({ servers, hosts, network, clock }) {
+    const primary = servers.find(({ writable }) => writable)!;
+    const [replica, ...others] = servers.filter((server) => server !== primary);
+    hosts.operators.keepsPause = true;
+    hosts.operators.report("pause", primary.index, 600_000);
+    for (const { index } of others) hosts.lose(index);
+    clock.run(clock.now + 1_000);
+    network.firewalls.add("cutMysqlPort", { client: replica!.index, host: primary.index });
+    clock.run(clock.now + 5_000);
+  },
+};
+
 export const revertProfiles = {
+  replicaHasWaitingCommits,
   revertedPrimary: revertRun("three"),
   revertedPair: revertRun("pair"),
   revertedWaitingPair: revertRun("pairWaiting"),

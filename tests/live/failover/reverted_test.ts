@@ -5,7 +5,6 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { refusal } from "../backup/copy_steps.ts";
 import { countRows, patienceMs, write } from "../replication/replica_steps.ts";
 import { reportOf } from "../support/reports.ts";
 
@@ -44,16 +43,9 @@ for (const minimum of [0, 1]) {
       return first?.name === "server_reverted" && first;
     }, () => JSON.stringify(advice));
     assert.equal(node, primary.id);
-    const rebuild = fix.split(" ").slice(1);
-    if (minimum === 0) {
-      await write(await cluster.waitForPrimary(), 30);
-    } else {
-      // The promotion waits for this server, so the account for clones cannot be replicated.
-      const said = refusal(await primary.xenon(rebuild));
-      const [, statements = ""] = /"(SET sql_log_bin = 0; .*?)"/.exec(said) ?? assert.fail(said);
-      await replica.sql(...statements.split("; "));
-    }
-    await primary.xenonOk(...rebuild);
+    // With a minimum of 1, the promotion waits for the rebuilt server.
+    if (minimum === 0) await write(await cluster.waitForPrimary(), 30);
+    await primary.xenonOk(...fix.split(" ").slice(1));
     if (minimum === 1) await write(await cluster.waitForPrimary(), 30);
 
     await replica.waitForStatus(({ margin, reduced }) => margin.losses === 1 && !reduced);
