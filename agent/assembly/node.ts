@@ -362,7 +362,8 @@ export class Node implements RunningNode {
     } else {
       this.#leaderEnd = null;
     }
-    this.#heard.keep(state.durable.heard);
+    const { heard, absentSince = 0 } = state.durable;
+    this.#heard.keep(heard, { absentSince });
     rewind.changed(state);
     this.#parts.fetcher.changed(state);
     this.#parts.standby.changed();

@@ -4,7 +4,7 @@
  * on the evidence.
  */
 import type { Heartbeat, HeartbeatReply, PreVote, PreVoteReply } from "../model/message.ts";
-import { type Common, type Follower, hasMarker, type Leader } from "../model/state.ts";
+import { type Common, type Follower, gtidFault, hasMarker, type Leader } from "../model/state.ts";
 import {
   type Config,
   type Durable,
@@ -15,7 +15,7 @@ import {
 import { replicates } from "../roles/peer_status.ts";
 import { replaces } from "../sites/seed.ts";
 import { withErrant } from "./errant.ts";
-import { heardInForce } from "./heard.ts";
+import { heardInForce, newAbsence } from "./heard.ts";
 
 /** On a voter: the candidate's own transactions that it lacks, and this node has or has heard of. */
 export function evidenceForCandidate(
@@ -25,6 +25,7 @@ export function evidenceForCandidate(
 ): Pick<PreVoteReply, "evidence"> {
   const { markerTerm, ofOrigin, subtract, union } = config.positions;
   const known = [durable.promised, server.position, heardInForce(config, durable)].reduce(union);
+  if (gtidFault(durable) !== null) return {};
   if (origin === undefined || markerTerm(known, cluster) < markerTerm(position, cluster)) return {};
   const evidence = ofOrigin(subtract(known, withErrant(config, position, errantSet)), origin);
   return evidence === EMPTY_POSITION ? {} : { evidence };
@@ -70,9 +71,12 @@ function unknownToLeader(config: Config, state: Leader, theirs: Position): Posit
  * that is ahead, so a connected one has waiting commits, or a GTID that an operator has committed there.
  */
 export function unknownOnReplicas(config: Config, state: Leader): Position {
-  const unknown = Object.entries(state.replies).flatMap(([id, { position }]) =>
-    replicates(config, state, id as NodeId) ? [] : unknownToLeader(config, state, position)
-  ).reduce(config.positions.union, EMPTY_POSITION);
+  const unknown = Object.entries(state.replies).flatMap(([id, { position, ineligibleName }]) => {
+    // A replica that has seen its GTIDs reused knows that no copy is complete.
+    const isTooLate = ineligibleName === "gtids_reused" && hasMarker(state);
+    const counts = !isTooLate && !replicates(config, state, id as NodeId);
+    return counts ? unknownToLeader(config, state, position) : [];
+  }).reduce(config.positions.union, EMPTY_POSITION);
   return config.positions.subtract(unknown, state.server.owned ?? EMPTY_POSITION);
 }
 
@@ -105,4 +109,22 @@ export function lostByLeader(
   const lost = ofOrigin(subtract(position, base.position), last.origin);
   const wasCommitted = !contains(subtract(lost, heardInForce(config, durable)), lost);
   return last.origin === base.origin || wasCommitted ? lost : EMPTY_POSITION;
+}
+
+/**
+ * On a replica that returns within the term: its transactions whose GTIDs the leader has used again. It has
+ * heard nothing since its absence began, and yet knows of commits that the leader made only later.
+ */
+export function reusedInAbsence(config: Config, state: Follower, heartbeat: Heartbeat): Position {
+  const { contains, markerTerm, ofOrigin, subtract } = config.positions;
+  const { record = EMPTY_POSITION, base, membership, term } = heartbeat;
+  const absence = newAbsence(config, state.durable, heartbeat);
+  if (absence === undefined) return EMPTY_POSITION;
+  const heard = heardInForce(config, state.durable);
+  if (markerTerm(heard, membership.cluster) !== term) return EMPTY_POSITION;
+  const since = (set: Position) =>
+    subtract(ofOrigin(subtract(set, base.position), base.origin), absence.record);
+  // A leader that still lacks some of them steps down when it gets the reply.
+  const isReused = since(heard) !== EMPTY_POSITION && contains(record, since(heard));
+  return isReused ? since(state.server.position) : EMPTY_POSITION;
 }

@@ -4,7 +4,7 @@
  * member would block a failover, so they acknowledge only while too few other replicas do.
  */
 import type { Heartbeat, HeartbeatReply } from "../model/message.ts";
-import type { Leader, State } from "../model/state.ts";
+import { gtidFault, type Leader, type State } from "../model/state.ts";
 import {
   type Config,
   EMPTY_POSITION,
@@ -100,13 +100,17 @@ export function withoutStaleAcknowledged(state: State): State {
 /**
  * The part of `position` that a candidate must contain. Transactions that a held member received
  * without acknowledging must not block an election: it cannot lead, so no other member could get
- * them.
+ * them. Neither must transactions whose GTIDs the cluster has reused.
  */
 export function requiredOfCandidate(
   { positions }: Config,
-  { server }: State,
-  position: Position,
+  { server, durable }: State,
+  all: Position,
 ): Position {
+  const fault = gtidFault(durable);
+  const position = fault?.name === "gtids_reused"
+    ? positions.subtract(all, fault.transactions)
+    : all;
   if (server.acknowledged === undefined) return position;
   return positions.subtract(position, positions.subtract(position, server.acknowledged));
 }

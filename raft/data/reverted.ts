@@ -19,7 +19,7 @@ import {
 } from "../model/types.ts";
 import { persisting, type Step, toAll } from "../roles/common.ts";
 import { fenceServer } from "../roles/resignation.ts";
-import { lostByLeader, notOnServer, unknownOnReplicas } from "./evidence.ts";
+import { lostByLeader, notOnServer, reusedInAbsence, unknownOnReplicas } from "./evidence.ts";
 import { withoutBound } from "./uncertain.ts";
 
 type Poll = Event & { readonly kind: "server" };
@@ -114,7 +114,8 @@ export function withReused(config: Config, state: Follower, heartbeat: Heartbeat
   const { durable, server: { position, origin } } = state;
   const isPromoted = heartbeat.writable || heartbeat.interim === true;
   if (!isPromoted || origin !== durable.origin || gtidFault(durable) !== null) return durable;
-  const reused = lostByLeader(config, state, { position, heartbeat });
+  const lost = lostByLeader(config, state, { position, heartbeat });
+  const reused = config.positions.union(lost, reusedInAbsence(config, state, heartbeat));
   if (reused === EMPTY_POSITION) return durable;
   return { ...withoutFault(durable), resetOrigin: origin, reused };
 }

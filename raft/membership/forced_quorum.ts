@@ -287,11 +287,13 @@ function compareSurvivors(
   const mine = divergedPart(config, cluster, { replica: own, reference: other });
   if (mine !== EMPTY_POSITION) return { name: "survivor_stray", node: id, transactions: mine };
   const theirs = divergedPart(config, cluster, { replica: other, reference: own });
-  const promised = subtract(other.position, theirs);
+  const isReused = other.ineligibleName === "gtids_reused";
+  const position = isReused ? other.required ?? other.position : other.position;
+  const promised = subtract(position, theirs);
   if (dataRefusal(config, cluster, { candidate: own.position, promised }) !== null) {
     return { name: "survivor_ahead", node, transactions: subtract(promised, own.position) };
   }
-  const voter = { ...other, promised: other.position };
+  const voter = { ...other, promised: position };
   const votes = divergedRefusal(config, cluster, { candidate: own, voter }) === null;
   return votes ? null : { name: "survivor_stray", node, transactions: theirs };
 }

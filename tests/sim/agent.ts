@@ -190,9 +190,10 @@ export class SimAgent {
     const record = this.state?.durable[key];
     if (!backgroundWrites || clock.now < this.#recordAt[key]) return;
     if (record === undefined || record === latest[key]) return;
+    const more = key === "heard" && { absentSince: this.state?.durable.absentSince ?? 0 };
     this.#recordAt[key] = Infinity;
     this.stateFile.write(
-      { ...latest, [key]: record },
+      { ...latest, ...more, [key]: record },
       () => this.#recordAt[key] = clock.now + recordMs,
     );
   }

@@ -43,6 +43,10 @@ export const revertBugs: readonly InjectedBug[] = [
       state.role === "follower" ? { ...state, durable: { ...state.durable, checked: [] } } : state
     ),
   }, ["rowsKept"]),
+  bug("heartbeats name no absent member", {
+    ...revertRun("three", { ...memory, fate: "returnsLater" }),
+    core: withoutFields("absences"),
+  }, ["rowsKept"]),
   bug("waiting commits count as evidence of a revert", {
     ...revertProfiles.replicaHasWaitingCommits,
     core: withEvents((event) => {

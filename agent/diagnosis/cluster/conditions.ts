@@ -13,6 +13,7 @@ import type { Elector } from "../../../raft/election/election.ts";
 import { EMPTY_POSITION, type Position } from "../../../raft/model/types.ts";
 import { isHeldName } from "../../../raft/data/held.ts";
 import { isNeverWritable } from "../../../raft/election/priority.ts";
+import { isRevertName } from "../../../raft/model/state.ts";
 import type { ReasonName } from "../../../raft/model/reason.ts";
 import { contains, count, parse } from "../../../mysql/gtid.ts";
 import { type CheckName, withTrait } from "../registry/checks.ts";
@@ -309,15 +310,15 @@ function isUncertain(status: NodeStatus): boolean {
 /** The set that voters compare: executed plus retrieved, without errant transactions. */
 export function votingPosition({ mysql, errant, election, ineligible }: NodeStatus): Position {
   const all = gtidPositions.union(position(mysql.executed), position(mysql.received));
-  // The fence of a reverted server may have released commits, which do not count.
-  const released = election && isReverted({ ineligible })
+  // Transactions with reused GTIDs do not count.
+  const reused = election && isRevertName(ineligible?.reasons[0]?.name)
     ? gtidPositions.subtract(all, position(election.promised))
     : EMPTY_POSITION;
-  return gtidPositions.subtract(all, gtidPositions.union(position(errant), released));
+  return gtidPositions.subtract(all, gtidPositions.union(position(errant), reused));
 }
 
 /** Whether the server went back in time, and lost its own transactions. */
-export function isReverted({ ineligible }: Pick<NodeStatus, "ineligible">): boolean {
+export function isReverted({ ineligible }: NodeStatus): boolean {
   return ineligible?.reasons.some(named("server_reverted")) ?? false;
 }
 
