@@ -77,8 +77,7 @@ function nextStep(config: Config, state: Leader, membership: Membership, at: Mil
   if (reduced?.term === state.durable.term) {
     return isConfirmed(config, state, membership) ? lower(config, state, reduced, at) : [state, []];
   }
-  // After one write on this server alone, no other could take over.
-  if (k === 0 && !reduced && yieldsToCutOffReplica(config, state, at)) return [state, []];
+  if (yieldsToCutOffReplica(config, state, at)) return [state, []];
   const record: Reduction = {
     leader: config.id,
     term: state.durable.term,

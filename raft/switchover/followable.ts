@@ -13,7 +13,15 @@ import {
 } from "../model/types.ts";
 import { couldFinishInstead, mayHaveStalledReplicas } from "./downtime.ts";
 import { connected, hasAnswered, replicates, unreplicableSet } from "../roles/peer_status.ts";
-import { ackers, memberOf, otherVoters, quorum, votesNeeded, waitCount } from "../model/quorum.ts";
+import {
+  ackers,
+  memberOf,
+  otherVoters,
+  quorum,
+  reducedCount,
+  votesNeeded,
+  waitCount,
+} from "../model/quorum.ts";
 import { replaces } from "../sites/seed.ts";
 import { dataRefusal } from "../election/term_marker.ts";
 
@@ -83,7 +91,9 @@ export function checkReplicasConnected(config: Config, state: Leader, at: Millis
       replicates(config, state, id) && state.replies[id]?.caughtUp
     );
   if (stillFailing) return state;
-  if (membership === null || state.server.health !== "blocked") {
+  // No commit needs to be waiting if the network keeps the clients out too.
+  const isBlocked = state.server.health === "blocked" || yieldsToCutOffReplica(config, state, at);
+  if (membership === null || !isBlocked) {
     return { ...state, noReplicasSince: null };
   }
   if (!isReplaceable(config, state, membership, at) && !otherCouldServe(config, state, at)) {
@@ -93,12 +103,13 @@ export function checkReplicasConnected(config: Config, state: Leader, at: Millis
 }
 
 /**
- * Whether this leader will resign once its commits are blocked, for a replica that cannot reach its server.
- * Clients may not reach it either.
+ * Whether this leader resigns instead of continuing alone, because its replica cannot reach its server.
+ * Clients may not reach it either, and after one unreplicated write no other server could take over.
  */
 export function yieldsToCutOffReplica(config: Config, state: Leader, at: Millis): boolean {
   const { paused, replies, durable: { membership } } = state;
-  if (membership === null || paused) return false;
+  if (membership === null || membership.reduced || paused) return false;
+  if (reducedCount(state.durable, config.minAcknowledgements) !== 0) return false;
   const isCutOff = otherVoters(membership, config.id).some((id) =>
     replies[id]?.sourceUnreachable && replies[id].ineligible === null &&
     hasAnswered(config, state, { id, at })

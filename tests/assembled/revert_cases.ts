@@ -18,8 +18,7 @@ function snapshot({ host, mysql: { storage }, stateDirectory }: Member): () => v
   return () => {
     host.losePower();
     for (const { path, bytes } of files) Deno.writeFileSync(path, bytes);
-    storage.binaryLog.length = length;
-    storage.positions.length = length + 1;
+    storage.truncate(length);
   };
 }
 

@@ -113,11 +113,18 @@ function isolatedDuringRaise(cluster: SimCluster): void {
 }
 
 /** No other host reaches the primary's MySQL. With `both`, that also holds for the replica's. */
-function closedPrimary(cluster: SimCluster, both = false): void {
+function closedPrimary(cluster: SimCluster, { both = false, idle = false } = {}): void {
   const { agents, network, servers, clock, checkers } = cluster;
   demandRedundancy(cluster);
   const { index, config } = agents.find(({ state }) => state?.role === "leader")!;
   const before = checkers.leaderCount;
+  if (idle) {
+    // The firewall keeps the clients out too, and no commit is waiting.
+    const server = servers[index]!;
+    const commit = server.commit.bind(server);
+    server.commit = (session) => server.readOnly ? commit(session) : undefined;
+    clock.run(clock.now + 100);
+  }
   for (const host of both ? [0, 1] : [index]) {
     network.firewalls.add("cutMysqlPort", { client: host, host });
   }
@@ -192,8 +199,12 @@ export const zoneProfiles = {
   flappingReplica: healthyZones(1, flappingReplica),
   isolatedDuringRaise: { ...healthyZones(1, isolatedDuringRaise), rewinds: true },
   closedPrimary: { ...healthyZones(1, closedPrimary), rewinds: true, timing: slowElections },
+  closedIdlePrimary: {
+    ...healthyZones(1, (cluster) => closedPrimary(cluster, { idle: true })),
+    ...{ rewinds: true, timing: slowElections },
+  },
   closedServers: {
-    ...healthyZones(1, (cluster) => closedPrimary(cluster, true)),
+    ...healthyZones(1, (cluster) => closedPrimary(cluster, { both: true })),
     ...{ rewinds: true, timing: slowElections },
   },
   loneWithoutState: loneWithoutStateRun(),

@@ -65,6 +65,15 @@ export class Storage {
     return this.positions.at(-1)!;
   }
 
+  /** Drops all but the first `length` transactions, as a revert to a snapshot does. */
+  truncate(length: number): void {
+    for (const { gtid, sql } of this.binaryLog.splice(length)) {
+      this.#gtids.delete(gtid);
+      this.writes.delete(sql);
+    }
+    this.positions.length = length + 1;
+  }
+
   append(transaction: Transaction): void {
     this.binaryLog.push(transaction);
     const { gtid, sql } = transaction;
