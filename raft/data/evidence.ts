@@ -5,29 +5,28 @@
  */
 import type { Heartbeat, HeartbeatReply, PreVote, PreVoteReply } from "../model/message.ts";
 import { type Common, type Follower, gtidFault, hasMarker, type Leader } from "../model/state.ts";
-import {
-  type Config,
-  type Durable,
-  EMPTY_POSITION,
-  type NodeId,
-  type Position,
-} from "../model/types.ts";
-import { replicates } from "../roles/peer_status.ts";
+import { type Config, type Durable, EMPTY_POSITION, type Position } from "../model/types.ts";
 import { replaces } from "../sites/seed.ts";
 import { withErrant } from "./errant.ts";
 import { heardInForce, newAbsence } from "./heard.ts";
 
-/** On a voter: the candidate's own transactions that it lacks, and this node has or has heard of. */
+/**
+ * On a voter: the candidate's own transactions that it lacks, and this node has received or heard of.
+ * The executed set is no evidence, because an operator can commit any GTID on a replica.
+ */
 export function evidenceForCandidate(
   config: Config,
   { durable, server }: Common,
   { origin, position, errantSet, membership: { cluster } }: PreVote,
 ): Pick<PreVoteReply, "evidence"> {
   const { markerTerm, ofOrigin, subtract, union } = config.positions;
-  const known = [durable.promised, server.position, heardInForce(config, durable)].reduce(union);
+  const heard = heardInForce(config, durable);
+  const known = [durable.promised, server.position, heard].reduce(union);
   if (gtidFault(durable) !== null) return {};
   if (origin === undefined || markerTerm(known, cluster) < markerTerm(position, cluster)) return {};
-  const evidence = ofOrigin(subtract(known, withErrant(config, position, errantSet)), origin);
+  const received = subtract(server.received, subtract(server.received, server.position));
+  const seen = union(heard, received);
+  const evidence = ofOrigin(subtract(seen, withErrant(config, position, errantSet)), origin);
   return evidence === EMPTY_POSITION ? {} : { evidence };
 }
 
@@ -64,20 +63,6 @@ function unknownToLeader(config: Config, state: Leader, theirs: Position): Posit
   if (server.origin !== base.origin || markerTerm(theirs, cluster) < marker) return EMPTY_POSITION;
   const executed = withErrant(config, server.position, server.errants?.set);
   return subtract(subtract(ofOrigin(theirs, base.origin), executed), base.position);
-}
-
-/**
- * The leader's own transactions that only members which do not replicate have, to be confirmed by later polls. MySQL refuses a replica
- * that is ahead, so a connected one has waiting commits, or a GTID that an operator has committed there.
- */
-export function unknownOnReplicas(config: Config, state: Leader): Position {
-  const unknown = Object.entries(state.replies).flatMap(([id, { position, ineligibleName }]) => {
-    // A replica that has seen its GTIDs reused knows that no copy is complete.
-    const isTooLate = ineligibleName === "gtids_reused" && hasMarker(state);
-    const counts = !isTooLate && !replicates(config, state, id as NodeId);
-    return counts ? unknownToLeader(config, state, position) : [];
-  }).reduce(config.positions.union, EMPTY_POSITION);
-  return config.positions.subtract(unknown, state.server.owned ?? EMPTY_POSITION);
 }
 
 /** The part of `set` that was neither executed nor waiting at the last poll. */

@@ -19,7 +19,7 @@ import {
 } from "../model/types.ts";
 import { persisting, type Step, toAll } from "../roles/common.ts";
 import { fenceServer } from "../roles/resignation.ts";
-import { lostByLeader, notOnServer, reusedInAbsence, unknownOnReplicas } from "./evidence.ts";
+import { lostByLeader, notOnServer, reusedInAbsence } from "./evidence.ts";
 import { withoutBound } from "./uncertain.ts";
 
 type Poll = Event & { readonly kind: "server" };
@@ -33,23 +33,18 @@ export function withEvidence<S extends State>(state: S, set: Position, at: Milli
   return { ...state, evidence: { set, polls: 0, since: at } };
 }
 
-/** Drops the evidence that this poll refutes, and looks for more in the replies of the members. */
+/** Counts this poll towards the confirmation of the evidence, and drops the part that it refutes. */
 export function withPolledEvidence(config: Config, state: State, { view, at }: Poll): State {
-  if (view.health !== "alive" && view.health !== "blocked") return state;
-  const polled = { ...state, server: view };
-  if (state.evidence !== null) {
-    const markerOf = ({ position }: ServerView) =>
-      config.positions.markerTerm(position, state.durable.membership?.cluster ?? "");
-    const { polls, since } = state.evidence;
-    const own = config.positions.ofOrigin(state.evidence.set, view.origin);
-    // A new marker ends the history that the evidence belongs to.
-    const isOutdated = markerOf(view) > markerOf(state.server);
-    const set = isOutdated ? EMPTY_POSITION : notOnServer(config, polled, own);
-    const counted = view.logEndAt >= since ? { polls: polls + 1, since: at } : { polls, since };
-    return { ...state, evidence: set === EMPTY_POSITION ? null : { set, ...counted } };
-  }
-  if (polled.role !== "leader") return state;
-  return withEvidence(state, unknownOnReplicas(config, polled), at);
+  if (state.evidence === null || view.health !== "alive" && view.health !== "blocked") return state;
+  const markerOf = ({ position }: ServerView) =>
+    config.positions.markerTerm(position, state.durable.membership?.cluster ?? "");
+  const { polls, since } = state.evidence;
+  const own = config.positions.ofOrigin(state.evidence.set, view.origin);
+  // A new marker ends the history that the evidence belongs to.
+  const isOutdated = markerOf(view) > markerOf(state.server);
+  const set = isOutdated ? EMPTY_POSITION : notOnServer(config, { ...state, server: view }, own);
+  const counted = view.logEndAt >= since ? { polls: polls + 1, since: at } : { polls, since };
+  return { ...state, evidence: set === EMPTY_POSITION ? null : { set, ...counted } };
 }
 
 /** Acts on evidence that the polls have confirmed. Null if there is none. */

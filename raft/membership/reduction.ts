@@ -21,14 +21,7 @@ import {
 } from "../model/quorum.ts";
 import { reasonMessage } from "../model/reason_messages.ts";
 import { hasMarker, type Leader } from "../model/state.ts";
-import { unknownOnReplicas } from "../data/evidence.ts";
-import {
-  type Config,
-  EMPTY_POSITION,
-  type Membership,
-  type Millis,
-  type Reduction,
-} from "../model/types.ts";
+import type { Config, Membership, Millis, Reduction } from "../model/types.ts";
 import { failureOf, persisting, persistingInBackground, type Step } from "../roles/common.ts";
 import { heartbeats } from "../roles/leader_heartbeat.ts";
 import { hasStored } from "../roles/peer_status.ts";
@@ -72,8 +65,6 @@ function nextStep(config: Config, state: Leader, membership: Membership, at: Mil
     const isObsolete = reduced && hasMarker(state);
     return isObsolete ? store(config, state, { ...membership, reduced: null }, at) : [state, []];
   }
-  // A replica that has more of this server's transactions is refused, not missing.
-  if (unknownOnReplicas(config, state) !== EMPTY_POSITION) return [state, []];
   if (reduced?.term === state.durable.term) {
     return isConfirmed(config, state, membership) ? lower(config, state, reduced, at) : [state, []];
   }

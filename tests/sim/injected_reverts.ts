@@ -1,8 +1,7 @@
 /** Injected bugs in the rules for a primary that went back in time. */
-import { EMPTY_POSITION } from "../../raft/model/types.ts";
 import type { InjectedBug } from "./injected.ts";
-import { onMessage, withDisk, withEvents, withoutFields, withState } from "./injected_core.ts";
-import { revertProfiles, revertRun } from "./reverts.ts";
+import { onMessage, withDisk, withoutFields, withState } from "./injected_core.ts";
+import { revertRun } from "./reverts.ts";
 import type { RunOptions } from "./world.ts";
 
 function bug(name: string, options: RunOptions, foundBy: InjectedBug["foundBy"]): InjectedBug {
@@ -46,17 +45,5 @@ export const revertBugs: readonly InjectedBug[] = [
   bug("heartbeats name no absent member", {
     ...revertRun("three", { ...memory, fate: "returnsLater" }),
     core: withoutFields("absences"),
-  }, ["rowsKept"]),
-  bug("waiting commits count as evidence of a revert", {
-    ...revertProfiles.replicaHasWaitingCommits,
-    core: withEvents((event) => {
-      if (event.kind !== "server") return event;
-      const { owned: _, ...view } = event.view;
-      return { ...event, view };
-    }),
-  }, ["noFalseRevert"]),
-  bug("a leader lowers its count while a replica has more of its own transactions", {
-    ...revertRun("pair", { ...disk, fate: "reachable", olderAgents: true }),
-    core: onMessage("heartbeatReply", (reply) => ({ ...reply, position: EMPTY_POSITION })),
   }, ["rowsKept"]),
 ];

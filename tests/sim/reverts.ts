@@ -10,7 +10,6 @@ import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
 import type { FakeServer } from "./fake_mysql.ts";
 import type { SimCluster } from "./forced_quorum.ts";
-import { dropFields } from "./injected_core.ts";
 import { followAdvice, gather, writesAfterSettling } from "./prediction.ts";
 import type { Random } from "./random.ts";
 import { threeVoters } from "./shape.ts";
@@ -43,8 +42,6 @@ export interface RevertPlan {
   readonly fate: typeof fates[number];
   /** The agents of the other members restart during the revert, so only their disks count. */
   readonly restarts: boolean;
-  /** They read no field that 0.8.0 lacks, so only their positions are evidence, and a pause must end. */
-  readonly olderAgents: boolean;
 }
 
 /** The parts of the plan that are not given are drawn. */
@@ -64,7 +61,6 @@ export function revertRun(
         memory: random.chance(0.5),
         paused: random.chance(0.6),
         restarts: random.chance(0.3),
-        olderAgents: false,
         ...given,
       });
     },
@@ -93,7 +89,6 @@ export const revertProfiles = {
   revertedPrimary: revertRun("three"),
   revertedPair: revertRun("pair"),
   revertedWaitingPair: revertRun("pairWaiting"),
-  revertedBesideOlder: revertRun("pair", { fate: "reachable", olderAgents: true }),
   revertedZones: revertRun("zones"),
 } satisfies Record<string, RunOptions>;
 
@@ -112,13 +107,6 @@ class Revert {
     this.#cluster = cluster;
     this.#random = random;
     this.#plan = plan;
-    for (const agent of plan.olderAgents ? cluster.agents : []) {
-      const receive = agent.receive.bind(agent);
-      agent.receive = (envelope, answer) => {
-        const message = dropFields(envelope.message, ["record", "origin", "reverted"]);
-        receive({ ...envelope, message }, answer);
-      };
-    }
     let rows = 0;
     for (const server of cluster.servers) {
       const { onAcknowledged } = server;
@@ -189,10 +177,6 @@ class Revert {
     if (fate === "returnsLater") {
       wait(2_000, 8_000);
       hosts.returnLost();
-    }
-    if (paused && this.#plan.olderAgents) {
-      wait(8_000, 10_000);
-      hosts.operators.report("pause", primary.index, 0);
     }
     this.#demandOutcome(primary, term);
   }
