@@ -57,7 +57,7 @@ type Request = Message & {
 
 /** Handles a message, and replies if the sender waits for a reply. */
 export function onMessage(config: Config, state: State, event: Received): Step {
-  const invited = onInvitation(config, state, event.envelope.message);
+  const invited = onInvitation(config, state, event.envelope);
   if (invited !== null) {
     return [invited[0], [...invited[1], ...reply(event, verdict(invited[0], null))]];
   }

@@ -74,7 +74,8 @@ export function notOnServer(config: Config, { server }: Common, set: Position): 
 
 /**
  * On a replica without the leader's marker: the transactions of its last leader that the cluster has lost.
- * Those of another server may have been unacknowledged, unless the replica has heard of their commit.
+ * It must have heard of the commit of one of them. Others may have been unacknowledged, committed by an
+ * operator, or written by the same leader before its new marker, as it does for a missing account.
  */
 export function lostByLeader(
   config: Config,
@@ -84,7 +85,7 @@ export function lostByLeader(
   const { contains, markerTerm, ofOrigin, subtract } = config.positions;
   const { base, membership, term } = heartbeat;
   const last = durable.checked.at(-1);
-  // A voter that has compared the data connects early, and may get an account before the marker.
+  // A replica that follows in this term has already compared its data with the leader's.
   if (last === undefined || last.term >= term || following?.term === term) return EMPTY_POSITION;
   const isSeeded = replaces(config, membership.cluster, {
     seeded: base.position,
@@ -92,8 +93,10 @@ export function lostByLeader(
   });
   if (isSeeded || markerTerm(position, membership.cluster) >= term) return EMPTY_POSITION;
   const lost = ofOrigin(subtract(position, base.position), last.origin);
-  const wasCommitted = !contains(subtract(lost, heardInForce(config, durable)), lost);
-  return last.origin === base.origin || wasCommitted ? lost : EMPTY_POSITION;
+  // A forced failover discards the heard record, but the same server still reuses those GTIDs.
+  const heard = last.origin === base.origin ? durable.heard : heardInForce(config, durable);
+  const wasCommitted = !contains(subtract(lost, heard ?? EMPTY_POSITION), lost);
+  return wasCommitted ? lost : EMPTY_POSITION;
 }
 
 /**

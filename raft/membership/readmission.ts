@@ -3,22 +3,32 @@
  * If it loses its state file, it therefore gets its place in the member list back.
  */
 import type { Effect } from "../model/effect.ts";
-import type { Message } from "../model/message.ts";
+import type { Envelope } from "../model/message.ts";
 import { memberOf } from "../model/quorum.ts";
 import type { State } from "../model/state.ts";
 import type { Config, Durable } from "../model/types.ts";
 import { persisting, type Step, withTerm } from "../roles/common.ts";
 import { fenceServer } from "../roles/resignation.ts";
 
-/** Sent by a member whose election timer has expired. A node that has a member list ignores it. */
-export function invitations({ id }: Config, { membership }: Durable): readonly Effect[] {
-  if (membership?.reduced?.k !== 0 || membership.reduced.leader === id) return [];
+/**
+ * Invitations offer the member list to the lone primary whenever this member's election timer expires,
+ * because no member can tell whether that node has lost its list. A node that has one ignores them.
+ */
+export function invitations(config: Config, { durable, server }: State): readonly Effect[] {
+  const { membership } = durable;
+  if (membership?.reduced?.k !== 0 || membership.reduced.leader === config.id) return [];
+  // The invitation of a server may fence the primary, whose election then needs that server's vote.
+  if (!config.witness && server.health !== "alive") return [];
   const message = { kind: "inventory", invitation: membership } as const;
   return [{ kind: "send", to: membership.reduced.leader, message }];
 }
 
 /** Stores the list if this node has none, and its server has led under the list's record. Null otherwise. */
-export function onInvitation(config: Config, state: State, message: Message): Step | null {
+export function onInvitation(
+  config: Config,
+  state: State,
+  { from, message }: Envelope,
+): Step | null {
   const { durable: before, server } = state;
   const membership = message.kind === "inventory" ? message.invitation : undefined;
   if (membership === undefined || before.membership !== null || before.bootstrap !== null) {
@@ -29,9 +39,13 @@ export function onInvitation(config: Config, state: State, message: Message): St
   if (reduced?.leader !== config.id || entry === undefined || server.health !== "alive") {
     return null;
   }
-  if (config.positions.markerTerm(server.position, cluster) !== reduced.term) return null;
+  // The election after the fence needs the other server, so the witness must not stop the writes.
+  if (server.writable && memberOf(membership, from)?.kind !== "voter") return null;
+  // An interrupted promotion leaves a marker that is newer than the record.
+  const marker = config.positions.markerTerm(server.position, cluster);
+  if (marker < reduced.term) return null;
   const durable: Durable = {
-    ...withTerm(before, term),
+    ...withTerm(before, Math.max(term, marker)),
     membership,
     member: entry.member,
     promised: server.position,

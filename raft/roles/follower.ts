@@ -38,7 +38,7 @@ export function followerTick(config: Config, state: Follower, at: Millis): Step 
   const leaderless = { ...state, leader: null, awaitsLeaderUntil };
   const [next, effects] = campaign(config, leaderless, { at, ask: true });
   const notices = state.paused ? revertNotices(config, state) : [];
-  return [next, [...effects, ...notices, ...invitations(config, state.durable)]];
+  return [next, [...effects, ...notices, ...invitations(config, state)]];
 }
 
 /**

@@ -227,7 +227,8 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
   if (view.reduced?.k === 0 && view.reduced.leader === id) {
     remedies.state_file_new = {
       message: "it lost its state file, and had the only copy of the last writes. Keep its data: " +
-        "it becomes a member again within seconds once MySQL runs with that data",
+        "it becomes a member again once MySQL runs with that data. If MySQL still accepts " +
+        "writes, that waits until the other server is back",
     };
   }
   const eviction = reasons.find(named("left_out"));
