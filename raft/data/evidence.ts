@@ -7,6 +7,7 @@ import type { Heartbeat, HeartbeatReply, PreVote, PreVoteReply } from "../model/
 import { type Common, type Follower, gtidFault, hasMarker, type Leader } from "../model/state.ts";
 import { type Config, type Durable, EMPTY_POSITION, type Position } from "../model/types.ts";
 import { replaces } from "../sites/seed.ts";
+import { inForce } from "./committed.ts";
 import { withErrant } from "./errant.ts";
 import { heardInForce, newAbsence } from "./heard.ts";
 
@@ -17,10 +18,12 @@ import { heardInForce, newAbsence } from "./heard.ts";
 export function evidenceForCandidate(
   config: Config,
   { durable, server }: Common,
-  { origin, position, errantSet, membership: { cluster } }: PreVote,
+  { origin, position, errantSet, membership }: PreVote,
 ): Pick<PreVoteReply, "evidence"> {
   const { markerTerm, ofOrigin, subtract, union } = config.positions;
-  const heard = heardInForce(config, durable);
+  const { cluster } = membership;
+  // Only the candidate may know of a forced failover that has discarded the record.
+  const heard = inForce(config, { committed: heardInForce(config, durable), membership });
   const known = [durable.promised, server.position, heard].reduce(union);
   if (gtidFault(durable) !== null) return {};
   if (origin === undefined || markerTerm(known, cluster) < markerTerm(position, cluster)) return {};
@@ -43,9 +46,14 @@ export function evidenceForLeader(
   return more === EMPTY_POSITION ? {} : { heard };
 }
 
-/** The commits in a member's heard record that the leader lacks. It reported them, so no poll is needed. */
+/**
+ * The commits in a member's heard record that the leader lacks. It reported them, so no poll is needed.
+ * The leader's list decides whether the record counts, because the member may have missed a forced failover.
+ */
 export function heardButLost(config: Config, state: Leader, { heard }: HeartbeatReply): Position {
-  return heard === undefined ? EMPTY_POSITION : unknownToLeader(config, state, heard);
+  if (heard === undefined) return EMPTY_POSITION;
+  const { membership } = state.durable;
+  return unknownToLeader(config, state, inForce(config, { committed: heard, membership }));
 }
 
 /**
