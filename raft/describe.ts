@@ -181,6 +181,7 @@ export function describeEffect(effect: Effect): string {
         (resigned > 0 ? ` resigned=${resigned}` : "") + (disabled ? " disabled" : "") +
         (pause === null ? "" : ` pause=${pause.number}/${pause.until}`) +
         (uncertain === null ? "" : " uncertain") +
+        (effect.durable.reverted?.wasWritable ? " wasWritable" : "") +
         (bound === undefined ? "" : ` bound=${bound}`) + (rebuilding ? " rebuilding" : "") +
         (forgets.process === null && forgets.host === null ? "" : " loose") +
         (effect.background ? " background" : "");

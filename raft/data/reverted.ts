@@ -57,8 +57,9 @@ export function onEvidenceConfirmed(config: Config, state: State, { view }: Poll
 /** Records that the server has lost these transactions of its own, and fences it. */
 export function onReverted(config: Config, state: State, transactions: Position): Step {
   const { server, durable: before } = state;
-  // Under a lowered count, a promotion may just have ended.
-  const wasWritable = isLeading(state) || state.role === "leader" && isLowered(before);
+  // A last leader with a lowered wait count may have committed alone since the revert, even if it
+  // has been fenced meanwhile. The flag keeps a rebuild from discarding those writes.
+  const wasWritable = isLeading(state) || isLowered(before);
   const durable: Durable = {
     ...withoutBound(withoutFault(before)),
     resetOrigin: before.origin,

@@ -35,8 +35,8 @@ export function* checkData(config: Config, state: State, purged: string): Iterab
   }
   if (fault?.name === "server_reverted") {
     if (!state.durable.reverted?.wasWritable) return;
-    const message = "it was writable after it went back in time, so writes of that moment may " +
-      "exist ONLY ON THIS SERVER, or on a replica that was behind";
+    const message = "it may have been writable after it went back in time, so writes of that " +
+      "moment may exist ONLY ON THIS SERVER, or on a replica that was behind";
     const fix = `${saveAndRebuild.fix}, and run "xenon cluster verify"`;
     return yield { name: "only_copy", message, ...saveAndRebuild, fix };
   }
