@@ -12,7 +12,6 @@ import { relayLogFile, relayLogLost } from "../../../../mysql/binary_log/relay_l
 import type { Setting } from "../../../../mysql/sql/sysvars.ts";
 import { whyIneligible } from "../../../../mysql/eligibility.ts";
 import { delaySecondsOf, describeHolds } from "../../../../mysql/replication/operator_holds.ts";
-import { receiverCause } from "../../../../mysql/replication/receiver_causes.ts";
 import type { Cause, Reason } from "../../../../raft/model/reason.ts";
 import { reasonMessage } from "../../../../raft/model/reason_messages.ts";
 import type { Incarnation, Position, RelayLog } from "../../../../raft/model/types.ts";
@@ -43,7 +42,7 @@ export interface ViewContext {
   /** The agent's own reason why the node is ineligible, or null. */
   readonly ineligible: Reason | null;
   /** The previous view. */
-  readonly before: Pick<ServerView, "applying">;
+  readonly before: Pick<ServerView, "applying" | "sourceUnreachable" | "triedSource">;
 }
 
 /** The view of a server that responded. */
@@ -52,6 +51,8 @@ export function serverViewOf(facts: ServerFacts, context: ViewContext): ServerVi
   const left = unapplied(facts);
   const source = replication && `${replication.sourceHost}:${replication.sourcePort}`;
   const tried = replication?.receiver !== "stopped" || replication.receiverErrorNumber !== 0;
+  const { before } = context;
+  const wasUnreachable = before.sourceUnreachable === true && before.triedSource === source;
   return {
     health: context.blocked ? "blocked" : "alive",
     incarnation: context.incarnation,
@@ -65,7 +66,7 @@ export function serverViewOf(facts: ServerFacts, context: ViewContext): ServerVi
     ineligible: ineligibility(facts, context.ineligible),
     receivingFrom: replication?.receiver === "running" && !context.sourceLost ? source : null,
     triedSource: tried ? source : null,
-    sourceUnreachable: context.sourceLost || cannotConnect(facts),
+    sourceUnreachable: context.sourceLost || cannotConnect(facts, wasUnreachable),
     logEnd: facts.binlogEnd === null ? null : `${facts.binlogEnd.file}:${facts.binlogEnd.position}`,
     logEndAt: context.at,
     caughtUp: context.caughtUp,
@@ -87,11 +88,17 @@ export function serverViewOf(facts: ServerFacts, context: ViewContext): ServerVi
   };
 }
 
-/** An attempt whose packets are dropped has no error until it times out. */
-function cannotConnect({ replication }: ServerFacts): boolean {
+/** CR_CONN_HOST_ERROR. A failed name lookup or login has another number, and says nothing about the port. */
+const connectionFailed = 2003;
+
+/**
+ * Whether the receiver cannot open a TCP connection to its source. An attempt without an error may be a
+ * slow login, or its packets may be dropped, so the previous result for that source remains.
+ */
+function cannotConnect({ replication }: ServerFacts, wasUnreachable: boolean): boolean {
   if (replication?.receiver !== "connecting") return false;
-  const { receiverErrorNumber: error, receiverError } = replication;
-  return error === 0 || receiverCause(error, receiverError) === "network";
+  const error = replication.receiverErrorNumber;
+  return error === 0 ? wasUnreachable : error === connectionFailed;
 }
 
 /** The Raft core recognizes a replica that does not apply by the reason's name; see `raft/data/held.ts`. */

@@ -104,3 +104,18 @@ Deno.test("a promotion's own statement does not count as a replicated transactio
   assert.equal(owning(followerFacts.serverUuid).inTransaction, false);
   assert.equal(owning("4cf637e7-0392-11f2-8006-3e6487164afc").inTransaction, true);
 });
+
+Deno.test("only a failed TCP connection makes the source unreachable", () => {
+  const seen = (receiverErrorNumber: number, before = context.before, sourceHost = "db1") => {
+    const replication = { receiver: "connecting", receiverErrorNumber, sourceHost } as const;
+    return serverViewOf(followerWith({ replication }), { ...context, before });
+  };
+  const refused = seen(2003);
+  assert.equal(refused.sourceUnreachable, true);
+  // A first attempt or a slow login, a failed name lookup, a lost connection, a rejected login.
+  for (const error of [0, 2005, 2013, 1045]) {
+    assert.equal(seen(error).sourceUnreachable, false, `error ${error}`);
+  }
+  assert.equal(seen(0, refused).sourceUnreachable, true);
+  assert.equal(seen(0, refused, "db2").sourceUnreachable, false);
+});
