@@ -31,9 +31,13 @@ export function readBytes(call: string, path: string): Promise<Uint8Array | null
 export async function writeDurably(call: string, path: string, text: string): Promise<void> {
   const subject = `Cannot write ${JSON.stringify(path)} for ${call}`;
   const before = pendingByPath.get(path) ?? Promise.resolve();
-  const writing = before.catch(ignoreOther).then(() =>
-    writeAtomically(path, text, { temporary: `${path}.new` })
-  );
+  let hasFailed = false;
+  const writing: Promise<void> = before.catch(ignoreOther).then(async () => {
+    // On a frozen disk, each retry queues a write. One that has timed out is skipped if a newer one
+    // follows, so that a vote does not wait for all of them when the disk returns.
+    if (hasFailed && pendingByPath.get(path) !== writing) return;
+    await writeAtomically(path, text, { temporary: `${path}.new` });
+  });
   pendingByPath.set(path, writing);
   // Wait for the write itself, not its timeout: a late write must finish before the next one
   // starts.
@@ -43,6 +47,7 @@ export async function writeDurably(call: string, path: string, text: string): Pr
   try {
     await withDeadline(writing);
   } catch (error) {
+    hasFailed = true;
     throw failure(subject, error);
   }
 }

@@ -68,3 +68,23 @@ clusterTest("state_unwritable: writes return when the witness has space again", 
   await write();
   await replica.startAgent();
 }, pair);
+
+clusterTest("writes that timed out on a frozen disk do not delay the next one", async (cluster) => {
+  const { other: witness, write } = cluster;
+  const { open } = Deno;
+  const thaw = Promise.withResolvers<void>();
+  let writes = 0;
+  Deno.open = async (path, options) => {
+    if (String(path) === `${witness.stateDirectory}/state.json.new`) {
+      writes++;
+      await thaw.promise;
+    }
+    return await open(path, options);
+  };
+  await write();
+  await pause(120_000);
+  assert.equal(writes, 1);
+  thaw.resolve();
+  await pause(900);
+  assert.ok(writes <= 3, `${writes} writes`);
+}, pair);
