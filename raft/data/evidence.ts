@@ -73,7 +73,10 @@ function unknownToLeader(config: Config, state: Leader, theirs: Position): Posit
   return subtract(subtract(ofOrigin(theirs, base.origin), executed), base.position);
 }
 
-/** The part of `set` that was neither executed nor waiting at the last poll. */
+/**
+ * The part of `set` that this server lacked at its last poll. Commits that wait for an acknowledgement
+ * count as present, because replicas receive them before they enter the executed set.
+ */
 export function notOnServer(config: Config, { server }: Common, set: Position): Position {
   const { subtract } = config.positions;
   const executed = withErrant(config, server.position, server.errants?.set);

@@ -16,7 +16,10 @@ import { committedLacking, inForce, type Recorded } from "./committed.ts";
 
 type PositionConfig = Pick<Config, "positions">;
 
-/** The leader's own commits in this term, with the markers by which records are compared. */
+/**
+ * The heartbeat's `record` field: the leader's own commits in this term. It includes the term markers,
+ * because they tell whether a later promotion or a forced failover has replaced the record.
+ */
 export function recordField(
   { positions }: PositionConfig,
   { base, durable }: Leader,
@@ -40,7 +43,8 @@ export function absencesOf(config: Config, state: Leader, at: Millis): readonly 
     const hasJudged = refused === null && position !== EMPTY_POSITION;
     if (known && (!hasJudged || sentAt + wallClockOffset <= known.since)) return known;
     if (id === config.id || kind === "witness" || hasAnswered(config, state, { id, at })) return [];
-    // After a restart of the agent, the commit record may be older than what the member has heard.
+    // An absence takes the server's position. After a restart of the agent, the stored commit record
+    // may be older than what the member has heard, and the member would take that for a revert.
     const { record } = recordField(config, state, server.position);
     return record === undefined ? [] : { id, since: at + wallClockOffset, record };
   });
@@ -66,7 +70,7 @@ export function withHeard(config: Config, state: Follower, heartbeat: Heartbeat)
   if (!config.witness && server.position === EMPTY_POSITION) return state;
   const { heard: before = EMPTY_POSITION } = durable;
   const isSameTerm = config.positions.markerTerm(before, cluster) === term;
-  // Another leader has another clock.
+  // A new term resets the time of the last absence, because it came from another leader's clock.
   const known = isSameTerm || !durable.absentSince ? durable : { ...durable, absentSince: 0 };
   const absence = newAbsence(config, known, heartbeat);
   const seen = absence === undefined ? known : { ...known, absentSince: absence.since };

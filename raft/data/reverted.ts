@@ -73,7 +73,11 @@ export function onReverted(config: Config, state: State, transactions: Position)
   return [fencing, [...effects, persisting(durable), ...revertNotices(config, next)]];
 }
 
-/** The fence may have released waiting commits with reused GTIDs, or a marker. Neither may decide a vote. */
+/**
+ * Removes from a reverted server's reported position what it has committed since the detection. Its
+ * fence may release waiting commits with reused GTIDs, or a marker, and a candidate that has the
+ * complete data would lack those and lose this node's vote.
+ */
 export function withoutReleased(config: Config, { durable }: State, event: Event): Event {
   if (gtidFault(durable)?.name !== "server_reverted") return event;
   const { subtract } = config.positions;
@@ -83,7 +87,10 @@ export function withoutReleased(config: Config, { durable }: State, event: Event
   return { ...event, view: { ...event.view, position: promised(event.view.position) } };
 }
 
-/** The notice stops the receivers. It is repeated in a pause, in which the voters wait for their last leader. */
+/**
+ * Tells the voters that this server is reverted, so that they stop receiving its reused GTIDs. During a
+ * pause the notice is repeated, because a voter that missed it would keep waiting for its last leader.
+ */
 export function revertNotices(config: Config, { durable }: State): readonly Effect[] {
   if (gtidFault(durable)?.name !== "server_reverted") return [];
   const notice = { kind: "resign", term: durable.term, reverted: true } as const;

@@ -161,7 +161,8 @@ export function heartbeatAnswered(
   },
 ): Step {
   const { from, member, reply, at } = heard;
-  // This comes first, because a fence hides which of the commits had completed.
+  // The check for a revert precedes that for a later term. The fence for a later term may release
+  // waiting commits with reused GTIDs, and the server would then seem to lack nothing.
   const lost = heardButLost(config, state, reply);
   if (lost !== EMPTY_POSITION) return onReverted(config, state, lost);
   if (reply.term > state.durable.term) {
