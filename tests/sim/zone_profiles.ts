@@ -144,7 +144,8 @@ function loneWithoutState(cluster: SimCluster, random: Random): void {
   hosts.lose(replica);
   demandWrites(cluster);
   clock.run(clock.now + random.between(0, 2_000));
-  if (random.chance(0.5)) hosts.lose(leader.index);
+  const restarts = random.chance(0.5);
+  if (restarts) hosts.lose(leader.index);
   leader.crash();
   leader.stateFile.reset(freshDurable("new"));
   clock.run(clock.now + random.between(10, 2_000));
@@ -156,6 +157,13 @@ function loneWithoutState(cluster: SimCluster, random: Random): void {
     within(cluster, 12, "the election", () => leader.state?.role === "leader");
     demandWrites(cluster);
     return demandRedundancy(cluster);
+  }
+  if (!restarts) {
+    // The witness alone must not stop the writes. The manual asks for a restart before a forced failover.
+    clock.run(clock.now + 5_000);
+    demandWrites(cluster);
+    hosts.lose(leader.index);
+    hosts.returnLost([leader.index]);
   }
   // The advice evicts the replica, and the checkers allow no loss of what the primary has.
   clock.run(clock.now + 5_000);
