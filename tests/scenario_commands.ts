@@ -1,6 +1,6 @@
 /** Parses scenario commands. Each one is an event for the node under test. */
 import type { Event, MemberChange } from "../raft/model/event.ts";
-import type { Heartbeat, Message, PauseNotice } from "../raft/model/message.ts";
+import type { Message, PauseNotice } from "../raft/model/message.ts";
 import type { Policy } from "../raft/election/priority.ts";
 import type { State } from "../raft/model/state.ts";
 import type {
@@ -290,7 +290,6 @@ function toMessage(words: Words, state: State): Message {
         ...{ term, membership, source, sentAt: words.at, base, loaded, writable },
         ...words.given.has("interim") ? { interim: true } : {},
         ...optionalSet(words, "record"),
-        ...absenceWords(words),
         ...words.given.has("spare") ? { forHeld: { spare: true, purged: loaded } } : {},
         ...first === undefined ? {} : { first: first.split(",") as NodeId[] },
       };
@@ -328,13 +327,6 @@ function toMessage(words: Words, state: State): Message {
     default:
       return toAnswer(words, { term, position, refused, source, state });
   }
-}
-
-/** `absent=m3,b1 since=500`: the leader's commits when node a stopped answering. */
-function absenceWords(words: Words): Pick<Heartbeat, "absences"> {
-  if (!words.given.has("absent")) return {};
-  const record = positionOf(words, "absent");
-  return { absences: [{ id: "a" as NodeId, since: number(words, "since", 0), record }] };
 }
 
 /** `pause=2/5000`: pause number 2, with 5000 ms left. */

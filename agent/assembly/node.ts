@@ -362,8 +362,7 @@ export class Node implements RunningNode {
     } else {
       this.#leaderEnd = null;
     }
-    const { heard, absentSince = 0 } = state.durable;
-    this.#heard.keep(heard, { absentSince });
+    this.#heard.keep(state.durable.heard);
     rewind.changed(state);
     this.#parts.fetcher.changed(state);
     this.#parts.standby.changed();

@@ -9,7 +9,7 @@ import { type Config, type Durable, EMPTY_POSITION, type Position } from "../mod
 import { replaces } from "../sites/seed.ts";
 import { inForce } from "./committed.ts";
 import { withErrant } from "./errant.ts";
-import { heardInForce, newAbsence } from "./heard.ts";
+import { heardInForce } from "./heard.ts";
 
 /**
  * On a voter: the candidate's own transactions that it lacks, and this node has received or heard of.
@@ -108,22 +108,4 @@ export function lostByLeader(
   const heard = last.origin === base.origin ? durable.heard : heardInForce(config, durable);
   const wasCommitted = !contains(subtract(lost, heard ?? EMPTY_POSITION), lost);
   return wasCommitted ? lost : EMPTY_POSITION;
-}
-
-/**
- * On a replica that returns within the term: its transactions whose GTIDs the leader has used again. It has
- * heard nothing since its absence began, and yet knows of commits that the leader made only later.
- */
-export function reusedInAbsence(config: Config, state: Follower, heartbeat: Heartbeat): Position {
-  const { contains, markerTerm, ofOrigin, subtract } = config.positions;
-  const { record = EMPTY_POSITION, base, membership, term } = heartbeat;
-  const absence = newAbsence(config, state.durable, heartbeat);
-  if (absence === undefined) return EMPTY_POSITION;
-  const heard = heardInForce(config, state.durable);
-  if (markerTerm(heard, membership.cluster) !== term) return EMPTY_POSITION;
-  const since = (set: Position) =>
-    subtract(ofOrigin(subtract(set, base.position), base.origin), absence.record);
-  // A leader that still lacks some of them steps down when it gets the reply.
-  const isReused = since(heard) !== EMPTY_POSITION && contains(record, since(heard));
-  return isReused ? since(state.server.position) : EMPTY_POSITION;
 }

@@ -19,7 +19,7 @@ import {
 } from "../model/types.ts";
 import { persisting, type Step, toAll } from "../roles/common.ts";
 import { fenceServer } from "../roles/resignation.ts";
-import { lostByLeader, notOnServer, reusedInAbsence } from "./evidence.ts";
+import { lostByLeader, notOnServer } from "./evidence.ts";
 import { withoutBound } from "./uncertain.ts";
 
 type Poll = Event & { readonly kind: "server" };
@@ -117,8 +117,7 @@ export function withReused(config: Config, state: Follower, heartbeat: Heartbeat
   const { durable, server: { position, origin } } = state;
   const isPromoted = heartbeat.writable || heartbeat.interim === true;
   if (!isPromoted || origin !== durable.origin || gtidFault(durable) !== null) return durable;
-  const lost = lostByLeader(config, state, { position, heartbeat });
-  const reused = config.positions.union(lost, reusedInAbsence(config, state, heartbeat));
+  const reused = lostByLeader(config, state, { position, heartbeat });
   if (reused === EMPTY_POSITION) return durable;
   return { ...withoutFault(durable), resetOrigin: origin, reused };
 }

@@ -49,7 +49,6 @@ export interface Heartbeat {
   readonly committed?: Position;
   /** Its own commits in this term; see heard.ts. */
   readonly record?: Position;
-  readonly absences?: readonly Absence[];
   /** The end of the primary's binary log at the last poll. Opaque to the protocol. */
   readonly logEnd: string | null;
   /** The promotion is complete: marker acknowledged, and server writable if the cluster is. */
@@ -76,13 +75,6 @@ export interface Heartbeat {
   /** A switchover in progress, with the nodes that should already replicate from its target. */
   readonly transfer: TransferNotice | null;
   readonly pause?: PauseNotice;
-}
-
-/** The leader's commits when a member stopped answering, at the wall-clock time `since`; see heard.ts. */
-export interface Absence {
-  readonly id: NodeId;
-  readonly since: number;
-  readonly record: Position;
 }
 
 /** See `Pause`. It carries the remaining time, because host clocks may differ. */

@@ -3,7 +3,6 @@
  * represented.
  */
 import type {
-  Absence,
   Heartbeat,
   HeartbeatReply,
   ResignReply,
@@ -183,8 +182,6 @@ export interface Leader extends Common {
   readonly heartbeatAt: Millis;
   /** Send time of the last heartbeat that each member answered. */
   readonly acks: Readonly<Record<NodeId, Millis>>;
-  /** The members that stopped answering, and have not answered a heartbeat that says so. */
-  readonly absences: readonly Absence[];
   /** The last reply of each member. */
   readonly replies: Readonly<Record<NodeId, HeartbeatReply>>;
   /**

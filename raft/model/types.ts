@@ -267,8 +267,6 @@ export interface Durable {
   readonly committed?: Position;
   /** What heartbeats have reported of the last leader's commits; see heard.ts. */
   readonly heard?: Position;
-  /** The start of the last `Absence` of this node in those heartbeats. It is stored together with `heard`. */
-  readonly absentSince?: number;
   /** The leader that the receiver last followed; null while that is ambiguous. */
   readonly lastLeader: { readonly term: number; readonly id: NodeId } | null;
   /**

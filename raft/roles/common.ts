@@ -224,7 +224,6 @@ export function initialLeaderFields(config: Config, at: Millis) {
     since: at,
     heartbeatAt: at + config.heartbeatMs,
     replies: {},
-    absences: [],
     noReplicasSince: null,
     stalledSince: null,
     transfer: null,

@@ -36,7 +36,6 @@ import type { Reason } from "../model/reason.ts";
 import { withoutBound, withUnsafeSettings } from "../data/uncertain.ts";
 import { checkedBy } from "../data/diverged.ts";
 import { heardButLost } from "../data/evidence.ts";
-import { absencesOf } from "../data/heard.ts";
 import { onReverted } from "../data/reverted.ts";
 import { fenceDeadline, gracePeriodMs } from "../model/timing.ts";
 import { checkReplicasConnected } from "../switchover/followable.ts";
@@ -135,11 +134,7 @@ export function leaderTick(config: Config, state: Leader, at: Millis): Step {
   if (at < state.heartbeatAt) return transferTick(config, state, at);
   const [waiting, resigning] = awaitServer(config, state, at);
   if (waiting.role !== "leader") return [waiting, resigning];
-  const next: Leader = {
-    ...waiting,
-    heartbeatAt: at + config.heartbeatMs,
-    absences: absencesOf(config, waiting, at),
-  };
+  const next: Leader = { ...waiting, heartbeatAt: at + config.heartbeatMs };
   const [after, effects] = transferTick(config, next, at);
   if (after.role !== "leader") return [after, effects];
   const sends = [...heartbeats(config, after, at), ...effects];

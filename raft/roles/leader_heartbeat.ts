@@ -38,7 +38,6 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     ...skipField(state.server.errants?.skip),
     ...state.server.unacknowledged && { committed: state.durable.committed ?? EMPTY_POSITION },
     ...recordField(config, state),
-    ...state.absences.length > 0 && { absences: state.absences },
     logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
     writable: isLeading(state),
     ...state.stage === "interim" ? { interim: true } : {},

@@ -190,10 +190,9 @@ export class SimAgent {
     const record = this.state?.durable[key];
     if (!backgroundWrites || clock.now < this.#recordAt[key]) return;
     if (record === undefined || record === latest[key]) return;
-    const more = key === "heard" && { absentSince: this.state?.durable.absentSince ?? 0 };
     this.#recordAt[key] = Infinity;
     this.stateFile.write(
-      { ...latest, ...more, [key]: record },
+      { ...latest, [key]: record },
       () => this.#recordAt[key] = clock.now + recordMs,
     );
   }

@@ -42,8 +42,4 @@ export const revertBugs: readonly InjectedBug[] = [
       state.role === "follower" ? { ...state, durable: { ...state.durable, checked: [] } } : state
     ),
   }, ["rowsKept"]),
-  bug("heartbeats name no absent member", {
-    ...revertRun("three", { ...memory, fate: "returnsLater" }),
-    core: withoutFields("absences"),
-  }, ["rowsKept"]),
 ];

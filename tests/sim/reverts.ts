@@ -56,9 +56,11 @@ export function revertRun(
     ...{ faults: [], faultsEndMs: 1_000, writesHeard: true, ignoresLeases: true },
     extend({ cluster, random }) {
       const fate = random.pick(fates);
+      // Without a witness, nothing tells such a primary in time; see docs/snapshots.md.
+      const isUndetectable = layout === "three" && fate === "returnsLater";
       revert = new Revert(cluster, random, {
         fate,
-        memory: random.chance(0.5),
+        memory: random.chance(0.5) && !isUndetectable,
         paused: random.chance(0.6),
         restarts: random.chance(0.3),
         ...given,

@@ -1,6 +1,6 @@
 /** Keeps a leader's commit record, or another member's heard record, on disk; see `raft/data/`. */
 import { messageOf } from "../../../../lib/text.ts";
-import type { Durable, Position } from "../../../../raft/model/types.ts";
+import type { Position } from "../../../../raft/model/types.ts";
 import type { Clock, Log } from "../../../ports.ts";
 import type { Store } from "../../../state/store.ts";
 
@@ -27,13 +27,13 @@ export class CommittedRecord {
     this.#options = options;
   }
 
-  /** Called at every poll or event; writes only if the set has changed, and `more` with it. */
-  keep(record: Position | undefined, more: Partial<Durable> = {}): void {
+  /** Called at every poll or event; writes only if the set has changed. */
+  keep(record: Position | undefined): void {
     const { clock, store, log } = this.#options;
     if (record === undefined || clock.now() < this.#nextAt) return;
     if (record === store.current.durable[this.#key] && !this.#failed) return;
     this.#nextAt = Infinity;
-    store.saveDurable({ ...store.current.durable, ...more, [this.#key]: record }).then(() => {
+    store.saveDurable({ ...store.current.durable, [this.#key]: record }).then(() => {
       this.#failed = false;
     }, (error) => {
       const message = `Cannot record the committed GTID set: ${messageOf(error)}`;
