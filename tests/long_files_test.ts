@@ -27,8 +27,9 @@ Deno.test("deno test runs a long file only if it is named", async () => {
   using cleanup = new DisposableStack();
   cleanup.defer(() => Deno.removeSync(project, { recursive: true }));
   Deno.writeTextFileSync(`${project}/deno.json`, JSON.stringify({ test: config.test }));
-  // One empty file stands for the tests of each directory.
-  const samples = [...new Set(tests.map((path) => `${dirname(path)}/a_test.ts`))].sort();
+  // One empty file stands for the tests of each directory below tests/, and one for all others.
+  const directories = new Set(tests.filter((path) => path.startsWith("tests/")).map(dirname));
+  const samples = ["lib", ...directories].map((directory) => `${directory}/a_test.ts`).sort();
   for (const path of samples) {
     Deno.mkdirSync(`${project}/${dirname(path)}`, { recursive: true });
     Deno.writeTextFileSync(`${project}/${path}`, "");

@@ -195,8 +195,9 @@ export function shardOf(jobs: readonly Job[], shard: string): readonly Job[] {
   return jobs.filter((_, index) => index % count === number - 1);
 }
 
-/** Unit tests are too short for one process per file. */
+/** Unit tests are too short for one process per file, apart from the assembled agents. */
 function jobNameOf(path: string): string {
+  if (path.startsWith("tests/assembled/")) return "unit-assembled";
   const part = partOf(path);
   if (part === "rest") return `unit-${path.split("/")[0]}`;
   return part === "pure" ? "unit-pure" : path;
