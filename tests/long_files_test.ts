@@ -1,7 +1,7 @@
 /**
- * `deno test` omits the live files and the injected bugs, which take hours together, unless they are
- * named. The patterns in deno.json achieve that by matching only the directories
- * tests/live and tests/sim/long, and none of the paths below them. This file lists what was omitted.
+ * `deno test` runs one file after another, so it omits the live files and the simulations unless they
+ * are named. The patterns in deno.json achieve that by matching only the directories tests/live and
+ * tests/sim, and none of the paths below them. This file lists what was omitted.
  */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
@@ -9,10 +9,10 @@ import config from "../deno.json" with { type: "json" };
 import { plural } from "../lib/text.ts";
 import { skippable } from "./programs.ts";
 import { isTest } from "./run/inputs.ts";
-import { isLong } from "./run/suite.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const tests = listFiles(new URL("../", import.meta.url).pathname).filter(isTest);
+const isLong = (path: string) => /^tests\/(live|sim)\//.test(path);
 
 // The runner names its files, and lists the longer suites itself.
 if (!Deno.env.has("XENON_TEST_RUNNER")) {
@@ -47,7 +47,7 @@ Deno.test("deno test runs a long file only if it is named", async () => {
   const short = samples.filter((path) => !isLong(path));
   assert.deepEqual(await filesOf(), short);
   assert.deepEqual(await filesOf("tests"), short.filter((path) => path.startsWith("tests/")));
-  for (const path of ["tests/live/failover/a_test.ts", "tests/sim/long/a_test.ts"]) {
+  for (const path of ["tests/live/failover/a_test.ts", "tests/sim/a_test.ts"]) {
     assert.deepEqual(await filesOf(path), [path]);
   }
   assert.deepEqual(await filesOf("tests/live/failover"), ["tests/live/failover/a_test.ts"]);

@@ -22,10 +22,18 @@ Deno.test({
   fn: () => assertSucceeds("shellcheck", ...listFiles(root).filter(isShellScript)),
 });
 
-Deno.test("the sources and the examples in their comments type-check", () => {
-  const sources = listFiles(root).filter((path) => /\.tsx?$/.test(path));
-  return assertSucceeds(deno, "check", "--quiet", "--doc", ...sources);
-});
+/** The runner passes --no-check. A plain `deno test` has just checked the tests and all that they import. */
+const whyNotAgain = Deno.env.has("XENON_TEST_RUNNER")
+  ? null
+  : "deno test checks types itself; run: deno task check";
+
+Deno.test(
+  skippable("the sources and the examples in their comments type-check", whyNotAgain),
+  () => {
+    const sources = listFiles(root).filter((path) => /\.tsx?$/.test(path));
+    return assertSucceeds(deno, "check", "--quiet", "--doc", ...sources);
+  },
+);
 
 Deno.test("the library's exports are documented", async () => {
   // In a single run, a type that only another entry point exports would count as public.
