@@ -7,25 +7,25 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import config from "../deno.json" with { type: "json" };
 import { plural } from "../lib/text.ts";
+import { TemporaryDirectory } from "./live/support/lab.ts";
 import { skippable } from "./programs.ts";
 import { isTest } from "./run/inputs.ts";
 import { listFiles } from "./tidy_lists.ts";
 
 const tests = listFiles(new URL("../", import.meta.url).pathname).filter(isTest);
-const isLong = (path: string) => /^tests\/(live|sim)\//.test(path);
+const isOmitted = (path: string) => /^tests\/(live|sim)\//.test(path);
 
 // The runner names its files, and lists the longer suites itself.
 if (!Deno.env.has("XENON_TEST_RUNNER")) {
-  for (const [directory, files] of Map.groupBy(tests.filter(isLong), dirname)) {
+  for (const [directory, files] of Map.groupBy(tests.filter(isOmitted), dirname)) {
     const reason = `too slow unless named; run: make test-changed, or deno test -A FILE`;
     Deno.test(skippable(`${plural(files.length, "file")} in ${directory}`, reason), () => {});
   }
 }
 
 Deno.test("deno test runs a long file only if it is named", async () => {
-  const project = Deno.makeTempDirSync();
-  using cleanup = new DisposableStack();
-  cleanup.defer(() => Deno.removeSync(project, { recursive: true }));
+  using temporary = new TemporaryDirectory();
+  const project = temporary.path;
   Deno.writeTextFileSync(`${project}/deno.json`, JSON.stringify({ test: config.test }));
   // One empty file stands for the tests of each directory below tests/, and one for all others.
   const directories = new Set(tests.filter((path) => path.startsWith("tests/")).map(dirname));
@@ -44,7 +44,7 @@ Deno.test("deno test runs a long file only if it is named", async () => {
     const output = new TextDecoder().decode((await command.output()).stdout);
     return [...output.matchAll(/^running 0 tests from \.\/(.*)/gm)].map(([, path]) => path).sort();
   };
-  const short = samples.filter((path) => !isLong(path));
+  const short = samples.filter((path) => !isOmitted(path));
   assert.deepEqual(await filesOf(), short);
   assert.deepEqual(await filesOf("tests"), short.filter((path) => path.startsWith("tests/")));
   for (const path of ["tests/live/failover/a_test.ts", "tests/sim/a_test.ts"]) {

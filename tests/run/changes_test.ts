@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { readIfPossible } from "../../lib/files.ts";
+import { TemporaryDirectory } from "../live/support/lab.ts";
 import { skippable, whyMissing } from "../programs.ts";
 import { Checkout } from "./changes.ts";
 
@@ -8,9 +9,8 @@ const block = "```sh\nxenon status\n```\n";
 Deno.test(
   skippable("the changes are those of this branch and its work tree", whyMissing("git")),
   () => {
-    const directory = Deno.makeTempDirSync();
-    using cleanup = new DisposableStack();
-    cleanup.defer(() => Deno.removeSync(directory, { recursive: true }));
+    using temporary = new TemporaryDirectory();
+    const directory = temporary.path;
     const checkout = new Checkout(directory);
     const read = (path: string) => readIfPossible(`${directory}/${path}`) ?? "";
     const write = (files: Readonly<Record<string, string>>) => {

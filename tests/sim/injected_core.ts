@@ -95,12 +95,6 @@ export function onMessage<Kind extends Message["kind"]>(
   });
 }
 
-/** A message without these fields, as an older agent reads it. */
-export function dropFields(message: Message, keys: readonly string[]): Message {
-  const kept = Object.entries(message).filter(([key]) => !keys.includes(key));
-  return Object.fromEntries(kept) as Message;
-}
-
 /** Drops these fields from every incoming message. */
 export function withoutFields(...keys: readonly string[]): Core {
   return withEvents((event) => withoutKeys(event, keys));
@@ -116,7 +110,8 @@ export function withoutHeardRecord(core: Core): Core {
 
 function withoutKeys(event: Event, keys: readonly string[]): Event {
   if (event.kind !== "received") return event;
-  const message = dropFields(event.envelope.message, keys);
+  const kept = Object.entries(event.envelope.message).filter(([key]) => !keys.includes(key));
+  const message = Object.fromEntries(kept) as Message;
   return { ...event, envelope: { ...event.envelope, message } };
 }
 
