@@ -48,10 +48,12 @@ export interface Drain {
   readonly timeoutMs: number;
   /** Resolves when no new connections arrive. */
   readonly holdConnections: () => Promise<void>;
-  /** Holds the pings of connection pools. Neither method rejects. */
+  /** Holds the pings of connection pools. No method rejects. */
   readonly pings?: {
     /** Resolves when pools begin no more requests, or after `limitMs`. */
     begin(limitMs: number): Promise<void>;
+    /** The time that a transaction may have lost because its ping was held; 0 if none has. */
+    delayMs(): Promise<number>;
     release(): Promise<void>;
   };
   /** Called when writes stop. */

@@ -303,8 +303,13 @@ async function drain(draining: DrainParts, parts: DemoteParts): Promise<void> {
   // transaction could not be recognized and released.
   const pings = recorded ? drain.pings : undefined;
   await pings?.begin(Math.max(time.leftMs, lastMs / 2));
-  const last = new TimeLeft(lastMs);
-  if (await awaitTransactions(draining, last, { which: "all", recorded }) && recorded) return;
+  const allEndWithin = (ms: number) =>
+    awaitTransactions(draining, new TimeLeft(ms), { which: "all", recorded });
+  if (await allEndWithin(lastMs) && recorded) return;
+  // A transaction must not be rolled back only because its own ping was held, so the last phase is
+  // repeated for it.
+  const delayMs = await pings?.delayMs() ?? 0;
+  if (delayMs > 0 && await allEndWithin(Math.min(delayMs + lastMs, total.leftMs))) return;
   // An ordinary write must have time to end, however long the first wait took.
   const ordinaryMs = deadlineMs / 6;
   let isWaiting = true;

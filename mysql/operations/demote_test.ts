@@ -19,6 +19,7 @@ class Server {
   statementId = () => 1;
   xaStarts = "0";
   recordsTransactions = false;
+  pingDelayMs = 0;
   /** The calls for pings, and the request for super_read_only, with their times in the drain. */
   readonly times = new Map<string, number>();
   later: readonly number[] = [];
@@ -35,7 +36,11 @@ class Server {
     const startedAt = time.now();
     const note = (name: string) =>
       Promise.resolve(void this.times.set(name, time.now() - startedAt));
-    const pings = { begin: () => note("hold"), release: () => note("release") };
+    const pings = {
+      begin: () => note("hold"),
+      delayMs: () => Promise.resolve(this.pingDelayMs),
+      release: () => note("release"),
+    };
     const onReadOnly = () => void note("readOnly");
     const query = async (sql: string) => {
       const results = sql.split("; ").map((one) => this.#answer(one));
@@ -127,6 +132,14 @@ Deno.test("pings are answered while the drain waits for a long read", async () =
   assert.deepEqual([...server.times.keys()], ["hold", "readOnly"]);
   const [holdAt = 0, readOnlyAt = 0] = server.times.values();
   assert.ok(holdAt >= 750 && readOnlyAt >= 1_000 && readOnlyAt - holdAt < 300, `${holdAt} ms`);
+});
+
+Deno.test("the drain is extended for a transaction whose ping was held", async () => {
+  const server = new Server([running("SELECT SLEEP(600)")]);
+  Object.assign(server, { recordsTransactions: true, pingDelayMs: 250 });
+  await server.demote(() => {}, 100);
+  const [holdAt = 0, readOnlyAt = 0] = server.times.values();
+  assert.ok(readOnlyAt - holdAt >= 200 && readOnlyAt <= 320, `${holdAt} to ${readOnlyAt} ms`);
 });
 
 Deno.test("pings are held at once if no transaction is open", async () => {

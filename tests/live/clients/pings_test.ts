@@ -13,7 +13,7 @@ import {
   waitingCommand,
 } from "../../../agent/features/routing/clients/ping_rules.ts";
 import { run } from "../../../lib/process.ts";
-import { createClock, pause } from "../../../lib/real_clock.ts";
+import { createClock, pause, stopwatch } from "../../../lib/real_clock.ts";
 import { busySessionIds, listClientSessions } from "../../../mysql/operations/client_sessions.ts";
 import { assertSafe } from "../../../sandbox/safety.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
@@ -70,6 +70,7 @@ await testWithHosts("a switchover holds the pings of applications", async (test)
     },
   });
   await test.step("a canceled switchover answers the ping", () => cancels(cluster));
+  await test.step("a transaction that pings late in the drain commits", () => commitsLate(cluster));
   await test.step("drain-timeout = 0 adds no rules", () => staysOff(cluster));
 });
 
@@ -293,6 +294,8 @@ async function failsTests(cluster: NamespaceCluster, host: string): Promise<void
   await kept.ping();
   await untilHeld(old, tests.length);
   assert.equal((await waitingPorts(old)).size, tests.length);
+  await busy.ping();
+  await busy.query("COMMIT");
   await Promise.all([switched, ...tests]);
   const tables = () => must(old.host.command(["nft", "list", "tables"]));
   await waitFor(async () => !(await tables()).includes("xenon_drain"), "the table is removed");
@@ -313,11 +316,35 @@ async function cancels(cluster: NamespaceCluster): Promise<void> {
   await xa.query("XA COMMIT 'x'");
 }
 
-async function staysOff(cluster: NamespaceCluster): Promise<void> {
+async function setDrainTimeout(cluster: NamespaceCluster, ms: number): Promise<void> {
   for (const node of cluster.nodes) {
-    editConfig(node, (config) => config.replace("drain-timeout = 2000", "drain-timeout = 0"));
+    editConfig(node, (config) => config.replace(/drain-timeout = \d+/, `drain-timeout = ${ms}`));
     await node.call("node.reload");
   }
+}
+
+/** With the default timeout, TCP repeats a ping only when the last phase is nearly over. */
+async function commitsLate(cluster: NamespaceCluster): Promise<void> {
+  await setDrainTimeout(cluster, 1_000);
+  const old = await cluster.waitHealthy();
+  using busy = await open(cluster);
+  await busy.query("BEGIN");
+  await busy.query(`INSERT INTO ${tableName} VALUES (${cluster.ledger.draw()})`);
+  const switched = switchOver(old);
+  const heldMs = 150;
+  for (let tookMs = 0; tookMs < heldMs;) {
+    const elapsedMs = stopwatch();
+    await busy.ping();
+    tookMs = elapsedMs();
+  }
+  // The application's own work, which would have ended within the last phase.
+  await pause(150);
+  await busy.query("COMMIT");
+  await switched;
+}
+
+async function staysOff(cluster: NamespaceCluster): Promise<void> {
+  await setDrainTimeout(cluster, 0);
   const old = await cluster.waitHealthy();
   using _idle = await open(cluster);
   await switchOver(old);

@@ -31,9 +31,22 @@ export interface PingHoldOptions extends Pick<Context, "clock" | "log"> {
   readonly runCommand?: typeof run;
 }
 
+/** The rules of one drain. */
+interface Hold {
+  readonly serverPort: number;
+  readonly clients: readonly ClientSession[];
+  readonly signal: AbortSignal;
+  /** The client ports whose held ping was already released, or found to be an idle session's. */
+  judged: ReadonlySet<number>;
+  /** Whether a packet of a session in a transaction or a statement was dropped. */
+  hasDelayedBusy: boolean;
+}
+
 /** Time for a client whose ping has just succeeded to begin its request. */
 const settleMs = 50;
-/** TCP repeats a dropped packet after 200 ms at the earliest. */
+/** Linux repeats a dropped packet after 200 ms plus the round-trip time. */
+const repeatMs = 250;
+/** Short enough to release a session before the first repetition of its ping. */
 const watchEveryMs = 100;
 const limits = { deadlineMs: 1_000, termMs: 0, env: { LC_ALL: "C" } } as const;
 
@@ -44,6 +57,7 @@ export class PingHold {
   #serverPort: number | null = null;
   /** Commands run in order, so that a removal cannot overtake the rules. */
   #commands: Promise<unknown> = Promise.resolve();
+  #current: Hold | null = null;
   #cancelRemoval = () => {};
   #lastFailure = "";
 
@@ -58,8 +72,20 @@ export class PingHold {
   async begin(limitMs: number): Promise<void> {
     this.#drain.abort();
     this.#drain = new AbortController();
+    this.#current = null;
     const held = this.#hold(this.#drain.signal).catch((error) => this.#report(messageOf(error)));
     await atMost(limitMs, this.#options.clock, held);
+  }
+
+  /**
+   * Releases the sessions whose ping is held within a transaction. Returns how much longer the drain
+   * must wait until such a ping has been repeated, or 0 if none was held.
+   */
+  async delayMs(): Promise<number> {
+    const hold = this.#current;
+    if (hold === null) return 0;
+    await this.#releaseBusy(hold).catch((error) => this.#report(messageOf(error)));
+    return hold.hasDelayedBusy ? repeatMs : 0;
   }
 
   /** The server is demoted. The rules stay until they expire, for the sessions that are closed later. */
@@ -91,33 +117,36 @@ export class PingHold {
     this.#cancelRemoval = clock.after(pingHoldMs, () => void this.release());
     const result = await this.#run(holdCommand(serverPort, clients));
     if (!succeeded(result)) return this.#report(whyFailed(result));
-    this.#releaseBusy(serverPort, clients, signal).catch((error) => this.#report(messageOf(error)));
+    this.#current = { serverPort, clients, signal, judged: new Set(), hasDelayedBusy: false };
+    this.#watch(this.#current).catch((error) => this.#report(messageOf(error)));
     await wait(clock, settleMs);
+  }
+
+  async #watch(hold: Hold): Promise<void> {
+    while (!hold.signal.aborted) {
+      await wait(this.#options.clock, watchEveryMs);
+      await this.#releaseBusy(hold);
+    }
   }
 
   /**
    * A ping within a transaction, or data of a running statement that looks like one, must pass: the
    * drain waits for that session. One that is idle while its ping is held cannot become busy.
    */
-  async #releaseBusy(
-    serverPort: number,
-    clients: readonly ClientSession[],
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { database, clock } = this.#options;
-    let judged: ReadonlySet<number> = new Set();
-    while (true) {
-      await wait(clock, watchEveryMs);
-      if (signal.aborted) return;
-      const { stdoutTail } = await this.#run({ command: waitingCommand(serverPort) });
-      const waiting = parseWaiting(stdoutTail).difference(judged);
-      if (waiting.size === 0 || signal.aborted) continue;
-      judged = judged.union(waiting);
-      const busy = await database.busySessions();
-      const ports = clients.filter(({ id, port }) => waiting.has(port) && busy.has(id))
-        .map(({ port }) => port);
-      if (ports.length > 0 && !signal.aborted) await this.#run(releaseCommand(serverPort, ports));
+  async #releaseBusy(hold: Hold): Promise<void> {
+    const { serverPort, clients, signal } = hold;
+    if (signal.aborted) return;
+    const { stdoutTail } = await this.#run({ command: waitingCommand(serverPort) });
+    const waiting = parseWaiting(stdoutTail).difference(hold.judged);
+    if (waiting.size === 0 || signal.aborted) return;
+    const busy = await this.#options.database.busySessions();
+    const ports = clients.filter(({ id, port }) => waiting.has(port) && busy.has(id))
+      .map(({ port }) => port);
+    if (ports.length > 0 && !signal.aborted) {
+      hold.hasDelayedBusy = true;
+      await this.#run(releaseCommand(serverPort, ports));
     }
+    hold.judged = hold.judged.union(waiting);
   }
 
   #run({ command, ...input }: Instruction): Promise<ProcessResult> {

@@ -14,12 +14,14 @@ class Primary {
   readonly messages: string[] = [];
   listed: Promise<unknown> = Promise.resolve();
   refusal = "";
+  waiting = "";
+  readonly busy = new Set<number>();
   readonly pings = new PingHold({
     clock: this.clock,
     log: { write: (level, message) => void this.messages.push(`${level} ${message}`) },
     database: {
       clientSessions: () => this.listed.then(() => ({ serverPort: 3306, sessions: [app] })),
-      busySessions: () => Promise.resolve(new Set()),
+      busySessions: () => Promise.resolve(this.busy),
     },
     runCommand: (command, options) => Promise.resolve(this.#run(command, options)),
   });
@@ -27,7 +29,7 @@ class Primary {
   #run(command: readonly string[], { stdin }: RunOptions): ProcessResult {
     if (!command.includes("list")) this.commands.push(stdin === undefined ? "remove" : "add");
     const ended = { how: "exit", code: this.refusal === "" ? 0 : 1 } as const;
-    const output = { stdoutTail: "", stdoutCut: false, stderrTail: this.refusal };
+    const output = { stdoutTail: this.waiting, stdoutCut: false, stderrTail: this.refusal };
     return { ...output, command, ended, durationMs: 0 };
   }
 
@@ -51,6 +53,17 @@ Deno.test("the rules outlast the demotion, and an earlier switchover does not re
   assert.deepEqual(primary.commands, ["add", "add"]);
   await primary.clock.advance(1);
   assert.deepEqual(primary.commands, ["add", "add", "remove"]);
+});
+
+Deno.test("a ping that was just held within a transaction is released, and extends the drain", async () => {
+  for (const isBusy of [false, true]) {
+    const primary = new Primary();
+    await primary.begin();
+    primary.waiting = `elements = { ${app.port} expires 5s }`;
+    if (isBusy) primary.busy.add(app.id);
+    assert.equal(await primary.pings.delayMs(), isBusy ? 250 : 0);
+    assert.equal(primary.commands.length, isBusy ? 2 : 1);
+  }
 });
 
 Deno.test("without the privileges, the drain does not wait, and the reason is logged once", async () => {
