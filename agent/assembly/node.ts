@@ -364,6 +364,7 @@ export class Node implements RunningNode {
       const heardAt = state.leaderHeardAt ?? clock.now();
       if (heardAt !== this.#leaderEnd?.heardAt) leaderProbe.heard();
       if (state.leader.writable) void vip.wakeClients();
+      else vip.prepareWake();
       this.#leaderEnd = { logEnd: state.leader.logEnd, heardAt };
     } else {
       this.#leaderEnd = null;

@@ -117,6 +117,7 @@ class Stage {
       flush: () => Promise.resolve(void this.clients.push("flushed")),
       admitClients: () => void this.clients.push("admitted"),
       cleared: () => Promise.resolve(),
+      prepareWake: () => {},
       wakeClients: () => Promise.resolve(),
       announced: () => Promise.resolve(0),
       take: async ({ opened }: Claim) => {

@@ -49,6 +49,8 @@ export class ClientReset {
   #how: Refusal = "reject";
   /** The list of the held clients: "kernel" until it is read, and empty once they are taken. */
   #held: "kernel" | readonly ClientConnection[] = [];
+  /** The clients that `listHeld` has found. */
+  #listed: Promise<readonly ClientConnection[]> | null = null;
   #warned = false;
   /** True while the last removal of the reject rule has timed out. */
   #leftOver = false;
@@ -75,6 +77,7 @@ export class ClientReset {
     if (how !== this.#how || now + refusalMs - freshMs > this.#until) {
       this.#how = how;
       this.#held = how === "hold" ? "kernel" : [];
+      this.#listed = null;
       this.#leftOver = false;
       this.#until = now + refusalMs;
       this.#refused = this.#refuse(how);
@@ -109,11 +112,22 @@ export class ClientReset {
     if (this.#leftOver || this.#options.clock.now() < this.#until) await this.#admit();
   }
 
-  /** Returns the clients that wait to repeat their first packet, once for each hold. */
-  async takeHeld(): Promise<readonly ClientConnection[]> {
+  /** Lists the held clients in advance, so that `wakeHeld` need not wait for nft to start. */
+  listHeld(): void {
+    if (this.#held === "kernel") this.#listed ??= this.#readHeld();
+  }
+
+  /** Passes on the clients that wait to repeat their first packet, once for each hold. */
+  async wakeHeld(wake: (clients: readonly ClientConnection[]) => Promise<void>): Promise<void> {
     const held = this.#held;
+    const listed = this.#listed;
     this.#held = [];
-    return held === "kernel" ? parseHeld(await this.#list(heldCommand(this.#target))) : held;
+    this.#listed = null;
+    if (held !== "kernel") return await wake(held);
+    const first = await listed ?? [];
+    await wake(first);
+    const woken = new Set(first.map(String));
+    await wake((await this.#readHeld()).filter((client) => !woken.has(String(client))));
   }
 
   /**
@@ -122,6 +136,10 @@ export class ClientReset {
   async begin(): Promise<void> {
     const result = await this.#admit();
     if (result?.ended.how === "notStarted") this.#warnOnce(result);
+  }
+
+  async #readHeld(): Promise<readonly ClientConnection[]> {
+    return parseHeld(await this.#list(heldCommand(this.#target)));
   }
 
   async #listsAny(command: Command): Promise<boolean> {
@@ -139,7 +157,7 @@ export class ClientReset {
     this.#how = "reject";
     this.#leftOver = false;
     await this.#refused;
-    const held = await this.takeHeld();
+    const held = this.#held === "kernel" ? await this.#readHeld() : this.#held;
     if (this.#until !== -Infinity) return null;
     this.#held = held;
     const result = await this.#options.runCommand(admitCommand(this.#target), limits);

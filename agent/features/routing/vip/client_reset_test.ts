@@ -105,13 +105,43 @@ Deno.test("held clients are taken once, also after the rule was removed", async 
   });
   const held = [["192.0.2.5", 44214, 3306], ["fd00::5", 34572, 33060]];
   await moved.refuse("hold");
-  assert.deepEqual([await moved.takeHeld(), await moved.takeHeld()], [held, []]);
+  const woken = async () => {
+    const all: unknown[] = [];
+    await moved.wakeHeld((clients) => Promise.resolve(void all.push(...clients)));
+    return all;
+  };
+  assert.deepEqual([await woken(), await woken()], [held, []]);
   await moved.refuse("reject");
-  assert.deepEqual(await moved.takeHeld(), []);
+  assert.deepEqual(await woken(), []);
   await moved.refuse("hold");
   await moved.admit();
-  assert.deepEqual(await moved.takeHeld(), held);
+  assert.deepEqual(await woken(), held);
   assert.match(kernel.commands.slice(-2).join(), /list set.*delete table/);
+});
+
+Deno.test("clients that were listed in advance are woken before nft runs again", async () => {
+  const { clock, kernel } = createStage();
+  const ports = [44214];
+  const moved = new ClientReset({
+    vip,
+    clock,
+    log: { write() {} },
+    runCommand: async (command, options) => {
+      const elements = ports.map((port) => `192.0.2.5 . ${port} . 3306 expires 600ms`).join(", ");
+      return { ...await kernel.run(command, options), stdoutTail: `elements = { ${elements} }` };
+    },
+  });
+  await moved.refuse("hold");
+  moved.listHeld();
+  moved.listHeld();
+  await settle();
+  ports.push(44215);
+  const wakes: unknown[] = [];
+  await moved.wakeHeld((clients) => {
+    wakes.push({ lists: kernel.count("nft --numeric list"), ports: clients.map((one) => one[1]) });
+    return Promise.resolve();
+  });
+  assert.deepEqual(wakes, [{ lists: 1, ports: [44214] }, { lists: 2, ports: [44215] }]);
 });
 
 Deno.test("an nft without dynamic sets still rejects and holds connections", async () => {

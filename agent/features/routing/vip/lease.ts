@@ -224,8 +224,12 @@ export class VipLease implements VirtualIp {
     void this.#clients.admit().then(() => this.wakeClients());
   }
 
-  async wakeClients(): Promise<void> {
-    await this.tracker.tickle(await this.#clients.takeHeld(), "connecting");
+  prepareWake(): void {
+    this.#clients.listHeld();
+  }
+
+  wakeClients(): Promise<void> {
+    return this.#clients.wakeHeld((clients) => this.tracker.tickle(clients, "connecting"));
   }
 
   async drop(release?: VipRelease): Promise<void> {

@@ -43,6 +43,8 @@ export interface VirtualIp {
   flush(): Promise<void>;
   /** Undoes `rejectClients` or `hold`: the server is writable again. */
   admitClients(): void;
+  /** The address is about to have a holder again: lists the clients for `wakeClients` in advance. */
+  prepareWake(): void;
   /** The address has a holder again: makes the connections that `hold` delayed continue now. */
   wakeClients(): Promise<void>;
   /** Removes the address and verifies that it is gone. Idempotent, and safe at any time. */
@@ -62,7 +64,10 @@ export interface VirtualIp {
 }
 
 /** The read address is a lease too, which its holder renews without a quorum. */
-export type ReadAddress = Omit<VirtualIp, "rejectClients" | "admitClients" | "flush" | "cleared">;
+export type ReadAddress = Omit<
+  VirtualIp,
+  "rejectClients" | "admitClients" | "prepareWake" | "flush" | "cleared"
+>;
 
 /** A probe found the address on another host. */
 export class AddressInUse extends Error {}
@@ -108,6 +113,7 @@ export const noVirtualIp: VirtualIp = {
   hold: () => Promise.resolve(),
   flush: () => Promise.resolve(),
   admitClients: () => {},
+  prepareWake: () => {},
   wakeClients: () => Promise.resolve(),
   drop: () => Promise.resolve(),
   cleared: () => Promise.resolve(),
