@@ -54,7 +54,7 @@ export const jobsCommand = group({
       examples: ["xenon jobs follow", "xenon jobs follow 3"],
       options: withNumber,
       run: async (context, _options, [number = null]) =>
-        await followJob(await openCluster(context), { number, context }),
+        await followJob(await openCluster(context), { number, context, showsDetails: true }),
     }),
     command({
       name: "cancel",
@@ -116,6 +116,8 @@ export async function startJob(
 export interface FollowOptions {
   /** Prints nothing, for a command whose output is read by a program. */
   readonly quiet?: boolean;
+  /** Also prints the lines that the job has marked as details. */
+  readonly showsDetails?: boolean;
   /** Null means the latest job. */
   readonly number: number | null;
   readonly context: CommandContext;
@@ -145,7 +147,7 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
         number = page.job.number;
         if (quiet) return;
         if (dropped > 0) screen.line(`(${dropped} earlier lines are no longer available)`);
-        for (const line of linesToShow(page)) screen.line(names.inText(line));
+        for (const line of linesToShow(page, following)) screen.line(names.inText(line));
         if (page.job.state === "running") screen.progress(progressLine(page.job));
       },
     });
@@ -160,9 +162,13 @@ export async function followJob(cluster: Cluster, following: FollowOptions): Pro
 }
 
 /** Drops the last line of a failed job, because the error message repeats it. */
-function linesToShow({ job, lines }: JobPage): readonly string[] {
+function linesToShow(
+  { job, from, lines, details = [] }: JobPage,
+  { showsDetails = false }: FollowOptions,
+): readonly string[] {
   const repeated = ["failed", "canceled"].includes(job.state) && lines.at(-1) === job.message;
-  return repeated ? lines.slice(0, -1) : lines;
+  return (repeated ? lines.slice(0, -1) : lines)
+    .filter((_line, index) => showsDetails || !details.includes(from + index));
 }
 
 function outcomeOf(job: JobSummary, names: MemberNames): Outcome {

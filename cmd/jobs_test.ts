@@ -27,7 +27,7 @@ const running: JobSummary = {
 };
 
 /** An agent whose job returns a few more of these lines on each call, and then ends. */
-function agentWith(lines: readonly string[], end: Partial<JobSummary>) {
+function agentWith(lines: readonly string[], end: Partial<JobSummary>, details?: number[]) {
   let told = 0;
   const asked: RpcRequest[] = [];
   const cluster: Cluster = {
@@ -46,7 +46,12 @@ function agentWith(lines: readonly string[], end: Partial<JobSummary>) {
       told = Math.min(lines.length, told + 2);
       const job = told < lines.length ? running : { ...running, ...end };
       return Promise.resolve({
-        ok: { job: encodeKeys(job), from, lines: lines.slice(from, told) },
+        ok: {
+          job: encodeKeys(job),
+          from,
+          lines: lines.slice(from, told),
+          ...details && { details },
+        },
       });
     },
   };
@@ -71,6 +76,18 @@ Deno.test("submitJob() shows every line once, and the progress between them", as
   assert.equal(screen.shown[2], "~477 MB of 1.9 GB (25%), 95.4 MB/s, 15 s left");
   assert.deepEqual(outcome, { code: 0, stdout: "", stderr: "" });
   assert.deepEqual(asked[0]?.params, { kind: "rebuild", wish: job.request });
+});
+
+Deno.test("only xenon jobs follow prints a job's details", async () => {
+  for (const showsDetails of [false, true]) {
+    const { cluster } = agentWith(lines, { state: "done", progress: null }, [0, 3]);
+    const { screen, context } = stage();
+    await followJob(cluster, { number: 7, context, showsDetails });
+    assert.deepEqual(
+      screen.shown.filter((line) => !line.startsWith("~")),
+      showsDetails ? lines : ["b is the donor", "Copying", "completed OK!"],
+    );
+  }
 });
 
 /** An agent whose job has ended after `polls` lists. It refuses the first `refusals` submissions. */

@@ -15,10 +15,7 @@ import { ErrantReconciler } from "../features/data/errant/reconciler.ts";
 import { FailoverCalls } from "../features/cluster/members/failover_calls.ts";
 import { Fetcher } from "../features/cluster/members/fetcher.ts";
 import { MembershipCalls } from "../features/cluster/members/membership_calls.ts";
-import {
-  describeChangeImpact,
-  describeListPropagation,
-} from "../features/cluster/members/membership_messages.ts";
+import { describeChangeImpact } from "../features/cluster/members/membership_messages.ts";
 import { localNodeInfo } from "../features/monitoring/status/node_info.ts";
 import type { NodeInfo } from "../schemas/cluster.ts";
 import { Operations } from "../features/cluster/maintenance/service.ts";
@@ -317,7 +314,6 @@ export class NodeParts {
       leader: () => leaderOf(protocol, this.loop.state),
       change: (change) =>
         this.exchanges.operator((request, at) => ({ kind: "changeMember", at, request, change })),
-      describePropagation: () => describeListPropagation(protocol, this.loop.state),
       describeImpact: (change) => describeChangeImpact(membership(), change),
       entryOf: (id) => membership()?.members.find((member) => member.id === id),
       member: () => memberOf(membership(), protocol.id) !== undefined,

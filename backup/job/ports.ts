@@ -1,6 +1,6 @@
 /** The interfaces through which rebuild, backup and restore reach the job runner and the node. */
 import type { ServerVariables } from "../../mysql/server/server_variables.ts";
-import type { CopyControl, CopyProgress } from "../physical/copy_method.ts";
+import type { CopyControl, CopyProgress, LineKind } from "../physical/copy_method.ts";
 import type { DonorCandidate } from "../physical/donor.ts";
 import type { FixedSettings } from "../physical/fixed_settings.ts";
 import type { Inspection, Inventory } from "../physical/inventory.ts";
@@ -23,7 +23,7 @@ export interface JobTask {
    */
   agentIsStopping(): boolean;
   /** Adds a line to the job's output. It must not contain a secret. */
-  report(line: string): void;
+  report(line: string, kind?: LineKind): void;
   progress(progress: CopyProgress): void;
   /** Persists the step, the checkpoint and all output. Call it before and after each step. */
   save(step: JobStep): Promise<void>;

@@ -146,7 +146,7 @@ async function copyAndVerify(
   });
   await syncDirectory(target, { deep: true });
   await stageCopy(directories, checkpoint);
-  task.report("Prepared the files for a read-only first start");
+  task.report("Prepared the files for a read-only first start", "detail");
 }
 
 /** Installs the completed copy, starts the server and verifies it. */

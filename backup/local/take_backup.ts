@@ -116,7 +116,7 @@ async function make(options: BackupOptions, backup: Backup, task: JobTask): Prom
     if (store !== undefined) return await store(backup.part, facts);
     const { files, bytes } = await writeManifest(backup.part, facts, task);
     await finish(options, backup);
-    task.report("Wrote the manifest with all checksums");
+    task.report("Wrote the manifest with all checksums", "detail");
     const directory = `${backup.request.to}/${backup.name}`;
     return `${directory} holds ${plural(files, "file")}, ${formatBytes(bytes)}`;
   } catch (error) {
@@ -301,7 +301,7 @@ async function copyAndPrepare({ method, copy, part }: Backup, task: JobTask) {
   task.report(`Copied the data from ${copy.donor.id} with ${method.name}`);
   await task.save({ step: "S4", checkpoint: { part }, backupState: "APPLYLOGGING" });
   await method.prepare?.(copy, task);
-  if (method.prepare !== undefined) task.report("Prepared the backup");
+  if (method.prepare !== undefined) task.report("Prepared the backup", "detail");
   return copied;
 }
 
@@ -419,7 +419,6 @@ async function removeExpired(
     await Deno.rename(`${request.to}/${name}`, part);
     await directories.removeTree(part);
   }
-  task.report(
-    old.length === 0 ? "No expired backups" : `Removed expired backups: ${old.join(", ")}`,
-  );
+  if (old.length === 0) task.report("No expired backups", "detail");
+  else task.report(`Removed expired backups: ${old.join(", ")}`);
 }

@@ -62,12 +62,18 @@ export interface CopyProgress {
   readonly bytesTotal: number | null;
 }
 
+/**
+ * A `detail` records a step that is short and needs nothing from the operator. It is in the job's log,
+ * but the command that started the job does not print it.
+ */
+export type LineKind = "main" | "detail";
+
 /** Progress reporting and cancellation for a running call. */
 export interface CopyControl {
   /** May be called at any rate. */
   readonly progress: (progress: CopyProgress) => void;
   /** Prints a message for the operator. It must contain no secrets. */
-  readonly report: (message: string) => void;
+  readonly report: (message: string, kind?: LineKind) => void;
   /** Aborted on cancel and on agent shutdown. The call then stops its processes and rejects. */
   readonly signal: AbortSignal;
 }

@@ -14,7 +14,7 @@ export class EarlyCopy {
   #running: Promise<Copied> | null = null;
   #control: CopyControl | null = null;
   /** The last message from before `follow` was called. */
-  #pendingMessage: string | null = null;
+  #pendingMessage: Parameters<CopyControl["report"]> | null = null;
 
   constructor(copying: Copying) {
     this.#copying = copying;
@@ -27,7 +27,7 @@ export class EarlyCopy {
     if (signal.aborted) cancel();
     this.#running = this.#copying({ request, donorReady }, {
       signal: this.#abort.signal,
-      report: (message) => this.#report(message),
+      report: (...message) => this.#report(message),
       progress: (progress) => this.#control?.progress(progress),
     });
     // `follow` reports the failure. A rebuild that ends before its copy step ignores it.
@@ -38,7 +38,7 @@ export class EarlyCopy {
   /** Attaches to the running copy, or starts it now. */
   async follow(request: CopyRequest, follower: CopyControl): Promise<Copied> {
     this.#control = follower;
-    if (this.#pendingMessage !== null) follower.report(this.#pendingMessage);
+    if (this.#pendingMessage !== null) follower.report(...this.#pendingMessage);
     const { signal } = follower;
     const start = { donorReady: Promise.resolve(), signal };
     try {
@@ -54,9 +54,9 @@ export class EarlyCopy {
     await this.#running?.catch(() => {});
   }
 
-  #report(message: string): void {
+  #report(message: Parameters<CopyControl["report"]>): void {
     if (this.#control === null) this.#pendingMessage = message;
-    else this.#control.report(message);
+    else this.#control.report(...message);
   }
 }
 

@@ -92,7 +92,7 @@ class PageCheck {
 
   async finish(): Promise<boolean> {
     for (const batch of Object.values(this.#batches)) await this.#check(batch);
-    this.control.report(`The page checksums of ${plural(this.#files, "file")} are valid`);
+    this.control.report(`The page checksums of ${plural(this.#files, "file")} are valid`, "detail");
     for (const [reason, { name, count }] of this.#skipped) {
       this.control.report(
         `Not checked (${reason}): ${name}${count > 1 ? ` and ${count - 1} more` : ""}`,

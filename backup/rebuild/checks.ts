@@ -136,7 +136,7 @@ export async function checkRebuild(
     const problem = await unknownClusterProblem(host, { ...local, ...found });
     return { kind: "problems", problems: [problem, ...found.problems] };
   }
-  if (cluster.leader !== null) control.report(`Primary: ${cluster.leader.id}`);
+  if (cluster.leader !== null) control.report(`Primary: ${cluster.leader.id}`, "detail");
   else if (knowsCluster) control.report("The cluster has no primary");
   const members = cluster.members.filter(({ id }) => !skipped.includes(id));
   const from = skipped.length === 0 ? request.from : null;

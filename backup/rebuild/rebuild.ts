@@ -74,7 +74,10 @@ async function begin(run: Run, request: RebuildRequest): Promise<string> {
   }
   if (result.kind === "problems") throw refusal(task, result.problems);
   const { method, extra } = result.checked;
-  task.report(`Preflight checks passed; method: ${method.name}`);
+  task.report(
+    `Preflight checks passed; method: ${method.name}`,
+    request.dryRun ? "main" : "detail",
+  );
   const readers = await options.findReaders?.();
   if (readers?.warning) task.report(`warning: ${readers.warning}`);
   if (request.dryRun) return printPlan(task, result.checked);

@@ -66,8 +66,11 @@ export async function replace(
   const lowered = await host.announceStop();
   if (lowered !== null) task.report(lowered);
   let at = await run.record.enter(checkpoint, "stopping", "S4");
-  task.report("This node is a learner during the rebuild: it does not vote or run for election");
-  task.report("Automatic restarts of MySQL are paused");
+  task.report(
+    "This node is a learner during the rebuild: it does not vote or run for election",
+    "detail",
+  );
+  task.report("Automatic restarts of MySQL are paused", "detail");
   await directories.make(dataOf(at).directory, at.owner);
   await makeWork(run, at, tables);
   using early = beginCopy(run, at, method);
@@ -79,7 +82,7 @@ export async function replace(
   }
   await onStopped();
   await untilDonorReady(run, at, { maySend: early.begunAt !== null, signal: task.signal });
-  task.report(`Donor ${at.donor.id} is ready`);
+  task.report(`Donor ${at.donor.id} is ready`, "detail");
   early.donorReady();
   await stopAgain(run);
   await host.recordBound();
@@ -89,6 +92,7 @@ export async function replace(
   await ensureStopped(run);
   task.report(
     moved.length === 0 ? "No old data to move" : `Moved the old data to ${moved.join(", ")}`,
+    "detail",
   );
   if (at.discard) at = await discardOld(run, at);
   at = await copy(run, at, { method, begunAt: early.begunAt });
@@ -300,10 +304,10 @@ async function copyOnce(
   at = { ...at, gtids: copied.gtids, suspect: at.suspect || isSuspect(members, at.donor.id) };
   await run.record.write(at, "S10");
   if (method.prepare === undefined) {
-    task.report("The new data needs no prepare phase");
+    task.report("The new data needs no prepare phase", "detail");
   } else {
     await method.prepare(request, task);
-    task.report("Prepared the new data");
+    task.report("Prepared the new data", "detail");
   }
   const external = at.locations.filter(({ role }) => role === "tablespace");
   await host.checkPages({
@@ -338,7 +342,7 @@ export async function continueRebuild(run: Run, checkpoint: RebuildCheckpoint): 
     // The last point at which a cancel rolls back.
     at = await run.record.enter(at, "following", "S16");
     host.pollNow();
-    run.task.report("The agent manages MySQL again; automatic restarts are resumed");
+    run.task.report("The agent manages MySQL again; automatic restarts are resumed", "detail");
   }
   if (at.suspect) await markSuspect(run, at);
   if (!run.options.seeds) await follow(run, at);
@@ -361,7 +365,7 @@ async function start(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   await host.startServer();
   task.report("Started MySQL");
   const executed = await waitForServer(run.options, task.signal);
-  task.report("MySQL accepts connections");
+  task.report("MySQL accepts connections", "detail");
   const { set, serverLacksSome } = gtidsOfCopy(executed, checkpoint.gtids);
   const missing = missingFrom(set, checkpoint.wanted);
   if (missing !== null) {
@@ -378,14 +382,15 @@ async function start(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
   });
   task.report(
     "Verified: MySQL has every transaction that the primary had when the rebuild started",
+    "detail",
   );
   await host.forgetSource();
-  task.report("Reset the replication settings copied from the donor");
+  task.report("Reset the replication settings copied from the donor", "detail");
   if (serverLacksSome) {
     await host.setPurged(set);
-    task.report("Set gtid_purged");
+    task.report("Set gtid_purged", "detail");
   } else {
-    task.report("gtid_purged needs no change");
+    task.report("gtid_purged needs no change", "detail");
   }
 }
 
@@ -479,7 +484,7 @@ async function finish(run: Run, checkpoint: RebuildCheckpoint): Promise<string> 
   } else {
     const removed = await removeOld(directories, checkpoint);
     if (removed.length > 0 && !checkpoint.discard) {
-      task.report(`Removed the old data in ${removed.join(", ")}`);
+      task.report(`Removed the old data in ${removed.join(", ")}`, "detail");
     }
   }
   const seconds = Math.round((ticker.now() - run.startedAt) / 1_000);

@@ -44,21 +44,32 @@ export function printReport({ messages }: Report): Outcome {
   return printLines(lines.map((line) => oneLine(line).slice(0, lineCharactersMax)));
 }
 
+type NodeReports = readonly (ChangeReport & { readonly id: string })[];
+
 /** The changes under each node, then what is left to the operator. */
-export function reportLines(
-  reports: readonly (ChangeReport & { readonly id: string })[],
-): readonly string[] {
-  const ids = [...new Set(reports.map(({ id }) => id))];
-  const section = (part: keyof ChangeReport) =>
-    ids.flatMap((id) => {
-      const lines = new Set(
-        reports.filter((report) => report.id === id).flatMap((report) => report[part]),
-      );
-      return lines.size === 0 ? [] : [id, ...[...lines].map((line) => `  ${line}`)];
-    });
-  const manual = section("manual");
-  return [...section("changes"), ...manual.length === 0 ? [] : ["", "Left to do:", ...manual]]
-    .map(withoutControls);
+export function reportLines(reports: NodeReports): readonly string[] {
+  const changes = [...Map.groupBy(reports, ({ id }) => id)].flatMap(([id, own]) =>
+    section(id, own.flatMap((report) => report.changes))
+  );
+  return [...changes, ...manualLines(reports)];
+}
+
+/** What is left to the operator. A task that several nodes share appears once, under all of them. */
+export function manualLines(reports: NodeReports): readonly string[] {
+  const nodesOf = (
+    task: string,
+  ) => [...new Set(reports.filter(({ manual }) => manual.includes(task)).map(({ id }) => id))];
+  const tasks = Map.groupBy(
+    reports.flatMap(({ manual }) => manual),
+    (task) => nodesOf(task).join(", "),
+  );
+  const lines = [...tasks].flatMap(([nodes, shared]) => section(nodes, shared));
+  return lines.length === 0 ? [] : ["", "Left to do:", ...lines];
+}
+
+function section(title: string, lines: readonly string[]): readonly string[] {
+  if (lines.length === 0) return [];
+  return [title, ...[...new Set(lines)].map((line) => `  ${line}`)].map(withoutControls);
 }
 
 /** Turns one of the local agent's background tasks on or off. */

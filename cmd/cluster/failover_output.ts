@@ -20,7 +20,11 @@ import { evictionCost, evictionDowntime } from "../../agent/diagnosis/cluster/ou
 import { CommandError } from "../exit.ts";
 import { renderSections } from "../output/blocks.ts";
 import type { Output } from "../output/formats.ts";
-import { describeCopies, startOf } from "../../agent/diagnosis/cluster/redundancy.ts";
+import {
+  describeCopies,
+  describeQuorum,
+  startOf,
+} from "../../agent/diagnosis/cluster/redundancy.ts";
 
 export function describeFailoverEvent(event: FailoverEvent): string {
   switch (event.kind) {
@@ -147,12 +151,13 @@ function unreachableLines({ silent }: FailoverInventory): readonly Line[] {
 }
 
 function sectionsOf({ inventory, leads, keepsWrites }: Eviction, to: string): readonly Section[] {
-  const { members, n, q, k } = inventory.next;
+  const { members, k } = inventory.next;
   const waits = k === 0
     ? "commits will not wait for a replica (ASYNC), so another failure can lose more data"
     : "";
   const after = [
-    `members: ${members.join(", ")}; n=${n}, q=${q}, k=${k}`,
+    `members: ${members.join(", ")}`,
+    describeQuorum(inventory.next),
     waits,
     newVote(inventory, to),
   ];
@@ -233,6 +238,7 @@ export function evictionOutput(inventory: FailoverInventory, to: string, primary
     "An evicted host that returns stays read-only; its status shows how to add it again";
   const lines = [
     message,
+    describeQuorum(inventory.next),
     inventory.lost === "" ? "" : `Given up: ${oneLine(inventory.lost)}`,
     inventory.silent.length === 0 ? "" : later,
     newVote(inventory, to),

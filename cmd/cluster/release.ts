@@ -8,7 +8,7 @@ import {
 } from "../../procedures/release.ts";
 import type { CommandLine } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
-import { reportLines } from "../calls/request.ts";
+import { manualLines, reportLines } from "../calls/request.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { success } from "../exit.ts";
@@ -72,7 +72,8 @@ function linesOf(result: ReleaseResult): readonly string[] {
         : resultOf(plan);
       const head = `Released cluster ${plan.cluster}: ${left}. The agents only observe.`;
       const lost = skipped.map((failure) => `Not released, keep its agent stopped: ${failure}`);
-      return [head, ...lost, "", ...reportLines(reports)];
+      const logged = "Each agent's log has the statements that it ran.";
+      return [head, logged, ...lost, ...manualLines(reports)];
     }
   }
 }

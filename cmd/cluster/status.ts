@@ -55,7 +55,11 @@ import {
   xenonColumns,
 } from "./node_tables.ts";
 import { askObserved, withObserved } from "./observed.ts";
-import { describeReduction, reductionOf } from "../../agent/diagnosis/cluster/redundancy.ts";
+import {
+  describeQuorum,
+  describeReduction,
+  reductionOf,
+} from "../../agent/diagnosis/cluster/redundancy.ts";
 
 const defaultWatchMs = 1_000;
 
@@ -277,6 +281,7 @@ function summary(gathered: Gathered, names: MemberNames): string {
       ? []
       : [verdictMessage({ nodes, view })]),
     `n=${n} q=${q} k=${k}${attribution}${tolerance}`,
+    ...n === 0 ? [] : [describeQuorum(view.quorum)],
     ...view.role === "LEADER" && view.reduced ? [describeReduction(view)] : [],
     ...standbyLines(view),
     ...zoneLines({ nodes, view }),

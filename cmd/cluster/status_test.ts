@@ -34,6 +34,7 @@ Deno.test("clusterStatus() exits with 0 if every member responded", async () => 
     result.stdout,
     new RegExp(
       "\\(3 rows\\)\\nn=3 q=2 k=1: 3/3 voters healthy; tolerates 1 failure\\n" +
+        "3 voters \\(n\\); .* 2 votes \\(q\\); .* 1 replica \\(k\\)\\n" +
         `Expected write downtime if ${leader} fails now: about 1.4 s\\n` +
         `${first}: following ${leader}\\n${second}: following ${leader}\\n` +
         `${leader}: leading term 182: 3 of 3 voters answered\\n$`,

@@ -8,6 +8,7 @@ import { agentPort, formatEndpoint, isLoopback } from "../../agent/config/endpoi
 import { findingsOf } from "../../agent/config/findings.ts";
 import { renderSettings, type TomlValue } from "../../agent/config/toml_text.ts";
 import { type Finding, passed } from "../../agent/diagnosis/registry/finding.ts";
+import { plural } from "../../lib/text.ts";
 import { observedFindings } from "../../procedures/observed_findings.ts";
 import { checkHost, diagnosticsOf } from "../../agent/diagnosis/checks/host.ts";
 import type { HostFacts } from "../../agent/diagnosis/checks/host_facts.ts";
@@ -174,7 +175,11 @@ export async function applyFixes(
     /** Null if there is no configuration file yet. */
     readonly configPath: string | null;
   },
-  { yes }: { readonly yes: boolean },
+  { yes, brief = false }: {
+    readonly yes: boolean;
+    /** Counts the MySQL settings instead of listing them, for a server that is not in use yet. */
+    readonly brief?: boolean;
+  },
   context: CommandContext & { readonly doctor: Doctor },
 ): Promise<boolean> {
   const { env, doctor } = context;
@@ -190,10 +195,17 @@ export async function applyFixes(
   const appArmor = appArmorFix(facts, context);
   if (lines.length + statements.length + paths.length === 0 && appArmor === null) return false;
   appArmor?.announce();
-  if (lines.length > 0) env.report(`New in ${ownFile}, for the next start of MySQL:`);
-  for (const { name, value } of lines) env.report(`  ${name} = ${value}`);
-  if (statements.length > 0) env.report("Statements for the running MySQL:");
-  for (const sql of statements) env.report(`  ${sql}`);
+  if (brief) {
+    if (lines.length > 0) env.report(`Writing ${plural(lines.length, "setting")} to ${ownFile}`);
+    if (statements.length > 0) {
+      env.report(`Persisting ${plural(statements.length, "MySQL variable")}`);
+    }
+  } else {
+    if (lines.length > 0) env.report(`New in ${ownFile}, for the next start of MySQL:`);
+    for (const { name, value } of lines) env.report(`  ${name} = ${value}`);
+    if (statements.length > 0) env.report("Statements for the running MySQL:");
+    for (const sql of statements) env.report(`  ${sql}`);
+  }
   if (paths.length > 0) env.report("Files to install, followed by systemctl daemon-reload:");
   for (const path of paths) env.report(`  ${path}`);
   if (!yes) {

@@ -100,7 +100,7 @@ function localSystem(context: HostContext): LocalSystem {
     async applyFixes(facts, findings) {
       const doctor = await services.openDoctor();
       const checked = { facts, findings, configPath: found.path };
-      return await applyFixes(checked, { yes: true }, { ...context, doctor });
+      return await applyFixes(checked, { yes: true, brief: true }, { ...context, doctor });
     },
     execute: async (sql) => await (await services.openDoctor()).execute(settings, sql),
   };

@@ -62,7 +62,7 @@ Deno.test("without !includedir, the first host keeps server_id 1, and the next g
 });
 
 Deno.test("a server_id that is still taken after the fix is an error", async () => {
-  assert.match(await prepare(withServerId1({}), { takenIds: [1] }), /^New in \/etc.*not ready/s);
+  assert.match(await prepare(withServerId1({}), { takenIds: [1] }), /^Writing 1 .*not ready/s);
   const persisted = withServerId1({ persisted: new Set(["server_id"]) });
   assert.match(await prepare(persisted, { takenIds: [1] }), /SET PERSIST_ONLY server_id/);
 });

@@ -5064,7 +5064,9 @@ var jobPageSchema = v26.object({
   job: jobSummarySchema,
   /** Number of the first line in `lines`, counted from 0 over the whole job. */
   from: count8,
-  lines: v26.pipe(v26.array(text6), v26.maxLength(jobLinesMax))
+  lines: v26.pipe(v26.array(text6), v26.maxLength(jobLinesMax)),
+  /** The numbers of the lines that only `xenon jobs follow` prints. Agents up to 0.8.0 mark none. */
+  details: v26.exactOptional(v26.pipe(v26.array(count8), v26.maxLength(jobLinesMax)))
 });
 var jobNumberSchema = v26.object({
   number: count8

@@ -1,4 +1,5 @@
 /** Where the copies of acknowledged writes are: under a lowered wait count, and across zones. */
+import { plural } from "../../../lib/text.ts";
 import { quorumOf } from "../../../raft/model/quorum.ts";
 import type { Reduction } from "../../../raft/model/types.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
@@ -8,6 +9,12 @@ import { timeOf } from "./text.ts";
 /** The wait count with full redundancy. A leader's `quorum.k` may be lower. */
 export function fullCount({ reduced, quorum }: NodeStatus): number {
   return reduced ? reduced.k + 1 : quorum.k;
+}
+
+/** The numbers that the core calls n, q and k, in words. */
+export function describeQuorum({ n, q, k }: Pick<NodeStatus["quorum"], "n" | "q" | "k">): string {
+  return `${plural(n, "voter")} (n); an election needs ${plural(q, "vote")} (q); ` +
+    `a commit waits for ${k === 0 ? "no replica" : plural(k, "replica")} (k)`;
 }
 
 /** Whether a voter has been removed for a replacement, which has no vote yet. */

@@ -197,7 +197,7 @@ async function copy(
 ): Promise<Copied> {
   const { donor, target } = request;
   const { signal } = control;
-  control.report("Starting a temporary MySQL server to receive the clone");
+  control.report("Starting a temporary MySQL server to receive the clone", "detail");
   // CLONE accepts no IPv6 address, with or without brackets.
   using forwarded = donor.mysql.host.includes(":") ? await forward(donor.mysql) : null;
   const from = forwarded?.address ?? donor.mysql;
@@ -216,6 +216,7 @@ async function copy(
   await using watcher = await scratch.connect();
   control.report(
     `Cloning from ${formatAddress(donor.mysql.host, donor.mysql.port)}`,
+    "detail",
   );
   const { settings, clone } = cloneStatements({
     account: options.account,

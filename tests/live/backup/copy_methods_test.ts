@@ -53,7 +53,9 @@ await testWithHosts(
       assert.ok(await replica.serverGone());
       const said = await replica.xenonOk("mysql", "rebuildme", "--force");
       assert.match(said, /^Copying data from .* with xtrabackup$/m);
-      if (lags) assert.match(said, /^gtid_purged needs no change/m);
+      if (lags) {
+        assert.match(await replica.xenonOk("jobs", "follow"), /^gtid_purged needs no change/m);
+      }
       assert.ok(namesIn(logs).includes("other-name.000001"), namesIn(logs).join());
       await assertSameData([primary, replica, other]);
     });

@@ -43,7 +43,6 @@ async function idleNode(cluster: Cluster, [one, two, spare]: Voters): Promise<vo
 
   const added = await done(leader.xenon(["cluster", "addidle", `${spare.id},${stayer.id}`]));
   assert.match(added, naming(spare.id, "idle"));
-  assert.match(added, /Member list 3 is stored on /);
   for (const node of [spare, stayer]) await node.waitForStatus((status) => status.role === "IDLE");
   await write(leader, "CREATE DATABASE of_two");
   await spare.waitForStatus((status) =>

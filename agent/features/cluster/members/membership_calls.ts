@@ -28,8 +28,6 @@ export interface MembershipOptions
   extends Omit<AddOptions, "checkNodes">, Omit<PreflightCallsOptions, "self"> {
   /** Submits a change to the local Raft node. If it is not refused, it has been stored. */
   readonly change: (change: MemberChange) => Promise<OperatorAnswer>;
-  /** Describes which members have stored the leader's member list. */
-  readonly describePropagation: () => readonly string[];
   /** Describes the impact of a change that has not been made yet. */
   readonly describeImpact: (change: KnownChange) => readonly string[];
   /** The entry in the local member list. */
@@ -202,17 +200,17 @@ export class MembershipCalls {
     done: (change: KnownChange) => string,
   ): Promise<{ readonly messages: readonly string[] }> {
     const messages: string[] = [];
-    let stored: readonly string[] = [];
+    let impact: readonly string[] = [];
     for (const change of changes) {
       try {
-        stored = await this.#throughLeader(change);
+        impact = await this.#throughLeader(change);
       } catch (error) {
         const reason = messageOf(error);
         throw new RpcError("refused", [...messages, `${change.id}: ${reason}`].join("; "));
       }
       messages.push(done(change));
     }
-    return { messages: [...messages, ...stored] };
+    return { messages: [...messages, ...impact] };
   }
 
   /** Returns the leader's report. If the leader fails meanwhile, this retries with the next one. */
@@ -273,7 +271,7 @@ export class MembershipCalls {
       async () => {
         const impact = this.#options.describeImpact(change);
         const answer = await this.#options.change(change);
-        if (answer.refused === null) return [...this.#options.describePropagation(), ...impact];
+        if (answer.refused === null) return impact;
         refusal = new RpcError(
           leaderLost.has(answer.name ?? "") ? "busy" : "refused",
           answer.refused,

@@ -138,7 +138,6 @@ class Leader {
       nodeInfo: () => ({ members: this.members, idle: [] }) as unknown as NodeInfo,
       deliverLocally: () => Promise.reject(new Error("not asked for")),
       newUuid: () => "uuid",
-      describePropagation: () => [],
       entryOf: () => undefined,
       describeImpact: () => [this.#impact],
       member: () => this.member,

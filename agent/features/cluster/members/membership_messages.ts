@@ -1,9 +1,7 @@
-/** Messages about membership changes: their impact, and which members have stored them. */
+/** Warnings about the impact of a membership change. */
 import type { MemberChange } from "../../../../raft/model/event.ts";
 import { memberOf, quorumOf, voters, witnessOf } from "../../../../raft/model/quorum.ts";
-import type { Config, Membership } from "../../../../raft/model/types.ts";
-import { hasStored } from "../../../../raft/roles/peer_status.ts";
-import type { State } from "../../../../raft/model/state.ts";
+import type { Membership } from "../../../../raft/model/types.ts";
 
 export type KnownChange = MemberChange & { readonly witness?: boolean };
 
@@ -41,25 +39,11 @@ function removalImpact(
   if (memberOf(membership, change.id) === undefined || stay.length === votes.length) return [];
   const { n, k } = quorumOf(stay.length);
   if (k > 0 || n === 0) return [];
-  if (n === 1) return ["One voter is left (n=1): there is no replica and no failover"];
+  if (n === 1) return ["One voter is left: there is no replica and no failover"];
   if (membership.reduced) return [];
   if (change.replaced) return ["Until a third voter joins, commits need both remaining voters"];
   return [
-    "Two voters are left (n=2, k=0): commits no longer wait for acknowledgements, so a failure " +
+    "Two voters are left: commits no longer wait for acknowledgements, so a failure " +
     "of the primary can lose writes, and an election needs both nodes",
   ];
-}
-
-/** Empty unless this node is the leader. */
-export function describeListPropagation(config: Config, state: State): readonly string[] {
-  const { membership } = state.durable;
-  if (state.role !== "leader" || membership === null) return [];
-  const ids = (stored: boolean) =>
-    membership.members.map(({ id }) => id)
-      .filter((id) => hasStored(config, state, id, membership) === stored).join(", ");
-  const missing = ids(false);
-  const stored = `Member list ${membership.epoch} is stored on ${ids(true)}`;
-  return missing === ""
-    ? [stored]
-    : [stored, `Not yet on ${missing}: the next heartbeat delivers it`];
 }

@@ -32,6 +32,8 @@ const recordSchema = v.object({
   message: v.string(),
   linesDropped: v.pipe(v.number(), v.safeInteger(), v.minValue(0)),
   lines: v.pipe(v.array(v.string()), v.maxLength(jobLinesMax)),
+  /** The numbers of the lines that are details, counted from 0 over the whole job. */
+  details: v.exactOptional(v.array(v.number())),
 });
 
 /** One job in the journal. `request` and `checkpoint` are JSON. */

@@ -6,7 +6,7 @@
  * If the agent stops during a job, the next agent process runs the job again from its last
  * checkpoint. The job then continues or rolls back, and reports which.
  */
-import type { CopyProgress } from "../../../../backup/physical/copy_method.ts";
+import type { CopyProgress, LineKind } from "../../../../backup/physical/copy_method.ts";
 import type { Json } from "../../../../lib/json.ts";
 import type { JobJournal, JobRecord } from "./job_journal.ts";
 import { advance, type Meter, shown } from "../../../operations/backup/job_meter.ts";
@@ -174,6 +174,7 @@ export class Jobs {
       job: this.#summary(record),
       from: record.linesDropped + Math.min(skipped, record.lines.length),
       lines: record.lines.slice(skipped),
+      ...record.details && { details: record.details },
     };
   }
 
@@ -232,7 +233,7 @@ export class Jobs {
       resumed,
       signal,
       agentIsStopping: () => interruptOf(signal) === "agentIsStopping",
-      report: (line) => this.#addLine(number, line),
+      report: (line, kind) => this.#addLine(number, line, kind),
       progress: (progress) => this.#progress(progress),
       save: async ({ step, checkpoint, backupState = "NONE", controlReason = null }) => {
         const canceled = interruptOf(signal) === "canceled";
@@ -289,16 +290,20 @@ export class Jobs {
     for (const { number } of old) await this.#options.journal.forget(number);
   }
 
-  #addLine(number: number, text: string): void {
+  #addLine(number: number, text: string, kind: LineKind = "main"): void {
     const record = this.#find(number);
     const line = truncate(text, jobLineLengthMax);
     const lines = [...record.lines, line];
     const dropped = Math.max(0, lines.length - jobLinesMax);
+    const linesDropped = record.linesDropped + dropped;
+    const details = [...record.details ?? []];
+    if (kind === "detail") details.push(record.linesDropped + record.lines.length);
     this.#replace({
       ...record,
       message: line,
       lines: lines.slice(dropped),
-      linesDropped: record.linesDropped + dropped,
+      linesDropped,
+      ...details.length > 0 && { details: details.filter((at) => at >= linesDropped) },
     });
     this.#options.log.write("info", line, { job: number, kind: record.kind });
   }

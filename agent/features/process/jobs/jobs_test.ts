@@ -154,7 +154,9 @@ Deno.test("a failure that is longer than a line can still be read by commands", 
 Deno.test("a job with long output keeps its newest lines and their numbers", async () => {
   const jobs = await openJobs({
     run: (task) => {
-      for (let line = 0; line < jobLinesMax + 10; line++) task.report(`line ${line}`);
+      for (let line = 0; line < jobLinesMax + 10; line++) {
+        task.report(`line ${line}`, line % 200 === 0 ? "detail" : "main");
+      }
       return Promise.resolve("end");
     },
   });
@@ -162,6 +164,7 @@ Deno.test("a job with long output keeps its newest lines and their numbers", asy
   await ended(jobs);
   const page = jobs.read(null, 0);
   assert.deepEqual([page.from, page.lines.length, page.lines[0]], [11, jobLinesMax, "line 11"]);
+  assert.deepEqual(page.details, [200, 400]);
   assert.deepEqual(jobs.read(null, jobLinesMax + 10).lines, ["end"]);
 });
 

@@ -91,8 +91,8 @@ export const reads = {
     if ("failed" in answer && !isUnreachable(answer.failed) && !isError(answer.failed, "busy")) {
       throw new HttpError(404, answer.failed.message);
     }
-    const page = resultOf(node, answer);
-    return { ...page, job: { node, ...encodeKeys(page.job) } };
+    const { job, from, lines } = resultOf(node, answer);
+    return { job: { node, ...encodeKeys(job) }, from, lines };
   },
 
   async backups({ feed, cluster }) {
