@@ -5,6 +5,7 @@ import "./account_cases.ts";
 import "./advice_cases.ts";
 import "./cluster_set_cases.ts";
 import "./config_cases.ts";
+import "./duty_cases.ts";
 import "./forced_cases.ts";
 import "./health_event_cases.ts";
 import "./link_cases.ts";

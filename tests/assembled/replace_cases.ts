@@ -9,15 +9,18 @@ import type { Member } from "./member.ts";
 import { waitFor } from "./wait.ts";
 
 /** A host as `join` leaves it after it has redeemed the token. */
-export async function newHost(cluster: AssembledCluster, dead: Member): Promise<Member> {
-  const { primary, startHost } = cluster;
+export async function newHost(
+  cluster: AssembledCluster,
+  dead: Member,
+  issuer = cluster.primary,
+): Promise<Member> {
   const minimum = /^min-acknowledgements = 0$/m.test(Deno.readTextFileSync(dead.configPath));
-  const host = await startHost({
+  const host = await cluster.startHost({
     "raft.witness": dead.isWitness,
     "raft.zone": dead.zone ?? "",
     "raft.min-acknowledgements": minimum ? 0 : 1,
   });
-  const progress = { contacts: [primary.id], prepared: true, copied: true };
+  const progress = { contacts: [issuer.id], prepared: true, copied: true };
   Deno.writeTextFileSync(joinProgressPath(host.configPath), JSON.stringify(progress));
   return host;
 }

@@ -64,7 +64,7 @@ export async function setUpBackups({ hosts, members }: Site, operator: Operator)
 export async function uninstall({ hosts, members }: Site, operator: Operator): Promise<void> {
   const key = await hosts.host(2).must("sha256sum /etc/xenon/backup.key");
   await hosts.host(4).refuses("apt-get purge xenon", /xenon cluster release/);
-  await operator.follow("install.md", "Uninstall", members);
+  await operator.follow("duty.md", "Retire the cluster", members);
   for (const host of members) {
     assert.equal(await host.must("sha256sum /etc/xenon/backup.key; test ! -e /etc/xenon/tls"), key);
     assert.equal(
@@ -87,7 +87,7 @@ export async function replace(site: Site, operator: Operator): Promise<void> {
   const primary = await primaryOf(site.members.slice(0, 2));
   const unacknowledged = () => primary.sql("SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_no_tx'");
   const before = await unacknowledged();
-  await operator.follow("members.md", "Replace a dead host", site.members);
+  await operator.follow("duty.md", "Replace a dead host", site.members);
   assert.deepEqual(await unacknowledged(), before);
 }
 

@@ -150,7 +150,7 @@ async function moveToPackage({ hosts, members }: Site): Promise<void> {
 async function uninstall({ hosts }: Site, operator: Operator): Promise<void> {
   const third = hosts.host(3);
   await third.refuses("xenon uninstall --yes", /xenon cluster release/);
-  await operator.follow("install.md", "Uninstall without a package", [third]);
+  await operator.follow("duty.md", "Uninstall without a package", [third]);
   await hosts.host(1).must("dpkg --purge xenon");
   for (const host of [hosts.host(1), third]) {
     await assertRemoved(host);
