@@ -30,12 +30,13 @@ const recommended: Readonly<Record<string, Value>> = {
   "rpc.secret-file": "/etc/xenon/secret",
 };
 
-/** The values that these keys have with the standard timing. */
+/** The values that these keys have with the standard timing, and in a /24. */
 const derivedSamples: Readonly<Record<string, Value>> = {
   "raft.lease-timeout": defaultTiming(standardTiming.electionMs).leaseMs,
   "raft.fence-timeout": defaultTiming(standardTiming.electionMs).fenceMs,
   "raft.max-missed-heartbeats": 15,
   "mysql.max-missed-pings": 3,
+  "vip.prefix": 24,
 };
 
 const introduction =
@@ -45,7 +46,7 @@ const introduction =
 #   [server] endpoint          this host's address, as the other members reach it
 #   [mysql] passwd             the password of MySQL's root, unless it logs in without one
 #   [replication] passwd       a password of your choice, the same on every member
-#   [vip] address, interface   only for a virtual IP; also prefix, unless the subnet is a /24
+#   [vip] address, interface   only for a virtual IP
 #
 # Create the cluster secret on one host, and copy it to the others:
 #
@@ -93,6 +94,7 @@ Deno.test("the example needs only addresses and passwords, also with a virtual I
     assert.ok(result.kind === "config");
     assert.equal(result.config.server.id, "10.0.0.1:8801");
     assert.equal(result.config.raft.electionMs, standardTiming.electionMs);
+    assert.equal(result.config.vip?.hasDefaultPrefix, values === plain ? undefined : true);
     assert.equal(result.config.vip?.leaseMs, values === plain ? undefined : 2000);
   }
 });
@@ -118,7 +120,8 @@ function exampleEntry(setting: Setting): string {
   const key = `${section}.${name}`;
   const chosen = recommended[key];
   const line = `${name} = ${formatValue(chosen ?? derivedSamples[key] ?? example, setting)}\n`;
-  if (chosen === undefined) return `${comment(doc)}${fallback === null ? "#" : ""}${line}`;
+  const isUnset = fallback === null || key in derivedSamples;
+  if (chosen === undefined) return `${comment(doc)}${isUnset ? "#" : ""}${line}`;
   const usual = fallback === null ? "unset" : withUnit(setting, fallback);
   return comment(doc.includes("Default:") ? doc : `${doc} Default: ${usual}.`) + line;
 }
@@ -130,7 +133,9 @@ function comment(text: string): string {
 function tableRow(setting: Setting): string {
   const { name, doc, fallback, effect, derived, shared } = setting;
   const withoutDefault = derived ? "derived" : "";
-  const value = fallback === null ? withoutDefault : withUnit(setting, fallback);
+  const value = fallback === null || setting.path in derivedSamples
+    ? withoutDefault
+    : withUnit(setting, fallback);
   const summary = doc.split(/\.(?: |$)/)[0];
   return `| \`${name}\`${shared ? "†" : ""} | ${value} | ${effects[effect]} | ${summary} |\n`;
 }

@@ -175,6 +175,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/data/rewind/stopped_server.ts",
   "agent/features/data/verify/service.ts",
   "agent/features/data/verify/unlogged_writes.ts",
+  "agent/features/monitoring/checks/agent_rights.ts",
   "agent/features/monitoring/checks/calls.ts",
   "agent/features/monitoring/checks/read_host_facts.ts",
   "agent/features/monitoring/checks/read_server_facts.ts",

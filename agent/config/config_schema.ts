@@ -238,8 +238,8 @@ const vip = {
     "Requires an election-timeout of at least 1200ms, and root, capabilities or sudo for ip.",
   ),
   prefix: count("prefix", 24, [1, 128]).derived().shared().doc(
-    "Prefix length; 64 for IPv6.",
-    "If unset, an IPv4 address takes that of its subnet on the interface.",
+    "Prefix length; if unset, that of the interface's IPv4 subnet.",
+    "An address outside those subnets then gets 24, or 64 for IPv6.",
   ),
   // The kernel allows 15 characters, without slashes or spaces: netdevice(7).
   interface: text("interface", "", 'the name of a network interface, such as "eth0"')

@@ -22,6 +22,8 @@ export interface AgentUnit {
   readonly user: string;
   readonly isRoot: boolean;
   readonly capabilities: readonly string[];
+  /** It names groups for the agent, other than one with its user's name. */
+  readonly addsGroups: boolean;
   /** It has NoNewPrivileges, or like the packaged unit a setting that implies it. */
   readonly forbidsSudo: boolean;
   /** The values of XENON_CONFIG and XENON_HOME. */
@@ -32,8 +34,8 @@ export interface AgentUnit {
 /** Null on a host that does not run systemd. */
 export async function readAgentUnit(deadlineMs = systemctlMs): Promise<AgentUnit | null> {
   if (await unlessMissing(Deno.stat("/run/systemd/system")) === null) return null;
-  const properties = "LoadState,ActiveState,UnitFileState,After,MainPID,ExecStart,User," +
-    "AmbientCapabilities,NoNewPrivileges,LockPersonality,Environment,EnvironmentFiles";
+  const properties = "LoadState,ActiveState,UnitFileState,After,MainPID,ExecStart,User,Group," +
+    "SupplementaryGroups,AmbientCapabilities,NoNewPrivileges,LockPersonality,Environment,EnvironmentFiles";
   const command = ["systemctl", "show", `--property=${properties}`, "xenon.service"];
   const result = await run(command, { deadlineMs });
   if (!succeeded(result)) throw new Error(`Cannot read xenon.service: ${describeResult(result)}`);
@@ -53,6 +55,8 @@ export async function readAgentUnit(deadlineMs = systemctlMs): Promise<AgentUnit
     user: value("User"),
     isRoot: ["", "0", "root"].includes(value("User")),
     capabilities: value("AmbientCapabilities").split(/\s+/),
+    addsGroups: value("SupplementaryGroups") !== "" ||
+      !["", value("User")].includes(value("Group")),
     forbidsSudo: [value("NoNewPrivileges"), value("LockPersonality")].includes("yes"),
     configPath: environment.XENON_CONFIG || null,
     home: environment.XENON_HOME || null,

@@ -92,6 +92,7 @@ export function hostWith(changes: Partial<HostFacts> = {}): HostFacts {
     stopHook: null,
     openHome: null,
     unusableUnit: null,
+    unitRefusal: null,
     restore: null,
     appArmor: null,
     unwritableDirectories: [],

@@ -258,8 +258,8 @@ const hostChecks: Checks<HostFacts> = {
         "unacknowledged transactions, so a former primary may need a rebuild";
       return { severity: isCertain ? "warning" : "note", about: name, message, fix: remedy };
     }),
-  unit_unusable({ unusableUnit: state, service }) {
-    if (state === null) return null;
+  unit_unusable({ unusableUnit: state, unitRefusal, service }) {
+    if (state === null) return unitRefusal && refusedUnit(unitRefusal.user, service ?? "");
     const fix = state === "masked"
       ? `systemctl unmask ${service}`
       : `see "systemctl status ${service}", or correct [mysql] service`;
@@ -285,6 +285,20 @@ const hostChecks: Checks<HostFacts> = {
     },
   unit_stop: ({ stopHook }) => stopHook && checkStopHook(stopHook),
 };
+
+function refusedUnit(user: string, service: string): Result {
+  const unit = `${service.replace(/\.service$/, "")}.service`;
+  const rule = "polkit.addRule(function (action, subject) { " +
+    'if (action.id == "org.freedesktop.systemd1.manage-units" && ' +
+    `action.lookup("unit") == "${unit}" && subject.user == "${user}") return "yes"; });`;
+  return {
+    about: service,
+    message:
+      `the agent could not stop or start MySQL, because systemd does not let ${user} manage ${unit}`,
+    fix: 'let the agent start mysqld itself ("Run without root" in docs/install.md), or install ' +
+      `polkit and write this into /etc/polkit-1/rules.d/50-xenon.rules: ${rule}`,
+  };
+}
 
 /** Whether rebuilds and backups of this server use XtraBackup. */
 function needsXtrabackup(host: HostFacts): boolean {

@@ -51,6 +51,8 @@ export interface HostFacts {
   readonly openHome: { readonly path: string; readonly through: string } | null;
   /** The LoadState of MySQL's unit, such as "masked", if systemd cannot start it. */
   readonly unusableUnit: string | null;
+  /** Set if systemd does not let the agent's user control that unit. */
+  readonly unitRefusal: { readonly user: string } | null;
   /** Null for a witness, and without a repository. */
   readonly restore: { readonly hasTar: boolean; readonly hasWorkDirectory: boolean } | null;
   /** Null if rewinds are disabled, or MySQL does not respond. */

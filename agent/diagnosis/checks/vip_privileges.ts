@@ -30,7 +30,7 @@ export function privilegeFindings(
     return [{
       severity: "error",
       message: `${message} (${refusal})`,
-      fix: `${sudoRemedy(user, refusal)}, or ${capabilities}`,
+      fix: `${ipRemedy(user, refusal)}, or ${capabilities}`,
     }];
   }
   const program = isIpv6(address) ? "ndptool" : "arping";
@@ -48,22 +48,26 @@ export function privilegeFindings(
   return [...announces === "denied" ? [unannounced] : [], ...access === "sudo" ? [limited] : []];
 }
 
-/** sudo's messages are read with LC_ALL=C. */
-function sudoRemedy(user: string, refusal: string): string {
+function ipRemedy(user: string, refusal: string): string {
+  if (/ip: command not found/.test(refusal)) {
+    return "install the package iproute2, and add /usr/sbin to secure_path in sudoers";
+  }
+  return sudoRemedy(user, refusal, "/usr/sbin/ip") ??
+    `correct what sudo reports, until "sudo -n ip link" works for ${user}`;
+}
+
+/** Null for an unknown refusal. sudo's messages are read with LC_ALL=C. */
+export function sudoRemedy(user: string, refusal: string, path: string): string | null {
   const addLine = (line: string) => `add the line "${line}" at the end of sudoers with visudo`;
-  const permit = addLine(`${user} ALL=(ALL) NOPASSWD: /usr/sbin/ip`);
+  const permit = addLine(`${user} ALL=(ALL) NOPASSWD: ${path}`);
   if (/must have a tty/.test(refusal)) return addLine(`Defaults:${user} !requiretty`);
   if (/sudo is not installed/.test(refusal)) return `install the package sudo and ${permit}`;
   if (/ is required|not allowed to|not in the sudoers|may not run|can't do that/.test(refusal)) {
     return permit;
   }
-  if (/ip: command not found/.test(refusal)) {
-    return "install the package iproute2, and add /usr/sbin to secure_path in sudoers";
-  }
-  if (/no new privileges|container configuration/.test(refusal)) {
-    return "start the agent without the flag NoNewPrivileges";
-  }
-  return `correct what sudo reports, until "sudo -n ip link" works for ${user}`;
+  return /no new privileges|container configuration/.test(refusal)
+    ? "start the agent without the flag NoNewPrivileges"
+    : null;
 }
 
 /** Null if [vip] can do all that hooks with `sudo ip` and `arping` do. Otherwise the reason, with the fix. */

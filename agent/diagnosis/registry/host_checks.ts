@@ -57,7 +57,7 @@ export const hostChecks = {
   },
   command_missing: {
     severity: "error",
-    title: "A program that a promotion runs is missing",
+    title: "A program that a promotion runs is missing or not executable",
     details: "xenon looks up the program and interpreter in a hook's key without running the " +
       "hook, so it does not check one that follows `if`, `||` or `cd`, or that a " +
       "variable names.",
@@ -109,9 +109,9 @@ export const hostChecks = {
   },
   unit_unusable: {
     severity: "warning",
-    title: "systemd cannot start MySQL's unit",
+    title: "The agent cannot start MySQL's unit",
     election: "unreported",
-    remedy: "unmask or repair the unit, or correct [mysql] service",
+    remedy: "unmask or repair the unit, let the agent's user manage it, or correct [mysql] service",
   },
   restore_unready: {
     severity: "warning",
@@ -122,6 +122,7 @@ export const hostChecks = {
   unit_unsafe: {
     severity: "error",
     title: "Another user can replace code that the agent runs as root",
+    details: "For the program of a hook, it is a note.",
     election: "unreported",
     remedy: "set XENON_HOME to a new directory that only root can change (systemctl edit xenon), " +
       "and restart the agent",

@@ -24,6 +24,13 @@ import { listensLocally } from "../../../diagnosis/checks/remedies.ts";
 import { hostAddresses } from "../../routing/vip/kernel_address.ts";
 import { type AgentUnit, readAgentUnit } from "../../../host/agent_unit.ts";
 import { changeableByOthers } from "../../../host/root_paths.ts";
+import {
+  type AgentUser,
+  agentUser,
+  examineHooks,
+  mayNotWrite,
+  readUnitRefusal,
+} from "./agent_rights.ts";
 import { readStopHook } from "./read_stop_hook.ts";
 import { confiningProfile } from "../../../host/apparmor.ts";
 import { agentPrivileges, hasCapability, runsInUnit } from "../../routing/vip/privileges.ts";
@@ -32,7 +39,6 @@ import { testCommand } from "../../routing/clients/ping_rules.ts";
 import type { VipPrivileges } from "../../../diagnosis/checks/vip_privileges.ts";
 import { missingHelpers, whyFailed } from "../../routing/vip/announcer.ts";
 import { createHttpTransport } from "../../../transport/http/transport.ts";
-import { isWritable } from "../../../host/files.ts";
 import { readBody } from "../../../transport/http/body.ts";
 import { RPC_ANSWER_BYTES_MAX } from "../../../schemas/rpc.ts";
 import { decodeNodeStatus } from "../../../schemas/status.ts";
@@ -44,7 +50,7 @@ import {
   readServerLocation,
 } from "../../mysql/server/server.ts";
 import { failedCheck, type Finding } from "../../../diagnosis/registry/finding.ts";
-import { checkPrograms, programsStamp } from "../../routing/hooks/programs.ts";
+import { checkPrograms, commandsOf, programsStamp } from "../../routing/hooks/programs.ts";
 import { virtualIpProblems } from "../../../diagnosis/checks/host.ts";
 import { mayExist } from "../../../../lib/files.ts";
 import { messageOf } from "../../../../lib/text.ts";
@@ -93,6 +99,8 @@ export async function readHostFacts(
       checkPort(config),
       loadedUnit(),
     ]);
+  const user = agentUser(unit);
+  const service = witness ? null : location.service;
   return {
     config,
     login,
@@ -101,7 +109,10 @@ export async function readHostFacts(
     rebuildTools: copies,
     fullDirectory: scarceDirectory,
     addresses,
-    promotion: mayLead(config) ? await checkConfigured(config) : [],
+    promotion: !mayLead(config) ? [] : [
+      ...await checkConfigured(config),
+      ...thorough ? await examineHooks(config, unit) : [],
+    ],
     addressPrograms: helpers.map(whyFailed),
     vipPrivileges: witness || config.vip === null
       ? null
@@ -111,17 +122,16 @@ export async function readHostFacts(
     clockSynchronized: clockKept,
     port,
     unit,
-    service: witness ? null : location.service,
+    service,
     autoStart: await checkAutoStart(config, location.service),
     supervisors: session === null ? [] : await supervisorsOf(config, location, session),
-    stopHook: !thorough || witness || location.service === null
-      ? null
-      : await readStopHook(location.service, unit),
+    stopHook: !thorough || service === null ? null : await readStopHook(service, unit),
     openHome: await openHome(unit),
-    unusableUnit: witness || location.service === null ? null : await whyUnusable(location.service),
+    unusableUnit: service === null ? null : await whyUnusable(service),
+    unitRefusal: !thorough || service === null ? null : await readUnitRefusal(user, service),
     restore: !thorough || witness || config.repository.url === ""
       ? null
-      : await readRestoreNeeds(config),
+      : await readRestoreNeeds(config, user),
     rewind: session === null ? null : await checkRewind(config, location, session.server),
     appArmor: witness ? null : await confiningProfile(location.mysqld, workDirectoryOf(config)),
     unwritableDirectories: await closedDirectories(config),
@@ -170,7 +180,7 @@ async function checkPromotion(config: Config): Promise<readonly Finding[]> {
 }
 
 async function checkConfigured(config: Config): Promise<readonly Finding[]> {
-  const programs = await checkPrograms(config);
+  const programs = await checkPrograms(commandsOf(config));
   const sync = config.mysql.leaderSysvars.settings.findLast(({ name }) => name === "sync_binlog");
   if (["1", "DEFAULT"].includes(sync?.value ?? "1")) return programs;
   const message = `mysql.master-sysvars sets sync_binlog=${sync?.value}, but a primary needs 1`;
@@ -304,10 +314,10 @@ async function whyUnusable(service: string): Promise<string | null> {
   return ["masked", "not-found", "bad-setting", "error"].includes(load) ? load : null;
 }
 
-async function readRestoreNeeds(config: Config): Promise<HostFacts["restore"]> {
+async function readRestoreNeeds(config: Config, user: AgentUser): Promise<HostFacts["restore"]> {
   return {
     hasTar: !await lacksProgram("tar"),
-    hasWorkDirectory: !await isUnwritable(workDirectoryOf(config)),
+    hasWorkDirectory: !await mayNotWrite(user, workDirectoryOf(config)),
   };
 }
 
@@ -325,15 +335,11 @@ async function closedDirectories(
     { key: "raft.meta-datadir", path: raft.stateDirectory },
     ...log.file === null ? [] : [{ key: "log.file", path: dirname(log.file) }],
   ];
-  const closed = await Promise.all(directories.map(({ path }) => isUnwritable(path)));
+  // systemd gives these to the unit's user at its start, so the test runs as the caller.
+  const closed = await Promise.all(
+    directories.map(({ path }) => mayNotWrite(agentUser(null), path)),
+  );
   return directories.filter((_, index) => closed[index]);
-}
-
-/** The agent creates missing directories, so the nearest existing parent must be writable. */
-async function isUnwritable(path: string): Promise<boolean> {
-  return path === "/" || await mayExist(path)
-    ? !await isWritable(path)
-    : await isUnwritable(dirname(path));
 }
 
 // Runs the checks of a rewind against the running server's files, for `xenon doctor`. Changes nothing.

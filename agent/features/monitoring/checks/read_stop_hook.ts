@@ -22,7 +22,8 @@ import { changeableByOthers, homeForStopHook } from "../../../host/root_paths.ts
 
 const systemctlMs = 5_000;
 const hookMs = 10_000;
-const unitPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/** The PATH that systemd gives a unit. */
+export const unitPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /** Null if the unit is not loaded. */
 export async function readStopHook(

@@ -87,7 +87,7 @@ export function hasCapability({ user, capabilities }: UnitFacts, name: string): 
   return (user || "root") === "root" || capabilities.includes(name);
 }
 
-function userName(): string {
+export function userName(): string {
   try {
     return userInfo().username;
   } catch {
