@@ -97,7 +97,7 @@ const liveParts: readonly (readonly [Part, RegExp])[] = [
   ["faults", /^(proof|load|rewind|disk_faults|frozen_disk|crash_gap)/],
   ["copies", /^(backup|copy|rebuild|recovery|restore|stream|xtrabackup)/],
   ["series", /^(series|upgrade|adoption_series)/],
-  ["packages", /^(apparmor|package|npm|single_file|compile|unit_stop)/],
+  ["packages", /^(agent_rights|apparmor|package|npm|single_file|compile|unit_stop)/],
 ];
 
 /** One `deno test` process. */

@@ -7,7 +7,7 @@ import { type Config, workDirectoryOf } from "../../config/config_shape.ts";
 import { standardTiming } from "../../config/timing.ts";
 import { formatEndpoint, isIpv6 } from "../../config/endpoint.ts";
 import { isOn, networkOf, sameAddress, subnetPrefix } from "../../config/ip_address.ts";
-import { findVip } from "../../config/vip_hooks.ts";
+import { findVip, type FoundVip } from "../../config/vip_hooks.ts";
 import { privilegeFindings } from "./vip_privileges.ts";
 import type { HostFacts, ServerSettingFacts } from "./host_facts.ts";
 import type { CheckName } from "../registry/checks.ts";
@@ -209,7 +209,7 @@ const hostChecks: Checks<HostFacts> = {
   virtual_address(host) {
     const { vip, raft } = host.config;
     if (raft.witness) return null;
-    if (vip === null) return checkAddressHook(raft);
+    if (vip === null) return checkAddressHook(host);
     const problems = [
       ...virtualIpProblems(host, vip),
       ...host.vipPrivileges === null ? [] : privilegeFindings(vip.address, host.vipPrivileges),
@@ -332,15 +332,39 @@ function checkCopyTool(host: LoggedIn): Result | null {
   return { message: `XtraBackup is needed because ${need}; missing: ${about}`, fix, about };
 }
 
-function checkAddressHook({ leaderStartCommand }: Config["raft"]): Result | null {
-  const address = findVip(leaderStartCommand ?? "nop", "nop")?.address;
-  return address === undefined ? null : {
+function checkAddressHook({ config, addresses }: HostFacts): Result | null {
+  const vip = findVip(config.raft.leaderStartCommand ?? "nop", "nop");
+  if (vip === null) return null;
+  const { address } = vip;
+  const subnet = shorterSubnet(vip, addresses);
+  if (subnet !== null) {
+    const message = `leader-start-command adds ${address}/${vip.prefix} ${connectsFrom(address, subnet)}`;
+    // A hook removes the address only with the prefix that it was added with.
+    const fix = `on each replica, write /${subnet} in both hooks and restart the agent; then ` +
+      "switch over, and do the same on the former primary";
+    return { severity: "warning", about: address, message, fix };
+  }
+  return {
     severity: "note",
     about: address,
     message:
       `leader-start-command adds ${address}, which stays on this host if its agent is killed`,
     fix: 'use [vip] instead, whose address expires: see "Virtual IP" in docs/clients.md',
   };
+}
+
+/** The prefix of the address's subnet, if the address's own route is more specific and so wins. */
+function shorterSubnet(
+  vip: Pick<FoundVip, "address" | "interface" | "prefix">,
+  addresses: HostFacts["addresses"],
+): number | null {
+  const prefix = subnetPrefix(vip, addresses) ?? Infinity;
+  return vip.prefix > prefix && vip.prefix < 32 ? prefix : null;
+}
+
+function connectsFrom(address: string, subnet: number): string {
+  return `in a /${subnet} subnet, so the host that has ${address} connects from it, which a ` +
+    "firewall may block and a move interrupts";
 }
 
 export function* virtualIpProblems(
@@ -367,10 +391,9 @@ export function* virtualIpProblems(
     const fix = "choose an address in one of those subnets, or add a route for this one";
     yield { severity: "warning", message, fix };
   }
-  const prefix = subnetPrefix(vip, addresses) ?? Infinity;
-  if (!vip.hasDefaultPrefix && vip.prefix > prefix && vip.prefix < 32) {
-    const message = `vip.prefix is ${vip.prefix} in a /${prefix} subnet, so the host that has ` +
-      `${vip.address} connects from it, which a firewall may block and a move interrupts`;
+  const prefix = vip.hasDefaultPrefix ? null : shorterSubnet(vip, addresses);
+  if (prefix !== null) {
+    const message = `vip.prefix is ${vip.prefix} ${connectsFrom(vip.address, prefix)}`;
     const fix = `set prefix = ${prefix} in [vip] on every node, and restart the agents`;
     yield { severity: "warning", message, fix };
   }

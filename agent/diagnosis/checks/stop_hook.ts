@@ -10,6 +10,8 @@ export interface StopHookFacts {
   readonly shortTimeoutSeconds?: number;
   /** `doctor --fix` keeps an edited file. */
   readonly isEdited?: boolean;
+  /** The check ran without root, which `doctor --fix` needs for the hook. */
+  readonly lacksRoot?: boolean;
   /** Absent if the hook has passed its test, or could not be tested. */
   readonly failure?: StopHookFailure;
 }
@@ -78,14 +80,15 @@ const doctorFix = "xenon doctor --fix";
 
 export function checkStopHook(facts: StopHookFacts): Result {
   const { unit, commands, failure, shortTimeoutSeconds = Infinity } = facts;
-  const rewrite = facts.isEdited
+  const command = facts.isEdited
     ? `this, which discards the edited hook: rm ${stopHookPath(unit)} && ${doctorFix}`
     : doctorFix;
+  const rewrite = facts.lacksRoot ? `as root ${command}` : command;
   const failed = (fix: string, cause = "") => ({
     about: unit,
     message: `a stop, restart or package upgrade of ${unit} on the primary does not switch over ` +
       `first, and can lose commits that clients saw succeed${cause && `, because ${cause}`}`,
-    fix: fix === doctorFix && facts.isEdited
+    fix: fix === doctorFix && rewrite !== doctorFix
       ? `run ${rewrite}`
       : fix.replace(doctorFix, () => rewrite),
   });

@@ -59,6 +59,7 @@ async function controlUnit(host: SystemdHost): Promise<void> {
   assert.match(finding, /does not let dba manage db\.service/);
   assert.equal(await found(host, "unit_unusable", asAgent), finding);
   assert.equal(await started(), before);
+  assert.match(await found(host, "unit_stop", asAgent), /: run as root xenon doctor --fix$/);
   const [, path = "", rule = ""] = /into (\S+): (.*)/.exec(finding) ?? [];
   Deno.writeTextFileSync(host.path(path), rule, { mode: 0o644 });
   await waitFor(async () => await found(host, "unit_unusable") === "", "polkit reads the rule");

@@ -50,6 +50,7 @@ export async function readStopHook(
     unit,
     commands,
     isEdited: await isEdited(stopHookPath(unit)),
+    lacksRoot: Deno.uid() !== 0,
     ...seconds !== undefined && { shortTimeoutSeconds: Number(seconds) },
     ...failure !== null && { failure },
   };
