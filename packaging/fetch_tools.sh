@@ -46,6 +46,7 @@ gdb        install gdb-minimal gdb
 logrotate  install logrotate
 mbstream   install mariadb-backup
 mmdebstrap install mmdebstrap
+pkcheck    install polkitd policykit-1
 rpmbuild   install rpm
 ssh        install openssh-client
 sshd       install openssh-server

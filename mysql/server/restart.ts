@@ -44,6 +44,15 @@ export function restartWaitMs({ failures, startedAt }: RestartHistory, at: numbe
   return Math.max(0, startedAt + waitMs - at);
 }
 
+/** A request that systemctl has refused. `reason` is its own message. */
+export class UnitRefusal extends Error {
+  override readonly name = "UnitRefusal";
+
+  constructor(message: string, readonly reason: string) {
+    super(message);
+  }
+}
+
 /** A start that left no process. The message is the summary, followed by lines of the error log. */
 export class StartError extends Error {
   override readonly name = "StartError";

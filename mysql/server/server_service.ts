@@ -4,6 +4,7 @@ import { describeResult, type ProcessResult, run, succeeded } from "../../lib/pr
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { makeOpenDirectory, unlessMissing, writeAtomically } from "../../lib/files.ts";
+import { UnitRefusal } from "./restart.ts";
 
 export interface Unit {
   readonly service: string;
@@ -186,10 +187,13 @@ async function systemctl(
 ): Promise<string> {
   const result = await runSystemctl(unit, args, deadlineMs);
   if (succeeded(result)) return result.stdoutTail;
-  throw new Error(
-    `Cannot manage the service "${unit.service}": ${describeResult(result)};` +
-      ` check [mysql] service in the config and that the agent may use systemctl`,
-  );
+  const message = `Cannot manage the service "${unit.service}": ${describeResult(result)};` +
+    ` check [mysql] service in the config and that the agent may use systemctl`;
+  // Later lines only refer to the journal.
+  const [reason = ""] = result.stderrTail.trim().split("\n");
+  throw result.ended.how === "exit" && reason !== ""
+    ? new UnitRefusal(message, reason)
+    : new Error(message);
 }
 
 function runSystemctl(

@@ -4,6 +4,7 @@ import { pollFor } from "../../lib/real_clock.ts";
 import { type AssembledCluster, clusterTest, layoutTest } from "./cluster.ts";
 import type { Member } from "./member.ts";
 import { loseState, newHost } from "./replace_cases.ts";
+import { waitFor } from "./wait.ts";
 
 interface FirstAdvice {
   readonly node: string;
@@ -110,6 +111,31 @@ clusterTest("data_lost: an empty data directory needs a rebuild", async (cluster
   // The fake server cannot be copied.
   Deno.removeSync(directory);
   Deno.renameSync(`${directory}.away`, directory);
+});
+
+clusterTest("start_failed: a start that systemd refuses is named throughout", async (cluster) => {
+  const { primary, replica, advised } = cluster;
+  const { programs } = replica.host;
+  const usual = programs.systemctl!;
+  let refusals = 0;
+  programs.systemctl = (args, process) => {
+    if (!args.includes("start")) return usual(args, process);
+    refusals++;
+    process.stderr.write("Failed to start mysql.service: Unit mysql.service is masked.\n");
+    return 1;
+  };
+  replica.signalServer("SIGKILL");
+  await advised(replica, "start_failed");
+  for (const count of [2, 3]) {
+    await waitFor(() => refusals >= count, "the agent tries again");
+    for (const command of ["status", "why", "doctor"]) {
+      const text = await output(primary, command);
+      assert.match(text, /is\s+masked/, command);
+      assert.doesNotMatch(text, /restarts MySQL/, command);
+    }
+  }
+  programs.systemctl = usual;
+  await replica.xenon("mysql start");
 });
 
 clusterTest("advice: evicted hosts are listed while they run", async (cluster) => {

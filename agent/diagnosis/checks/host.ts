@@ -296,7 +296,7 @@ function refusedUnit(user: string, service: string): Result {
     message:
       `the agent could not stop or start MySQL, because systemd does not let ${user} manage ${unit}`,
     fix: 'let the agent start mysqld itself ("Run without root" in docs/install.md), or install ' +
-      `polkit and write this into /etc/polkit-1/rules.d/50-xenon.rules: ${rule}`,
+      `polkit 0.106 or later and write this into /etc/polkit-1/rules.d/50-xenon.rules: ${rule}`,
   };
 }
 
@@ -338,7 +338,9 @@ function checkAddressHook({ config, addresses }: HostFacts): Result | null {
   const { address } = vip;
   const subnet = shorterSubnet(vip, addresses);
   if (subnet !== null) {
-    const message = `leader-start-command adds ${address}/${vip.prefix} ${connectsFrom(address, subnet)}`;
+    const message = `leader-start-command adds ${address}/${vip.prefix} ${
+      connectsFrom(address, subnet)
+    }`;
     // A hook removes the address only with the prefix that it was added with.
     const fix = `on each replica, write /${subnet} in both hooks and restart the agent; then ` +
       "switch over, and do the same on the former primary";

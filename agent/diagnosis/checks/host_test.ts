@@ -324,7 +324,9 @@ Deno.test("an explicit prefix that is longer than the subnet's is reported", () 
   }
   const ofHook = (prefix: number) => {
     const config = configOf(`leader-start-command = "ip a a 10.0.0.100/${prefix} dev eth0"`);
-    return checkHost(hostWith({ config, addresses })).find(({ name }) => name === "virtual_address");
+    return checkHost(hostWith({ config, addresses })).find(({ name }) =>
+      name === "virtual_address"
+    );
   };
   assert.match(ofHook(24)?.fix ?? "", /write \/22 in both hooks/);
   assert.deepEqual([24, 22, 32].map((one) => ofHook(one)?.severity), ["warning", "note", "note"]);

@@ -43,10 +43,10 @@ export const settingChecks = {
   },
   start_failed: {
     severity: "error",
-    title: "mysqld aborted its last start",
+    title: "The last start of MySQL failed",
     election: "unhealthy",
     traits: ["preventsStart"],
-    remedy: "correct the error in MySQL's error log, and start MySQL",
+    remedy: "correct what MySQL's error log or systemd reports, and start MySQL",
     command: commands.startMysql,
   },
   start_unsafe: {

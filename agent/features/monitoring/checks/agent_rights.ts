@@ -1,6 +1,6 @@
 /** Tests what the agent's user may do, with commands that run no hook, and start or stop nothing. */
 import { existsSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { mayExist } from "../../../../lib/files.ts";
 import { lastErrorLine, type ProcessResult, run, succeeded } from "../../../../lib/process.ts";
 import { readUnit } from "../../../../mysql/server/server_service.ts";
@@ -58,7 +58,7 @@ async function runAs({ prefix }: AgentUser, command: readonly string[]) {
 /** The agent creates missing directories, so the nearest existing parent must be writable. */
 export async function mayNotWrite(user: AgentUser, path: string): Promise<boolean> {
   if (path !== "/" && !await mayExist(path)) return await mayNotWrite(user, dirname(path));
-  const result = await runAs(user, ["test", "-w", path]);
+  const result = await runAs(user, ["test", "-w", resolve(path)]);
   return result !== null && !succeeded(result);
 }
 

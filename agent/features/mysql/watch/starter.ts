@@ -5,6 +5,7 @@ import {
   noteStart,
   type RestartHistory,
   restartWaitMs,
+  UnitRefusal,
 } from "../../../../mysql/server/restart.ts";
 import { type AbortCause, abortCause } from "../../../../mysql/server/log_redaction.ts";
 import type { ServerProcess } from "../../../../mysql/server/server_process.ts";
@@ -45,7 +46,7 @@ export class Starter {
   #restarts: RestartHistory = noRestarts;
   #restartAt = -Infinity;
   #starting = false;
-  #aborted: AbortCause | null = null;
+  #aborted: AbortCause | UnitRefusal | null = null;
   /** A process that has exited unexpectedly, until systemd has been asked about it. */
   #exited: ServerProcess | null = null;
   /** Who started the server; null until it is found or started. */
@@ -84,8 +85,14 @@ export class Starter {
   findings(): readonly Finding[] {
     if (this.#options.jobs().controlReason !== null) this.#aborted = null;
     if (this.#aborted === null) return [];
-    const { error, option } = this.#aborted;
     const command = commands.startMysql;
+    if (this.#aborted instanceof UnitRefusal) {
+      const message = `systemd has refused to start MySQL (${this.#aborted.reason})`;
+      const fix =
+        `unmask or repair the unit, or let the agent's user manage it, and run "${command.line}"`;
+      return [{ name: "start_failed", message, fix, command }];
+    }
+    const { error, option } = this.#aborted;
     return [{
       name: option ? "option_invalid" : "start_failed",
       message: `the last start of MySQL failed (${error})`,
@@ -96,6 +103,7 @@ export class Starter {
 
   found(): void {
     this.#startedBy ??= "other";
+    if (this.#aborted instanceof UnitRefusal) this.#aborted = null;
     this.#exited = null;
   }
 
@@ -162,10 +170,11 @@ export class Starter {
     this.#startedBy = "agent";
     try {
       await server.start();
+      if (this.#aborted instanceof UnitRefusal) this.#aborted = null;
       this.#report.down({ name: "server_starting" });
     } catch (error) {
       this.#starting = false;
-      this.#aborted = abortCause(server.whyItDied());
+      this.#aborted = error instanceof UnitRefusal ? error : abortCause(server.whyItDied());
       this.#report.down(noProcess(error));
       throw error;
     }
