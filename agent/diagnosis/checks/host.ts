@@ -338,9 +338,8 @@ function checkAddressHook({ config, addresses }: HostFacts): Result | null {
   const { address } = vip;
   const subnet = shorterSubnet(vip, addresses);
   if (subnet !== null) {
-    const message = `leader-start-command adds ${address}/${vip.prefix} ${
-      connectsFrom(address, subnet)
-    }`;
+    const message = `leader-start-command adds ${address}/${vip.prefix} ` +
+      connectsFrom(address, subnet);
     // A hook removes the address only with the prefix that it was added with.
     const fix = `on each replica, write /${subnet} in both hooks and restart the agent; then ` +
       "switch over, and do the same on the former primary";

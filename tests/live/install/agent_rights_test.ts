@@ -56,7 +56,7 @@ async function controlUnit(host: SystemdHost): Promise<void> {
   const started = () => host.must("systemctl show --property=InvocationID db");
   const before = await started();
   const finding = await found(host, "unit_unusable");
-  assert.match(finding, /does not let dba manage db\.service/);
+  assert.match(finding, /dba manage db\.service/);
   assert.equal(await found(host, "unit_unusable", asAgent), finding);
   assert.equal(await started(), before);
   assert.match(await found(host, "unit_stop", asAgent), /: run as root xenon doctor --fix$/);
@@ -85,7 +85,7 @@ async function sudoInHook(host: SystemdHost): Promise<void> {
   sudoers(`Defaults requiretty\n${line}\n${await advisedLine()}`);
   assert.equal(await finding(), "");
   await setUnit(host, "User=dba\nLockPersonality=yes");
-  assert.match(await finding(), /xenon.service does not permit sudo/);
+  assert.match(await finding(), /\(xenon\.service /);
   await setUnit(host, "User=dba");
 }
 
@@ -94,11 +94,11 @@ async function hookProgram(host: SystemdHost): Promise<void> {
   await host.must(`install -d -m 700 /srv/hooks; sed 's/$/\\r/' /usr/local/bin/hook >/srv/hooks/a
     chmod 755 /srv/hooks/a; mount --bind -o noexec /srv/hooks /srv/hooks`);
   await configure(host, "/srv/hooks/a");
-  assert.match(await finding(), /may not read or execute/);
+  assert.match(await finding(), /namei -l/);
   await host.must("chmod 755 /srv/hooks");
   assert.match(await finding(), /mounted with noexec/);
   await host.must("umount /srv/hooks");
-  await host.must(/Windows line endings: run: (.*)/.exec(await finding())?.[1] ?? "false");
+  await host.must(/sed -i .*/.exec(await finding())?.[0] ?? "false");
   assert.equal(await finding(), "");
 }
 

@@ -123,7 +123,7 @@ async function sudoRefusal(user: AgentUser, { program, args }: SudoCall) {
   const result = await runAs(user, ["sudo", "-n", "-l", ...question]);
   if (result === null || succeeded(result)) return null;
   const reason = reasonOf(result);
-  if (/command not found$/.test(reason)) {
+  if (/command not found$/m.test(result.stderrTail)) {
     return { reason, fix: "install it, make it executable, and name it by its absolute path" };
   }
   const path = unitPath.split(":").map((directory) => `${directory}/${program}`).find((one) =>

@@ -58,7 +58,7 @@ function describeObstacle({ cause, file }: Obstacle): readonly [state: string, f
     case "closed":
       return [
         "the agent's user may not read or execute",
-        `give that user access to it and to the directories above it; "namei -l ${path}" lists them`,
+        `use chmod or chown on the file, or on a directory that "namei -l ${path}" lists`,
       ];
     case "noexec":
       return ["is on a file system mounted with noexec", "move it to another, and change that key"];
