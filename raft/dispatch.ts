@@ -15,6 +15,7 @@ import type { Config } from "./model/types.ts";
 import {
   hasPreVoteQuorum,
   onRivalRefused,
+  onVoterWithoutState,
   preVoteAnswered,
   voteAnswered,
   yieldToRival,
@@ -22,6 +23,7 @@ import {
 import { committedField } from "./data/committed.ts";
 import { evidenceForCandidate } from "./data/evidence.ts";
 import { heardField } from "./data/heard.ts";
+import { resignedField, withResignation } from "./data/resigned.ts";
 import { onRevertNotice } from "./data/reverted.ts";
 import { finishRequest, refuseVote, type Step, verdict } from "./roles/common.ts";
 import { onLeaderResigned, onTransferGrant } from "./roles/follower.ts";
@@ -74,7 +76,7 @@ export function onMessage(config: Config, state: State, event: Received): Step {
   const notice = "pause" in message ? message.pause : undefined;
   const fromLeader = message.kind === "heartbeat" && message.term >= state.durable.term;
   const [known, pauseEffects] = onPauseNotice(config, state, { notice, at: event.at, fromLeader });
-  const [next, effects] = route(config, known, event);
+  const [next, effects] = route(config, withResignation(known, event.envelope), event);
   return [next, [...pauseEffects, ...effects]];
 }
 
@@ -135,6 +137,10 @@ function heartbeat(
     request === null ? [] : [heartbeatReply(config, state, { ...beat, request, refused })];
   if (message.term < state.durable.term) {
     return [state, refuse({ name: "term_passed", term: state.durable.term })];
+  }
+  // The heartbeat is late, or its sender went back in time and may be reusing GTIDs.
+  if (resignedField(state, beat).resigned) {
+    return [state, refuse({ name: "not_following", node: from, term: message.term })];
   }
   switch (state.role) {
     case "follower": {
@@ -384,6 +390,9 @@ function onReply(
     case "resignReply":
       return resignAnswered(config, state, { from, reply: message, at });
     case "verdict":
+      if (state.role === "candidate" && message.refusedName === "no_cluster") {
+        return onVoterWithoutState(config, state, from, at);
+      }
       // Only a refused takeover is answered here; an accepted one ends when this node is the
       // leader.
       return message.refused === null || state.role !== "follower"

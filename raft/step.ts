@@ -89,6 +89,7 @@ export function start(
     yieldedAt: -Infinity,
     awaitsLeaderUntil: -Infinity,
     evidence: null,
+    resignation: null,
     role: "follower",
     leader: null,
     invalid: null,

@@ -413,6 +413,14 @@ function listOf(words: Words): Membership | null {
   return words.given.has("members") ? members(words) : null;
 }
 
+/** The term from which the leader has resigned, with its GTID set at that time. */
+function resignedWords(words: Words) {
+  if (!words.given.has("resigned")) return {};
+  return {
+    resigned: { term: number(words, "resigned", 0), executed: positionOf(words, "executed") },
+  };
+}
+
 function recordOf(words: Words) {
   const sets = ["committed", "heard", "evidence"].map((key) => optionalSet(words, key));
   const refusedName = words.given.get("refusedName");
@@ -482,13 +490,16 @@ function toAnswer(
         ...access,
         ...reductionWords(words),
         ...optionalSet(words, "heard"),
+        ...resignedWords(words),
       };
     }
     case "resignReply":
       return { kind: "resignReply", term, position, unapplied, unappliedMs, ...ranking };
     case "verdict": {
       const { member, membership } = state.durable;
-      return { kind: "verdict", refused, position, member, membership, bootstrap: null };
+      const refusedName = words.given.get("refusedName");
+      const why = { refused, ...refusedName && { refusedName } };
+      return { kind: "verdict", ...why, position, member, membership, bootstrap: null };
     }
     default:
       throw new RangeError(`Cannot read the command ${JSON.stringify(words.name)}`);

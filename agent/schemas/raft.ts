@@ -183,6 +183,7 @@ const messageSchema = v.variant("kind", [
     reduced: v.exactOptional(v.literal(true)),
     minAcknowledgements: v.exactOptional(count),
     heard: v.exactOptional(text),
+    resigned: v.exactOptional(v.object({ term: count, executed: v.exactOptional(text) })),
     refused: reason,
     refusedName: reasonName,
     held: text,
@@ -256,7 +257,12 @@ const messageSchema = v.variant("kind", [
     source: sourceSchema,
   }),
   voteReplySchema,
-  v.object({ kind: v.literal("resign"), term: count, reverted: v.exactOptional(v.literal(true)) }),
+  v.object({
+    kind: v.literal("resign"),
+    term: count,
+    reverted: v.exactOptional(v.literal(true)),
+    executed: v.exactOptional(text),
+  }),
   v.object({
     kind: v.literal("resignReply"),
     term: count,

@@ -59,6 +59,7 @@ const messages: readonly Message[] = [
     listTerm: 0,
     epoch: 1,
     unsettled: true,
+    resigned: { term: 1, executed: held },
     refused: null,
     position: held,
     errant: false,
@@ -84,6 +85,7 @@ const messages: readonly Message[] = [
     source,
   },
   reply,
+  { kind: "resign", term: 2, executed: held },
   { kind: "transferGrant", term: 2, until: held, vote: reply, vipReleased: true },
   {
     kind: "inventoryReply",

@@ -147,7 +147,7 @@ export function hasRestarted({ leaderHeardAt, durable }: State): boolean {
 export function recordsAwaited(config: Config, state: Candidate): readonly NodeId[] {
   if (!state.afterRestart) return [];
   const others = otherVoters(state.durable.membership, config.id);
-  return others.filter((id) => !state.answered.includes(id));
+  return others.filter((id) => !state.answered.includes(id) && !state.withoutState.includes(id));
 }
 
 /**

@@ -110,6 +110,8 @@ export interface HeartbeatReply {
    * evidence.ts.
    */
   readonly heard?: Position;
+  /** The sender of the heartbeat has announced its resignation from that term; see resigned.ts. */
+  readonly resigned?: Pick<Resign, "term" | "executed">;
   /** Why the heartbeat was refused, or null. */
   readonly refused: string | null;
   readonly refusedName?: string;
@@ -250,6 +252,8 @@ export interface Resign {
   readonly term: number;
   /** The sender's server went back in time, so a pause must not wait for it; see reverted.ts. */
   readonly reverted?: true;
+  /** The GTID set of the leader's last poll; see resigned.ts. Versions up to 0.8.0 omit it. */
+  readonly executed?: Position;
 }
 
 export interface ResignReply {

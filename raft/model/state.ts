@@ -5,6 +5,7 @@
 import type {
   Heartbeat,
   HeartbeatReply,
+  Resign,
   ResignReply,
   TransferNotice,
   Vote,
@@ -81,6 +82,13 @@ export interface Common {
   readonly evidence:
     | { readonly set: Position; readonly polls: number; readonly since: Millis }
     | null;
+  /** The latest resignation that another node has announced; see resigned.ts. */
+  readonly resignation:
+    | Pick<Resign, "term" | "executed"> & {
+      readonly cluster: string | null;
+      readonly from: NodeId;
+    }
+    | null;
 }
 
 export interface Follower extends Common {
@@ -149,6 +157,8 @@ export interface Candidate extends Common {
   readonly willing: readonly NodeId[];
   /** Nodes that answered the pre-vote, whether or not they granted it. */
   readonly answered: readonly NodeId[];
+  /** Nodes that refused the pre-vote because they have no member list, and so no records either. */
+  readonly withoutState: readonly NodeId[];
   /** This node or a responder has restarted since it last heard a leader; see committed.ts. */
   readonly afterRestart: boolean;
   /** The heard records in the replies; see heard.ts. */
@@ -182,6 +192,8 @@ export interface Leader extends Common {
   readonly heartbeatAt: Millis;
   /** Send time of the last heartbeat that each member answered. */
   readonly acks: Readonly<Record<NodeId, Millis>>;
+  /** The recent polls that showed new transactions, each with the set before it; see resigned.ts. */
+  readonly advances: readonly { readonly at: Millis; readonly before: Position }[];
   /** The last reply of each member. */
   readonly replies: Readonly<Record<NodeId, HeartbeatReply>>;
   /**

@@ -87,6 +87,7 @@ export function campaign(config: Config, state: Follower, how: Campaign): Step {
     unapplied: state.server.unapplied,
     willing: [],
     answered: [],
+    withoutState: [],
     afterRestart: hasRestarted(state),
     records: [],
     votes: how.votes ?? {},
@@ -179,11 +180,26 @@ export function preVoteAnswered(
     records: reply.heard === undefined ? state.records : [...state.records, { heard: reply.heard }],
     why: voteRefused(from, reply) ?? state.why,
   };
-  if (!hasPreVoteQuorum(config, asked)) return [asked, []];
-  const waiting = awaitLeader(config, asked, at);
+  return continuePreVote(config, asked, at);
+}
+
+/** A voter that has lost its state file has no records, so the candidate does not wait for them. */
+export function onVoterWithoutState(
+  config: Config,
+  state: Candidate,
+  from: NodeId,
+  at: Millis,
+): Step {
+  if (state.phase !== "preVoting") return [state, []];
+  return continuePreVote(config, { ...state, withoutState: [...state.withoutState, from] }, at);
+}
+
+function continuePreVote(config: Config, state: Candidate, at: Millis): Step {
+  if (!hasPreVoteQuorum(config, state)) return [state, []];
+  const waiting = awaitLeader(config, state, at);
   if (waiting !== null) return waiting;
-  if (recordsAwaited(config, asked).length === 0) return endPreVote(config, asked, at);
-  return [{ ...asked, giveUpAt: state.askedAt + config.electionMs }, []];
+  if (recordsAwaited(config, state).length === 0) return endPreVote(config, state, at);
+  return [{ ...state, giveUpAt: state.askedAt + config.electionMs }, []];
 }
 
 /**

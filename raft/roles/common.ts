@@ -74,6 +74,7 @@ export function commonOf(state: State): Common {
     yieldedAt: state.yieldedAt,
     awaitsLeaderUntil: state.awaitsLeaderUntil,
     evidence: state.evidence,
+    resignation: state.resignation,
   };
 }
 
@@ -223,6 +224,7 @@ export function initialLeaderFields(config: Config, at: Millis) {
     role: "leader",
     since: at,
     heartbeatAt: at + config.heartbeatMs,
+    advances: [],
     replies: {},
     noReplicasSince: null,
     stalledSince: null,

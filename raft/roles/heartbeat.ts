@@ -32,6 +32,7 @@ import {
 import { withRecordOf } from "../data/committed.ts";
 import { evidenceForLeader, lostByLeader } from "../data/evidence.ts";
 import { heardInForce, lossNotice, withHeard } from "../data/heard.ts";
+import { resignedField } from "../data/resigned.ts";
 import { withReused } from "../data/reverted.ts";
 import { readinessFields } from "../switchover/downtime.ts";
 import { lostOwn, markInvalid } from "../data/lost.ts";
@@ -335,6 +336,7 @@ export function heartbeatReply(
       ...durable.membership?.reduced && { reduced: true },
       minAcknowledgements: config.minAcknowledgements,
       ...evidenceForLeader(config, durable, heard.heartbeat),
+      ...resignedField(state, heard),
       ...reportedRefusal(heard.refused),
       position: server.position,
       errant: server.errant,

@@ -36,6 +36,7 @@ import type { Reason } from "../model/reason.ts";
 import { withoutBound, withUnsafeSettings } from "../data/uncertain.ts";
 import { checkedBy } from "../data/diverged.ts";
 import { heardButLost } from "../data/evidence.ts";
+import { advancesWith, lostSinceSnapshot, withoutLaterCommits } from "../data/resigned.ts";
 import { onReverted } from "../data/reverted.ts";
 import { fenceDeadline, gracePeriodMs } from "../model/timing.ts";
 import { checkReplicasConnected } from "../switchover/followable.ts";
@@ -159,10 +160,20 @@ export function heartbeatAnswered(
   const { from, member, reply, at } = heard;
   // The check for a revert precedes that for a later term. The fence for a later term may release
   // waiting commits with reused GTIDs, and the server would then seem to lack nothing.
-  const lost = heardButLost(config, state, reply);
-  if (lost !== EMPTY_POSITION) return onReverted(config, state, lost);
+  const lost = config.positions.union(
+    heardButLost(config, state, reply),
+    lostSinceSnapshot(config, state, heard),
+  );
+  if (lost !== EMPTY_POSITION) {
+    return onReverted(config, withoutLaterCommits(config, state, reply), lost);
+  }
   if (reply.term > state.durable.term) {
     return fenceServer(state, { name: "later_term", node: from, term: reply.term });
+  }
+  if (reply.resigned?.term === state.durable.term) {
+    const cause = `it has seen this leader resign from term ${state.durable.term}, ` +
+      "which the leader has forgotten, as after a revert to a snapshot";
+    return fenceServer(state, { name: "heartbeat_refused", node: from, cause, reason: null });
   }
   if (memberOf(state.durable.membership, from)?.member !== member) return [state, []];
   if (isNewer(storedBy(reply), state.durable.membership)) return renumberList(config, state, heard);
@@ -259,7 +270,8 @@ export function leaderServer(
   const durable = withUnsafeSettings(state.durable, view);
   const written = durable === state.durable ? [] : [persisting(durable)];
   const why = state.why?.name === "server_stalled" ? null : state.why;
-  const updated = { ...state, durable, server: view, stalledSince: null, why };
+  const advances = advancesWith(state, view, at);
+  const updated = { ...state, durable, server: view, advances, stalledSince: null, why };
   // Decided on a fresh poll, because the promotion continues as soon as the applier is done.
   const node = soonerSuccessor(config, updated, at);
   if (node !== null) {

@@ -41,7 +41,7 @@ export function resign(
   const succession = { term, replies: {}, decideAt, unreachable, writable, ...yielded };
   const resigned: Leader = { ...state, durable, succession };
   const [next, effects] = fenceServer(resigned, how.why);
-  const announcements = toAll(others, { kind: "resign", term });
+  const announcements = toAll(others, { kind: "resign", term, executed: state.server.position });
   // The fence of a healthy server starts first, while the replicas acknowledge its last commits.
   const ordered = isOrderly(how.why)
     ? [...effects, ...announcements]

@@ -135,11 +135,12 @@ const foundWithLosses: readonly (readonly [number, string])[] = [
     10_922,
     "a reverted primary refuses the only replica, whose relay log no longer shows the revert",
   ],
-  [12_745, "each campaign waits for the record of a voter without its state file"],
+  [12_745, "each campaign waited for the record of a voter without its state file"],
   [15_166, "the same, before an interim leader"],
   [15_194, "a leader that continues from a snapshot has the rest of its lease"],
   [22_694, "a row that a failed rewind left in the tables is not lost"],
   [24_087, "a revert brings back the server_uuid of rewound transactions"],
+  [59_631, "a lone primary resigned, and continued that term from a snapshot of its memory"],
   [62_422, "a restarted voter that supports another candidate may report the later term"],
   [73_341, "a node kept deferring to a last leader that could not win"],
   [78_718, "only the marker of a failed term kept the node with the most writes from winning"],
@@ -150,6 +151,12 @@ for (const [seed, story] of foundWithLosses) {
     assert.equal(run(seed, profileNamed("")).violation, null);
   });
 }
+
+Deno.test("a primary that has forgotten its resignation stops, even with all lost GTIDs reused", () => {
+  for (let seed = 1; seed <= 10; seed++) {
+    assert.equal(run(seed, profiles.revertedAfterResignation).violation, null, `seed ${seed}`);
+  }
+});
 
 Deno.test("seed 47: a witness of version 0.7.0 cannot confirm a record", () => {
   assert.equal(run(47, profiles.serversWithOlderAgent).violation, null);

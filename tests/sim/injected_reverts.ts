@@ -79,6 +79,14 @@ export const revertBugs: readonly InjectedBug[] = [
     ...lossProfiles.revertedOfTwo,
     core: withoutFields("record"),
   }, ["rowsKept"]),
+  bug("a leader ignores that a member has seen its resignation", {
+    ...lossProfiles.revertedAfterResignation,
+    core: withoutFields("resigned"),
+  }, ["rowsKept"]),
+  bug("a resignation does not name the last transactions", {
+    ...lossProfiles.revertedAfterResignation,
+    core: withoutFields("executed"),
+  }, ["rowsKept"]),
   bug(
     "a witness keeps silent about commits that a new leader lacks",
     {

@@ -1,6 +1,8 @@
 /** Losses of files at the moments that the general mix rarely hits; see losses.ts. */
+import assert from "node:assert/strict";
 import { Violation } from "./checkers.ts";
 import type { Fault } from "./faults.ts";
+import type { SimCluster } from "./forced_quorum.ts";
 import { fault, passing } from "./injected_faults.ts";
 import { snapshotMemory } from "./losses.ts";
 import type { Random } from "./random.ts";
@@ -64,6 +66,50 @@ const emptiedWinner: RunOptions = {
   },
 };
 
+function snapshotWhenIdle(cluster: SimCluster, index: number): (downMs: number) => void {
+  for (;; cluster.clock.run(cluster.clock.now + 1)) {
+    const revert = snapshotMemory(cluster, index);
+    if (revert !== null) return revert;
+  }
+}
+
+/**
+ * A lone primary resigns, and continues its term from a snapshot of its memory. It reuses all lost GTIDs
+ * before it reaches a member, so only its resignation shows the revert.
+ */
+const revertedAfterResignation: RunOptions = {
+  ...{ ...plain, shape: zoneShape(1), faults: [], lossless: true, backgroundWrites: true },
+  ...{ faultsEndMs: 1_000, rebuilds: false, ignoresLeases: true },
+  afterRecovery(cluster) {
+    const { agents, clock, hosts, network, servers } = cluster;
+    const wait = (ms: number) => clock.run(clock.now + ms);
+    const primary = servers.find(({ writable }) => writable)!;
+    const { index, origin } = primary;
+    const others = agents.filter((agent) => agent.index !== index);
+    hosts.crashServer(others.find(({ isWitness }) => !isWitness)!.index, 60_000);
+    wait(3_000);
+    const revert = snapshotWhenIdle(cluster, index);
+    wait(300);
+    const lastLost = primary.executed.count(origin);
+    hosts.crashServer(index, 60_000);
+    wait(300);
+    for (const other of others) network.cut(index, other.index, "messages");
+    revert(300);
+    wait(301);
+    for (let left = lastLost - primary.executed.count(origin); left >= 0; left--) {
+      primary.commitEmpty();
+    }
+    // The next poll has these commits, and the lease still runs.
+    wait(150);
+    assert.ok(primary.executed.count(origin) > lastLost, "all lost GTIDs are reused");
+    for (const other of others) network.restore(index, other.index, "messages");
+    wait(1_000);
+    if (primary.writable || agents[index]!.disk.reverted?.wasWritable !== true) {
+      throw new Violation("rowsKept", "the reverted primary has reused its GTIDs unnoticed");
+    }
+  },
+};
+
 /** The primary of two voters continues from a snapshot of its memory, and must stop its writes. */
 const revertedOfTwo: RunOptions = {
   ...{ ...plain, shape: { hosts: 2, founders: 2, idle: [] }, faults: [], lossless: true },
@@ -71,10 +117,7 @@ const revertedOfTwo: RunOptions = {
   afterRecovery(cluster) {
     const { clock, servers } = cluster;
     const primary = servers.find(({ writable }) => writable)!;
-    let revert = snapshotMemory(cluster, primary.index);
-    for (; revert === null; revert = snapshotMemory(cluster, primary.index)) {
-      clock.run(clock.now + 1);
-    }
+    const revert = snapshotWhenIdle(cluster, primary.index);
     clock.run(clock.now + 3_000);
     revert(300);
     clock.run(clock.now + 2_000);
@@ -114,11 +157,27 @@ const ownMarkersRelayed: RunOptions = {
   },
 };
 
+/** The primary resigns so soon after a snapshot of its memory that the revert may lose nothing. */
+const resignedAtSnapshot: RunOptions = {
+  ...{ ...plain, shape: threeVoters },
+  aim(random) {
+    const at = random.between(4_000, 6_000);
+    const afterMs = random.pick([5, 30, 150]);
+    const kind = random.pick(["serverCrash", "leave"] as const);
+    return [
+      fault("memoryReverted", { at, node: "leader", forMs: afterMs + random.pick([20, 200]) }),
+      fault(kind, { at: at + afterMs, node: "leader", forMs: random.between(50, 3_000) }),
+    ];
+  },
+};
+
 export const lossProfiles = {
+  resignedAtSnapshot,
   receiverReturnsFirst,
   ownMarkersRelayed,
   emptiedWinner,
   revertedOfTwo,
+  revertedAfterResignation,
   forgetfulVoter: forgetting(threeVoters),
   forgetfulPair: forgetting(zoneShape(1)),
   forgetfulZones: forgetting(zoneShape(2)),

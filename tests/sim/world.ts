@@ -137,8 +137,6 @@ const usualEndMs = 12_000;
 const recoveryMs = 9_000;
 /** An operator may try several nodes before a forced failover succeeds. */
 const forcingMs = 5_000;
-/** After a restart, each campaign waits an election timeout for a voter without its state file. */
-const silentVoterMs = 2_500;
 const lookAgainMs = 2500;
 const rebuildMs = 700;
 const maintainMs = 250;
@@ -256,10 +254,7 @@ function untilAlive(
   // A rebuild that has just begun must be able to start its server.
   clock.run(Math.max(endMs, hosts.rebuiltAt + rebuildMs));
   const violation = livenessViolation(demand);
-  if (violation === null || isStalemate(cluster)) return;
-  if (!cluster.agents.some((agent) => isStranger(cluster, agent))) throw violation;
-  clock.run(clock.now + silentVoterMs);
-  demand();
+  if (violation !== null && !isStalemate(cluster)) throw violation;
 }
 
 function livenessViolation(demand: () => void): Violation | null {

@@ -106,6 +106,7 @@ const bugByFile = {
   reduction: "the wait count is lowered before the voters have stored the record",
   release: "the quorum of a release counts members instead of voters",
   resignation: "a stalled leader resigns during a pause",
+  resigned: "a leader ignores that a member has seen its resignation",
   resume: "an unfinished promotion is resumed",
   reverted: "a pause waits for a reverted primary",
   seed: "voters demand the transactions that a seed discarded",
