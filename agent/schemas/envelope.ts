@@ -9,7 +9,7 @@ import { isRecord, type Json, parseJson } from "../../lib/json.ts";
  * The highest version of the envelope and its payload that this agent reads. A file gets a version
  * above 1 only while older agents must not read it.
  */
-export const STATE_VERSION = 2;
+export const STATE_VERSION = 3;
 
 /** A state has a few kilobytes, or a few hundred with fragmented GTID sets. */
 export const STATE_CHARACTERS_MAX = 4 * 1024 * 1024;

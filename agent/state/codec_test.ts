@@ -53,7 +53,7 @@ Deno.test("decodeState() names both versions for a file from a later release", (
   const later = { version: STATE_VERSION + 1, checksum: "?", payload: { shape: "unknown" } };
   const decoded = decodeState(JSON.stringify(later));
   assert.equal(decoded.kind, "newer");
-  assert.match(decoded.kind === "newer" ? decoded.reason : "", /version 3, .* up to version 2/);
+  assert.match(decoded.kind === "newer" ? decoded.reason : "", /version 4, .* up to version 3/);
 });
 
 Deno.test("decodeState() refuses other JSON files with a reason", () => {

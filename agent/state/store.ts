@@ -232,9 +232,17 @@ export class Store {
   #encode(): string {
     const { durable, memory } = this.#stored;
     const payload = { durable: encodeDurable(durable), memory } as unknown as Json;
-    // Agents up to 0.7.0 would drop the record, and could then elect a server that lacks writes.
-    return encodeState(payload, durable.membership?.reduced ? 2 : 1);
+    return encodeState(payload, fileVersion(durable));
   }
+}
+
+/**
+ * Agents up to 0.7.0 would drop the record of a lower wait count, and could then elect a server that
+ * lacks writes. Version 0.8.0 changes no voter under a record, so it would never fill a vacancy.
+ */
+function fileVersion({ membership }: Durable): number {
+  if (!membership?.reduced) return 1;
+  return membership.vacancy ? 3 : 2;
 }
 
 function unreadable(path: string, reason: string): Error {

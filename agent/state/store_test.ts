@@ -90,17 +90,23 @@ Deno.test("saveMerged() writes only the first and the last of many states", asyn
   assert.deepEqual([writes, again.current.durable.term], [2, 4]);
 });
 
-Deno.test("the file has version 2 only while the wait count may be lowered", async () => {
+Deno.test("the file has version 2 only under a record, and 3 only with a vacancy too", async () => {
   const files = memoryFiles();
   const store = await Store.open(files, path, { member: "m" });
   const id = "a:1" as NodeId;
   const record = { leader: id, term: 1, k: 0, servers: [id], since: 0 };
   const members = [{ id, member: "m", kind: "voter" }] as const;
-  for (const [reduced, version] of [[record, 2], [null, 1]] as const) {
-    const membership = { cluster: "c", epoch: 1, members, reduced };
+  const cases = [
+    [{ reduced: record, vacancy: true }, 3],
+    [{ reduced: record }, 2],
+    [{ reduced: null, vacancy: true }, 1],
+    [{ reduced: null }, 1],
+  ] as const;
+  for (const [fields, version] of cases) {
+    const membership = { cluster: "c", epoch: 1, members, ...fields };
     await store.saveDurable({ ...freshDurable("m"), membership });
     assert.equal(JSON.parse(await files.read("test", path) ?? "").version, version);
     const again = await Store.open(files, path, { member: "m" });
-    assert.deepEqual(again.current.durable.membership?.reduced, reduced);
+    assert.deepEqual(again.current.durable.membership, membership);
   }
 });

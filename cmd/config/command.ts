@@ -113,7 +113,8 @@ const downgrade = command({
     const reason = await whyNoRollback(env, config);
     if (reason !== null) {
       throw new CommandError(`Cannot roll back now: ${reason}`, {
-        next: "bring the missing servers back, run xenon status --wait, and repeat the command",
+        next:
+          "bring the missing servers back or finish their replacement, run xenon status --wait, and repeat the command",
       });
     }
     const edited = downgradeValues(text);

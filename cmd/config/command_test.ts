@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readConfigText } from "../../agent/config/config.ts";
 import { effectiveSettings } from "../../agent/config/effective_settings.ts";
+import { encodeState } from "../../agent/state/codec.ts";
 import {
   createFakeCluster,
   type FakeNode,
@@ -11,6 +12,7 @@ import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { exitCodes } from "../exit.ts";
 import type { FileFindings, Services } from "../ports.ts";
 import { run } from "../program.ts";
+import { whyNoRollback } from "./rollback.ts";
 
 const good = '[server]\nendpoint = "127.0.0.1:8801"\n[mysql]\npasswd = "s3cret"\n';
 const fine: FileFindings = { problems: [], warnings: [] };
@@ -208,4 +210,22 @@ mysql.passwd\t\t(hidden)
   const older = { settings: first.settings.filter(({ key }) => key !== "min-acknowledgements") };
   const same = await ask("config show --all", "node.settings", [first, first, older]);
   assert.deepEqual([same.code, same.stdout], [0, "All settings are the same on these nodes\n"]);
+});
+
+Deno.test("a rollback to 0.8.0 is refused only during a replacement under a record", async () => {
+  const filesWith = (vacancy: boolean): Record<string, string> => ({
+    "/etc/xenon/xenon.toml": `${good}[raft]\nmeta-datadir = "/meta"\n`,
+    "/meta/state.json": encodeState({
+      durable: { membership: { reduced: { leader: "a" }, vacancy } },
+    }),
+  });
+  const { code, stderr } = await xenon("config downgrade", { files: filesWith(true) });
+  assert.notEqual(code, exitCodes.ok);
+  assert.match(stderr, /being replaced.*0\.8\.0 and earlier/s);
+  for (const vacancy of [true, false]) {
+    const env = createFakeEnvironment({
+      readText: (path) => Promise.resolve(filesWith(vacancy)[path]),
+    });
+    assert.equal(await whyNoRollback(env, undefined, "0.8.0") !== null, vacancy);
+  }
 });

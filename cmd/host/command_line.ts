@@ -24,7 +24,10 @@ export async function runCommandLine(args: readonly string[], version: string): 
     return await (await import("./removal.ts")).prepareRemoval(createEnvironment(version));
   }
   if (args[0] === "__before-rollback") {
-    await (await import("../config/rollback.ts")).warnOfRollback(createEnvironment(version));
+    await (await import("../config/rollback.ts")).warnOfRollback(
+      createEnvironment(version),
+      args[1],
+    );
     return 0;
   }
   if (args[0] === "__after-installation") {
