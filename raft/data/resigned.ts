@@ -17,10 +17,20 @@ import {
 /** At ten polls a second, these cover the time for which a leader continues without replies. */
 const advancesMax = 150;
 
+/** The last polled GTID set without that of the election, which can be very long. */
+export function sinceElection({ positions }: Config, { base, server }: Leader): Position {
+  return positions.subtract(server.position, base.position);
+}
+
 /** The leader's recent advances, including this poll if it shows new transactions. */
-export function advancesWith(state: Leader, view: ServerView, at: Millis): Leader["advances"] {
-  const { advances, server: { position: before } } = state;
-  return view.position === before ? advances : [...advances.slice(1 - advancesMax), { at, before }];
+export function advancesWith(
+  config: Config,
+  state: Leader,
+  view: ServerView,
+  at: Millis,
+): Leader["advances"] {
+  if (view.position === state.server.position) return state.advances;
+  return [...state.advances.slice(1 - advancesMax), { at, before: sinceElection(config, state) }];
 }
 
 /** Remembers the first resignation of the latest term. A revert notice can come from any member. */
@@ -58,13 +68,14 @@ export function lostSinceSnapshot(
   if (resigned?.term !== durable.term || resigned.executed === undefined) return EMPTY_POSITION;
   // A resumed leader may not have polled its server yet.
   if (server.origin !== base.origin) return EMPTY_POSITION;
-  const own = (set: Position) => positions.ofOrigin(set, base.origin);
+  const own = (set: Position) =>
+    positions.ofOrigin(positions.subtract(set, base.position), base.origin);
   const last = own(resigned.executed);
   // If a poll has shown the same transactions, the snapshot may have had them all.
   const polled = [...advances.map(({ before }) => before), server.position];
   if (polled.some((set) => own(set) === last)) return EMPTY_POSITION;
   const kept = advances.find(({ at }) => at > (acks[from] ?? -Infinity))?.before ?? server.position;
-  return positions.subtract(positions.subtract(last, kept), base.position);
+  return positions.subtract(last, kept);
 }
 
 /**

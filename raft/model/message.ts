@@ -252,7 +252,7 @@ export interface Resign {
   readonly term: number;
   /** The sender's server went back in time, so a pause must not wait for it; see reverted.ts. */
   readonly reverted?: true;
-  /** The GTID set of the leader's last poll; see resigned.ts. Versions up to 0.8.0 omit it. */
+  /** The leader's transactions since its election; see resigned.ts. Versions up to 0.8.0 omit it. */
   readonly executed?: Position;
 }
 

@@ -270,7 +270,7 @@ export function leaderServer(
   const durable = withUnsafeSettings(state.durable, view);
   const written = durable === state.durable ? [] : [persisting(durable)];
   const why = state.why?.name === "server_stalled" ? null : state.why;
-  const advances = advancesWith(state, view, at);
+  const advances = advancesWith(config, state, view, at);
   const updated = { ...state, durable, server: view, advances, stalledSince: null, why };
   // Decided on a fresh poll, because the promotion continues as soon as the applier is done.
   const node = soonerSuccessor(config, updated, at);

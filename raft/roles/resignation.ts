@@ -2,6 +2,7 @@
 import type { Effect } from "../model/effect.ts";
 import { type Fencing, hasMarker, type Leader, type State } from "../model/state.ts";
 import type { Config, Durable, Millis } from "../model/types.ts";
+import { sinceElection } from "../data/resigned.ts";
 import { hasAnswered } from "./peer_status.ts";
 import {
   commonOf,
@@ -41,7 +42,11 @@ export function resign(
   const succession = { term, replies: {}, decideAt, unreachable, writable, ...yielded };
   const resigned: Leader = { ...state, durable, succession };
   const [next, effects] = fenceServer(resigned, how.why);
-  const announcements = toAll(others, { kind: "resign", term, executed: state.server.position });
+  const announcements = toAll(others, {
+    kind: "resign",
+    term,
+    executed: sinceElection(config, state),
+  });
   // The fence of a healthy server starts first, while the replicas acknowledge its last commits.
   const ordered = isOrderly(how.why)
     ? [...effects, ...announcements]
