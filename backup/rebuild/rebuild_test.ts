@@ -41,6 +41,26 @@ const output = [
   "This node was rebuilt from b:1 in 0 s",
 ];
 
+Deno.test("rebuild() marks its short steps as details, but not its progress and result", async () => {
+  const shown: string[] = [];
+  const report = (line: string, kind = "main") => void (kind === "main" && shown.push(line));
+  await rebuildServer(optionsOf(new FakeNode()), { ...taskOf().task, report }, rebuildRequest);
+  assert.deepEqual(
+    shown.map((line) => line.split(" ")[0]),
+    [
+      "Donor:",
+      "Stopped",
+      "Copying",
+      "Copied",
+      "Started",
+      "Verified:",
+      "Replicating",
+      "Caught",
+      "This",
+    ],
+  );
+});
+
 Deno.test("rebuild() reports all steps in order", async () => {
   const node = new FakeNode();
   const { task, lines, journal } = taskOf();

@@ -57,7 +57,10 @@ class Agents {
       if (this.left.size < (this.lost === "" ? 3 : 2)) this.violations.push("a member could elect");
       this.steps.add(`${id} ${params.step}`);
     }
-    return { changes: [], manual: [], sentences: [] };
+    const manual = id === primary
+      ? ["Start MySQL at boot", "Keep the address"]
+      : ["Start MySQL at boot"];
+    return { changes: ["STOP REPLICA"], manual, sentences: [] };
   }
 
   #inspection(id: string): unknown {
@@ -86,6 +89,19 @@ Deno.test("a release that is interrupted at any call is finished from any member
       assert.deepEqual(agents.steps, whole.steps);
     }
   }
+});
+
+Deno.test("a release prints each remaining task once, and only its dry run the statements", async () => {
+  const agents = new Agents();
+  assert.match((await agents.release(last, "--dry-run")).stdout, /STOP REPLICA/);
+  const { stdout } = await agents.release(last);
+  assert.doesNotMatch(stdout, /STOP REPLICA/);
+  assert.deepEqual(stdout.trimEnd().split("\n").slice(-4), [
+    guideNodes.join(", "),
+    "  Start MySQL at boot",
+    primary,
+    "  Keep the address",
+  ]);
 });
 
 Deno.test("a dry run and an unreachable member change nothing, also with --force", async () => {
