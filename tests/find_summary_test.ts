@@ -219,8 +219,12 @@ Deno.test("a burst of a usual shape gets the other tables of its transactions", 
   const selectionOf = (commits: Commit[]) =>
     summarizeTable("orders", commits, correct)[0]?.selection;
   assert.deepEqual(selectionOf(mistake)?.shapes, [amount, paid, stock]);
-  const { shapes, sessions } = selectionOf(inSessions(mistake, () => 9))!;
-  assert.deepEqual([shapes, sessions?.length], [[paid, amount, stock], 1]);
+  const { tables, sessions } = selectionOf(inSessions(mistake, () => 9))!;
+  assert.deepEqual([tables.map(({ name }) => name), sessions?.length], [[
+    "orders",
+    "items",
+    "stock",
+  ], 1]);
 });
 
 Deno.test("a repaired burst is not offered again, but the part that an undo has left is", () => {

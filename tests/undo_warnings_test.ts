@@ -35,8 +35,8 @@ function amongTraffic(seed: number, { sessions, more: [start, count] = [0, 0], i
     const isInRange = at >= range.from && at <= range.to;
     const isOther = !!sessions && !isOwn;
     const counts = new Map([[price, 1]]);
-    if (isInRange && !isOther) surroundings.addSelected(transaction, counts, false);
-    else surroundings.addKept(transaction, counts, isInRange, isOther);
+    if (isInRange && !isOther) surroundings.addSelected(transaction, counts, false, 9);
+    else surroundings.addKept(transaction, counts, isInRange, isOwn ? 9 : 100 + index);
   }
   return surroundings.warnings({ startedAt: 1_095_000, now: 1_100_000, lacksLead: false });
 }
@@ -56,12 +56,10 @@ Deno.test("the rest of a loop is found among usual changes", () => {
     amongTraffic(1, { sessions: true, ...loop })
       .map(({ reason, wider }) => [reason, wider && wider.sessions?.length]);
   assert.deepEqual(found({ more: [1_010_010, 1], isMoreOwn: true }), [["after", 1]]);
-  assert.deepEqual(found({ more: [990_000, 200] }), [["before", undefined]]);
-  assert.deepEqual(found({ more: [1_002_000, 300] }), [["otherSessions", undefined]]);
+  assert.deepEqual(found({ more: [990_000, 200] }), [["before", null]]);
+  assert.deepEqual(found({ more: [1_002_000, 300] }), [["otherSessions", null]]);
 });
 
-Deno.test("no command includes other sessions that write as fast as the script all the time", () => {
-  const found = amongTraffic(1, { sessions: true, more: [700_000, 39_000] });
-  assert.ok(found.some(({ reason }) => reason === "before"));
-  assert.deepEqual(found.flatMap(({ wider }) => wider ?? []), []);
+Deno.test("other sessions that write as fast as the script all the time are no warning", () => {
+  assert.deepEqual(amongTraffic(1, { sessions: true, more: [700_000, 39_000] }), []);
 });

@@ -55,6 +55,7 @@ export async function withStoredNames(
 export async function checkLogged(
   primary: TableReader,
   log: TableLog,
+  selected: ReadonlySet<TableLog>,
   refuse: Refuse,
 ): Promise<void> {
   refuse(alterationRefusal(log));
@@ -62,5 +63,9 @@ export async function checkLogged(
   if (cascading.length === 0) return;
   const message = `a foreign key cascades from ${tableLabel(log.table)} to ` +
     `${cascading.map(tableLabel).join(", ")}, and the binary log lacks the rows that it changed`;
-  refuse(new UndoRefusal("cascade", message, await withDescendants(primary, cascading)));
+  const refusal = new UndoRefusal("cascade", message, await withDescendants(primary, cascading));
+  refusal.hasOnlyDeletes = selected.values().every(({ verbs }) =>
+    verbs.size === 1 && verbs.has("DELETE")
+  );
+  refuse(refusal);
 }

@@ -5,7 +5,6 @@ import { emptySet, subtract, union } from "../../mysql/gtid.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { type Query, text } from "../../mysql/sql/rows.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
-import { mayMatch } from "../archive/find.ts";
 import { readSince } from "../archive/find_on_server.ts";
 import { openPieces, piecesIn, SegmentReader } from "../archive/pieces.ts";
 import { type Statement, touchesTable } from "../archive/statement_text.ts";
@@ -19,6 +18,8 @@ import { ShapeReader } from "./shape_reader.ts";
 import { type Period, Summarizer, type Summary } from "./summary.ts";
 
 export interface PeriodOptions extends Period {
+  /** A script may continue in other tables after `to`, so the reading ends only here. */
+  readonly until: number;
   /** TABLE or DATABASE.TABLE. */
   readonly table: string | null;
   /** The segments of the current history, in the order of the log. */
@@ -40,7 +41,7 @@ const disorderMs = 2_000;
 export async function summarizePeriod(options: PeriodOptions): Promise<Summary> {
   const { from, to, table, archive, connect, query, progress } = options;
   const earlierMs = Math.min(comparedMs.max, Math.max(comparedMs.min, to - from));
-  const times = { from: from - earlierMs, to };
+  const times = { from: from - earlierMs, to: options.until };
   const shapes = new ShapeReader(query);
   const concerns = (statement: Statement) => table === null || touchesTable(statement, table);
   // Comparing the names takes longer than reading a transaction.
@@ -54,13 +55,13 @@ export async function summarizePeriod(options: PeriodOptions): Promise<Summary> 
   const summarizer = new Summarizer(options, isWanted);
   let bytesDone = 0;
   const read = async (file: LogFile, transaction: Transaction) => {
-    if (transaction.at < times.from || transaction.at > to) return;
+    if (transaction.at < times.from || transaction.at > times.to) return;
     const outline = await readOutline(file, transaction, (statement) => {
       if (concerns(statement)) summarizer.addStatement(transaction, statement);
     });
     if (outline.tables.size === 0) return;
-    // A deleted row of another table may be a child of a wanted one.
-    const hasWanted = outline.tables.values()
+    // Other tables may have the rest of a script, or the children of a deleted row.
+    const hasWanted = shapes.hasRoom || outline.tables.values()
       .some((one) => one.verbs.has("DELETE") || one.verbs.size > 0 && isWanted(one));
     const counts = await shapes.count(file, transaction, outline, () => hasWanted);
     summarizer.add(transaction, counts, outline.marked, outline.thread);
@@ -75,10 +76,9 @@ export async function summarizePeriod(options: PeriodOptions): Promise<Summary> 
     if (segment.damaged || !isReadable(segment, repository.recipients)) continue;
     try {
       const record = mayOverlap(segment, times) ? await records!.read(segment) : null;
-      const search = { table, text: null, since: times.from, until: to, limit: 0 };
-      const pieces = record !== null && mayMatch(repository, record, search)
+      const pieces = record !== null
         ? piecesIn(record, subtract(segment.gtids, covered))
-          .filter(({ firstAt, lastAt }) => lastAt >= times.from && firstAt <= to)
+          .filter(({ firstAt, lastAt }) => lastAt >= times.from && firstAt <= times.to)
         : [];
       for await (const { piece, file } of openPieces(repository, pieces)) {
         for (const one of file.transactions()) if (holds(piece.gtids, one)) await read(file, one);
@@ -98,7 +98,7 @@ export async function summarizePeriod(options: PeriodOptions): Promise<Summary> 
       await read(file, transaction);
     }
     progress(bytesDone += file.size);
-    if (Number.isFinite(firstAt) && firstAt > to + disorderMs) break;
+    if (Number.isFinite(firstAt) && firstAt > times.to + disorderMs) break;
   }
   const summary = summarizer.finish();
   const entries = await Array.fromAsync(summary.entries, async (entry) => {

@@ -98,15 +98,8 @@ export class Preparation implements AsyncDisposable {
     options.progress("Reading the binary log");
     const history = this.#resources.use(await History.open(parts));
     const scan = await this.#readLog(history, { ...parts, beginsAt: history.beginsAt });
-    const hasOnlyDeletes = scan.selected.values().every(({ verbs }) =>
-      verbs.size === 1 && verbs.has("DELETE")
-    );
     for (const log of scan.selected) {
-      await checkLogged(
-        primary,
-        log,
-        (refusal) => refuse(refusal && Object.assign(refusal, { hasOnlyDeletes })),
-      );
+      await checkLogged(primary, log, scan.selected, refuse);
       if (this.#isForReview) refuse(redefinitionRefusal(log));
     }
     await scan.checkKeptCascades();

@@ -43,6 +43,8 @@ export interface SampleValue {
 export interface Sample extends TableName {
   readonly kind: ChangeKind;
   readonly conflict: ConflictReason | null;
+  /** Other work came between two selected changes, so `before` and `after` also differ by that. */
+  readonly changedBetween?: boolean;
   readonly values: readonly SampleValue[];
 }
 
@@ -94,6 +96,7 @@ export async function* readSamples(plan: Plan): AsyncGenerator<Sample> {
         name: table.name,
         kind: kindOf(table, Number(change)),
         conflict: isConflict(state) ? state : null,
+        ...betweenOf(table, Number(change)),
         values: columns.map((column, at) => ({
           column: column.label,
           isKey: table.key.columns.includes(column),
@@ -106,6 +109,10 @@ export async function* readSamples(plan: Plan): AsyncGenerator<Sample> {
       };
     }
   }
+}
+
+function betweenOf({ log, records, first }: ChangedTable, change: number) {
+  return log.tracker.wasChangedBetween(records.at(change - first)) ? { changedBetween: true } : {};
 }
 
 /** The values on the primary that prevent this change from being undone. */
@@ -156,7 +163,13 @@ export async function writeConflicts({ tables, states, decoder }: Changes, path:
       for await (const [number, ...row] of rows) {
         const change = kindOf(table, Number(number));
         const reason = states.of(Number(number));
-        const head = JSON.stringify({ schema: table.schema, table: table.name, change, reason });
+        const head = JSON.stringify({
+          schema: table.schema,
+          table: table.name,
+          change,
+          reason,
+          ...betweenOf(table, Number(number)),
+        });
         write(`${head.slice(0, -1)},"before":`);
         writeRow(write, columns, change === "inserted" ? null : row);
         write(',"after":');

@@ -91,6 +91,7 @@ export class RowTracker {
   readonly #exists: NumberList;
   readonly #isRestored: NumberList;
   readonly #conflicts: NumberList;
+  readonly #changedBetween: NumberList;
   /** The transaction that restored the row, or the only cause of its conflict; 0 if no undo can end that. */
   readonly #causes: NumberList;
   /** The last value of `#transaction` with which the selection inserted or deleted the row. */
@@ -122,6 +123,7 @@ export class RowTracker {
     this.#exists = list();
     this.#isRestored = list();
     this.#conflicts = list();
+    this.#changedBetween = list();
     this.#causes = list();
     this.#replacedIn = list();
     this.#replaceable = list();
@@ -201,6 +203,11 @@ export class RowTracker {
     return this.#store.get(this.#rows[side].at(record));
   }
 
+  /** Whether other work wrote a selected column between two selected changes of the row. */
+  wasChangedBetween(record: number): boolean {
+    return this.#changedBetween.at(record) === 1;
+  }
+
   stateOf(record: number): State {
     const conflict = this.#conflictOf(record);
     if (conflict === "reverted") return "changed";
@@ -266,6 +273,7 @@ export class RowTracker {
     // A cascade or a session without binary logging leaves no event.
     if (this.#guarded(old, latest).some((at) => latest[at] !== undefined && !isKept(at))) {
       this.#setConflict(record, "changed", null);
+      this.#changedBetween.set(record, 1);
     }
     const merged = old &&
       old.map((value, at) =>

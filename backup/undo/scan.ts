@@ -217,11 +217,10 @@ export class Scan implements LogReader {
       throw new UndoRefusal("shapes", "its changes have too many shapes for --shape");
     }
     if (await this.#addRows(file, transaction, outline, counts)) {
-      this.surroundings.addSelected(transaction, counts, outline.marked !== null);
+      this.surroundings.addSelected(transaction, counts, outline.marked !== null, outline.thread);
       return this.#addSelected(file, transaction, outline);
     }
-    const isOwn = selectsSession(selection, transaction, outline.thread);
-    this.surroundings.addKept(transaction, counts, true, !isOwn);
+    this.surroundings.addKept(transaction, counts, true, outline.thread);
     if (selection.tables.length > 0) return;
     this.#statement ??= outline.statement;
     if (outline.isXa) this.#refuse(transactionRefusal(outline, gtidOf(transaction)));
@@ -233,8 +232,7 @@ export class Scan implements LogReader {
     const isWanted = (table: MappedTable) =>
       this.#isClosed ? this.#logs.has(keyOf(table)) : marked !== null || this.#concerns(table);
     const counts = await this.#options.shapes.count(file, transaction, outline, isWanted);
-    const isOwn = selectsSession(this.#options.selection, transaction, outline.thread);
-    if (marked === null) this.surroundings.addKept(transaction, counts, false, !isOwn);
+    if (marked === null) this.surroundings.addKept(transaction, counts, false, outline.thread);
     else this.surroundings.addUndo(marked, counts);
   }
 

@@ -1,6 +1,6 @@
 /** Which client sessions made the changes of a shape, in bounded memory. Pure. */
 import type { Shape } from "./shapes.ts";
-import { joined, rowsIn, type Stretch } from "./timeline.ts";
+import { joined, type Stretch } from "./timeline.ts";
 
 /** The thread ID that the binary log has for a transaction. Only one server's IDs can be compared. */
 export interface Session {
@@ -10,7 +10,8 @@ export interface Session {
 }
 
 const serverCharacters = 8;
-const chosenMax = 8;
+/** A printed command names at most this many. */
+export const sessionsMax = 8;
 /** A session with less of a burst may be a short connection of the application. */
 const sessionShareMin = 0.02;
 const sessionTransactionsMin = 3;
@@ -29,6 +30,10 @@ export function parseSession(text: string): Session | null {
   return found && { id: Number(found[1]), server: found[2] ?? "" };
 }
 
+export function sessionKey(thread: number, source: string): string {
+  return `${thread}@${source.slice(0, serverCharacters)}`;
+}
+
 export function isSession({ id, server }: Session, source: string, thread: number | null): boolean {
   return id === thread && source.startsWith(server);
 }
@@ -39,7 +44,7 @@ export class SessionCounts {
 
   add(shape: Shape, thread: number, stretch: Stretch): void {
     const own = this.#byShape.get(shape) ?? new Map<string, Stretch>();
-    const key = `${thread}@${stretch.first.source.slice(0, serverCharacters)}`;
+    const key = sessionKey(thread, stretch.first.source);
     const earlier = own.get(key);
     this.#byShape.set(shape, own.set(key, earlier ? joined(earlier, stretch) : stretch));
     const keptMax = Math.max(2, Math.min(64, Math.floor(8_000 / this.#byShape.size)));
@@ -63,13 +68,14 @@ export class SessionCounts {
       one.transactions >= sessionTransactionsMin && one.rows >= sessionShareMin * burst.rows &&
       liesWithin(one, burst)
     );
-    if (chosen.length === 0 || chosen.length > chosenMax) return null;
+    if (chosen.length === 0 || chosen.length > sessionsMax) return null;
     const stretches = chosen.map(([, one]) => one);
-    const { transactions } = stretches.reduce(joined);
+    const own = stretches.reduce(joined);
+    const { first, last } = joined(own, burst);
     return {
       sessions: chosen.map(([key]) => parseSession(key)!),
       // The whole burst is in the range, because the first changes of a session may have been dropped.
-      stretch: { ...stretches.reduce(joined, burst), transactions, rows: rowsIn(stretches) },
+      stretch: { ...own, first, last },
     };
   }
 }

@@ -12,8 +12,8 @@ import type { TableName } from "../../mysql/verify/table.ts";
 import { isTable } from "../restore/table_names.ts";
 import { changesIn, type Layout, prefixBytes } from "./image_events.ts";
 import { type MappedTable, type Outline, readRowEvents } from "./outline.ts";
-import { isSame } from "./rows.ts";
-import type { Shape, ShapeCounts } from "./shapes.ts";
+import { isSame, type Value } from "./rows.ts";
+import type { Shape, ShapeCounts, Written } from "./shapes.ts";
 import type { RowEvent } from "./table_log.ts";
 
 interface NamedColumn {
@@ -26,13 +26,14 @@ interface NamedColumn {
 interface KnownTable extends TableName {
   readonly columns: readonly NamedColumn[];
   /** By the kind and the changed positions, and by the kind and the names. */
-  readonly shapes: Map<string, Shape>;
+  readonly shapes: Map<string, Shape & { readonly written: Map<string, Written> }>;
   last: { readonly map: Uint8Array; readonly layout: Layout | null } | null;
 }
 
 /** These limit the memory. Each table and shape takes about 1 kB. */
 const tablesMax = 5_000;
 const shapesMax = 10_000;
+const valueBytesMax = 32;
 
 export class ShapeReader {
   /** Some changes were left out, because there are too many shapes or a column has an unknown type. */
@@ -43,6 +44,11 @@ export class ShapeReader {
 
   constructor(query: Query) {
     this.#query = query;
+  }
+
+  /** Whether tables that nobody has asked for can be counted without displacing the others. */
+  get hasRoom(): boolean {
+    return 2 * this.#tables.size < tablesMax && 2 * this.#shapeCount < shapesMax;
   }
 
   async count(
@@ -83,7 +89,18 @@ export class ShapeReader {
       const changed = layout.positions.filter((at) =>
         after![at] !== undefined && !isSame(before![at], after![at])
       );
-      return this.#shapeOf(table, verb, layout.width, changed);
+      const shape = this.#shapeOf(table, verb, layout.width, changed);
+      if (shape === null || layout.width !== table.columns.length) return shape;
+      for (const at of changed) {
+        const { label, isMaintained } = table.columns[at]!;
+        if (isMaintained) continue;
+        const known = shape.written.get(label);
+        shape.written.set(label, {
+          before: constantOf(known?.before, before![at]),
+          after: constantOf(known?.after, after![at]),
+        });
+      }
+      return shape;
     });
   }
 
@@ -102,7 +119,7 @@ export class ShapeReader {
     const columns = (written.length > 0 ? written : all).map(({ label }) => label);
     const parents = (verb === "DELETE" ? table.columns : all).flatMap((one) => one.parents);
     const named = JSON.stringify([verb, columns]);
-    const shape = shapes.get(named) ?? { schema, name, verb, columns, parents };
+    const shape = shapes.get(named) ?? { schema, name, verb, columns, parents, written: new Map() };
     shapes.set(named, shape).set(logged, shape);
     return shape;
   }
@@ -128,6 +145,13 @@ export class ShapeReader {
     const table = { schema, name, columns, shapes: new Map(), last: null };
     this.#tables.set(keyOf(table), table);
   }
+}
+
+/** `known` is undefined for the first row. A value of an event must be copied. */
+function constantOf(known: Uint8Array | null | undefined, value: Value): Uint8Array | null {
+  if (known === null || value === undefined || value.length > valueBytesMax) return null;
+  if (known === undefined) return new Uint8Array(value);
+  return isSame(known, value) ? known : null;
 }
 
 function layoutOf(table: KnownTable, map: Uint8Array): Layout | null {

@@ -3,6 +3,7 @@ import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
 import { quoteIdentifier } from "../../mysql/sql/quote.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
 import { formatTablePattern, parseTablePattern } from "../restore/target.ts";
+import { isSame } from "./rows.ts";
 
 export interface ShapeName extends TableName {
   readonly verb: RowVerb;
@@ -14,6 +15,14 @@ export interface ShapeName extends TableName {
 export interface Shape extends ShapeName {
   /** The tables from which a foreign key can have cascaded into this change. */
   readonly parents: readonly TableName[];
+  /** By column: what the updates that were read so far have written. */
+  readonly written?: ReadonlyMap<string, Written>;
+}
+
+/** A value is null once the rows have had different ones, or a long one. */
+export interface Written {
+  readonly before: Uint8Array | null;
+  readonly after: Uint8Array | null;
 }
 
 /** The number of rows that a transaction changed, by shape. */
@@ -51,6 +60,14 @@ export function isSameShape(one: ShapeName, other: ShapeName): boolean {
 /** Whether both update the same column. One statement does so if some rows already had a new value. */
 export function sharesColumn(one: ShapeName, other: ShapeName): boolean {
   return isSameTable(one, other) && commonColumns(one, other) > 0;
+}
+
+/** Whether `one` sets a column from various values to a constant, and `other` always to another value. */
+export function assignsOtherValue(one: Shape, other: Shape): boolean {
+  return [...one.written ?? []].some(([label, { before, after }]) => {
+    const value = other.written?.get(label)?.after;
+    return before === null && !!after && !!value && !isSame(after, value);
+  });
 }
 
 /** Whether both update one table, and only one has positions for names, so that they cannot be compared. */

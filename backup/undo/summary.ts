@@ -6,19 +6,28 @@ import type { TableName } from "../../mysql/verify/table.ts";
 import { type Statement, touchesTable } from "../archive/statement_text.ts";
 import { findBurst, isSignificant } from "./bursts.ts";
 import { changesData } from "./logged_sql.ts";
+import { findScripts, merged, SessionLog, type Work } from "./scripts.ts";
 import { ofShapes, type Selection, type TimeRange, unfiltered } from "./selection.ts";
-import { liesWithin, SessionCounts } from "./sessions.ts";
+import { liesWithin, parseSession, SessionCounts } from "./sessions.ts";
 import { dependentsOf, isSameTable, type Shape, type ShapeCounts, sharesColumn } from "./shapes.ts";
-import { EarlierUndos, joined, rowsIn, type Stretch, stretchOf, Timelines } from "./timeline.ts";
+import {
+  companionsMax,
+  EarlierUndos,
+  joined,
+  rowsIn,
+  type Stretch,
+  stretchOf,
+  Timelines,
+} from "./timeline.ts";
 import { usualRowsMax } from "./usual_rate.ts";
 
-/** In the order of the summary, except that the first two are mixed. `load` fills a new table. */
-const kinds = ["new", "burst", "usual", "undone", "load", "undo"] as const;
+/** In the order of the summary, except that the first three are mixed. `load` fills a new table. */
+const kinds = ["script", "new", "burst", "usual", "undone", "load", "undo"] as const;
 
 export interface Entry {
   readonly shape: Shape;
   readonly kind: typeof kinds[number];
-  /** Of a burst, only the burst itself. It counts only the sessions that the selection names. */
+  /** Of a burst, only that. It counts only the selected sessions, and all transactions of a script. */
   readonly stretch: Stretch;
   /** The rows of this shape in the whole period. */
   readonly periodRows: number;
@@ -31,7 +40,7 @@ export interface Entry {
   readonly restoredRows?: number;
   /** Of undone deletes: the tables into which they cascade, and of which no undo has written rows. */
   readonly unrestoredChildren?: readonly TableName[];
-  /** Null for a load, an undo, or what that has reversed. */
+  /** Null for a load, an undo, what that has reversed, and the rest of a script's shape. */
   readonly selection: Selection | null;
 }
 
@@ -67,23 +76,35 @@ interface TableState {
   /** The times of the last insert of its load, and of the first change after that. */
   loadedAt: number;
   usedAt: number | null;
+  /** The session of its first change. */
+  readonly loader: number | null;
 }
 
 /** What another shape has changed in the transactions of a shape. */
 type Companions = Map<Shape, Stretch>;
 
-const companionsMax = 30;
 const pairsMax = 20_000;
 const createdMax = 1_000;
 const loadPauseMs = 10_000;
+/** Smaller inserts of other sessions than the first are the application's. */
+const loadRowsMin = 100;
 const adjacentMs = 1_000;
 const scriptPauseMs = 60_000;
 /** A shape is new only if it would have been expected this often before its first change. */
 const expectedMin = 5;
+/** It must also have been absent for this share of the time, which chance does not explain. */
+const absentShareMin = 0.02;
 /** A new shape is more suspicious than a burst of the same size. */
 const newWeight = 4;
 /** The share of a burst that a narrower selection may leave: always, and if the usual rate explains it. */
 const leftShareMax = { always: 0.05, usual: 0.25 };
+
+const noCommand = {
+  included: new Map<Shape, number>(),
+  kept: new Map<Shape, number>(),
+  selection: null,
+  weight: 0,
+};
 
 export class Summarizer {
   readonly #period: TimeRange;
@@ -94,6 +115,7 @@ export class Summarizer {
   readonly #apart = { load: new Map<Shape, Stretch>(), undo: new Map<Shape, Stretch>() };
   readonly #undos = new EarlierUndos();
   readonly #sessions = new SessionCounts();
+  readonly #work = new SessionLog();
   readonly #companions = new Map<Shape, Companions>();
   #pairs = 0;
   readonly #created: Creation[] = [];
@@ -139,19 +161,21 @@ export class Summarizer {
     const traffic = this.#traffic;
     const isWithin = at >= this.#period.from;
     if (marked !== null) this.#undos.add(marked, counts);
-    let isTraffic = counts.size === 0 && marked === null;
+    const companions = counts.size > 1 ? counts : undefined;
+    const ordinary = new Map<Shape, number>();
     for (const [shape, rows] of counts) {
-      const stretch = stretchOf(transaction, rows, traffic.count);
-      if (marked !== null || this.#isLoad(shape, at)) {
+      const stretch = stretchOf(transaction, rows, traffic.count, companions);
+      if (marked !== null || this.#isLoad(shape, stretch, thread)) {
         if (isWithin) extend(this.#apart[marked === null ? "load" : "undo"], shape, stretch);
         continue;
       }
-      isTraffic = true;
+      ordinary.set(shape, rows);
       (isWithin ? this.#within : this.#earlier).add(shape, stretch);
       if (thread !== null) this.#sessions.add(shape, thread, stretch);
       if (isWithin && counts.size > 1) this.#addCompanions(shape, transaction, counts);
     }
-    if (!isTraffic) return;
+    if (marked !== null || ordinary.size === 0 && counts.size > 0) return;
+    this.#work.add(transaction, thread, ordinary);
     traffic.count++;
     traffic.firstAt = Math.min(traffic.firstAt, at);
     traffic.lastAt = Math.max(traffic.lastAt, at);
@@ -160,9 +184,19 @@ export class Summarizer {
   finish(): Omit<Summary, "comparedFrom" | "isLimited"> {
     const candidates = new Map(this.#within.shapes.map((shape) => [shape, this.#judge(shape)]));
     const entries = new Map<Shape, Entry & Pick<Candidate, "weight">>();
+    const found = findScripts(
+      this.#work,
+      this.#period.from,
+      (shape) => this.#timelineOf(shape)[0]!.first.at,
+    );
+    const scripts = found.filter(({ shapes }) =>
+      [...shapes].every(([shape, own]) => !isPartOfBurst(own, candidates.get(shape), found))
+    );
+    const undone = scripts.filter(({ shapes }) => this.#undos.haveReversed(shapes));
     for (const candidate of candidates.values()) {
-      if (!this.#isWanted(candidate.shape) || candidate.kind === "undone") continue;
-      entries.set(candidate.shape, this.#withSelection(candidate, candidates));
+      if (!this.#isWanted(candidate.shape)) continue;
+      const entry = this.#besideScripts(candidate, scripts, candidates);
+      if (entry !== null) entries.set(candidate.shape, entry);
     }
     // A shape that the command of another selects needs no entry of its own.
     for (const entry of [...entries.values()].sort((one, other) => other.weight - one.weight)) {
@@ -181,8 +215,12 @@ export class Summarizer {
       }
       entries.set(entry.shape, { ...entry, weight });
     }
-    const rank = ({ kind }: Entry) => Math.max(1, kinds.indexOf(kind));
-    const sorted = [...entries.values(), ...this.#entriesApart()].sort((one, other) =>
+    const rank = ({ kind }: Entry) => Math.max(2, kinds.indexOf(kind));
+    const sorted = [
+      ...scripts.filter((one) => !undone.includes(one)).flatMap((one) => this.#scriptEntry(one)),
+      ...entries.values(),
+      ...this.#entriesApart(undone),
+    ].sort((one, other) =>
       rank(one) - rank(other) || other.weight - one.weight || other.stretch.rows - one.stretch.rows
     );
     return { ...this.#period, entries: sorted, statements: this.#statements };
@@ -193,17 +231,80 @@ export class Summarizer {
     return this.#apart.undo.keys().some((shape) => isSameTable(shape, table));
   }
 
-  #isLoad({ schema, name, verb }: Shape, at: number): boolean {
+  #timelineOf(shape: Shape): readonly Stretch[] {
+    return [...this.#earlier.of(shape), ...this.#within.of(shape)];
+  }
+
+  /** One entry for all its tables, under its first listed shape. Empty if it has none. */
+  #scriptEntry({ sessions, whole, shapes }: Work) {
+    const shape = shapes.keys().find(this.#isWanted);
+    if (shape === undefined) return [];
+    const stretch = shapes.get(shape)!;
+    const included = new Map([...shapes].map(([one, { rows }]) => [one, rows]));
+    const hasNew = included.entries().some(([one, rows]) => rowsIn(this.#timelineOf(one)) === rows);
+    included.delete(shape);
+    const filters = ofShapes([...shapes.keys()]);
+    const selection = whole.transactions === 1
+      ? { ...unfiltered, range: parse(gtidOf(whole.first)) }
+      : {
+        ...unfiltered,
+        // Several --shape options would leave out the transactions that lack the first.
+        ...shapes.size === 1 ? filters : { tables: filters.tables },
+        range: { from: whole.first.at, to: whole.last.at },
+        sessions: sessions.map((one) => parseSession(one)!),
+      };
+    return {
+      shape,
+      kind: "script" as const,
+      stretch: { ...whole, rows: stretch.rows },
+      periodRows: rowsIn(this.#within.of(shape)),
+      occurredBefore: this.#timelineOf(shape)[0]!.first.at < stretch.first.at,
+      included,
+      kept: new Map(),
+      selection,
+      weight: whole.rows * (hasNew ? newWeight : 1),
+    };
+  }
+
+  /** The rest of a script's shape gets no command, because that would select the script too. */
+  #besideScripts(
+    candidate: Candidate,
+    scripts: readonly Work[],
+    candidates: ReadonlyMap<Shape, Candidate>,
+  ) {
+    const { shape, kind, stretch, periodRows } = candidate;
+    const parts = partsOf(shape, scripts);
+    if (!parts.some((one) => overlap(one, stretch))) {
+      return kind === "undone" ? null : this.#withSelection(candidate, candidates);
+    }
+    const all = this.#within.of(shape).reduce(joined);
+    const rows = periodRows - rowsIn(parts);
+    const transactions = parts.reduce((left, one) => left - one.transactions, all.transactions);
+    if (rows <= 0) return null;
+    return {
+      ...candidate,
+      ...noCommand,
+      kind: "usual" as const,
+      stretch: { ...all, rows, transactions },
+    };
+  }
+
+  #isLoad(
+    { schema, name, verb }: Shape,
+    { first: { at }, rows }: Stretch,
+    thread: number | null,
+  ): boolean {
     const key = `${schema}.${name}`;
     const table = this.#tables.get(key) ?? {
       name,
       created: this.#created.findLast((statement) => touchesTable(statement, key)) ?? null,
       loadedAt: at,
       usedAt: null,
+      loader: thread,
     };
     this.#tables.set(key, table);
     const continues = table.created !== null && verb === "INSERT" &&
-      at - table.loadedAt <= loadPauseMs;
+      at - table.loadedAt <= loadPauseMs && (thread === table.loader || rows >= loadRowsMin);
     if (continues && table.usedAt === null) table.loadedAt = at;
     else table.usedAt ??= at;
     return table.usedAt === null;
@@ -254,14 +355,15 @@ export class Summarizer {
     const share = Math.min(1, rows / (this.#traffic.count - preceding));
     // Without enough earlier traffic, what lasts all the time is more likely the application's.
     const absence = 1.05 - (stretch.last.at - stretch.first.at) / spanMs;
-    const isUnexpected = (preceding - (created?.preceding ?? 0)) * share >= expectedMin;
+    const isUnexpected = (preceding - (created?.preceding ?? 0)) * share >= expectedMin &&
+      stretch.first.at - startsAt >= absentShareMin * spanMs;
     return { ...common, kind: "new", weight: rows * (isUnexpected ? newWeight : absence ** 2 / 2) };
   }
 
   #withSelection(candidate: Candidate, candidates: ReadonlyMap<Shape, Candidate>) {
     const { shape, stretch } = candidate;
-    const companions = [...this.#companions.get(shape) ?? []].filter(([, { first, last }]) =>
-      last.at >= stretch.first.at && first.at <= stretch.last.at
+    const companions = [...this.#companions.get(shape) ?? []].filter(([, one]) =>
+      overlap(one, stretch)
     );
     const dependents = dependentsOf([shape], companions.map(([other]) => other));
     const telling = this.#tellingShape(candidate, companions, candidates);
@@ -297,6 +399,13 @@ export class Summarizer {
       ...!isWhole && { ...filters, ...needsShape && { shapes: shapes! } },
       ...script && { sessions: script.sessions },
     };
+    // `companions` counts the whole period.
+    const inSelected = parts[0]!.companions ?? new Map<Shape, number>();
+    for (const [other] of companions) {
+      const counts = included.has(other) ? included : kept;
+      if (inSelected.has(other)) counts.set(other, inSelected.get(other)!);
+      else if (inSelected.size < companionsMax) counts.delete(other);
+    }
     return { ...candidate, stretch: parts[0]!, included, kept, selection };
   }
 
@@ -330,30 +439,60 @@ export class Summarizer {
     return isNearlyAll(script.stretch.rows, candidate) ? script : null;
   }
 
-  *#entriesApart() {
-    const none = { included: new Map(), kept: new Map(), selection: null, weight: 0 };
+  *#entriesApart(undoneScripts: readonly Work[]) {
+    const ofScripts = undoneScripts.length > 0 ? merged(undoneScripts).shapes : null;
     for (const shape of this.#within.shapes.filter(this.#isWanted)) {
       const within = this.#within.of(shape);
-      const repaired = this.#undos.repaired(shape, within);
+      const own = ofScripts?.get(shape);
+      const byTime = this.#undos.repaired(shape, within);
+      // The range of an undo also has the application's changes, which only the sessions tell apart.
+      const repaired = own && (byTime?.rows ?? 0) <= own.rows
+        ? { marked: [own], rows: this.#undos.rowsFor(shape, own) }
+        : byTime;
       if (repaired === null) continue;
       const stretch = repaired.marked.reduce(joined);
       yield {
-        ...none,
+        ...noCommand,
         shape,
         kind: "undone" as const,
         stretch,
         periodRows: rowsIn(within),
-        occurredBefore: this.#earlier.of(shape).length > 0 || repaired.marked[0] !== within[0],
+        occurredBefore: this.#timelineOf(shape)[0]!.first.at < stretch.first.at,
         ...repaired.rows < stretch.rows && { restoredRows: repaired.rows },
       };
     }
     for (const kind of ["load", "undo"] as const) {
       for (const [shape, stretch] of this.#apart[kind]) {
         if (!this.#isWanted(shape)) continue;
-        yield { ...none, shape, kind, stretch, periodRows: stretch.rows, occurredBefore: false };
+        yield {
+          ...noCommand,
+          shape,
+          kind,
+          stretch,
+          periodRows: stretch.rows,
+          occurredBefore: false,
+        };
       }
     }
   }
+}
+
+function partsOf(shape: Shape, scripts: readonly Work[]): readonly Stretch[] {
+  return scripts.flatMap(({ shapes }) => shapes.get(shape) ?? []);
+}
+
+function overlap(one: Stretch, other: Stretch): boolean {
+  return one.last.at >= other.first.at && one.first.at <= other.last.at;
+}
+
+/** Whether `own` lies in a burst that the scripts and the usual rate do not explain. */
+function isPartOfBurst(own: Stretch, candidate: Candidate | undefined, scripts: readonly Work[]) {
+  if (candidate?.kind !== "burst" || !overlap(own, candidate.stretch)) return false;
+  const { shape, stretch, usualRows } = candidate;
+  // In rows, one large request of the application would be enough.
+  const left = partsOf(shape, scripts).filter((one) => overlap(one, stretch))
+    .reduce((count, one) => count - one.transactions, stretch.transactions);
+  return left > Math.max(leftShareMax.always * stretch.transactions, usualRows);
 }
 
 /** Without a cascade, a script deletes the child rows shortly before their parents. */

@@ -2,16 +2,20 @@
 import type { GtidEvent } from "../../mysql/binary_log/events.ts";
 import type { GtidSet } from "../../mysql/gtid.ts";
 import { findBurst } from "./bursts.ts";
+import { findPeers, findSteps, merged, SessionLog, type Work } from "./scripts.ts";
 import {
   leadMs,
   ofShapes,
   passesFilters,
   type Selection,
+  selectsSession,
   selectsTable,
   type TimeRange,
   unfiltered,
 } from "./selection.ts";
+import { parseSession, sessionsMax } from "./sessions.ts";
 import {
+  assignsOtherValue,
   dependentsOf,
   isSameShape,
   type Shape,
@@ -59,6 +63,7 @@ export interface Reading {
 interface Run {
   readonly changes: ShapeCounts;
   readonly stretch: Stretch;
+  /** No command can name those sessions. */
   readonly hasOtherSessions: boolean;
 }
 
@@ -73,8 +78,10 @@ export class Surroundings {
   #whole: Stretch | null = null;
   /** The changes that are kept, apart from those of the selected transactions. */
   readonly #kept = { before: new Timelines(), within: new Timelines(), after: new Timelines() };
-  /** Instead of `#kept`, for the changes that only the session filter excludes. */
+  /** Instead of `#kept`, for the changes of other sessions than the selected ones. */
   readonly #others = { before: new Timelines(), within: new Timelines(), after: new Timelines() };
+  /** Only with a session filter. */
+  readonly #work = { selected: new SessionLog(), others: new SessionLog() };
   readonly #keptInSelected = new Map<Shape, Stretch>();
   readonly #typed = { changes: new Map<Shape, number>(), lastAt: 0 };
   readonly #undos = new EarlierUndos();
@@ -106,7 +113,15 @@ export class Surroundings {
     return at <= Math.max(end, this.#lastSimilarAt) + leadMs;
   }
 
-  addSelected(transaction: GtidEvent, counts: ShapeCounts, isUndo: boolean): void {
+  addSelected(
+    transaction: GtidEvent,
+    counts: ShapeCounts,
+    isUndo: boolean,
+    thread: number | null = null,
+  ): void {
+    if (this.#selection.sessions) {
+      this.#work.selected.add(transaction, thread, this.#compared(counts));
+    }
     this.#firstReadAt = Math.min(this.#firstReadAt, transaction.at);
     // A set of GTIDs has left the transactions between them out on purpose.
     if (this.#times === null) {
@@ -132,16 +147,17 @@ export class Surroundings {
     transaction: GtidEvent,
     counts: ShapeCounts,
     isInRange: boolean,
-    isOtherSession = false,
+    thread: number | null = null,
   ): void {
     const { at } = transaction;
     this.#firstReadAt = Math.min(this.#firstReadAt, at);
     const isBefore = this.#times === null ? this.#whole === null : at < this.#times.from;
     const side = isBefore ? "before" : "after";
     const isTyped = !isInRange && !isBefore && at <= (this.#times?.unitEnd ?? 0);
+    const isExcluded = !selectsSession(this.#selection, transaction, thread);
+    const timelines = isExcluded ? this.#others : this.#kept;
+    if (isExcluded) this.#work.others.add(transaction, thread, this.#compared(counts));
     for (const [shape, rows] of counts) {
-      const isExcluded = isOtherSession && passesFilters(this.#selection, shape);
-      const timelines = isExcluded ? this.#others : this.#kept;
       timelines[isInRange ? "within" : side].add(shape, stretchOf(transaction, rows));
       if (!isBefore && this.#selected.has(shape)) this.#lastSimilarAt = at;
       if (!isTyped || isExcluded || !passesFilters(this.#selection, shape)) continue;
@@ -164,8 +180,12 @@ export class Surroundings {
     const from = this.#times?.from ?? whole.first.at;
     const to = this.#times?.to ?? whole.last.at;
     const beside = this.#beside(now);
-    const before = this.#run(beside, "before", from, marginMs);
-    const after = this.#run(beside, "after", to, marginMs);
+    const peers = this.#peers({ from, to });
+    const before = together(
+      peers.before,
+      this.#run(beside, "before", from, marginMs, peers.before),
+    );
+    const after = together(peers.after, this.#run(beside, "after", to, marginMs, peers.after));
     const { dependents, earliestAt } = this.#dependents(whole, marginMs);
     const added = [...dependents.keys()];
     const wider = (range: TimeRange) =>
@@ -182,19 +202,18 @@ export class Surroundings {
       });
     }
     const hasOthers = before?.hasOtherSessions || after?.hasOtherSessions;
-    const widest = hasOthers ? this.#ofAllSessions(wider(around), beside) : wider(around);
+    const widest = hasOthers ? null : peers.addTo(wider(around));
     if (before) warn("before", { changes: before.changes, at: around.from, wider: widest });
     if (after && around.to > lastAt) {
       warn("after", { changes: after.changes, at: around.to, wider: widest });
     }
-    const { first, last, transactions } = after ? joined(whole, after.stretch) : whole;
+    const { first, last, transactions } = [after, peers.within]
+      .reduce((all, run) => run ? joined(all, run.stretch) : all, whole);
     const isDue = transactions > 2 && now - last.at < 2 * (last.at - first.at) / (transactions - 1);
     if (last.at > startedAt || isDue) warn("ongoing", { at: last.at });
     if (this.#selection.sessions) {
-      const changes = this.#ofOtherSessions(beside, to - from);
-      if (changes.size > 0) {
-        warn("otherSessions", { changes, wider: this.#ofAllSessions(this.#selection, beside) });
-      }
+      const changes = peers.within?.changes ?? this.#ofOtherSessions(beside, to - from);
+      if (changes.size > 0) warn("otherSessions", { changes, wider: peers.within && widest });
     } else if (whole.transactions > 1 && beside.values().some(({ usualRate }) => usualRate > 0)) {
       warn("usualChanges");
     }
@@ -209,6 +228,8 @@ export class Surroundings {
         isSeparate: alone !== null,
       });
     }
+    const steps = this.#earlierSteps(whole);
+    if (steps && dependents.size === 0) warn("dependentRows", { changes: steps.changes });
     const related = this.#related(dependents, { from, to }, marginMs, startedAt);
     if (related.size > 0) warn("relatedChanges", { changes: related });
     const beginsAt = before?.stretch.first.at ?? whole.first.at;
@@ -219,21 +240,59 @@ export class Surroundings {
     return warnings;
   }
 
-  /**
-   * Null if other sessions have written a selected shape before, during and after the range, too often
-   * to be recognized as usual. A busy application does that, so the command could undo correct work.
-   */
-  #ofAllSessions(
-    selection: Selection | null,
-    beside: ReadonlyMap<Shape, Beside>,
-  ): Selection | null {
-    const isContinuous = beside.entries().some(([shape, { usualRate }]) =>
-      usualRate === 0 &&
-      Object.values(this.#others).every((timelines) => timelines.of(shape).length > 0)
+  /** Outside the range, only these shapes are counted, so sessions are compared by them. */
+  #compared(counts: ShapeCounts): ShapeCounts {
+    return new Map(
+      counts.entries().filter(([shape]) =>
+        shape.verb === "DELETE" || selectsTable(this.#selection, shape)
+      ),
     );
-    if (selection === null || isContinuous) return null;
-    const { sessions: _, ...rest } = selection;
-    return rest;
+  }
+
+  /** The other sessions of the same script: before it reconnected, its other workers, or its other runs. */
+  #peers({ from, to }: TimeRange) {
+    const { peers: all, isDistinct } = findPeers(this.#work.selected.all, this.#work.others.all);
+    const passes = (shape: Shape) => passesFilters(this.#selection, shape);
+    const peers = all.filter((one) => this.#runOf([one], passes) !== null);
+    const { before = [], within = [], after = [] } = Object.groupBy(
+      peers,
+      ({ whole }) => whole.last.at < from ? "before" : whole.first.at > to ? "after" : "within",
+    );
+    const addTo = (selection: Selection | null): Selection | null => {
+      if (selection === null || peers.length === 0) return selection;
+      const { sessions: keys, whole: { first, last } } = merged(peers);
+      const sessions = [...selection.sessions!, ...keys.map((one) => parseSession(one)!)];
+      const times = selection.range as TimeRange;
+      const range = { from: Math.min(times.from, first.at), to: Math.max(times.to, last.at) };
+      return isDistinct && sessions.length <= sessionsMax
+        ? { ...selection, range, sessions }
+        : null;
+    };
+    return {
+      before: this.#runOf(before, passes),
+      within: this.#runOf(within, passes),
+      after: this.#runOf(after, passes),
+      addTo,
+    };
+  }
+
+  /** The child rows that a script has deleted in another session. */
+  #earlierSteps(whole: Stretch): Run | null {
+    const { before, within } = this.#others;
+    const deletes = [...before.shapes, ...within.shapes].filter(({ verb }) => verb === "DELETE");
+    const children = dependentsOf(this.#selected.keys(), deletes);
+    const steps = findSteps(this.#work.others.all, children, whole);
+    return this.#runOf(steps, (shape) => children.includes(shape));
+  }
+
+  /** Null if an undo has reversed their changes of the wanted shapes. */
+  #runOf(works: readonly Work[], isWanted: (shape: Shape) => boolean): Run | null {
+    const left = works.filter(({ shapes }) => !this.#undos.haveReversed(shapes))
+      .flatMap(({ shapes }) => [...shapes]).filter(([shape]) => isWanted(shape));
+    if (left.length === 0) return null;
+    const changes = new Map<Shape, number>();
+    for (const [shape, { rows }] of left) addRows(changes, shape, rows);
+    return { changes, stretch: left.map(([, one]) => one).reduce(joined), hasOtherSessions: false };
   }
 
   get #isOneGtid(): boolean {
@@ -256,9 +315,10 @@ export class Surroundings {
       };
       // Beside a single transaction, only those of its size are left, and each may be a mistake.
       const isSingle = own.transactions === 1 && !sessions;
+      const within = sessions ? timelines.within.of(shape) : null;
       beside.set(
         shape,
-        isSingle ? { ...sides, usualRate: 0 } : withoutUsual(sides, own, read, !!sessions),
+        isSingle ? { ...sides, usualRate: 0 } : withoutUsual(sides, own, read, within),
       );
     }
     return beside;
@@ -274,19 +334,23 @@ export class Surroundings {
     return changes;
   }
 
-  /** Follows the selected shapes away from an edge of the range, until they pause for `marginMs`. */
+  /**
+   * Follows the selected shapes away from an edge of the range, until they pause for `marginMs`.
+   * With `peers`, it follows only the selected sessions, so that no change counts twice.
+   */
   #run(
     beside: ReadonlyMap<Shape, Beside>,
     side: "before" | "after",
     edge: number,
     marginMs: number,
+    peers: Run | null,
   ): Run | null {
     const changes = new Map<Shape, number>();
     let stretch: Stretch | null = null;
     let hasOtherSessions = false;
     for (const [shape, { [side]: unusual }] of beside) {
       const ofSessions = this.#selection.sessions && this.#kept[side].of(shape);
-      const all = [...unusual, ...ofSessions ?? []].sort((one, other) =>
+      const all = [...peers ? [] : unusual, ...ofSessions ?? []].sort((one, other) =>
         one.first.at - other.first.at
       );
       const near: Stretch[] = [];
@@ -376,7 +440,9 @@ export class Surroundings {
       if (selected.some((one) => spansAlteration(one, shape))) {
         own = [...inside, ...outside];
         if (!own.some(isNear)) continue;
-      } else if (selected.some((one) => sharesColumn(one, shape))) {
+      } else if (
+        selected.some((one) => sharesColumn(one, shape) && !assignsOtherValue(one, shape))
+      ) {
         const usual = usualRows(outside, range, marginMs, startedAt);
         if (usual === null) own = [...inside, ...outside];
         else if (rowsIn(inside) > usual) own = inside;
@@ -457,6 +523,13 @@ function usualRows(
   const { first, last, rows } = (far.length > 0 ? far : outside).reduce(joined);
   const observedMs = Math.max(0, from - first.at) + Math.max(0, last.at - to);
   return usualRowsMax(rows * (to - from) / observedMs);
+}
+
+function together(one: Run | null, other: Run | null): Run | null {
+  if (one === null || other === null) return one ?? other;
+  const changes = new Map(one.changes);
+  for (const [shape, rows] of other.changes) addRows(changes, shape, rows);
+  return { ...other, changes, stretch: joined(one.stretch, other.stretch) };
 }
 
 function extended(stretch: Stretch | null | undefined, transaction: GtidEvent, rows: number) {

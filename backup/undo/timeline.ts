@@ -13,6 +13,8 @@ export interface Stretch {
   readonly longestPauseMs: number;
   /** The number of transactions of all shapes before the first one, if the caller counts them. */
   readonly preceding: number;
+  /** The rows of up to `companionsMax` shapes in these transactions, if the caller counts them. */
+  readonly companions?: ShapeCounts | undefined;
 }
 
 /** The shortest time that counts for a transaction. */
@@ -20,10 +22,16 @@ const durationMsMin = 0.05;
 /** A finished undo writes fewer rows than its range has, because of conflicts and of changes that it keeps. */
 const restoredShareMin = 0.8;
 const besideRowsMax = 9;
+export const companionsMax = 30;
 
-export function stretchOf({ source, number, at }: GtidEvent, rows: number, preceding = 0): Stretch {
+export function stretchOf(
+  { source, number, at }: GtidEvent,
+  rows: number,
+  preceding = 0,
+  companions?: ShapeCounts,
+): Stretch {
   const first = { source, number, at };
-  return { first, last: first, transactions: 1, rows, longestPauseMs: 0, preceding };
+  return { first, last: first, transactions: 1, rows, longestPauseMs: 0, preceding, companions };
 }
 
 export function joined(one: Stretch, other: Stretch): Stretch {
@@ -35,7 +43,17 @@ export function joined(one: Stretch, other: Stretch): Stretch {
     rows: one.rows + other.rows,
     longestPauseMs: Math.max(one.longestPauseMs, other.longestPauseMs, pauseMs),
     preceding: Math.min(one.preceding, other.preceding),
+    companions: summed(one.companions, other.companions),
   };
+}
+
+function summed(one?: ShapeCounts, other?: ShapeCounts): ShapeCounts | undefined {
+  if (!one || !other) return one ?? other;
+  const sum = new Map(one);
+  for (const [shape, rows] of other) {
+    if (sum.has(shape) || sum.size < companionsMax) sum.set(shape, (sum.get(shape) ?? 0) + rows);
+  }
+  return sum;
 }
 
 export function rowsIn(stretches: readonly Stretch[]): number {
@@ -136,6 +154,24 @@ export class EarlierUndos {
       return { ...stretch, rows: left, transactions: Math.min(left, stretch.transactions) };
     };
     return { marked, rows, unrepaired };
+  }
+
+  /** The rows that they have written to reverse this shape, if they name the whole stretch. */
+  rowsFor(shape: Shape, { first, last }: Stretch): number {
+    return this.#written.entries()
+      .filter(([one, { gtids }]) =>
+        reverses(one, shape) && holds(gtids, first) && holds(gtids, last)
+      )
+      .reduce((sum, [, { rows }]) => sum + rows, 0);
+  }
+
+  /**
+   * Whether they have restored most rows of one shape, and some of each other. The changes of a
+   * counter leave few rows to write, because they hit the same rows and are often conflicts.
+   */
+  haveReversed(shapes: ReadonlyMap<Shape, Stretch>): boolean {
+    const shares = [...shapes].map(([shape, one]) => this.rowsFor(shape, one) / one.rows);
+    return Math.max(...shares) >= restoredShareMin && Math.min(...shares) > 0;
   }
 
   /** The stretches that they have not reversed. A marker alone proves nothing, because an undo can stop. */

@@ -17,6 +17,7 @@ interface Access {
 }
 
 const defaultPeriodMs = 3_600_000;
+const laterStepsMs = 60_000;
 const queryLimits = { deadlineMs: 60_000 };
 
 /** The period ends with the newest match. The names of the columns come from this host's server. */
@@ -37,6 +38,7 @@ export async function summaryOf(
     const summary = await summarizePeriod({
       from: search.since || to - defaultPeriodMs,
       to,
+      until: Math.min(search.until, to + laterStepsMs),
       isOpen: search.since === 0,
       table: search.table,
       archive: archive && history

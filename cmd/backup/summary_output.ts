@@ -9,6 +9,7 @@ import { printable, undoCommandFor } from "../undo/command_text.ts";
 import { describeChanges, describeShape } from "../undo/warnings.ts";
 
 const titles: Readonly<Record<Entry["kind"], string>> = {
+  script: "Script",
   new: "New",
   burst: "Burst",
   usual: "Usual",
@@ -49,14 +50,15 @@ function entryLines(entry: Entry, logStart: number | null): readonly string[] {
   const times = first === last ? first : `${first} to ${last}`;
   const others = periodRows - stretch.rows;
   const hasSessions = entry.selection?.sessions !== undefined;
+  const isByTime = entry.selection !== null && !hasSessions;
   const children = entry.unrestoredChildren?.map(tableLabel) ?? [];
   const details = [
     `${plural(stretch.transactions, "transaction")}, ${times}`,
-    hasSessions && "Other sessions also make such changes, and the command keeps those",
+    hasSessions && "The command keeps the changes of other sessions",
     kind === "burst" && stretch.transactions > 1 && !hasSessions &&
     "This shape occurred before, so correct changes may be among them",
-    kind !== "burst" && occurredBefore && "This shape occurred before",
-    others > 0 && `The period has ${others} more${hasSessions ? "" : " at other times"}`,
+    kind !== "burst" && kind !== "script" && occurredBefore && "This shape occurred before",
+    others > 0 && `The period has ${others} more${isByTime ? " at other times" : ""}`,
     included.size > 0 && `The command includes ${describeChanges(included)}`,
     kept.size > 0 && `It keeps ${describeChanges(kept)} of the same transactions`,
     entry.restoredRows !== undefined &&

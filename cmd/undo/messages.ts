@@ -135,8 +135,12 @@ function sampleLine(sample: Sample): string {
 function detailsOf(sample: Sample): string[] {
   const { kind, conflict, values } = sample;
   if (conflict === "changed") {
-    return values.filter(({ later }) => later !== undefined)
+    const details = values.filter(({ later }) => later !== undefined)
       .map((one) => `${one.column} is now ${shown(one, "later")}`);
+    if (sample.changedBetween) {
+      details.unshift("other work changed it between two selected changes");
+    }
+    return details.length > 0 ? details : ["other work changed it, and then changed it back"];
   }
   if (kind === "updated") {
     return values.filter(({ isChanged }) => isChanged)
@@ -173,6 +177,11 @@ export function resultOutput(result: UndoResult): Output {
     lines.push("Wrong rows may remain.");
   } else if (!dryRun && recomputed.length === 0) lines.push("The undo is complete.");
   if (conflictsFile !== null) lines.push(`The old values of those rows are in ${conflictsFile}`);
+  if (conflictsFile !== null && tables.some(({ updated, reasons }) => updated && reasons.changed)) {
+    lines.push(
+      'To correct a counter, add its "before" minus its "after", unless the row has "changedBetween".',
+    );
+  }
   const counts = ["pending", "restored", "alreadyRestored", "conflicts"] as const;
   return {
     table: {

@@ -68,7 +68,7 @@ function messageFor({ reason, changes, at, isSeparate }: Warning): string {
       return "the application also makes such changes at other times, so correct ones may be " +
         "among the selection, and wrong ones just beside it";
     case "otherSessions":
-      return `other sessions made ${list} within the range, which is more than usual. They are kept`;
+      return `other sessions made ${list} during the range, unlike the application's usual work. They are kept`;
     case "dependentRows":
       return `rows that may depend on the selected ones are not restored: ${list}` +
         (isSeparate ? ". They need a second undo, after this one" : "");

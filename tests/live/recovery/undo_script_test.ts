@@ -108,6 +108,7 @@ async function missPartsOfMistakes(t: Deno.TestContext, node: ClusterNode): Prom
     "find says that an undo has not restored the rows of a cascade": withLostChildren,
     "the command for 5,000 transactions among similar ones is short and exact": withLongLoop,
     "a loop is told from the same updates of the application by its session": withSameShape,
+    "a script over three tables is found and undone among pooled sessions": withThreeTables,
     "purged logs are reported by find and by its command": withPurgedLogs,
   };
   for (const [name, step] of Object.entries(steps)) {
@@ -241,11 +242,8 @@ async function withLongLoop(node: ClusterNode, table: string): Promise<void> {
   );
   const command = await firstCommand(node, table);
   assert.ok(command.join(" ").length < 150);
-  // The correct updates also set the price, and begin with the loop, so they could be a part of it.
-  const { transactions, reasons } = await undoOn(node, command);
-  assert.deepEqual([transactions, reasons, await wrongRows(node, table)], [5_000, [
-    "relatedChanges",
-  ], 0]);
+  const { transactions, complete } = await undoOn(node, command);
+  assert.deepEqual([transactions, complete, await wrongRows(node, table)], [5_000, true, 0]);
   assert.equal(
     (await node.sql(`SELECT id FROM ${table} WHERE price = 7 AND state = 1`)).length,
     501,
@@ -273,6 +271,75 @@ async function withSameShape(node: ClusterNode, table: string): Promise<void> {
   const { transactions, reasons } = await undoOn(node, command);
   assert.deepEqual([transactions, reasons, await wrongRows(node, table)], [1_500, [], 0]);
   assert.equal((await node.sql(`SELECT id FROM ${table} WHERE price = -1`)).length, correct);
+}
+
+async function withThreeTables(node: ClusterNode, table: string): Promise<void> {
+  const [items, stock] = [`${table}_items`, `${table}_stock`];
+  await node.sql(
+    `CREATE TABLE ${items} (id INT PRIMARY KEY, owner INT, FOREIGN KEY (owner) REFERENCES ${table} (id))`,
+    `CREATE TABLE ${stock} (id INT PRIMARY KEY, qty INT)`,
+    `INSERT INTO ${items} SELECT n, n DIV 2 + 1 FROM ${sequence(4)}`,
+    `INSERT INTO ${stock} SELECT n, 1000 FROM ${sequence(2)}`,
+  );
+  await using pool = new AsyncDisposableStack();
+  const [script, ...sessions] = await Array.fromAsync(
+    { length: 4 },
+    async () => pool.use(await node.root()),
+  );
+  const limits = { deadlineMs: patienceMs };
+  const sell = (id: number) => `UPDATE ${stock} SET qty = qty - 1 WHERE id = ${id}`;
+  let requests = 0;
+  const request = async () => {
+    const id = 1_001 + requests;
+    const session = sessions[requests++ % sessions.length]!;
+    await session.query(`UPDATE ${table} SET state = 1 WHERE id = ${id}`, limits);
+    await session.query(`INSERT INTO ${items} VALUES (${10_000 + id}, ${id})`, limits);
+    if (id % 4 === 0) await session.query(`DELETE FROM ${items} WHERE id = ${2 * id}`, limits);
+    await session.query(sell(90 + id % 10), limits);
+  };
+  for (; requests < 150; await pause(30)) await request();
+  for (let id = 1; id <= 60; id++) {
+    await script!.query(`UPDATE ${table} SET state = 9 WHERE id = ${id}`, limits);
+    await script!.query(`DELETE FROM ${items} WHERE owner = ${id}`, limits);
+    await script!.query(`UPDATE ${stock} SET qty = qty + 2 WHERE id = ${id % 50}`, limits);
+    // The script changes counter 1 again afterwards, and counter 20 only before.
+    if (id === 30) {
+      for (const counter of [1, 20]) await sessions[0]!.query(sell(counter), limits);
+    }
+    if (id % 2 === 0) await request();
+  }
+  for (; requests < 200; await pause(30)) await request();
+
+  const found = await node.xenonOk("backup", "find", "--table", table);
+  assert.match(found, /^Script: 60 updates of state .*\n {2}180 transactions/m);
+  assert.match(found, /includes 120 deletes in \S+ and 60 updates of qty/);
+  const command = commandIn(found);
+  const { summary } = JSON.parse(await node.xenonOk("backup", "find", "-o", "json"));
+  const scripts = summary.shapes.filter(({ kind }: { kind: string }) => kind === "script");
+  assert.deepEqual(scripts.map((one: { command: string }) => commandIn(one.command)), [command]);
+  const { ended, stdoutTail, stderrTail } = await node.xenon([...command, "--yes"], limits);
+  const printed = stdoutTail + stderrTail;
+  assert.deepEqual(ended, { how: "exit", code: 3 }, printed);
+  assert.doesNotMatch(printed, /Warning/);
+  assert.match(printed, /cannot update id 1: other work changed it between/);
+  assert.match(printed, /cannot update id 20: qty is now 1001/);
+  const file = await Deno.readTextFile(/those rows are in (.*)/.exec(printed)![1]!);
+  const conflicts = file.trim().split("\n").map((line) => JSON.parse(line));
+  assert.deepEqual(
+    conflicts.map((
+      { before, after, changedBetween },
+    ) => [before.id, changedBetween ?? before.qty - after.qty]).sort(),
+    [["1", true], ["20", -2]],
+  );
+  const [row = {}] = await node.sql(
+    `SELECT SUM(state = 9), SUM(state = 1), (SELECT COUNT(*) FROM ${items} WHERE owner <= 60), ` +
+      `(SELECT COUNT(*) FROM ${stock} WHERE id < 90 AND qty <> 1000) FROM ${table}`,
+  );
+  assert.deepEqual(Object.values(row).map(Number), [0, requests, 120, 2]);
+  assert.match(
+    await node.xenonOk("backup", "find", "--table", table),
+    /^Undone: 60 updates of state/m,
+  );
 }
 
 async function withPurgedLogs(node: ClusterNode, table: string): Promise<void> {

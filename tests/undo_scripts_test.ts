@@ -1,0 +1,242 @@
+/** From the summary of `backup find` to the warnings of its first command, for a script among pooled sessions. */
+import assert from "node:assert/strict";
+import {
+  passesFilters,
+  type Selection,
+  selectsSession,
+  type TimeRange,
+} from "../backup/undo/selection.ts";
+import { parseShape, type Shape } from "../backup/undo/shapes.ts";
+import { Summarizer } from "../backup/undo/summary.ts";
+import { Surroundings } from "../backup/undo/surroundings.ts";
+import { fromInterval } from "../mysql/gtid.ts";
+import { uuid } from "./fakes/catalog.ts";
+import { Random } from "./sim/random.ts";
+
+type Changes = readonly (readonly [Shape, number])[];
+
+interface Commit {
+  readonly at: number;
+  readonly thread: number;
+  readonly changes: Changes;
+  readonly undoes?: TimeRange;
+}
+
+const shape = (text: string, parent?: Shape): Shape => ({
+  ...parseShape(`shop.${text}`)!,
+  parents: parent ? [parent] : [],
+});
+const order = shape("orders:insert");
+const item = shape("items:insert");
+const state = shape("orders:update:state");
+const removed = shape("orders:delete");
+const removedItem = shape("items:delete", removed);
+const stock = shape("stock:update:qty");
+const cancellation: Changes = [[state, 1], [removedItem, 2], [stock, 1]];
+const requests: readonly Changes[] = [
+  [[order, 1], [item, 2], [stock, 1]],
+  [[state, 1]],
+  [[state, 1]],
+  [[removedItem, 1], [stock, 1]],
+];
+const startsAt = 100_000;
+const endsAt = 200_000;
+
+/** The threads are from 1,000 on. */
+const pools: Readonly<Record<string, (at: number, random: Random) => number>> = {
+  "one session": () => 1_000,
+  "a pool": (_, random) => 1_000 + random.below(8),
+  "a pool that renews its sessions": (at, random) => {
+    const slot = random.below(8);
+    return 1_000 + slot + 8 * Math.floor((at + 5_000 * slot) / 40_000);
+  },
+  "a session for each request": (at) => 1_000 + at,
+};
+
+function application(random: Random, perSecond = 30, threadAt = pools["a pool"]!): Commit[] {
+  return Array.from({ length: perSecond * endsAt / 1_000 }, () => {
+    const at = random.below(endsAt);
+    return { at, thread: threadAt(at, random), changes: random.pick(requests) };
+  });
+}
+
+/** 40 rounds a second. */
+function script(thread: number, from = startsAt, steps = [cancellation], rounds = 200): Commit[] {
+  return Array.from({ length: rounds }).flatMap((_, round) =>
+    steps.map((changes, step) => ({ at: from + 25 * round + step, thread, changes }))
+  );
+}
+
+function logOf(lists: readonly Commit[][]) {
+  return lists.flat().sort((one, other) => one.at - other.at).map((one, index) => ({
+    ...one,
+    source: uuid,
+    number: BigInt(index + 1),
+    counts: new Map(one.changes),
+  }));
+}
+
+function summarize(table: string | null, ...lists: readonly Commit[][]) {
+  const summarizer = new Summarizer(
+    { from: 0, to: endsAt, isOpen: true },
+    ({ name }) => name === (table ?? name),
+  );
+  const log = logOf(lists);
+  summarizer.addStatement(log[0]!, { text: "CREATE TABLE items (", table: null, database: "shop" });
+  for (const one of log) {
+    const { undoes } = one;
+    const marked = undoes && fromInterval(uuid, {
+      first: log.find(({ at }) => at >= undoes.from)!.number,
+      last: log.findLast(({ at }) => at <= undoes.to)!.number,
+    });
+    summarizer.add(one, one.counts, marked ?? null, one.thread);
+  }
+  return summarizer.finish().entries;
+}
+
+function preview(selection: Selection, ...lists: readonly Commit[][]) {
+  const { from, to } = selection.range as TimeRange;
+  const surroundings = new Surroundings(selection, from);
+  const selected: number[] = [];
+  for (const one of logOf(lists)) {
+    const isInRange = one.at >= from && one.at <= to;
+    const passes = one.changes.some(([own]) => passesFilters(selection, own));
+    if (isInRange && passes && selectsSession(selection, one, one.thread)) {
+      selected.push(one.thread);
+      surroundings.addSelected(one, one.counts, false, one.thread);
+    } else surroundings.addKept(one, one.counts, isInRange, one.thread);
+  }
+  const warnings = surroundings.warnings({
+    startedAt: endsAt - 500,
+    now: endsAt,
+    lacksLead: false,
+  });
+  return { selected, warnings, reasons: warnings.map(({ reason }) => reason) };
+}
+
+const load: Commit[] = [{ at: -1, thread: 1, changes: [[item, 5_000]] }];
+const styles: Readonly<Record<string, Commit[]>> = {
+  "transactions": script(9),
+  "single statements": script(9, startsAt, cancellation.map((one) => [one])),
+  "three large statements": script(
+    9,
+    startsAt,
+    cancellation.map(([one, rows]) => [[one, 200 * rows]]),
+    1,
+  ),
+};
+
+for (const [name, threadAt] of Object.entries(pools)) {
+  Deno.test(`the first command selects exactly a script over three tables, beside ${name}`, () => {
+    for (const [seed, perSecond] of [5, 60].entries()) {
+      const traffic = application(new Random(seed + 1), perSecond, threadAt);
+      for (const [style, mistake] of Object.entries(styles)) {
+        for (const table of [null, "orders"]) {
+          const details = `${style}, ${perSecond} a second, table ${table}`;
+          const [first, ...others] = summarize(table, load, traffic, mistake);
+          assert.deepEqual([
+            first!.shape,
+            first!.stretch.rows,
+            [...first!.included],
+            first!.kept.size,
+          ], [
+            state,
+            200,
+            [[removedItem, 400], [stock, 200]],
+            0,
+          ], details);
+          assert.ok(others.every(({ kind }) => kind !== "script"), details);
+          const { selected, reasons } = preview(first!.selection!, traffic, mistake);
+          assert.deepEqual([selected, reasons], [mistake.map(() => 9), []], details);
+        }
+      }
+    }
+  });
+}
+
+const traffic = application(new Random(1));
+const ofOneRun = summarize("orders", load, traffic, script(9))[0]!.selection!;
+
+Deno.test("the other sessions of a script are in its command, and a warning if they are left out", () => {
+  const cases: readonly (readonly [readonly string[], Commit[]])[] = [
+    [["after"], script(10, startsAt + 5_100)],
+    [["after"], script(10, startsAt + 5_100, [cancellation], 4)],
+    [["before"], script(8, startsAt - 5_100)],
+    [["otherSessions"], [...script(10, startsAt - 40), ...script(11, startsAt + 70)]],
+    [["before", "after"], [...script(8, startsAt - 30_000), ...script(10, startsAt + 15_000)]],
+    [["after"], script(9, startsAt + 5_000)],
+  ];
+  for (const [index, [expected, more]] of cases.entries()) {
+    const lists = [traffic, script(9), more];
+    const { reasons, warnings } = preview(ofOneRun, ...lists);
+    assert.deepEqual(reasons, expected, `case ${index}`);
+    for (const selection of [warnings[0]!.wider!, summarize(null, load, ...lists)[0]!.selection!]) {
+      const { selected, reasons } = preview(selection, ...lists);
+      assert.deepEqual([selected.length, reasons], [200 + more.length, []], `case ${index}`);
+      assert.ok(selected.every((thread) => thread < 1_000));
+    }
+  }
+});
+
+Deno.test("a script that continues is reported, in its own session or in one for each run", () => {
+  const continued = script(9, startsAt + 5_000, [cancellation], 3_800);
+  assert.deepEqual(preview(ofOneRun, traffic, script(9), continued).reasons, ["after", "ongoing"]);
+  const runs = Array.from({ length: 10 }, (_, run) => script(10 + run, 110_000 + 9_500 * run));
+  const { warnings } = preview(ofOneRun, traffic, script(9), ...runs);
+  assert.deepEqual(warnings.map(({ reason, wider }) => [reason, wider]), [["after", null], [
+    "ongoing",
+    null,
+  ]]);
+});
+
+Deno.test("child rows are a warning if a step of the script deleted them, and not the application", () => {
+  const parents = script(9, startsAt, [[[removed, 1]]]);
+  const selection = { ...ofOneRun, tables: [removed] };
+  assert.deepEqual(preview(selection, traffic, parents).reasons, []);
+  const children = script(8, startsAt - 900, [[[removedItem, 400]]], 1);
+  assert.deepEqual(preview(selection, traffic, children, parents).reasons, ["dependentRows"]);
+});
+
+Deno.test("the counts of a load and of an undone script lack the application's changes", () => {
+  const undoes = { from: startsAt, to: startsAt + 4_975 };
+  const undo = {
+    at: endsAt,
+    thread: 20,
+    undoes,
+    changes: [[state, 195], [item, 400], [stock, 96]],
+  } as const;
+  const entries = summarize(null, [{ ...load[0]!, at: 0 }], traffic, script(9), [undo]);
+  const counts = (wanted: string) =>
+    new Map(
+      entries.filter(({ kind }) => kind === wanted).map((
+        one,
+      ) => [one.shape, [one.stretch.rows, one.restoredRows]]),
+    );
+  assert.deepEqual(counts("load"), new Map([[item, [5_000, undefined]]]));
+  assert.deepEqual(
+    counts("undone"),
+    new Map([[state, [200, 195]], [removedItem, [400, undefined]], [stock, [200, 96]]]),
+  );
+  assert.deepEqual([counts("script").size, counts("burst").size], [0, 0]);
+  const usual = traffic.filter(({ changes }) => changes[0]![0] === state).length;
+  assert.equal(counts("usual").get(state)?.[0], usual);
+});
+
+Deno.test("a large request of the application is no part of a script, and does not hide it", () => {
+  const large = Array.from({ length: 20 }, (_, step): Commit => ({
+    at: 10_000 * step,
+    thread: 500 + step,
+    changes: [[state, 30]],
+  }));
+  const [first] = summarize("orders", load, traffic, large, script(9));
+  assert.deepEqual(first!.selection, ofOneRun);
+  assert.deepEqual(preview(ofOneRun, traffic, large, script(9)).reasons, []);
+});
+
+Deno.test("a burst counts only what its own transactions keep", () => {
+  const imported = script(0, startsAt, [[[order, 50], [stock, 1]]], 40)
+    .map((one, index) => ({ ...one, thread: 100 + index }));
+  const [first] = summarize("orders", load, traffic, imported);
+  assert.equal(first!.kind, "burst");
+  assert.equal(first!.kept.get(stock), first!.stretch.transactions);
+});
