@@ -104,10 +104,8 @@ export function findScripts(
     // A much smaller session with further shapes is similar only by chance.
     const isComparable = (one: Work) =>
       2 * one.whole.transactions >= candidate.whole.transactions || hasOnly(one, shapes);
-    const alike = withoutRequests(
-      all.filter((one) => resembles(one, candidate) && isComparable(one)),
-      rowsMin,
-    );
+    const similar = all.filter((one) => resembles(one, candidate) && isComparable(one));
+    const alike = withoutRequests(similar, all, rowsMin);
     const isRegular = alike.length > sessionsMax ||
       alike.some((one) => seen.has(one) || !isOneRun(one)) || !followsApplication(merged(alike));
     for (const one of alike) seen.add(one);
@@ -127,7 +125,7 @@ export function findPeers(selected: readonly Work[], others: readonly Work[]) {
     hasOnly(one, [...own.shapes.keys()]) && selected.some((model) => resembles(one, model))
   );
   const temporary = alike.filter((one) => !isLasting(one, own.whole));
-  const large = withoutRequests(temporary, Math.min(rowsMin, own.whole.rows / 2));
+  const large = withoutRequests(temporary, others, Math.min(rowsMin, own.whole.rows / 2));
   const run = runsOf([own, ...large]).find(({ sessions }) => sessions.includes(own.sessions[0]!))!;
   const keys = new Set(run.sessions);
   return {
@@ -168,11 +166,19 @@ function resembles(one: Work, model: Work): boolean {
   return 2 * common / (sumOf(one) + sumOf(model)) >= Math.max(0.3, 0.85 - 0.6 * chance);
 }
 
-/** Small sessions count only if they are few, as when a script reconnects shortly before its end. */
-function withoutRequests(works: readonly Work[], largeRows: number): readonly Work[] {
+/**
+ * A small session counts, as when a script reconnects shortly before its end, unless the application
+ * has many such sessions among `all`.
+ */
+function withoutRequests(
+  works: readonly Work[],
+  all: readonly Work[],
+  largeRows: number,
+): readonly Work[] {
+  const areFew = all.filter(({ whole }) => whole.rows < largeRows).length <= sessionsMax;
   return works.filter(({ whole }) =>
     whole.rows >= largeRows ||
-    works.length <= sessionsMax && whole.transactions >= tailTransactionsMin
+    areFew && whole.transactions >= tailTransactionsMin
   );
 }
 

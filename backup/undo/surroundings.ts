@@ -256,7 +256,10 @@ export class Surroundings {
     const peers = all.filter((one) => this.#runOf([one], passes) !== null);
     const { before = [], within = [], after = [] } = Object.groupBy(
       peers,
-      ({ whole }) => whole.last.at < from ? "before" : whole.first.at > to ? "after" : "within",
+      ({ whole }) => {
+        if (whole.last.at < from) return "before";
+        return whole.first.at > to ? "after" : "within";
+      },
     );
     const addTo = (selection: Selection | null): Selection | null => {
       if (selection === null || peers.length === 0) return selection;

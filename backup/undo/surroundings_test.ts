@@ -130,3 +130,18 @@ Deno.test("GTIDs of an undo are a warning only among other changes", () => {
   select(1_001, price);
   assert.deepEqual(reasons(), ["earlierUndo"]);
 });
+
+Deno.test("updates of more columns are of another statement only if the constants differ", () => {
+  const writing = (one: Shape, before: number | null, after: number | null): Shape => {
+    const value = (byte: number | null) => byte === null ? null : Uint8Array.of(byte);
+    return {
+      ...one,
+      written: new Map([["price", { before: value(before), after: value(after) }]]),
+    };
+  };
+  const related = (own: Shape, after: number | null) =>
+    relatedRows(own, writing(both, null, after), [1_001]);
+  assert.deepEqual([7, 0, null].map((after) => related(writing(price, null, 0), after)), [0, 1, 1]);
+  // One formula turns each old price into its own new one.
+  assert.equal(related(writing(price, 5, 10), 14), 1);
+});

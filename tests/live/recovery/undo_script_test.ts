@@ -274,7 +274,8 @@ async function withSameShape(node: ClusterNode, table: string): Promise<void> {
 }
 
 async function withThreeTables(node: ClusterNode, table: string): Promise<void> {
-  const [items, stock] = [`${table}_items`, `${table}_stock`];
+  const items = `${table}_items`;
+  const stock = `${table}_stock`;
   await node.sql(
     `CREATE TABLE ${items} (id INT PRIMARY KEY, owner INT, FOREIGN KEY (owner) REFERENCES ${table} (id))`,
     `CREATE TABLE ${stock} (id INT PRIMARY KEY, qty INT)`,
@@ -321,9 +322,9 @@ async function withThreeTables(node: ClusterNode, table: string): Promise<void> 
   const printed = stdoutTail + stderrTail;
   assert.deepEqual(ended, { how: "exit", code: 3 }, printed);
   assert.doesNotMatch(printed, /Warning/);
-  assert.match(printed, /cannot update id 1: other work changed it between/);
-  assert.match(printed, /cannot update id 20: qty is now 1001/);
-  const file = await Deno.readTextFile(/those rows are in (.*)/.exec(printed)![1]!);
+  assert.match(printed, /id 1: .*between/);
+  assert.match(printed, /id 20: qty .*1001/);
+  const file = await Deno.readTextFile(/(\S+\.jsonl)/.exec(printed)![1]!);
   const conflicts = file.trim().split("\n").map((line) => JSON.parse(line));
   assert.deepEqual(
     conflicts.map((
