@@ -1,6 +1,6 @@
 /** The MySQL variables that a member needs or should have, and why. Pure. */
 import type { OptionError } from "../../../mysql/server/option_files.ts";
-import { missingOptions } from "../../../mysql/server/next_start.ts";
+import { missingOptions, skipStartNames } from "../../../mysql/server/next_start.ts";
 import { nearestName } from "../../config/nearest_name.ts";
 import { literal, polledValues } from "../../../mysql/variables/corrections.ts";
 import {
@@ -139,12 +139,27 @@ function firstStep(
 }
 
 function* readOnlyStart(
-  { facts: { version }, startsReadOnly }: ServerSettingFacts,
+  { facts: { version }, startsReadOnly, persisted }: ServerSettingFacts,
 ): Recommendations {
-  if (has(version, "SET PERSIST")) return;
-  const problem = `no option file sets super_read_only, and MySQL ${version.text} cannot persist ` +
-    "it: if started without the agent, the server accepts errant writes";
-  yield { name: "super_read_only", value: "ON", problem: startsReadOnly ? null : problem };
+  const name = "super_read_only";
+  if (!has(version, "SET PERSIST")) {
+    const problem =
+      `no option file sets ${name}, and MySQL ${version.text} cannot persist it: if ` +
+      "started without the agent, the server accepts errant writes";
+    yield { name, value: "ON", problem: startsReadOnly ? null : problem };
+    return;
+  }
+  // Only a member has super_read_only persisted. Any other primary must still start writable.
+  const others = persisted.difference(new Set([name, ...skipStartNames]));
+  if (startsReadOnly || !persisted.has(name) || others.size === 0) return;
+  yield {
+    name,
+    value: "ON",
+    severity: "note",
+    problem: `${name} is only persisted, and MySQL starts writable if it cannot apply an earlier ` +
+      "persisted variable, such as a log file in a directory that no longer exists",
+    fix: `add "${name} = ON" to [mysqld] in my.cnf`,
+  };
 }
 
 function* stoppedStart(

@@ -98,6 +98,19 @@ const cases: readonly (readonly [string, ServerSettingFacts, readonly string[]])
     ],
   ],
   [
+    "a member whose read-only start depends on its other persisted variables",
+    serverWith({}, {
+      startsReadOnly: false,
+      persisted: new Set(["slow_query_log_file", "super_read_only"]),
+    }),
+    ["note super_read_only = ON"],
+  ],
+  [
+    "a server with persisted variables that is not a member yet",
+    serverWith({}, { startsReadOnly: false, persisted: new Set(["slow_query_log_file"]) }),
+    [],
+  ],
+  [
     "MySQL 5.7, which has older names and no SET PERSIST",
     serverWith({ version: old }, {
       startsReadOnly: false,
