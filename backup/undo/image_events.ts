@@ -59,15 +59,24 @@ export function* changesIn(type: number, body: Uint8Array, layout: Layout): Gene
     });
     return row;
   };
+  const json = columns.flatMap(({ type, lengthBytes }, index) =>
+    type === columnType.json ? [{ position: positions[index]!, lengthBytes }] : []
+  );
   const inBefore = verb === "INSERT" ? null : readPresent();
   const inAfter = verb === "DELETE" ? null : readPresent();
   while (at < body.length) {
     const start = at;
     const before = inBefore && readRow(inBefore);
-    if (type === partialUpdate && body[at++]! & partialJsonOption) {
-      skipBits(columns.filter((column) => column.type === columnType.json).length);
-    }
+    const hasDiffs = type === partialUpdate && (body[at++]! & partialJsonOption) !== 0;
+    const diffBits = hasDiffs ? skipBits(json.length) : 0;
     const after = inAfter && readRow(inAfter);
+    if (hasDiffs && before && after) {
+      // MySQL logs an unchanged JSON column as an empty list of differences.
+      json.forEach(({ position, lengthBytes }, bit) => {
+        const isEmpty = hasBit(body, diffBits, bit) && after[position]?.length === lengthBytes;
+        if (isEmpty) after[position] = before[position];
+      });
+    }
     if (at === start || at > body.length) throw new SyntaxError("Cannot read a row event");
     yield { before, after };
   }

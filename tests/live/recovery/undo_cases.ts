@@ -88,6 +88,11 @@ export const undoCases: Readonly<Record<string, UndoCase>> = {
       DELETE FROM t WHERE id = 2; INSERT INTO t (id, b) VALUES (2, 0)`,
     conflicts: ["changed", "missing"],
   },
+  json_unchanged_by_a_later_partial_image: {
+    setup: `${plain}; ALTER TABLE t ADD j JSON; UPDATE t SET j = JSON_ARRAY(1, REPEAT('x', 99))`,
+    mistake: "UPDATE t SET j = JSON_ARRAY(2, REPEAT('y', 99))",
+    later: "SET binlog_row_value_options = PARTIAL_JSON; UPDATE t SET b = 7",
+  },
   deleted_types: { setup: typed, mistake: "DELETE FROM t" },
   updated_types: {
     setup: typed,
