@@ -9,6 +9,7 @@
  * lock lets the term marker through, but would block every write on the new primary.
  */
 
+import { materialized } from "../sql/performance_schema.ts";
 import { clientSessions, isSystem, type Session } from "./plan_fence.ts";
 import { has } from "../capabilities.ts";
 import type { Version } from "../version.ts";
@@ -103,11 +104,20 @@ export function rowWaitsQuery(version: Version): string {
       "JOIN information_schema.INNODB_TRX AS b ON b.trx_id = w.blocking_trx_id " +
       "ORDER BY b.trx_state = 'LOCK WAIT'";
   }
-  return "SELECT r.PROCESSLIST_ID AS waiter, b.PROCESSLIST_ID AS blocker " +
+  // BLOCKING_THREAD_ID is the thread that created the lock. For a newly inserted row, that is the
+  // first waiter, so a holder that has written is found by its transaction. INNODB_TRX is cached and
+  // may lack that transaction, in which case the thread is the best information.
+  const writers = materialized(
+    "SELECT trx_id, trx_mysql_thread_id FROM information_schema.INNODB_TRX " +
+      "WHERE trx_rows_modified > 0 AND trx_mysql_thread_id > 0",
+  );
+  const blocker = "COALESCE(x.trx_mysql_thread_id, b.PROCESSLIST_ID)";
+  return `SELECT r.PROCESSLIST_ID AS waiter, ${blocker} AS blocker ` +
     "FROM performance_schema.data_lock_waits AS w " +
     "JOIN performance_schema.threads AS r ON r.THREAD_ID = w.REQUESTING_THREAD_ID " +
-    "JOIN performance_schema.threads AS b ON b.THREAD_ID = w.BLOCKING_THREAD_ID " +
-    "WHERE r.PROCESSLIST_ID IS NOT NULL AND b.PROCESSLIST_ID IS NOT NULL";
+    "LEFT JOIN performance_schema.threads AS b ON b.THREAD_ID = w.BLOCKING_THREAD_ID " +
+    `LEFT JOIN ${writers} AS x ON x.trx_id = w.BLOCKING_ENGINE_TRANSACTION_ID ` +
+    `WHERE r.PROCESSLIST_ID IS NOT NULL AND ${blocker} IS NOT NULL`;
 }
 
 function blocking(clients: readonly Session[], by: string): BlockingSession | null {

@@ -113,6 +113,7 @@ export const limited: Readonly<Record<string, Capability>> = {
   applying_transaction: "the applier's current transaction",
   processing_transaction: "the applier's current transaction",
   data_lock_waits: "the table data_lock_waits",
+  blocking_engine_transaction_id: "the table data_lock_waits",
   blocking_thread_id: "the table data_lock_waits",
   requesting_thread_id: "the table data_lock_waits",
   innodb_lock_waits: "the table INNODB_LOCK_WAITS",

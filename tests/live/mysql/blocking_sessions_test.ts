@@ -1,5 +1,8 @@
 /** Promotion of a replica on which clients hold locks. */
 import assert from "node:assert/strict";
+import { pause } from "../../../lib/real_clock.ts";
+import { rowLockHolders, rowLockWaiters } from "../../../mysql/facts/locks.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
 
@@ -22,6 +25,7 @@ Deno.test("clients whose locks block a promotion are killed, and others are left
   await write(a, "CREATE TABLE lab.t (a INT PRIMARY KEY, b INT)");
   await write(a, "CREATE TABLE lab.slow (a INT)");
   for (const held of holding) await holdUp(test, [a, b], held);
+  await test.step("the holder of a newly inserted row is found", () => findsInserter(a));
   await workLong(test, [a, b]);
 });
 
@@ -86,6 +90,25 @@ async function holdUp(test: Deno.TestContext, [a, b]: Pair, held: Holding): Prom
     // Switch back to the first node, without any locks.
     assert.doesNotMatch((await lead([a, b])).join(), /killed/);
   });
+}
+
+async function findsInserter(node: DatabaseNode): Promise<void> {
+  await using holder = await node.client();
+  await using first = await node.client();
+  await using second = await node.client();
+  const insert = "INSERT IGNORE INTO lab.t (a) VALUES (77)";
+  for (const sql of ["START TRANSACTION", insert]) await holder.query(sql, quick);
+  const inserts = [first, second].map((client) => client.query(insert, { deadlineMs: 60_000 }));
+  const query = (sql: string) => holder.query(sql, quick);
+  await waitFor(async () => {
+    // InnoDB refreshes its list only after 100 ms without a reader.
+    await pause(150);
+    return (await rowLockWaiters(query)).size === 2;
+  });
+  const expected = new Map([first, second].map(({ id }) => [id, new Set([holder.id])]));
+  assert.deepEqual(await rowLockHolders(query), expected);
+  await holder.query("COMMIT", quick);
+  await Promise.all(inserts);
 }
 
 async function workLong(test: Deno.TestContext, [a, b]: Pair): Promise<void> {
