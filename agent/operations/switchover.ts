@@ -2,7 +2,7 @@
  * Plans and runs a switchover from any member. The leader reports first what would block it. Until the point of
  * no return, every failure leaves the old primary writable; see `raft/switchover/transfer.ts`.
  */
-import { seconds } from "../diagnosis/cluster/changes.ts";
+import { type Change, seconds } from "../diagnosis/cluster/changes.ts";
 import type { SuccessorsAnswer } from "../schemas/cluster.ts";
 import { timeScaleOf } from "../schemas/rpc.ts";
 import type { NodeStatus } from "../schemas/status.ts";
@@ -258,6 +258,9 @@ export function describeSwitchover(
   };
 }
 
+/** The cause of a switchover in the records of the former leader, and of its successor. */
+const plannedCauses = ["handed_over", "named"];
+
 interface Limits {
   /** For the request, and again for a switchover that outlasts it. */
   readonly deadlineMs: number;
@@ -278,10 +281,16 @@ export async function runSwitchover(
     deadlineMs,
   });
   if ("failed" in answer) await awaitOutcome(cluster, plan, answer.failed.message, limits);
-  const downtimeMs = await measuredDowntime(cluster, plan, timing);
+  const change = await recordedChange(cluster, plan, timing);
+  const downtimeMs = change?.downtime?.atMost === false ? change.downtime.ms : null;
   const downtime = downtimeMs === null || plan.readOnly
     ? ""
     : ` Write downtime: ${seconds(downtimeMs)}.`;
+  if (change !== null && !plannedCauses.includes(change.cause.name)) {
+    const message = `The switchover was interrupted, and ${to} became the primary in a failover: ` +
+      `${change.cause.message}.${downtime} Next: run xenon status`;
+    return { message, downtimeMs };
+  }
   return { message: `Switchover complete: ${to} is the primary.${downtime}`, downtimeMs };
 }
 
@@ -324,16 +333,21 @@ async function isTransferring(cluster: Cluster, leader: string, to: string, dead
   return reason?.name === "handover_pending" && reason.node === to;
 }
 
-/** The former leader records the downtime when it learns that the new primary is writable. */
-async function measuredDowntime(
+/**
+ * The change of primary in the history, or null. It waits briefly for the downtime, which the former
+ * leader records when it learns that the new primary is writable.
+ */
+async function recordedChange(
   cluster: Cluster,
   { term }: SwitchoverPlan,
   timing: Timing,
-): Promise<number | null> {
-  return await pollUntil(timing, { everyMs: pollMs, limitMs: downtimeWaitMs }, async () => {
+): Promise<Change | null> {
+  let change = null as Change | null;
+  await pollUntil(timing, { everyMs: pollMs, limitMs: downtimeWaitMs }, async () => {
     const gathered = await gatherCluster(cluster, roundDeadlineMs);
     const { changes: [last] } = await askHistory(cluster, gathered, roundDeadlineMs);
-    const downtime = last !== undefined && last.term > term ? last.downtime : null;
-    return downtime?.atMost === false && downtime.ms;
+    if (last !== undefined && last.term > term) change = last;
+    return change?.downtime?.atMost === false;
   });
+  return change;
 }

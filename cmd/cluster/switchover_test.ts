@@ -41,6 +41,8 @@ interface Place {
   readonly zones?: Readonly<Record<string, string>>;
   readonly leaderless?: boolean;
   readonly targetDies?: boolean;
+  /** The records of leadership that every member has. */
+  readonly history?: readonly unknown[];
   /** After the request there is no leader for this time, and then the target leads. */
   readonly electionMs?: number;
   /** The target's server is read-only for this time after that election. */
@@ -65,7 +67,7 @@ async function switchover(words: string, place: Place = {}) {
       "node.checkup": { date: 0, findings: place.findings ?? [], variables: {}, destination: null },
       "warm.start": place.warming,
       "warm.measure": place.warming,
-      "node.history": { parts: [] },
+      "node.history": { parts: place.history ?? [] },
       "variables.read": {
         ...{ variables: {}, revision: 0, pending: [], problems: {} },
         running: { max_connections: place.maxConnections?.[id] ?? "151" },
@@ -308,6 +310,25 @@ Deno.test("cluster switchover waits for an election that outlasts its request", 
   assert.match(late.stdout, /Switchover complete/);
   const open = await switchover("--yes", { refusal, electionMs: 60_000 });
   assert.match(open.stderr, /run xenon status, and try again only if/);
+});
+
+Deno.test("cluster switchover says so if its target has won a failover instead", async () => {
+  const { cluster, term } = statusOf(leader);
+  const won = { kind: "won", cluster, term: term + 1, node: first, at: "", revision: 1, openMs: 1 };
+  const how = {
+    before: { id: leader, term },
+    stood: "agent_gone",
+    silentMs: 0,
+    votes: [],
+    steps: [],
+  };
+  const interrupted = { refusal: "the request timed out", electionMs: 5_000 };
+  const { code, stdout } = await switchover("--yes", {
+    ...interrupted,
+    history: [{ ...won, ...how }],
+  });
+  assert.equal(code, 0);
+  assert.match(stdout, /primary in a failover: the agent on .* was down/);
 });
 
 Deno.test("cluster switchover follows a slow promotion for --timeout, and does not call it failed", async () => {

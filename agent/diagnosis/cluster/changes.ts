@@ -90,7 +90,7 @@ export function changesOf(parts: readonly LeadershipRecord[], cluster: string): 
     const { before } = won;
     const end = endOf(before?.id, before?.term);
     const own = endOf(won.node, won.term);
-    const cause = end === undefined ? observedCause(won) : describeCause(end);
+    const cause = end === undefined || missedItsEnd(end) ? observedCause(won) : describeCause(end);
     return {
       term: won.term,
       at: won.at,
@@ -111,6 +111,11 @@ export function changesOf(parts: readonly LeadershipRecord[], cluster: string): 
   return changes.map((change, index) =>
     earlierDowntime(changes.slice(index + 1)) === null ? change : { ...change, downtime: null }
   );
+}
+
+/** A leader whose agent was down or frozen learns only that it has a successor, not why or since when. */
+function missedItsEnd({ reasons: [reason] }: Lost): boolean {
+  return reason?.name === "later_leader" || reason?.name === "later_term";
 }
 
 function withReach(cause: Cause, { node, reachedMs }: Won): Cause {
@@ -267,8 +272,10 @@ function downtimeOf(won: Won, end: Lost | undefined, own: Lost | undefined): Cha
   const mayOverstate = won.downMs === undefined
     ? stood !== "named"
     : !looksIdle.has(end?.reasons[0]?.name) && !wasUnreachable;
+  const understates = end !== undefined && missedItsEnd(end) &&
+    (measuredMs ?? 0) + toleranceMs < (boundMs ?? 0);
   const overstates = mayOverstate && (measuredMs ?? 0) > (boundMs ?? Infinity) + toleranceMs;
-  if (measuredMs !== null && !overstates) return { ms: measuredMs, atMost: false };
+  if (measuredMs !== null && !overstates && !understates) return { ms: measuredMs, atMost: false };
   return boundMs === null ? null : { ms: boundMs, atMost: true };
 }
 

@@ -94,6 +94,16 @@ Deno.test("the history is bounded, and keeps the latest revision of the newest r
   assert.equal(history.parts[0]?.term, 502);
 });
 
+Deno.test("the successor's record explains a leader that only learned of its replacement", () => {
+  const reasons = [{ name: "later_leader", node: "b", term: 3 }];
+  const lost = { ...won(2), kind: "lost", node: "a", reasons, opened: true, downtimeMs: 1_000 };
+  const steps = [{ name: "elected", message: "", ms: 0 }];
+  const next = won(3, { before: { id: "a", term: 2 }, unreachableMs: 6_000, steps, openMs: 200 });
+  const [change] = changesOf([next, lost as unknown as LeadershipRecord], "c");
+  assert.equal(change?.cause.name, "silence");
+  assert.deepEqual(change?.downtime, { ms: 6_200, atMost: true });
+});
+
 Deno.test("a leader that left no record is reconstructed from its predecessor and successor", () => {
   const handedOver = {
     kind: "lost",
