@@ -51,7 +51,10 @@ export async function awaitLockQueues(parts: DrainParts, wait: QueueWait): Promi
       const queue = `${plural(length, "session waits", "sessions wait")} in a queue for a row lock`;
       if (length >= previous) throw new Error(`${queue} that does not advance`);
       if (neededMs > time.leftMs) {
-        throw new Error(`${queue} that needs about ${Math.ceil(neededMs / 1000)} s to empty`);
+        throw new Error(
+          `${queue} that needs about ${Math.ceil(neededMs / 1000)} s to empty: pause the writers ` +
+            "of that row (see sys.innodb_lock_waits), or choose a quieter time",
+        );
       }
     }
     previous = length;

@@ -46,7 +46,8 @@ clusterTest("switchover_refused", async ({ primary, replica, follow, advised }) 
   await advised(primary, "switchover_refused");
   await follow(replica, "replication_held");
   await primary.waitForStatus(({ margin }) => margin.losses === 1);
-  await follow(primary, "switchover_refused");
+  const { fix } = await follow(primary, "switchover_refused");
+  assert.equal(fix, `xenon cluster switchover --to ${replica.id}`);
 });
 
 clusterTest("server_stalled", async ({ primary, follow, writable }) => {

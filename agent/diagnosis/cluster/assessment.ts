@@ -137,11 +137,9 @@ function failedSwitchover({ view }: ClusterView): readonly Advice[] {
   if (!view?.switchover?.refused) return [];
   const what =
     "discard the failed switchover with xenon cluster switchover --cancel, or fix its cause and repeat it";
-  return [{
-    node: view.id,
-    name: "switchover_refused",
-    ...remedy(what, commands.switchover),
-  }];
+  const { to } = view.switchover;
+  const command = to === null ? commands.switchover : commands.switchoverTo(to);
+  return [{ node: view.id, name: "switchover_refused", ...remedy(what, command) }];
 }
 
 /** Rates a replica's connection to the primary. With "ok" and "warn", both threads run. */

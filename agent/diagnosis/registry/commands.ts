@@ -31,6 +31,7 @@ export const commands = {
   verifyUpstream: withPrimary("xenon cluster verify --upstream"),
   lastVerification: withPrimary("xenon cluster verify --last"),
   switchover: withSuccessor("xenon cluster switchover"),
+  switchoverTo: (id: string) => withSuccessor(`xenon cluster switchover --to ${id}`),
   switchoverAtOnce: withSuccessor("xenon cluster switchover --no-warm"),
   rebuild: ({ from = "", force = false } = {}): AdvisedCommand => ({
     line: `xenon mysql rebuildme${from && ` --from=${from}`}${force ? " --force" : ""}`,
