@@ -55,6 +55,8 @@ export interface Drain {
     /** The time that a transaction may have lost because its ping was held; 0 if none has. */
     delayMs(): Promise<number>;
     release(): Promise<void>;
+    /** Those of the `open` sessions that must be closed, so that a pool stops waiting for a ping. */
+    sessionsToClose(open: ReadonlySet<number>): Promise<ReadonlySet<number>>;
   };
   /** Called when writes stop. */
   readonly onReadOnly: () => void;
@@ -64,6 +66,9 @@ export interface Drain {
    */
   readonly socketsCleared?: Promise<void>;
 }
+
+/** What decides when the idle sessions are closed that a demotion has left open. */
+export type AfterDrain = Pick<Drain, "pings" | "socketsCleared">;
 
 export type PollResult = SuccessfulPoll | FailedPoll;
 

@@ -7,7 +7,7 @@
 import type { Connection } from "../client/client.ts";
 import { killAndVerify } from "../client/kill.ts";
 import { DatabaseError } from "../client/client_error.ts";
-import type { Drain } from "../database_types.ts";
+import type { AfterDrain, Drain } from "../database_types.ts";
 import {
   awaitStatements,
   awaitTransactions,
@@ -172,11 +172,7 @@ export interface DemoteParts extends Omit<DrainParts, "connection" | "check"> {
   readonly isElectedProcess: () => boolean;
   readonly deadlineMs: number;
   /** Receives the idle sessions that a successful demotion has left open. */
-  readonly closeLater: (
-    parts: DrainParts,
-    ids: ReadonlySet<number>,
-    socketsCleared?: Promise<void>,
-  ) => void;
+  readonly closeLater: (parts: DrainParts, ids: ReadonlySet<number>, drain: AfterDrain) => void;
 }
 
 /** A failed undo ends in a fence, so a slow server is waited for. The poll detects a frozen one. */
@@ -272,7 +268,7 @@ async function stopWrites(
     state = await readDemoteFacts(draining.connection, request, time.leftMs + statementMs);
     action = planDemote(state, time.over);
   }
-  if (idle.size > 0) parts.closeLater(closing, idle, parts.drain.socketsCleared);
+  if (idle.size > 0) parts.closeLater(closing, idle, parts.drain);
   return state.executed;
 }
 

@@ -40,6 +40,7 @@ class Server {
       begin: () => note("hold"),
       delayMs: () => Promise.resolve(this.pingDelayMs),
       release: () => note("release"),
+      sessionsToClose: () => Promise.resolve(new Set<number>()),
     };
     const onReadOnly = () => void note("readOnly");
     const query = async (sql: string) => {

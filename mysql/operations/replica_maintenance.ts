@@ -1,15 +1,16 @@
 /** Work that a replica does in the background, so that it is not part of any downtime. */
 import { waitUnless } from "../../lib/clock.ts";
-import { after, endOf } from "../../lib/real_clock.ts";
+import { after, endOf, TimeLeft } from "../../lib/real_clock.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { Sessions } from "../client/sessions.ts";
-import type { DatabaseSettings } from "../database_types.ts";
+import type { AfterDrain, DatabaseSettings } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { flushBinaryLogs } from "../plans/plan_promote.ts";
 import { closeRemaining, type DrainParts } from "./drain.ts";
 
 /** The successor's promotion needs this server first, and the active clients reconnect. */
 const closeAfterMs = 1_500;
+const pingPollMs = 100;
 const statementMs = 60_000;
 /** Leaves time for the switchover within the unit's TimeoutStopSec. */
 const finishMs = 8_000;
@@ -34,17 +35,13 @@ export class ReplicaMaintenance {
   }
 
   /**
-   * Closes the sessions that a demotion has left open, and not before `socketsCleared`. It never
-   * reconnects, because a restarted server reuses their IDs.
+   * Closes the sessions that a demotion has left open. It never reconnects, because a restarted
+   * server reuses their IDs.
    */
-  closeSessions(parts: DrainParts, ids: ReadonlySet<number>, socketsCleared?: Promise<void>): void {
+  closeSessions(parts: DrainParts, ids: ReadonlySet<number>, drain: AfterDrain): void {
     const abort = new AbortController();
     const check = () => abort.signal.throwIfAborted();
-    const aborted = new Promise((resolve) => abort.signal.addEventListener("abort", resolve));
-    const ended = waitUnless(abort.signal, { after }, closeAfterMs)
-      .then(() => Promise.race([socketsCleared, aborted]))
-      .then(check)
-      .then(() => closeRemaining({ ...parts, check, statementMs }, ids))
+    const ended = closeIdle({ ...parts, check, statementMs }, ids, drain, abort.signal)
       .catch((error) => {
         if (abort.signal.aborted || !parts.connection.usable) return;
         parts.warn(`Cannot close the idle sessions of this former primary: ${messageOf(error)}`);
@@ -104,5 +101,28 @@ export class ReplicaMaintenance {
     // A poll may have read the position before the rotation.
     this.#rotatedFile = file;
     this.#files = (await connection.query("SHOW BINARY LOGS", limit)).length;
+  }
+}
+
+/**
+ * Closes idle sessions after `closeAfterMs` and `socketsCleared`. Those of a pool that waits for a
+ * held ping are closed at once, because an application's request waits too.
+ */
+async function closeIdle(
+  parts: DrainParts,
+  ids: ReadonlySet<number>,
+  { pings, socketsCleared }: AfterDrain,
+  signal: AbortSignal,
+): Promise<void> {
+  const delay = new TimeLeft(closeAfterMs);
+  let isCleared = socketsCleared === undefined;
+  void socketsCleared?.then(() => isCleared = true);
+  let open = ids;
+  while (open.size > 0) {
+    await waitUnless(signal, { after }, pingPollMs);
+    const due = delay.over && isCleared ? open : await pings?.sessionsToClose(open);
+    if (due === undefined || due.size === 0) continue;
+    await closeRemaining(parts, due);
+    open = open.difference(due);
   }
 }

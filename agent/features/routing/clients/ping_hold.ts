@@ -48,6 +48,8 @@ const settleMs = 50;
 const repeatMs = 250;
 /** Short enough to release a session before the first repetition of its ping. */
 const watchEveryMs = 100;
+/** Closing this many sessions takes a few milliseconds, so it does not delay the promotion. */
+const poolSizeMax = 100;
 const limits = { deadlineMs: 1_000, termMs: 0, env: { LC_ALL: "C" } } as const;
 
 export class PingHold {
@@ -93,6 +95,21 @@ export class PingHold {
     this.#drain.abort();
   }
 
+  /**
+   * Those of the `open` sessions whose ping is held, and others from the same hosts: a pool whose test
+   * fails tries its next idle connection.
+   */
+  async sessionsToClose(open: ReadonlySet<number>): Promise<ReadonlySet<number>> {
+    const hold = this.#current;
+    if (hold === null || this.#serverPort === null) return new Set();
+    const ports = await this.#waitingPorts(hold);
+    const clients = hold.clients.filter(({ id }) => open.has(id));
+    const waiting = clients.filter(({ port }) => ports.has(port));
+    const hosts = new Set(waiting.map(({ host }) => host));
+    const others = clients.filter(({ host }) => hosts.has(host)).slice(0, poolSizeMax);
+    return new Set([...waiting, ...others].map(({ id }) => id));
+  }
+
   /** Removes the rules, because the server remains or becomes the primary, or the agent stops. */
   async release(): Promise<void> {
     this.end();
@@ -136,8 +153,7 @@ export class PingHold {
   async #releaseBusy(hold: Hold): Promise<void> {
     const { serverPort, clients, signal } = hold;
     if (signal.aborted) return;
-    const { stdoutTail } = await this.#run({ command: waitingCommand(serverPort) });
-    const waiting = parseWaiting(stdoutTail).difference(hold.judged);
+    const waiting = (await this.#waitingPorts(hold)).difference(hold.judged);
     if (waiting.size === 0 || signal.aborted) return;
     const busy = await this.#options.database.busySessions();
     const ports = clients.filter(({ id, port }) => waiting.has(port) && busy.has(id))
@@ -147,6 +163,10 @@ export class PingHold {
       await this.#run(releaseCommand(serverPort, ports));
     }
     hold.judged = hold.judged.union(waiting);
+  }
+
+  async #waitingPorts({ serverPort }: Hold): Promise<ReadonlySet<number>> {
+    return parseWaiting((await this.#run({ command: waitingCommand(serverPort) })).stdoutTail);
   }
 
   #run({ command, ...input }: Instruction): Promise<ProcessResult> {

@@ -14,13 +14,14 @@ class Primary {
   readonly messages: string[] = [];
   listed: Promise<unknown> = Promise.resolve();
   refusal = "";
+  sessions = [app];
   waiting = "";
   readonly busy = new Set<number>();
   readonly pings = new PingHold({
     clock: this.clock,
     log: { write: (level, message) => void this.messages.push(`${level} ${message}`) },
     database: {
-      clientSessions: () => this.listed.then(() => ({ serverPort: 3306, sessions: [app] })),
+      clientSessions: () => this.listed.then(() => ({ serverPort: 3306, sessions: this.sessions })),
       busySessions: () => Promise.resolve(this.busy),
     },
     runCommand: (command, options) => Promise.resolve(this.#run(command, options)),
@@ -64,6 +65,20 @@ Deno.test("a ping that was just held within a transaction is released, and exten
     assert.equal(await primary.pings.delayMs(), isBusy ? 250 : 0);
     assert.equal(primary.commands.length, isBusy ? 2 : 1);
   }
+});
+
+Deno.test("a held ping on an idle session selects the open sessions of its host", async () => {
+  const primary = new Primary();
+  const sameHost = { ...app, id: 8, port: 5008 };
+  primary.sessions = [app, sameHost, { ...app, id: 9, host: "192.0.2.9", port: 5009 }];
+  await primary.begin();
+  primary.pings.end();
+  const toClose = async (
+    ...open: number[]
+  ) => [...await primary.pings.sessionsToClose(new Set(open))];
+  assert.deepEqual(await toClose(7, 8, 9), []);
+  primary.waiting = `elements = { ${app.port} expires 5s }`;
+  assert.deepEqual([await toClose(7, 8, 9), await toClose(8, 9)], [[7, 8], []]);
 });
 
 Deno.test("without the privileges, the drain does not wait, and the reason is logged once", async () => {
