@@ -495,6 +495,11 @@ export class MysqlDatabase implements AsyncDisposable {
     });
   }
 
+  /** Called when the mysqld process has ended. */
+  serverExited(): void {
+    this.#sessions.threads?.serverExited();
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     // An agent that switches over in order to exit does not poll again, so throttling is removed
     // here.

@@ -43,7 +43,8 @@ export class Node implements RunningNode {
   #leaderEnd: LeaderEnd | null = null;
   #introducedTo: string | null = null;
 
-  constructor(services: Services) {
+  /** `accepts` can stop the node before it acts on a new state. */
+  constructor(services: Services, accepts: (state: State) => boolean = () => true) {
     this.#services = services;
     this.#heard = new CommittedRecord(services, "heard");
     this.#startedAt = services.clock.now();
@@ -51,6 +52,7 @@ export class Node implements RunningNode {
     this.#parts = new NodeParts(services, {
       onPoll: (view, facts) => this.#onPoll(view, facts),
       onState: (state) => this.#onState(state),
+      accepts,
       leaderEnd: () => this.#leaderEnd,
       isWritable: () => isLeading(this.state) && this.state.transfer === null,
       leave: () => this.leave(),

@@ -64,6 +64,7 @@ import { readAddressOf } from "../config/config_shape.ts";
 export interface NodeCallbacks {
   readonly onPoll: (view: ServerView, facts: ServerFacts | null) => void;
   readonly onState: (state: State) => void;
+  readonly accepts: (state: State) => boolean;
   readonly leaderEnd: () => LeaderEnd | null;
   readonly isWritable: () => boolean;
   readonly leave: () => Promise<string | null>;
@@ -343,6 +344,7 @@ export class NodeParts {
         if (config.log.level === "DEBUG") log.write("debug", describeEffect(effect), {});
         return this.interpreter.interpret(effect);
       },
+      accepts: node.accepts,
       changed: node.onState,
       suspended: (error) => this.stateDirectory.suspended(error),
       dropped: (event) => log.write("error", `The event queue is full: dropped ${event.kind}`, {}),

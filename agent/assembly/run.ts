@@ -9,7 +9,7 @@ import { decodeFileText } from "../config/file_text.ts";
 import { RunningConfig } from "../config/running_config.ts";
 import { discardGuess, recordStateDirectory } from "../state/config_paths.ts";
 import { checkFiles } from "../features/process/reload/check_files.ts";
-import type { Clock, Log } from "../ports.ts";
+import type { Log } from "../ports.ts";
 import { Node } from "./node.ts";
 import { createClock, within } from "../../lib/real_clock.ts";
 import { checkCommandSyntax } from "../features/routing/hooks/syntax.ts";
@@ -25,9 +25,10 @@ import {
   type StopPlan,
 } from "../host/service_manager.ts";
 import { endpointsOf } from "../features/monitoring/status/endpoints.ts";
-import { Periodic } from "../../lib/periodic.ts";
 import { messageOf } from "../../lib/text.ts";
 import { readOnlyPolicy } from "../../raft/election/priority.ts";
+import type { State } from "../../raft/model/state.ts";
+import type { NodeId } from "../../raft/model/types.ts";
 import { checkAutoStart } from "../features/mysql/server/server.ts";
 import { readFingerprint } from "../features/cluster/members/config_fingerprint.ts";
 import { startRejoin } from "../features/data/rebuild/service.ts";
@@ -47,7 +48,6 @@ import { reportTo } from "../host/service_status.ts";
 import type { Logger } from "../features/process/log/logger.ts";
 
 const closeMs = 200;
-const guessCheckMs = 200;
 
 export interface Start {
   readonly found: FoundConfig;
@@ -89,7 +89,8 @@ export async function runProcess({ found, read, version, hookAccess }: Start): P
     const live = { secrets, renewPassword, fingerprint, pendingSettings: () => config.pending() };
     const services = await openServices({ ...base, ...live, security, hookAccess }, resources);
     const { jobRunner: jobs, backups, release, location } = services;
-    node = new Node(services);
+    const guess = checkGuess(services.self, found);
+    node = new Node(services, guess.accepts);
     // Jobs must stop before their connections are closed.
     resources.defer(() => jobs.stop());
     const reload = new Reload({ path, config, secrets, security, logger });
@@ -117,10 +118,11 @@ export async function runProcess({ found, read, version, hookAccess }: Start): P
     resources.use(backups).start();
     resources.defer(startRejoin(services, jobs));
     const stopPlan = () => planStop(path, config, location.service);
-    using guess = paths?.isGuess ? stopIfReplacing(node, clock, found) : null;
     const code = await runUntilSignal(node, stopPlan, logger, reload, manager);
-    if (!guess?.hasStopped) return code;
+    if (!guess.isWrong) return code;
     await resources.disposeAsync();
+    // A pending write would create the discarded file again.
+    await services.store.remember({});
     throw await discardGuess(found, config.raft.stateDirectory);
   } catch (error) {
     logger.write("error", messageOf(error), {});
@@ -131,22 +133,20 @@ export async function runProcess({ found, read, version, hookAccess }: Start): P
 }
 
 /**
- * Stops a node that the cluster knows with another state file. Only the first member list tells a
- * new node from one whose state is in another directory.
+ * Stops a node that the cluster knows with another state file, before it manages MySQL. Only the
+ * first member list tells a new node from one whose state is in another directory.
  */
-function stopIfReplacing(node: Node, clock: Clock, found: FoundConfig) {
-  const watch = { hasStopped: false, [Symbol.dispose]: () => checks.stop() };
-  const run = () => {
-    const { member, membership } = node.state.durable;
-    if (membership === null) return;
-    checks.stop();
-    const { id } = node.status();
-    watch.hasStopped = membership.members.some((one) => one.id === id && one.member !== member);
-    if (watch.hasStopped) node.stop();
-    else void recordStateDirectory(found, false);
-  };
-  const checks: Periodic = new Periodic({ clock, run, intervalMs: guessCheckMs }).start();
-  return watch;
+function checkGuess(self: NodeId, found: FoundConfig) {
+  let isOpen = found.paths?.isGuess === true;
+  const guess = { isWrong: false, accepts };
+  function accepts({ durable: { member, membership } }: State): boolean {
+    if (!isOpen || membership === null) return true;
+    isOpen = false;
+    guess.isWrong = membership.members.some((one) => one.id === self && one.member !== member);
+    if (!guess.isWrong) void recordStateDirectory(found, false);
+    return !guess.isWrong;
+  }
+  return guess;
 }
 
 /** A restart counts as a stop if the edited configuration would not let the next process resume. */

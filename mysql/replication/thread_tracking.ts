@@ -75,7 +75,7 @@ export type Observation =
   | { readonly kind: "start" | "stop"; readonly threads: Threads }
   /** It has ended. A STOP that timed out may still take effect; one that the server refused will not. */
   | { readonly kind: "started" | "stopped" | "refused" | "unknown"; readonly threads: Threads }
-  | { readonly kind: "applierKilled" | "shutdown" | "shutdownFailed" };
+  | { readonly kind: "applierKilled" | "shutdown" | "shutdownFailed" | "exited" };
 
 /** A receiver retries after a failed connection without limit, so this error never ends it. */
 const cannotConnect = 2003;
@@ -125,6 +125,11 @@ function advance(state: Tracking, seen: Observation): Tracking {
       return { ...state, endingRun: state.record?.startedAt ?? null };
     case "shutdownFailed":
       return { ...state, endingRun: null };
+    // A start time has whole seconds, so it may not tell the next run from this one.
+    case "exited": {
+      const running = threadNames.filter((name) => state.record?.[name] === "running");
+      return set({ ...changed(state, threadNames), endingRun: null }, running, "stopped");
+    }
   }
 }
 

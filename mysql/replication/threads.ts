@@ -22,6 +22,8 @@ export interface ThreadMemory {
   readonly read: () => ThreadRecord | null;
   /** The next `read` returns it at once; it reaches the disk in the background. */
   readonly write: (record: ThreadRecord) => void;
+  /** Resolves when the last record is on disk, or the disk is too slow to wait for. Never rejects. */
+  readonly written: () => Promise<void>;
   /** The hold of "xenon mysql hold" while it lasts. */
   readonly hold: () => OperatorHolds["hold"];
   readonly isMember: () => boolean;
@@ -95,13 +97,17 @@ export class ReplicationThreads {
     return { ...facts, operator };
   }
 
-  /** Runs a statement of the agent, and tracks it if it starts or stops threads. */
+  /**
+   * Runs a statement of the agent, and tracks it if it starts or stops threads. The record is stored
+   * first, because the next agent process would take an unrecorded change for an operator's.
+   */
   async track(kind: StatementKind, send: () => Promise<void>): Promise<void> {
     const threads = starts[kind] ?? stops[kind];
     if (threads === undefined) return await send();
     const isStop = kind in stops;
     this.#see({ kind: isStop ? "stop" : "start", threads });
     try {
+      await this.#memory.written();
       await send();
     } catch (error) {
       const refused = isStop && error instanceof DatabaseError && error.kind === "sql";
@@ -119,6 +125,10 @@ export class ReplicationThreads {
       this.#see({ kind: "shutdownFailed" });
       throw error;
     }
+  }
+
+  serverExited(): void {
+    this.#see({ kind: "exited" });
   }
 
   /** A promotion ended the applier with KILL. */
@@ -156,7 +166,7 @@ export class ReplicationThreads {
       if (from === "operator") this.#memory.log("info", `An operator started ${thread} again`);
     } else if (kind === "stop") this.#stoppedBy.set(name, "the agent had stopped it");
     else if (kind === "counters") this.#stoppedBy.set(name, "a KILL statement had ended it");
-    else if (from === "running" && before?.startedAt !== now.startedAt) {
+    else if (kind === "exited" || from === "running" && before?.startedAt !== now.startedAt) {
       this.#stoppedBy.set(name, "the server was restarted");
     }
   }

@@ -19,6 +19,7 @@ class Replica {
     return new ReplicationThreads({
       read: () => this.record,
       write: (record) => void (this.record = record),
+      written: () => Promise.resolve(),
       hold: () => null,
       isMember: () => true,
       log: (_, line) => void this.lines.push(line),

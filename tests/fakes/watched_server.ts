@@ -46,6 +46,7 @@ export class Stage {
     })),
     clock: this.clock,
     database: {
+      serverExited() {},
       poll: async () => {
         this.polls++;
         const refused = { kind: "failed", reason: "refused", message: "not running" } as const;

@@ -49,6 +49,8 @@ export interface LoopOptions extends Pick<Context, "protocol" | "clock" | "date"
   readonly durable: Durable;
   /** Resolves when the effect is done, or, for an operation, when it has begun. */
   readonly interpret: (effect: Effect) => Promise<void> | void;
+  /** False stops the loop before it enters that state or runs its effects. */
+  readonly accepts?: (state: State) => boolean;
   /** Called after every event, before its effects. */
   readonly changed: (state: State) => void;
   /** Called when an event is dropped because the queue is full. */
@@ -126,6 +128,7 @@ export class Loop {
       if (event === null) continue;
       if (this.#writeAt !== null && !handledWhileSuspended.has(event.kind)) continue;
       const [next, effects] = step(this.#options.protocol, this.#state, event);
+      if (this.#options.accepts?.(next) === false) return this.stop();
       this.#state = next;
       this.#options.changed(next);
       await this.#perform(effects);

@@ -7,6 +7,7 @@ import { ReplicationThreads, type ThreadMemory } from "../../../../mysql/replica
 import { Connection, type ConnectOptions, type Endpoint } from "../../../../mysql/client/client.ts";
 import type { DatabaseSettings } from "../../../../mysql/database.ts";
 import type { Transport } from "../../../../mysql/client/transport.ts";
+import { atMost } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { Waiting } from "../../../../mysql/plans/plan_fence.ts";
 import { memberOf, releasesCommits } from "../../../../raft/model/quorum.ts";
@@ -17,6 +18,8 @@ import { isTranslated } from "../../../host/own_route.ts";
 import { Store, type Stored } from "../../../state/store.ts";
 
 const loginMs = 15_000;
+/** A stalled disk delays a START or STOP of the replication threads by at most this long. */
+const recordMsMax = 1_000;
 
 export interface DatabaseOptions
   extends
@@ -120,13 +123,17 @@ export async function transportOf({ mysql }: Config): Promise<Transport> {
 }
 
 /** The record of the replication threads, kept in the state file. */
-function threadMemory({ self, store, log, date }: DatabaseOptions): ThreadMemory {
+function threadMemory({ self, store, log, date, clock }: DatabaseOptions): ThreadMemory {
+  let written = Promise.resolve();
   return {
     read: () => store.current.memory.threads,
-    write: (threads) =>
-      void store.remember({ threads }).catch((error) => {
+    write(threads) {
+      const writing = store.remember({ threads }).catch((error) => {
         log.write("error", `Cannot record the replication threads: ${messageOf(error)}`, {});
-      }),
+      });
+      written = atMost(recordMsMax, clock, writing);
+    },
+    written: () => written,
     hold: () => {
       const { hold } = store.current.memory;
       if (hold === null || date() >= hold.until) return null;

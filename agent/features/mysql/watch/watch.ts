@@ -316,6 +316,7 @@ export class Watch {
 
   #died(): void {
     this.starter.exited(this.#identity);
+    this.#options.database.serverExited();
     this.#identity = null;
     void this.exits.record(this.#detection.run !== "new").then(() => {
       const due = !this.#stopped && this.#facts === null && this.exits.findings().length > 0;
