@@ -27,6 +27,7 @@ import { isManaged } from "../../../../raft/model/state.ts";
 import { listed } from "../../../diagnosis/cluster/text.ts";
 import { describe, type Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Context } from "../../context.ts";
+import { laterLeader } from "../../data/rewind/rewind.ts";
 import {
   acceptsWrites,
   checkPersisted,
@@ -41,7 +42,7 @@ type Options = Pick<
   | "clock"
   | "date"
   | "log"
-  | "self"
+  | "protocol"
   | "state"
   | "facts"
   | "jobs"
@@ -118,11 +119,8 @@ export class SafeStart {
    * it. Any other server is started, because writes may be waiting for its vote or its acknowledgements.
    */
   #isReplaced(): boolean {
-    const { self, state, clock } = this.#options;
-    const now = state();
-    const successor = now.role === "follower" && now.durable.lastLeader?.id === self
-      ? now.leader
-      : null;
+    const { protocol, state, clock } = this.#options;
+    const successor = laterLeader(protocol, state(), null);
     if (successor === null || successor.writable) {
       this.#promotionSince = null;
       return successor !== null;
