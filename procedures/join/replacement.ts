@@ -125,7 +125,7 @@ export async function planReplacement(joining: Joining, members: Gathered): Prom
   }
   if (kind === "already_voter") {
     throw new Refusal(`This host cannot replace ${dead}: it is a voter itself`, {
-      next: "run xenon invite HOST here, and xenon join --replace on that new host",
+      next: `run xenon invite HOST here, and xenon join --replace ${dead} on that new host`,
     });
   }
   if (kind === "vacancy_open") {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { Loss } from "../../agent/diagnosis/cluster/prediction.ts";
 import { joinProgressPath } from "../../cmd/lookup.ts";
 import { pause } from "../../lib/real_clock.ts";
+import { ServerError } from "../fakes/mysqld/errors.ts";
 import { type AssembledCluster, clusterTest, layoutTest } from "./cluster.ts";
 import type { Layout } from "./layouts.ts";
 import type { Member } from "./member.ts";
@@ -269,4 +270,93 @@ layoutTest("2+witness", "the reports describe suspended writes", async (cluster)
   assert.match(stdout, /writes_suspended/);
   assert.doesNotMatch(stdout, /read-write|may exist only/);
   await joining;
+});
+
+layoutTest("2+witness", "already_voter: a new host replaces the dead server", async (cluster) => {
+  const { primary, replica, retire } = cluster;
+  replica.host.losePower();
+  retire(replica);
+  await cluster.leaderKnowsOf([replica]);
+  const refusal = await primary.refusal(`join --replace ${replica.id} --yes`);
+  const [, invite = "", join = ""] = /run (xenon invite HOST) here, and (.*) on that new host/
+    .exec(refusal) ?? assert.fail(refusal);
+  const host = await newHost(cluster, replica);
+  await primary.xenon(invite.replace("HOST", host.host.address));
+  await host.xenon(`${join} --yes`);
+});
+
+/** Site b is lost. The successor of its first server loses power once that server is removed. */
+async function openVacancy(cluster: AssembledCluster) {
+  const { primary, zone, retire } = cluster;
+  const [first, second] = zone("b") as [Member, Member];
+  for (const member of [first, second]) member.host.losePower();
+  await primary.waitForStatus(({ reduced }) => reduced);
+  retire(first);
+  const interrupted = await newHost(cluster, first);
+  const joining = interrupted.run(`join --replace ${first.id} --yes`);
+  while ((await primary.status())?.members.includes(first.id)) await pause(1);
+  interrupted.host.losePower();
+  await joining;
+  assert.equal((await primary.status())?.members.length, 4);
+  return { interrupted, second };
+}
+
+layoutTest("2+2+witness", "vacancy_open: the host takes the open place", async (cluster) => {
+  const { interrupted, second } = await openVacancy(cluster);
+  cluster.retire(interrupted);
+  const host = await newHost(cluster, second);
+  assert.match(
+    await host.refusal(`join --replace ${second.id} --yes`),
+    /run xenon join without --replace to take that place/,
+  );
+  await host.xenon("join --yes");
+  await replace(cluster, second);
+});
+
+layoutTest("2+2+witness", "vacancy_open: the earlier replacement is repeated", async (cluster) => {
+  const { interrupted, second } = await openVacancy(cluster);
+  const host = await newHost(cluster, second);
+  const command = `join --replace ${second.id} --yes`;
+  assert.match(await host.refusal(command), /repeat xenon join on its host/);
+  await interrupted.startAgent();
+  await interrupted.xenon("join --yes");
+  cluster.retire(second);
+  await host.xenon(command);
+});
+
+layoutTest("2+2+witness", "vacancy_open: a reinstalled host waits for another", async (cluster) => {
+  const { interrupted, second } = await openVacancy(cluster);
+  cluster.retire(interrupted);
+  await loseState(second);
+  await second.waitForStatus(({ leader }) => leader !== "");
+  const command = `join --replace ${second.id} --yes`;
+  assert.match(await second.refusal(command), /join another host, and then repeat this command/);
+  await (await newHost(cluster, interrupted)).xenon("join --yes");
+  await second.xenon(command);
+});
+
+layoutTest("2+witness", "writes_suspended: a lower minimum resumes the writes", async (cluster) => {
+  const { primary, replica, retire, advised, write } = cluster;
+  replica.host.losePower();
+  retire(replica);
+  const host = await newHost(cluster, replica);
+  // The new server cannot replicate yet, as during a long copy.
+  const source = primary.mysql.server!;
+  const logIn = source.logIn.bind(source);
+  source.logIn = (login, from) => {
+    if (from === host.host.address) throw new ServerError(2003, "Cannot connect");
+    return logIn(login, from);
+  };
+  const joining = host.run(`join --replace ${replica.id} --yes`);
+  await primary.waitForStatus(({ readOnly, reduced }) => readOnly?.suspended && reduced);
+  const why = (await primary.run("why")).stdout;
+  const command = /them now, .* run "(.*)" on the primary/.exec(why)?.[1] ?? assert.fail(why);
+  await primary.xenon(`${command} --yes`);
+  await write();
+  assert.equal(await primary.waitCount(), 0);
+  source.logIn = logIn;
+  const { code, stderr } = await joining;
+  assert.equal(code, 0, stderr);
+  assert.equal(await primary.waitCount(), 1);
+  await primary.xenon(`${(await advised(primary, "minimums_differ")).fix} --yes`);
 });
