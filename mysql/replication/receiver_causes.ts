@@ -24,6 +24,8 @@ const causes = {
 /** The source ends the dump with error 1236, which a replica reports as 13114 from MySQL 8.0. */
 const dumpErrors = [1236, 13114];
 const dumpCauses = {
+  /** The replica has transactions with the source's server_uuid that the source lacks. */
+  sourceBehind: /has more GTIDs than the/i,
   purged: /purged/i,
   /** The source reports a damaged length like a large event. */
   sourceLog: new RegExp(

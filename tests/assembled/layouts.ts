@@ -11,6 +11,7 @@ export const layouts = {
   "3": [{}, {}, {}],
   "4": [{}, {}, {}, {}],
   "5": [{}, {}, {}, {}, {}],
+  "7": [{}, {}, {}, {}, {}, {}, {}],
   "2+witness": [{}, {}, witness],
   "4+witness": [{}, {}, {}, {}, witness],
   "1+1+witness": [...inZones("a", "b"), thirdZone]

@@ -1,8 +1,12 @@
 /** The primary of two servers and a witness returns to a snapshot of its disk, or without its state file. */
 import assert from "node:assert/strict";
-import { binlogName } from "../fakes/mysqld/storage.ts";
-import { type AssembledCluster, clusterTest } from "./cluster.ts";
+import type { Advice } from "../../agent/diagnosis/cluster/advice.ts";
+import { pause } from "../../lib/real_clock.ts";
+import { lastOf, parse } from "../../mysql/gtid.ts";
+import { binlogName, gtidsOf } from "../fakes/mysqld/storage.ts";
+import { type AssembledCluster, clusterTest, layoutTest } from "./cluster.ts";
 import type { Member } from "./member.ts";
+import { newHost } from "./replace_cases.ts";
 import { waitFor } from "./wait.ts";
 
 const pair = ({ number }: Member) => ({
@@ -88,3 +92,46 @@ clusterTest(
   },
   pair,
 );
+
+/** Gives the replica rows that the primary has lost unnoticed, as one with xenon 0.8.0 does. */
+function giveLostWrites({ primary, replica }: AssembledCluster): void {
+  const { uuid, binaryLog } = primary.mysql.storage;
+  const last = Number(lastOf(parse(gtidsOf(binaryLog)), uuid));
+  const server = replica.mysql.server!;
+  for (let number = last + 1; number <= last + 20; number++) {
+    const sql = `INSERT shop.t VALUES ('lost-${number}')`;
+    server.log({ gtid: `${uuid}:${number}`, serverId: primary.number, sql });
+  }
+  server.endCommits();
+  for (const dump of primary.mysql.server!.dumps) dump.server.close(dump);
+}
+
+const refusedReplicas = [
+  ["2+witness", false],
+  ["2+witness", true],
+  ["1+1+witness", false],
+  ["3", true],
+] as const;
+
+for (const [layout, isPaused] of refusedReplicas) {
+  const name = `no advice gives up a replica that is ahead of its primary${
+    isPaused ? ", in a pause" : ""
+  }`;
+  layoutTest(layout, name, async (cluster) => {
+    const { primary, replica, advised, retire } = cluster;
+    if (isPaused) await primary.xenon("cluster pause");
+    giveLostWrites(cluster);
+    const { message } = await advised(replica, "primary_lacks_transactions");
+    assert.match(message, /do not rebuild or evict this replica/);
+    await pause(10_000);
+    const advice: readonly Advice[] = (await primary.json("why")).advice;
+    assert.deepEqual(advice.filter(({ fix, sql }) => fix ?? sql), []);
+    assert.doesNotMatch(JSON.stringify(advice), /returns by itself|firewall/);
+
+    // A new host stands in for the rebuild, which the fake server lacks.
+    if (isPaused) await primary.xenon("cluster resume");
+    replica.host.losePower();
+    retire(replica);
+    await (await newHost(cluster, replica)).xenon(`join --replace ${replica.id} --yes`);
+  });
+}

@@ -10,7 +10,7 @@ import { EMPTY_POSITION, type Position } from "../../../raft/model/types.ts";
 import { formatEndpoint } from "../../config/endpoint.ts";
 import { gtidPositions, position } from "../../schemas/positions.ts";
 import { Durations } from "./durations.ts";
-import type { Finding } from "../registry/finding.ts";
+import { type Finding, remedyOf } from "../registry/finding.ts";
 import { loginRemedies, rebuildRemedy, remedies } from "./remedies.ts";
 import { tooManyConnections } from "../../../mysql/client/connection_limit.ts";
 import { receiverCause } from "../../../mysql/replication/receiver_causes.ts";
@@ -26,7 +26,11 @@ const flappingMs = 15_000;
 const forgottenMs = 10_000;
 
 /** The source reports these after the login, so a receiver runs for a moment before each failure. */
-const failAfterLogin: readonly string[] = ["receiver_failed", "transactions_out_of_reach"];
+const failAfterLogin: readonly string[] = [
+  "receiver_failed",
+  "transactions_out_of_reach",
+  "primary_lacks_transactions",
+];
 const duplicates: readonly string[] = ["server_id_twice", "server_uuid_twice"];
 
 interface ReceiverOutage {
@@ -168,6 +172,11 @@ function receiverError(replication: ReplicationFacts, primary: string): Finding 
         ...found("transactions_out_of_reach", what),
         ...rebuildRemedy(unlessSource, primary),
       };
+    }
+    case "sourceBehind": {
+      const what = `${primary} lacks transactions of its own that this server has`;
+      const { fix } = remedyOf("primary_lacks_transactions");
+      return found("primary_lacks_transactions", what, fix);
     }
     case "network":
     case "tls": {

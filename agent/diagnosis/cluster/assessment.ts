@@ -5,7 +5,7 @@
 import type { UpstreamStatus } from "../../schemas/standby.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import { type Advice, remedy } from "./advice.ts";
-import { hasServingPrimary, hasWarning, isDelayed } from "./conditions.ts";
+import { hasReplicaAhead, hasServingPrimary, hasWarning, isDelayed } from "./conditions.ts";
 import { type ClusterView, statusesOf, type StatusResult } from "./gather.ts";
 import { lagWarningSeconds, type Problem, problemsOf } from "./member_problems.ts";
 import { outageAdvice, replacementAdvice } from "./outage_advice.ts";
@@ -81,7 +81,7 @@ export function clusterAdvice(gathered: ClusterView): readonly Advice[] {
   ];
 }
 
-function reducedRedundancy({ view }: ClusterView): readonly Advice[] {
+function reducedRedundancy({ nodes, view }: ClusterView): readonly Advice[] {
   if (view?.role !== "LEADER" || !view.reduced) return [];
   if (view.readOnly?.suspended) {
     const command = `xenon config set raft.min-acknowledgements ${view.reduced.k}`;
@@ -89,7 +89,10 @@ function reducedRedundancy({ view }: ClusterView): readonly Advice[] {
       `To resume them now, with one copy less, run "${command}" on the primary`;
     return [{ node: view.id, name: "writes_suspended", message }];
   }
-  return [{ node: view.id, name: "redundancy_reduced", message: outlookOfReduction(view) }];
+  const message = hasReplicaAhead({ nodes })
+    ? "full redundancy cannot return while the primary lacks transactions of a replica"
+    : outlookOfReduction(view);
+  return [{ node: view.id, name: "redundancy_reduced", message }];
 }
 
 function outlookOfReduction(view: NodeStatus): string {

@@ -269,6 +269,11 @@ export function isUnreachableOnlyFromHere(cluster: ClusterView, node: StatusResu
   return "failed" in node && node.failed.kind !== "refused" && leaderReaches(cluster, node.id);
 }
 
+/** Whether the primary refuses a replica that has more of the primary's own transactions. */
+export function hasReplicaAhead({ nodes }: Pick<Gathered, "nodes">): boolean {
+  return statusesOf(nodes).some((status) => hasWarning(status, "primary_lacks_transactions"));
+}
+
 /** A voter may replicate and still be disabled, uncertain, or stopped by an operator. */
 function fullTolerance(gathered: Gathered): string | null {
   const leader = leaderOf(gathered.nodes);

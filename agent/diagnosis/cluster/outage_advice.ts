@@ -12,6 +12,7 @@ import {
   canStand,
   electionOf,
   hasLostState,
+  hasReplicaAhead,
   isCrashing,
   isFailing,
   isStoppedByJob,
@@ -138,6 +139,8 @@ function unblockCommits(cluster: Gathered): readonly Advice[] {
       "which stops writes";
     return [{ node: view.id, name: "paused", ...remedy(what, commands.resume) }];
   }
+  // Continuing without such a replica would reuse the GTIDs of its transactions.
+  if (hasReplicaAhead(cluster)) return [];
   const k = view.reducible && reachesQuorum(cluster) ? lowestCountOf(view) : view.quorum.k;
   if (!lacksAcknowledgers(cluster, k) || mayAcceptWrites(cluster)) return [];
   const lower = fullCount(view) - 1;

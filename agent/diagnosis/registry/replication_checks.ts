@@ -36,6 +36,16 @@ export const replicationChecks = {
     election: "unhealthy",
     remedy: "correct the cause of MySQL's error",
   },
+  primary_lacks_transactions: {
+    severity: "error",
+    title: "The primary refuses the receiver, because it lacks transactions of its own",
+    details: "See [Error 1236 on a replica](snapshots.md#error-1236-on-a-replica).",
+    election: "unhealthy",
+    traits: ["hasOwnData"],
+    remedy: "do not rebuild or evict this replica before you have saved those transactions with " +
+      "mysqlbinlog, because it may have the only copy. If the primary was reverted or has lost " +
+      "commits, first stop the application's writes, which reuse their GTIDs",
+  },
   replica_falling_behind: {
     severity: "error",
     title: "Redundancy does not return, because a replica is falling behind",

@@ -5,6 +5,9 @@ import type { Row } from "./select.ts";
 import type { FakeServer, Session } from "./server.ts";
 import { binlogName, gtidsOf, type StoredChannel } from "./storage.ts";
 
+const sourceBehind = "Got fatal error 1236 from source when reading data from binary log: " +
+  "'Replica has more GTIDs than the source has, using the source's SERVER_UUID.'";
+
 export class Channel {
   receives = false;
   applies = false;
@@ -94,7 +97,13 @@ export class Channel {
     const { network, address } = process.host;
     const found = network.isCut(address, host) ? null : network.find({ host, port: Number(port) });
     if (!found?.process.isRunning) throw new ServerError(2003, `Cannot connect to ${host}:${port}`);
-    const dump = this.#dump = (found.service as FakeServer).logIn({ user, password }, address);
+    const source = found.service as FakeServer;
+    if (this.#isAheadOf(source)) {
+      this.stopReceiver();
+      this.#error = new ServerError(13114, sourceBehind);
+      return;
+    }
+    const dump = this.#dump = source.logIn({ user, password }, address);
     dump.command = "Binlog Dump GTID";
     dump.variables.set("@replica_uuid", storage.uuid);
     if (this.acknowledges) dump.variables.set("@rpl_semi_sync_replica", "1");
@@ -112,6 +121,12 @@ export class Channel {
     this.#error = null;
     this.#sourceUuid = dump.server.storage.uuid;
     this.#receive(dump);
+  }
+
+  /** Whether this server has transactions of the source's UUID that the source lacks. */
+  #isAheadOf({ storage }: FakeServer): boolean {
+    return [...this.server.storage.binaryLog, ...this.stored.relayLog]
+      .some(({ gtid }) => gtid.startsWith(storage.uuid) && !storage.has(gtid));
   }
 
   #carry(dump: Session, deliver: () => void): void {
