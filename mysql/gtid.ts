@@ -222,6 +222,11 @@ export function count(set: GtidSet): bigint {
   return total;
 }
 
+/** Like `count`, for a set in text form and as a number. */
+export function countIn(text: string): number {
+  return Number(count(parse(text)));
+}
+
 /** Everything in either set. */
 export function union(a: GtidSet, b: GtidSet): GtidSet {
   if (contains(a, b)) return a;

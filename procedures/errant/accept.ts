@@ -5,7 +5,7 @@ import type { NodeStatus } from "../../agent/schemas/status.ts";
 import { differenceLabels } from "../../agent/operations/verify/report.ts";
 import { remoteServer } from "../../agent/operations/verify/remote_server.ts";
 import { plural } from "../../lib/text.ts";
-import { count, parse } from "../../mysql/gtid.ts";
+import { countIn } from "../../mysql/gtid.ts";
 import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import { ask, askReport } from "./calls.ts";
@@ -83,7 +83,7 @@ async function commitAll(pair: Pair, all: string): Promise<string[]> {
       });
     }
     if (clock.now() - toldAt > stalledMs) {
-      notify({ kind: "committing", remaining: Number(count(parse(left))) });
+      notify({ kind: "committing", remaining: countIn(left) });
       toldAt = clock.now();
     }
     gtids = left;

@@ -15,7 +15,7 @@ import { isHeldName } from "../../../raft/data/held.ts";
 import { isNeverWritable } from "../../../raft/election/priority.ts";
 import { isRevertName } from "../../../raft/model/state.ts";
 import type { ReasonName } from "../../../raft/model/reason.ts";
-import { contains, count, parse } from "../../../mysql/gtid.ts";
+import { contains, countIn, parse } from "../../../mysql/gtid.ts";
 import { type CheckName, withTrait } from "../registry/checks.ts";
 import { named } from "../registry/problems.ts";
 import { fullCount, lowestCountOf } from "./redundancy.ts";
@@ -415,7 +415,7 @@ export function lostEverywhere({ nodes, view }: Gathered): number {
   const required = statuses
     .flatMap(({ election }) => [election?.heard, hasReverted ? election?.promised : ""])
     .map((set) => position(set ?? "")).reduce(union, EMPTY_POSITION);
-  return Number(count(parse(servers.map(votingPosition).reduce(subtract, required))));
+  return countIn(servers.map(votingPosition).reduce(subtract, required));
 }
 
 /** Several attempts fit into this time. */

@@ -1,5 +1,5 @@
 /** The commands that end an outage of writes, with the cheapest first, or replace a lost host. */
-import { count, parse } from "../../../mysql/gtid.ts";
+import { countIn } from "../../../mysql/gtid.ts";
 import { plural } from "../../../lib/text.ts";
 import { isUnreachable } from "../../transport/rpc/calls.ts";
 import { gtidPositions, position } from "../../schemas/positions.ts";
@@ -210,7 +210,7 @@ function bestTarget(statuses: readonly NodeStatus[]): NodeStatus | undefined {
     Number(!isCrashing(status) && !cannotWriteState(status)),
     eligibilityRank(status),
     gtidPositions.markerTerm(votingPosition(status), status.cluster ?? ""),
-    Number(count(parse(hasFailedApplier(status) ? status.mysql.executed : votingPosition(status)))),
+    countIn(hasFailedApplier(status) ? status.mysql.executed : votingPosition(status)),
     Number(status.voters.includes(status.id)),
     status.priority,
   ];

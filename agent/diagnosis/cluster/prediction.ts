@@ -4,7 +4,7 @@
  */
 import { pollUntil } from "../../../lib/clock.ts";
 import { plural } from "../../../lib/text.ts";
-import { count, parse } from "../../../mysql/gtid.ts";
+import { countIn } from "../../../mysql/gtid.ts";
 import { answering } from "../../../raft/describe.ts";
 import { type Defeat, defeatOf, type Elector } from "../../../raft/election/election.ts";
 import { gapToOthers } from "../../../raft/switchover/followable.ts";
@@ -195,7 +195,7 @@ function dataBlocker(
   if (name === "candidate_stray") {
     return { name, message: `it has transactions that the last primary of ${voter} lacked` };
   }
-  const lacked = plural(Number(count(parse(lacks))), "transaction");
+  const lacked = plural(countIn(lacks), "transaction");
   const holder = statusesOf(nodes).find(({ id }) => id === voter);
   const onlyKnows = holder !== undefined &&
     (holder.role === "WITNESS" ||
@@ -215,7 +215,7 @@ function preferenceOf(node: StatusResult): Preference {
     reachable: clients?.reachable ?? true,
     unrouted: warnings.some(withTrait("unrouted")),
     healthWarning,
-    unapplied: Number(count(parse(positions.subtract(position(received), position(executed))))),
+    unapplied: countIn(positions.subtract(position(received), position(executed))),
   };
 }
 

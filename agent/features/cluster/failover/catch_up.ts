@@ -4,7 +4,7 @@
  * chooses the commit delay at which the replica gains. With the full count, semi-sync limits the primary
  * to the replica's rate too.
  */
-import { count, parse } from "../../../../mysql/gtid.ts";
+import { countIn } from "../../../../mysql/gtid.ts";
 import { throttleSteps } from "../../../../mysql/plans/plan_throttle.ts";
 import { quorum } from "../../../../raft/model/quorum.ts";
 import { isLeading, type State } from "../../../../raft/model/state.ts";
@@ -49,7 +49,7 @@ export function awaitedReplica(config: Config, state: State, at: Millis): Progre
 }
 
 function countOf(position: Position): number {
-  return Number(count(parse(position)));
+  return countIn(position);
 }
 
 export class CatchUp {

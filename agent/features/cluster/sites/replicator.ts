@@ -23,7 +23,7 @@ import type { UpstreamSecrets } from "../../../schemas/standby.ts";
 import { PositionTracker } from "./position.ts";
 import { sitePeers } from "./site_peers.ts";
 import { ReplicaLag } from "../../monitoring/status/lag.ts";
-import { count, parse } from "../../../../mysql/gtid.ts";
+import { countIn, parse } from "../../../../mysql/gtid.ts";
 import {
   describeDivergence,
   type History,
@@ -183,7 +183,7 @@ export class Replicator implements Disposable {
     const tracker = this.#tracker;
     if (tracker !== null && (tracker.primary === null || tracker.error !== null)) return null;
     const known = tracker?.primary?.committed ?? plus(this.#logged.set, channel?.received ?? "");
-    const unapplied = Number(count(parse(minus(known, executed))));
+    const unapplied = countIn(minus(known, executed));
     const caughtUp = tracker !== null || this.#logged.isNew;
     this.#logged.isNew = false;
     const all = position(plus(known, executed));

@@ -4,7 +4,7 @@ import { type NodeStatus, type PublishStatus, roles } from "../../../schemas/sta
 import { counter, gauge, type Metric, oneOf, present } from "../../../transport/http/exposition.ts";
 import { commitsWait } from "../../../diagnosis/cluster/conditions.ts";
 import { problemsOf } from "../../../diagnosis/cluster/member_problems.ts";
-import { count, parse } from "../../../../mysql/gtid.ts";
+import { countIn } from "../../../../mysql/gtid.ts";
 import { titleOf } from "../../../diagnosis/registry/problems.ts";
 import { isForcedAsynchronous } from "../../../../raft/model/quorum.ts";
 import { commitsWithinZone } from "../../../diagnosis/cluster/redundancy.ts";
@@ -231,7 +231,7 @@ function errantMetrics({ server: { errants } }: State): readonly Metric[] {
     gauge(
       "xenon_errant_transactions",
       "Transactions that this server has and the primary lacks.",
-      Number(count(parse(errants?.set ?? ""))),
+      countIn(errants?.set ?? ""),
     ),
     gauge(
       "xenon_diverged",

@@ -19,7 +19,7 @@ import {
   type Millis,
   type NodeId,
 } from "../../../../raft/model/types.ts";
-import { count, parse } from "../../../../mysql/gtid.ts";
+import { countIn } from "../../../../mysql/gtid.ts";
 
 export interface PredictedDowntime {
   /** After the loss of the primary's host. */
@@ -223,7 +223,7 @@ class ApplyRate {
   #counted = { text: "", count: 0 };
 
   observe({ position: text, unapplied }: RateSample, at: Millis): void {
-    if (text !== this.#counted.text) this.#counted = { text, count: Number(count(parse(text))) };
+    if (text !== this.#counted.text) this.#counted = { text, count: countIn(text) };
     const position = this.#counted.count;
     // A server that has not been polled yet reports nothing, and a rewind or rebuild removes
     // transactions. Neither change is a rate.

@@ -3,7 +3,7 @@
  * difference only when the receiver connects. Its value is therefore kept within the bounds that this
  * agent has observed by its monotonic clock.
  */
-import { count, parse } from "../../../../mysql/gtid.ts";
+import { countIn } from "../../../../mysql/gtid.ts";
 import type { Millis } from "../../../../raft/model/types.ts";
 import type { ServerView } from "../../../../raft/model/server_view.ts";
 
@@ -35,7 +35,7 @@ export class ReplicaLag {
       this.#pending = [];
       this.#appliedUpTo = -Infinity;
     }
-    const position = Number(count(parse(view.position)));
+    const position = countIn(view.position);
     // A deleted relay log is received again.
     const samples = this.#pending.filter((sample) => sample.position <= position);
     samples.push({ at, position, caughtUp: view.caughtUp });

@@ -1,5 +1,5 @@
 /** The recent replication lag and transaction rate of this node's server, for charts. Kept in memory only. */
-import { count, parse } from "../../../../mysql/gtid.ts";
+import { countIn } from "../../../../mysql/gtid.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
 import type { Sample } from "../../../schemas/node.ts";
 
@@ -22,7 +22,7 @@ export class Samples {
     const { executed, secondsBehind } = mysql;
     const alive = mysql.state === "ALIVE";
     const last = this.#last;
-    const total = executed === last?.executed ? last.total : Number(count(parse(executed)));
+    const total = executed === last?.executed ? last.total : countIn(executed);
     this.#last = alive ? { at, executed, total } : null;
     // A rewind or a reset of the binary log makes the set smaller.
     const measurable = alive && last !== null && at > last.at && total >= last.total;
