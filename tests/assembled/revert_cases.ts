@@ -114,9 +114,8 @@ const refusedReplicas = [
 ] as const;
 
 for (const [layout, isPaused] of refusedReplicas) {
-  const name = `no advice gives up a replica that is ahead of its primary${
-    isPaused ? ", in a pause" : ""
-  }`;
+  const when = isPaused ? ", in a pause" : "";
+  const name = `no advice gives up a replica that is ahead of its primary${when}`;
   layoutTest(layout, name, async (cluster) => {
     const { primary, replica, advised, retire } = cluster;
     if (isPaused) await primary.xenon("cluster pause");

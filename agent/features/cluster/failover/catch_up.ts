@@ -8,7 +8,7 @@ import { countIn } from "../../../../mysql/gtid.ts";
 import { throttleSteps } from "../../../../mysql/plans/plan_throttle.ts";
 import { quorum } from "../../../../raft/model/quorum.ts";
 import { isLeading, type State } from "../../../../raft/model/state.ts";
-import type { Config, Millis, NodeId, Position } from "../../../../raft/model/types.ts";
+import type { Config, Millis, NodeId } from "../../../../raft/model/types.ts";
 import { hasAnswered, replicates } from "../../../../raft/roles/peer_status.ts";
 
 /** The progress of the replica that redundancy waits for, in numbers of transactions. */
@@ -40,16 +40,12 @@ export function awaitedReplica(config: Config, state: State, at: Millis): Progre
     const reply = state.replies[id];
     const counts = (kind === "voter" || kind === "learner") && reply !== undefined &&
       replicates(config, state, id) && hasAnswered(config, state, { id, at });
-    return counts ? [{ id, received: reply.caughtUp ? Infinity : countOf(reply.position) }] : [];
+    return counts ? [{ id, received: reply.caughtUp ? Infinity : countIn(reply.position) }] : [];
   });
   const slowest = replicas.sort((one, other) => other.received - one.received || 0)
     .at(quorum(membership).k - 1);
   if (slowest === undefined || slowest.received === Infinity) return null;
-  return { ...slowest, written: countOf(state.server.position) };
-}
-
-function countOf(position: Position): number {
-  return countIn(position);
+  return { ...slowest, written: countIn(state.server.position) };
 }
 
 export class CatchUp {
