@@ -91,7 +91,8 @@ layoutTest(
   async (cluster) => {
     const { replica } = cluster;
     await replica.xenon("mysql stop");
-    await pause(1_000 - Date.now() % 1_000);
+    // The server is then up early in a second, because a fake start takes 200 ms.
+    await pause(1_850 - Date.now() % 1_000);
     await replica.xenon("mysql start");
     const { startedAt } = replica.mysql.server!;
     await replica.xenon("mysql restart");

@@ -93,7 +93,10 @@ class Seen implements Disposable {
         mysql: { hungMs, diskTimeoutMs: 0, busyMs: hungMs, monitored: false },
       })),
       clock: createClock(),
-      database: { poll: (ms, onLate) => node.database.poll(ms, onLate) } as Partial<
+      database: {
+        poll: (ms, onLate) => node.database.poll(ms, onLate),
+        serverExited() {},
+      } as Partial<
         Database
       > as Database,
       // The agent's own check keeps a file open until it exits.
