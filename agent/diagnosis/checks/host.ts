@@ -294,7 +294,8 @@ function refusedUnit(user: string, service: string): Result {
   return {
     about: service,
     message:
-      `the agent could not stop or start MySQL, because systemd does not let ${user} manage ${unit}`,
+      `the agent may be unable to stop or start MySQL, because systemd does not let ${user} ` +
+      `manage ${unit} (tested with "systemctl reset-failed")`,
     fix: 'let the agent start mysqld itself ("Run without root" in docs/install.md), or install ' +
       `polkit 0.106 or later and write this into /etc/polkit-1/rules.d/50-xenon.rules: ${rule}`,
   };

@@ -76,11 +76,13 @@ async function sudoInHook(host: SystemdHost): Promise<void> {
   await configure(host, "sudo hook s3cret");
   const line = await advisedLine();
   assert.equal(line, "dba ALL=(ALL) NOPASSWD: /usr/local/bin/hook");
-  sudoers("dba ALL=(ALL) NOPASSWD: /usr/local/bin/hook other");
-  assert.equal(await advisedLine(), line);
   assert.doesNotMatch(await finding(asAgent), /^$|s3cret/);
   sudoers("dba ALL=(ALL) NOPASSWD: /usr/local/bin/hook s3cret");
   assert.equal(await finding(), "");
+  assert.doesNotMatch(await host.must("journalctl --identifier=sudo"), /s3cret/);
+  await configure(host, "sudo ip link show");
+  assert.match(await advisedLine(), /NOPASSWD: \S+\/ip$/);
+  await configure(host, "sudo hook s3cret");
   sudoers(`Defaults requiretty\n${line}`);
   sudoers(`Defaults requiretty\n${line}\n${await advisedLine()}`);
   assert.equal(await finding(), "");

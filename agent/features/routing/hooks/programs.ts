@@ -161,7 +161,7 @@ function stepsOf(command: string): readonly (readonly string[])[] {
 
 export interface SudoCall {
   readonly program: string;
-  /** Null if only the shell knows them. */
+  /** Null if only the shell knows them, or if they may contain a password, which sudo would log. */
   readonly args: readonly string[] | null;
 }
 
@@ -176,7 +176,8 @@ export function* sudoCallsOf(command: string): Iterable<SudoCall> {
     const [program = "", ...args] = rest[0] === "-n" ? rest.slice(1) : rest;
     if (!/^[\w/][\w./+-]*$/.test(program)) return;
     const isPlain = isWhole && args.every((word) => /^[\w./:=,@+-]+$/.test(word));
-    yield { program, args: isPlain ? args : null };
+    const hasNoSecret = args.length === 0 || /(^|\/)(ip|arping)$/.test(program);
+    yield { program, args: isPlain && hasNoSecret ? args : null };
   }
 }
 

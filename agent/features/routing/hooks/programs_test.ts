@@ -50,9 +50,10 @@ Deno.test("a script needs its execute permission and its interpreter", async () 
   }
 });
 
-Deno.test("sudo is asked only about certain calls, and about arguments that are plain words", () => {
+Deno.test("sudo is asked only about certain calls, and about arguments that are plain and not secret", () => {
   const calls = {
-    "sudo -n /a b/24 && /c; sudo d": [["/a", ["b/24"]], ["d", []]],
+    "sudo -n /bin/ip b/24 && /c; sudo d": [["/bin/ip", ["b/24"]], ["d", []]],
+    "sudo /a --password=b": [["/a", null]],
     "sudo /a $XENON_NODE": [["/a", null]],
     "sudo /a b >/dev/null": [["/a", null]],
     "sudo /a b $(date)": [["/a", null]],
