@@ -39,7 +39,7 @@ export const replicationChecks = {
   primary_lacks_transactions: {
     severity: "error",
     title: "The primary refuses the receiver, because it lacks transactions of its own",
-    details: "See [Error 1236 on a replica](snapshots.md#error-1236-on-a-replica).",
+    details: "See [Error 1236 on a replica](../snapshots.md#error-1236-on-a-replica).",
     election: "unhealthy",
     traits: ["hasOwnData"],
     remedy: "do not rebuild or evict this replica before you have saved those transactions with " +
