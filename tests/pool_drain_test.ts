@@ -59,7 +59,7 @@ class Primary {
       warn: assert.fail,
       check: () => {},
     };
-    this.maintenance.closeSessions(parts, new Set([idle.Id]), drain.socketsCleared);
+    this.maintenance.closeSessions(parts, new Set([idle.Id]), drain);
     return "";
   }
 }

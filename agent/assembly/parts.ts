@@ -115,7 +115,7 @@ export class NodeParts {
     const managed = () => isManaged(this.loop.state.durable);
     this.contacts = new MemberContacts(context);
     this.traffic = new Traffic(context.clock);
-    this.pings = new PingHold(context);
+    this.pings = new PingHold({ ...context, vip: context.config.vip });
     const isLocal = (remote: string) => isFromOwnHost(remote, context.config.server.endpoint.host);
     this.reach = new ClientReach({ ...context, isLocal });
     this.lag = new MemberLag(context);

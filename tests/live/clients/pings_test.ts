@@ -109,6 +109,7 @@ async function drainOf(cluster: NamespaceCluster) {
   };
   const pings = new PingHold({
     clock: createClock(),
+    vip: null,
     log: { write: (_level, message) => assert.fail(message) },
     database: {
       clientSessions: (isRemote) => listClientSessions(parts, isRemote),

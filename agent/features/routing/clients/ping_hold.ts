@@ -12,11 +12,13 @@ import type { ClientSession } from "../../../../mysql/operations/client_sessions
 import { isLoopback } from "../../../config/endpoint.ts";
 import type { Context } from "../../context.ts";
 import { whyFailed } from "../vip/announcer.ts";
+import { type AddressTarget, connectedCommand } from "../vip/client_reset_commands.ts";
 import type { Instruction } from "../vip/vip_commands.ts";
 import {
   clientsOf,
   hasAddress,
   holdCommand,
+  notListed,
   parseWaiting,
   peersCommand,
   pingHoldMs,
@@ -27,6 +29,7 @@ import {
 
 export interface PingHoldOptions extends Pick<Context, "clock" | "log"> {
   readonly database: Pick<Context["database"], "clientSessions" | "busySessions">;
+  readonly vip: AddressTarget | null;
   /** Replaced in tests. */
   readonly runCommand?: typeof run;
 }
@@ -40,6 +43,8 @@ interface Hold {
   judged: ReadonlySet<number>;
   /** Whether a packet of a session in a transaction or a statement was dropped. */
   hasDelayedBusy: boolean;
+  /** The clients that are not connected to the virtual IP, once they were needed. */
+  direct?: readonly ClientSession[];
 }
 
 /** Time for a client whose ping has just succeeded to begin its request. */
@@ -63,8 +68,8 @@ export class PingHold {
   #cancelRemoval = () => {};
   #lastFailure = "";
 
-  constructor({ database, clock, log, runCommand = run }: PingHoldOptions) {
-    this.#options = { database, clock, log, runCommand };
+  constructor({ database, clock, log, vip, runCommand = run }: PingHoldOptions) {
+    this.#options = { database, clock, log, vip, runCommand };
   }
 
   /**
@@ -97,13 +102,16 @@ export class PingHold {
 
   /**
    * Those of the `open` sessions whose ping is held, and others from the same hosts: a pool whose test
-   * fails tries its next idle connection.
+   * fails tries its next idle connection. Sessions at the virtual IP are omitted, because this host can
+   * no longer reach their clients, and the address's next holder resets them.
    */
   async sessionsToClose(open: ReadonlySet<number>): Promise<ReadonlySet<number>> {
     const hold = this.#current;
     if (hold === null || this.#serverPort === null) return new Set();
     const ports = await this.#waitingPorts(hold);
-    const clients = hold.clients.filter(({ id }) => open.has(id));
+    if (!hold.clients.some(({ id, port }) => open.has(id) && ports.has(port))) return new Set();
+    hold.direct ??= await this.#withoutVirtualIp(hold.clients);
+    const clients = hold.direct.filter(({ id }) => open.has(id));
     const waiting = clients.filter(({ port }) => ports.has(port));
     const hosts = new Set(waiting.map(({ host }) => host));
     const others = clients.filter(({ host }) => hosts.has(host)).slice(0, poolSizeMax);
@@ -163,6 +171,13 @@ export class PingHold {
       await this.#run(releaseCommand(serverPort, ports));
     }
     hold.judged = hold.judged.union(waiting);
+  }
+
+  async #withoutVirtualIp(clients: readonly ClientSession[]): Promise<readonly ClientSession[]> {
+    const { vip } = this.#options;
+    if (vip === null) return clients;
+    const result = await this.#run({ command: connectedCommand(vip) });
+    return succeeded(result) ? notListed(clients, result.stdoutTail) : [];
   }
 
   async #waitingPorts({ serverPort }: Hold): Promise<ReadonlySet<number>> {

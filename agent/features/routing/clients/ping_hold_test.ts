@@ -16,9 +16,11 @@ class Primary {
   refusal = "";
   sessions = [app];
   waiting = "";
+  atVirtualIp = "";
   readonly busy = new Set<number>();
   readonly pings = new PingHold({
     clock: this.clock,
+    vip: { address: "192.0.2.100", interface: "eth0" },
     log: { write: (level, message) => void this.messages.push(`${level} ${message}`) },
     database: {
       clientSessions: () => this.listed.then(() => ({ serverPort: 3306, sessions: this.sessions })),
@@ -30,7 +32,11 @@ class Primary {
   #run(command: readonly string[], { stdin }: RunOptions): ProcessResult {
     if (!command.includes("list")) this.commands.push(stdin === undefined ? "remove" : "add");
     const ended = { how: "exit", code: this.refusal === "" ? 0 : 1 } as const;
-    const output = { stdoutTail: this.waiting, stdoutCut: false, stderrTail: this.refusal };
+    const output = {
+      stdoutTail: command[0] === "ss" ? this.atVirtualIp : this.waiting,
+      stdoutCut: false,
+      stderrTail: this.refusal,
+    };
     return { ...output, command, ended, durationMs: 0 };
   }
 
@@ -79,6 +85,14 @@ Deno.test("a held ping on an idle session selects the open sessions of its host"
   assert.deepEqual(await toClose(7, 8, 9), []);
   primary.waiting = `elements = { ${app.port} expires 5s }`;
   assert.deepEqual([await toClose(7, 8, 9), await toClose(8, 9)], [[7, 8], []]);
+});
+
+Deno.test("idle sessions at the virtual IP are not closed early", async () => {
+  const primary = new Primary();
+  await primary.begin();
+  primary.waiting = `elements = { ${app.port} expires 5s }`;
+  primary.atVirtualIp = `0 0 [::ffff:192.0.2.100]:3306 [::ffff:${app.host}]:${app.port}\n`;
+  assert.deepEqual([...await primary.pings.sessionsToClose(new Set([app.id]))], []);
 });
 
 Deno.test("without the privileges, the drain does not wait, and the reason is logged once", async () => {

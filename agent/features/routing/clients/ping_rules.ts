@@ -70,17 +70,31 @@ export function clientsOf(
   sessions: readonly ClientSession[],
   listing: string,
 ): readonly ClientSession[] {
-  const known = new Set(
-    sessions.filter(hasAddress).map((one) => `${unmapped(one.host)} ${one.port}`),
-  );
-  const peers = listing.split("\n")
-    .flatMap((line) => parseEndpoint(line.trim().split(/\s+/).at(-1) ?? "") ?? [])
-    .filter(({ host, port }) => !known.has(`${unmapped(host)} ${port}`));
+  const known = new Set(sessions.filter(hasAddress).map(keyOf));
+  const peers = peersIn(listing).filter((peer) => !known.has(keyOf(peer)));
   const byPort = Map.groupBy(peers, ({ port }) => port);
   return sessions.filter(({ isApplication }) => isApplication).flatMap((session) => {
     const [peer, another] = hasAddress(session) ? [session] : byPort.get(session.port) ?? [];
     return peer && !another ? [{ ...session, host: unmapped(peer.host) }] : [];
   });
+}
+
+/** The clients that are not among the peers in the output of `ss`. */
+export function notListed(
+  clients: readonly ClientSession[],
+  listing: string,
+): readonly ClientSession[] {
+  const listed = new Set(peersIn(listing).map(keyOf));
+  return clients.filter((client) => !listed.has(keyOf(client)));
+}
+
+function peersIn(listing: string) {
+  return listing.split("\n")
+    .flatMap((line) => parseEndpoint(line.trim().split(/\s+/).at(-1) ?? "") ?? []);
+}
+
+function keyOf({ host, port }: Pick<ClientSession, "host" | "port">): string {
+  return `${unmapped(host)} ${port}`;
 }
 
 /** Replaces the rules of an earlier switchover. Notes the ports whose ping is held. */
