@@ -5,6 +5,7 @@ import {
   type Selection,
   selectsSession,
   type TimeRange,
+  unfiltered,
 } from "../backup/undo/selection.ts";
 import { parseShape, type Shape } from "../backup/undo/shapes.ts";
 import { Summarizer } from "../backup/undo/summary.ts";
@@ -76,6 +77,13 @@ function logOf(lists: readonly Commit[][]) {
   }));
 }
 
+function markerOf(log: ReturnType<typeof logOf>, { from, to }: TimeRange) {
+  return fromInterval(uuid, {
+    first: log.find(({ at }) => at >= from)!.number,
+    last: log.findLast(({ at }) => at <= to)!.number,
+  });
+}
+
 function summarize(table: string | null, ...lists: readonly Commit[][]) {
   const summarizer = new Summarizer(
     { from: 0, to: endsAt, isOpen: true },
@@ -84,12 +92,7 @@ function summarize(table: string | null, ...lists: readonly Commit[][]) {
   const log = logOf(lists);
   summarizer.addStatement(log[0]!, { text: "CREATE TABLE items (", table: null, database: "shop" });
   for (const one of log) {
-    const { undoes } = one;
-    const marked = undoes && fromInterval(uuid, {
-      first: log.find(({ at }) => at >= undoes.from)!.number,
-      last: log.findLast(({ at }) => at <= undoes.to)!.number,
-    });
-    summarizer.add(one, one.counts, marked ?? null, one.thread);
+    summarizer.add(one, one.counts, one.undoes ? markerOf(log, one.undoes) : null, one.thread);
   }
   return summarizer.finish().entries;
 }
@@ -98,7 +101,12 @@ function preview(selection: Selection, ...lists: readonly Commit[][]) {
   const { from, to } = selection.range as TimeRange;
   const surroundings = new Surroundings(selection, from);
   const selected: number[] = [];
-  for (const one of logOf(lists)) {
+  const log = logOf(lists);
+  for (const one of log) {
+    if (one.undoes) {
+      surroundings.addUndo(markerOf(log, one.undoes), one.counts);
+      continue;
+    }
     const isInRange = one.at >= from && one.at <= to;
     const passes = one.changes.some(([own]) => passesFilters(selection, own));
     if (isInRange && passes && selectsSession(selection, one, one.thread)) {
@@ -181,7 +189,7 @@ Deno.test("the other sessions of a script are in its command, and a warning if t
 Deno.test("a script that continues is reported, in its own session or in one for each run", () => {
   const continued = script(9, startsAt + 5_000, [cancellation], 3_800);
   assert.deepEqual(preview(ofOneRun, traffic, script(9), continued).reasons, ["after", "ongoing"]);
-  const runs = Array.from({ length: 10 }, (_, run) => script(10 + run, 110_000 + 9_500 * run));
+  const runs = Array.from({ length: 40 }, (_, run) => script(10 + run, 110_000 + 2_200 * run));
   const { warnings } = preview(ofOneRun, traffic, script(9), ...runs);
   assert.deepEqual(warnings.map(({ reason, wider }) => [reason, wider]), [["after", null], [
     "ongoing",
@@ -213,10 +221,8 @@ Deno.test("the counts of a load and of an undone script lack the application's c
       ) => [one.shape, [one.stretch.rows, one.restoredRows]]),
     );
   assert.deepEqual(counts("load"), new Map([[item, [5_000, undefined]]]));
-  assert.deepEqual(
-    counts("undone"),
-    new Map([[state, [200, 195]], [removedItem, [400, undefined]], [stock, [200, 96]]]),
-  );
+  assert.deepEqual(counts("undone"), new Map([[removedItem, [400, undefined]]]));
+  assert.deepEqual(counts("partial"), new Map([[state, [200, 195]], [stock, [200, 96]]]));
   assert.deepEqual([counts("script").size, counts("burst").size], [0, 0]);
   const usual = traffic.filter(({ changes }) => changes[0]![0] === state).length;
   assert.equal(counts("usual").get(state)?.[0], usual);
@@ -239,4 +245,98 @@ Deno.test("a burst counts only what its own transactions keep", () => {
   const [first] = summarize("orders", load, traffic, imported);
   assert.equal(first!.kind, "burst");
   assert.equal(first!.kept.get(stock), first!.stretch.transactions);
+});
+
+/** Each worker reconnects after 100 updates, which take 2.5 s. */
+function job(workers: number, connections: number, from = startsAt): Commit[] {
+  return Array.from({ length: workers * connections }).flatMap((_, at) =>
+    script(100 + at, from + 2_500 * Math.floor(at / workers) + at % workers, [[[state, 1]]], 100)
+  );
+}
+
+function undoOf(commits: readonly Commit[], changes: Changes, at = endsAt): Commit[] {
+  const times = commits.map((one) => one.at);
+  return [{
+    at,
+    thread: 20,
+    changes,
+    undoes: { from: Math.min(...times), to: Math.max(...times) },
+  }];
+}
+
+Deno.test("an undo of more columns marks no usual change as undone, and hides no later job", () => {
+  const both = shape("orders:update:state,total");
+  const earlier = script(9, 5_000, [[[both, 1]]], 3_000);
+  const mistake = job(2, 4, 150_000);
+  const lists = [traffic, earlier, undoOf(earlier, [[both, 3_000]], 90_000), mistake];
+  const entries = summarize("orders", load, ...lists);
+  assert.deepEqual(entries.filter((one) => one.shape === state).map(({ kind }) => kind), [
+    "script",
+    "usual",
+  ]);
+  const { selected, reasons } = preview(entries[0]!.selection!, ...lists);
+  assert.deepEqual([selected.length, reasons], [mistake.length, []]);
+  const withoutJob = summarize("orders", load, ...lists.slice(0, -1));
+  assert.deepEqual(withoutJob.filter(({ kind }) => kind === "undone").map((one) => one.shape), [
+    both,
+  ]);
+});
+
+Deno.test("a job keeps its whole command until undos have written all its rows", () => {
+  const mistake = job(3, 4);
+  const early = mistake.filter(({ at }) => at < startsAt + 4_800);
+  const late = mistake.filter(({ thread }) => thread >= 106);
+  const first = undoOf(early, [[state, early.length]]);
+  const second = undoOf(late, [[state, late.length]]);
+  const rest = undoOf(mistake, [[state, mistake.length - early.length - late.length]]);
+  const cases = [["script", first], ["partial", [...first, ...second]]] as const;
+  for (const [kind, undos] of cases) {
+    const [entry, ...others] = summarize("orders", load, traffic, mistake, [...undos])
+      .filter((one) => one.shape === state);
+    assert.deepEqual([entry!.kind, ...others.map((one) => one.kind)], [kind, "usual", "undo"]);
+    assert.equal(preview(entry!.selection!, traffic, mistake).selected.length, mistake.length);
+  }
+  const undone = summarize("orders", load, traffic, mistake, first, second, rest)
+    .filter(({ kind }) => kind === "undone");
+  assert.deepEqual(undone.map((one) => [one.stretch.rows, one.selection]), [[1_200, null]]);
+});
+
+Deno.test("an undo of one worker does not hide the others from a warning", () => {
+  const undo = undoOf(script(9), [[state, 200], [item, 400], [stock, 200]]);
+  const selection = { ...ofOneRun, sessions: [{ ...ofOneRun.sessions![0]!, id: 8 }] };
+  const workers = [8, 9, 10].map((thread) => script(thread));
+  const { reasons, warnings } = preview(selection, traffic, ...workers, undo);
+  assert.deepEqual([reasons, warnings[0]!.wider?.sessions?.length], [["otherSessions"], 3]);
+});
+
+Deno.test("the application's changes get no command, also if the logs begin with them", () => {
+  const mistake = job(1, 4);
+  for (const more of [[], [...mistake, ...undoOf(mistake, [[state, 400]])]]) {
+    assert.deepEqual(summarize("orders", load, traffic, more).filter((one) => one.selection), []);
+  }
+  const range = { from: startsAt, to: 150_000 };
+  const { warnings } = preview({ ...unfiltered, range, tables: [state], shapes: [state] }, traffic);
+  assert.deepEqual(warnings.slice(0, 2).map((one) => [one.reason, one.wider]), [
+    ["before", null],
+    ["after", null],
+  ]);
+});
+
+Deno.test("a burst with many usual changes in the same sessions gets numbers instead of a command", () => {
+  const mistake = script(0, startsAt, [[[state, 1]]], 400)
+    .map((one, index) => ({ ...one, thread: 1_000 + index % 8 }));
+  const [{ kind, selection, mixed } = assert.fail()] = summarize(
+    "orders",
+    load,
+    application(new Random(1), 10),
+    mistake,
+  );
+  assert.deepEqual([kind, selection, mixed?.sessions.size], ["burst", null, 5]);
+  assert.ok(Math.abs(mixed!.expectedRows! - 50) < 10, `${mixed!.expectedRows}`);
+});
+
+Deno.test("the summary says that a script has continued during the search", () => {
+  const continues = (from: number) =>
+    summarize("orders", load, traffic, script(9, from))[0]!.continues;
+  assert.deepEqual([startsAt, endsAt - 4_000].map(continues), [false, true]);
 });

@@ -8,7 +8,7 @@ import { type Refuse, UndoRefusal } from "./refusal.ts";
 import { alterationRefusal, hiddenCascades } from "./rules.ts";
 import type { Selection } from "./selection.ts";
 import type { TableLog } from "./table_log.ts";
-import { withDescendants } from "./tables.ts";
+import { readTriggers, withDescendants } from "./tables.ts";
 
 /** The session of an interrupted run keeps the lock until its last batch is committed or rolled back. */
 export async function lockPrimary(primary: TableReader): Promise<void> {
@@ -61,9 +61,17 @@ export async function checkLogged(
   refuse(alterationRefusal(log));
   const cascading = hiddenCascades(log);
   if (cascading.length === 0) return;
+  const children = await withDescendants(primary, cascading);
+  const triggers: string[] = [];
+  for (const child of children) {
+    for (const { name, event } of await readTriggers(primary, child)) {
+      if (event === "INSERT") triggers.push(`${name} on ${tableLabel(child)}`);
+    }
+  }
   const message = `a foreign key cascades from ${tableLabel(log.table)} to ` +
-    `${cascading.map(tableLabel).join(", ")}, and the binary log lacks the rows that it changed`;
-  const refusal = new UndoRefusal("cascade", message, await withDescendants(primary, cascading));
+    `${cascading.map(tableLabel).join(", ")}, and the binary log lacks the rows that it changed` +
+    (triggers.length > 0 ? `. Inserting them again fires triggers: ${triggers.join(", ")}` : "");
+  const refusal = new UndoRefusal("cascade", message, children);
   refusal.hasOnlyDeletes = selected.values().every(({ verbs }) =>
     verbs.size === 1 && verbs.has("DELETE")
   );

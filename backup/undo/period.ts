@@ -102,7 +102,8 @@ export async function summarizePeriod(options: PeriodOptions): Promise<Summary> 
   }
   const summary = summarizer.finish();
   const entries = await Array.fromAsync(summary.entries, async (entry) => {
-    if (entry.kind !== "undone" || entry.shape.verb !== "DELETE") return entry;
+    const hasUndo = entry.kind === "undone" || entry.kind === "partial";
+    if (!hasUndo || entry.shape.verb !== "DELETE") return entry;
     const children = await cascadingChildren(query, entry.shape);
     return { ...entry, unrestoredChildren: children.filter((one) => !summarizer.hasUndoOf(one)) };
   });

@@ -16,11 +16,12 @@ export interface Work {
 
 /** These limit the memory and the number of comparisons. */
 const shapesMax = 32;
-const stretchesMax = 40_000;
+const stretchesMax = 16_000;
 const candidatesMax = 200;
 /** A smaller session may be one request of an application without a pool. */
 const rowsMin = 20;
 const tailTransactionsMin = 3;
+const smallSessionsMax = 8;
 const pauseMsMax = 60_000;
 const durationMsMin = 1_000;
 /** Sessions that do the same work differ by at most these factors. */
@@ -175,7 +176,7 @@ function withoutRequests(
   all: readonly Work[],
   largeRows: number,
 ): readonly Work[] {
-  const areFew = all.filter(({ whole }) => whole.rows < largeRows).length <= sessionsMax;
+  const areFew = all.filter(({ whole }) => whole.rows < largeRows).length <= smallSessionsMax;
   return works.filter(({ whole }) =>
     whole.rows >= largeRows ||
     areFew && whole.transactions >= tailTransactionsMin

@@ -11,7 +11,8 @@ export interface Session {
 
 const serverCharacters = 8;
 /** A printed command names at most this many. */
-export const sessionsMax = 8;
+export const sessionsMax = 32;
+const namedMax = 5;
 /** A session with less of a burst may be a short connection of the application. */
 const sessionShareMin = 0.02;
 const sessionTransactionsMin = 3;
@@ -47,7 +48,7 @@ export class SessionCounts {
     const key = sessionKey(thread, stretch.first.source);
     const earlier = own.get(key);
     this.#byShape.set(shape, own.set(key, earlier ? joined(earlier, stretch) : stretch));
-    const keptMax = Math.max(2, Math.min(64, Math.floor(8_000 / this.#byShape.size)));
+    const keptMax = Math.max(2, Math.min(64, Math.floor(4_000 / this.#byShape.size)));
     if (own.size <= 4 * keptMax) return;
     const top = (by: (one: Stretch) => number) =>
       [...own].sort(([, one], [, other]) => by(other) - by(one)).slice(0, keptMax);
@@ -60,6 +61,16 @@ export class SessionCounts {
     const [only, ...others] = this.#byShape.get(shape)?.values() ?? [];
     return only !== undefined && others.length === 0 && only.longestPauseMs <= loopMs.pause &&
       only.last.at - only.first.at <= loopMs.whole && only.rows < 2 * only.transactions;
+  }
+
+  /** The sessions with the most rows, and only of those confined to `stretch` if there are any. */
+  largest(shape: Shape, stretch: Stretch): ReadonlyMap<string, number> {
+    const all = [...this.#byShape.get(shape) ?? []];
+    const confined = all.filter(([, one]) => liesWithin(one, stretch));
+    const counts = (confined.length > 0 ? confined : all).map(([key, { rows }]) =>
+      [key, rows] as const
+    );
+    return new Map(counts.sort(([, one], [, other]) => other - one).slice(0, namedMax));
   }
 
   /** The few sessions that made much of `burst`, and no such change at another time. */

@@ -89,6 +89,11 @@ export function reverses(undo: ShapeName, shape: ShapeName): boolean {
   return isSameTable(undo, shape) && undo.verb !== "UPDATE" && undo.verb !== shape.verb;
 }
 
+/** Whether it also has no further column. Otherwise, it more likely reverses another shape. */
+export function reversesOnly(undo: ShapeName, shape: ShapeName): boolean {
+  return reverses(undo, shape) && commonColumns(undo, shape) === undo.columns.length;
+}
+
 /** The candidates that can follow from `causes` through foreign keys, directly or through each other. */
 export function dependentsOf(
   causes: Iterable<Shape>,

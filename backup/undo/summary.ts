@@ -6,7 +6,7 @@ import type { TableName } from "../../mysql/verify/table.ts";
 import { type Statement, touchesTable } from "../archive/statement_text.ts";
 import { findBurst, isSignificant } from "./bursts.ts";
 import { changesData } from "./logged_sql.ts";
-import { findScripts, merged, SessionLog, type Work } from "./scripts.ts";
+import { findScripts, SessionLog, type Work } from "./scripts.ts";
 import { ofShapes, type Selection, type TimeRange, unfiltered } from "./selection.ts";
 import { liesWithin, parseSession, SessionCounts } from "./sessions.ts";
 import { dependentsOf, isSameTable, type Shape, type ShapeCounts, sharesColumn } from "./shapes.ts";
@@ -21,8 +21,11 @@ import {
 } from "./timeline.ts";
 import { usualRowsMax } from "./usual_rate.ts";
 
-/** In the order of the summary, except that the first three are mixed. `load` fills a new table. */
-const kinds = ["script", "new", "burst", "usual", "undone", "load", "undo"] as const;
+/**
+ * In the order of the summary, except that the first three are mixed. For `partial`, undos have
+ * written most rows, but fewer than it has. `load` fills a new table.
+ */
+const kinds = ["script", "new", "burst", "partial", "usual", "undone", "load", "undo"] as const;
 
 export interface Entry {
   readonly shape: Shape;
@@ -36,11 +39,20 @@ export interface Entry {
   /** Other changes that the selection includes, and those of the same transactions that it keeps. */
   readonly included: ShapeCounts;
   readonly kept: ShapeCounts;
-  /** Set if earlier undos have written fewer rows than an undone stretch has. */
+  /** Of `partial`: the rows that the undos of its time have written. */
   readonly restoredRows?: number;
   /** Of undone deletes: the tables into which they cascade, and of which no undo has written rows. */
   readonly unrestoredChildren?: readonly TableName[];
-  /** Null for a load, an undo, what that has reversed, and the rest of a script's shape. */
+  /** It continued after the end of the period. */
+  readonly continues?: boolean;
+  /** Set instead of a selection that would probably revert many correct changes. */
+  readonly mixed?: {
+    /** By the rate of other times. Null if the logs have no time without the shape. */
+    readonly expectedRows: number | null;
+    /** The rows by session, for the largest ones. */
+    readonly sessions: ReadonlyMap<string, number>;
+  };
+  /** Only for a script, also a partly undone one, and for a new shape or a burst. */
   readonly selection: Selection | null;
 }
 
@@ -60,8 +72,10 @@ export interface Summary extends TimeRange {
 interface Candidate extends Omit<Entry, "included" | "kept" | "selection"> {
   /** Grows with the likelihood that it is the mistake. */
   readonly weight: number;
-  /** The rows of `stretch` that the rate of other times explains, with a margin. */
-  readonly usualRows: number;
+  /** The rows of `stretch` that the rate of other times explains. */
+  readonly expectedRows: number;
+  /** Several sessions wrote it throughout the logs and beside other work, as an application does. */
+  readonly isConstant?: boolean;
 }
 
 interface Creation extends Statement {
@@ -219,7 +233,8 @@ export class Summarizer {
     const sorted = [
       ...scripts.filter((one) => !undone.includes(one)).flatMap((one) => this.#scriptEntry(one)),
       ...entries.values(),
-      ...this.#entriesApart(undone),
+      ...undone.flatMap((one) => this.#undoneEntries(one, undone)),
+      ...this.#entriesApart(scripts),
     ].sort((one, other) =>
       rank(one) - rank(other) || other.weight - one.weight || other.stretch.rows - one.stretch.rows
     );
@@ -236,8 +251,7 @@ export class Summarizer {
   }
 
   /** One entry for all its tables, under its first listed shape. Empty if it has none. */
-  #scriptEntry({ sessions, whole, shapes }: Work) {
-    const shape = shapes.keys().find(this.#isWanted);
+  #scriptEntry({ sessions, whole, shapes }: Work, shape = shapes.keys().find(this.#isWanted)) {
     if (shape === undefined) return [];
     const stretch = shapes.get(shape)!;
     const included = new Map([...shapes].map(([one, { rows }]) => [one, rows]));
@@ -262,8 +276,24 @@ export class Summarizer {
       included,
       kept: new Map(),
       selection,
+      continues: stretch.last.at > this.#period.to,
       weight: whole.rows * (hasNew ? newWeight : 1),
     };
+  }
+
+  /** A marker does not name the selected sessions, so the command stays while any row is missing. */
+  #undoneEntries(script: Work, all: readonly Work[]) {
+    return [...script.shapes].filter(([shape]) => this.#isWanted(shape)).flatMap(
+      ([shape, stretch]) => {
+        const restoredRows = this.#undos.rowsFor(shape, stretch);
+        const rows = rowsIn(partsOf(shape, all).filter((one) => overlap(one, stretch)));
+        return [this.#scriptEntry(script, shape)].flat().map((entry) =>
+          restoredRows < rows
+            ? { ...entry, kind: "partial" as const, restoredRows }
+            : { ...entry, ...noCommand, kind: "undone" as const, stretch }
+        );
+      },
+    );
   }
 
   /** The rest of a script's shape gets no command, because that would select the script too. */
@@ -275,6 +305,7 @@ export class Summarizer {
     const { shape, kind, stretch, periodRows } = candidate;
     const parts = partsOf(shape, scripts);
     if (!parts.some((one) => overlap(one, stretch))) {
+      if (kind === "usual") return { ...candidate, ...noCommand };
       return kind === "undone" ? null : this.#withSelection(candidate, candidates);
     }
     const all = this.#within.of(shape).reduce(joined);
@@ -342,8 +373,8 @@ export class Summarizer {
     const occurredBefore = first > 0 || own[0] !== within[0];
     const ownMs = stretch.last.at - stretch.first.at;
     const otherRows = rowsIn(all) - stretch.rows;
-    const usualRows = usualRowsMax(otherRows * ownMs / Math.max(1, spanMs - ownMs));
-    const common = { shape, stretch, periodRows: rowsIn(within), occurredBefore, usualRows };
+    const expectedRows = otherRows * ownMs / Math.max(1, spanMs - ownMs);
+    const common = { shape, stretch, periodRows: rowsIn(within), occurredBefore, expectedRows };
     if (remaining.length === 0) return { ...common, kind: "undone", weight: 0 };
     // What surrounds a repaired burst is the application's work, also if the logs begin with it.
     const surrounds = repaired !== null && burst === null && own[0] === within[0] &&
@@ -357,7 +388,11 @@ export class Summarizer {
     const absence = 1.05 - (stretch.last.at - stretch.first.at) / spanMs;
     const isUnexpected = (preceding - (created?.preceding ?? 0)) * share >= expectedMin &&
       stretch.first.at - startsAt >= absentShareMin * spanMs;
-    return { ...common, kind: "new", weight: rows * (isUnexpected ? newWeight : absence ** 2 / 2) };
+    const isConstant = ownMs >= (1 - leftShareMax.always) * spanMs && !isUnexpected &&
+      stretch.transactions < this.#traffic.count - preceding &&
+      [...this.#sessions.largest(shape, stretch).values()].filter((own) => own > 1).length > 1;
+    const weight = rows * (isUnexpected ? newWeight : absence ** 2 / 2);
+    return { ...common, kind: "new", weight, isConstant };
   }
 
   #withSelection(candidate: Candidate, candidates: ReadonlyMap<Shape, Candidate>) {
@@ -406,7 +441,15 @@ export class Summarizer {
       if (inSelected.has(other)) counts.set(other, inSelected.get(other)!);
       else if (inSelected.size < companionsMax) counts.delete(other);
     }
-    return { ...candidate, stretch: parts[0]!, included, kept, selection };
+    const entry = { ...candidate, stretch: parts[0]!, included, kept };
+    const { expectedRows, isConstant } = candidate;
+    const hasUsual = isConstant || expectedRows > Math.max(1, leftShareMax.always * stretch.rows);
+    if (!hasUsual || script || leads || isByGtid) {
+      return { ...entry, selection, continues: parts[0]!.last.at > this.#period.to };
+    }
+    const sessions = this.#sessions.largest(shape, stretch);
+    const mixed = { expectedRows: isConstant ? null : Math.round(expectedRows), sessions };
+    return { ...entry, selection: null, mixed };
   }
 
   /** A new shape of a table that is not listed, which occurs in most transactions of a burst and no other. */
@@ -439,22 +482,18 @@ export class Summarizer {
     return isNearlyAll(script.stretch.rows, candidate) ? script : null;
   }
 
-  *#entriesApart(undoneScripts: readonly Work[]) {
-    const ofScripts = undoneScripts.length > 0 ? merged(undoneScripts).shapes : null;
+  *#entriesApart(scripts: readonly Work[]) {
     for (const shape of this.#within.shapes.filter(this.#isWanted)) {
+      // The range of a script's undo also has the application's changes.
+      if (partsOf(shape, scripts).length > 0) continue;
       const within = this.#within.of(shape);
-      const own = ofScripts?.get(shape);
-      const byTime = this.#undos.repaired(shape, within);
-      // The range of an undo also has the application's changes, which only the sessions tell apart.
-      const repaired = own && (byTime?.rows ?? 0) <= own.rows
-        ? { marked: [own], rows: this.#undos.rowsFor(shape, own) }
-        : byTime;
+      const repaired = this.#undos.repaired(shape, within);
       if (repaired === null) continue;
       const stretch = repaired.marked.reduce(joined);
       yield {
         ...noCommand,
         shape,
-        kind: "undone" as const,
+        kind: repaired.rows < stretch.rows ? "partial" as const : "undone" as const,
         stretch,
         periodRows: rowsIn(within),
         occurredBefore: this.#timelineOf(shape)[0]!.first.at < stretch.first.at,
@@ -488,11 +527,11 @@ function overlap(one: Stretch, other: Stretch): boolean {
 /** Whether `own` lies in a burst that the scripts and the usual rate do not explain. */
 function isPartOfBurst(own: Stretch, candidate: Candidate | undefined, scripts: readonly Work[]) {
   if (candidate?.kind !== "burst" || !overlap(own, candidate.stretch)) return false;
-  const { shape, stretch, usualRows } = candidate;
+  const { shape, stretch, expectedRows } = candidate;
   // In rows, one large request of the application would be enough.
   const left = partsOf(shape, scripts).filter((one) => overlap(one, stretch))
     .reduce((count, one) => count - one.transactions, stretch.transactions);
-  return left > Math.max(leftShareMax.always * stretch.transactions, usualRows);
+  return left > Math.max(leftShareMax.always * stretch.transactions, usualRowsMax(expectedRows));
 }
 
 /** Without a cascade, a script deletes the child rows shortly before their parents. */
@@ -524,8 +563,8 @@ function findUnrepairedBurst(
   return { first: Math.min(burst.first, ...edges), last: Math.max(burst.last, ...edges) };
 }
 
-function isNearlyAll(rows: number, { stretch, usualRows }: Candidate): boolean {
-  const usual = Math.min(usualRows, leftShareMax.usual * stretch.rows);
+function isNearlyAll(rows: number, { stretch, expectedRows }: Candidate): boolean {
+  const usual = Math.min(usualRowsMax(expectedRows), leftShareMax.usual * stretch.rows);
   return stretch.rows - rows <= Math.max(leftShareMax.always * stretch.rows, usual);
 }
 

@@ -202,7 +202,10 @@ export class Surroundings {
       });
     }
     const hasOthers = before?.hasOtherSessions || after?.hasOtherSessions;
-    const widest = hasOthers ? null : peers.addTo(wider(around));
+    // Changes without a beginning in the logs that were read are probably the application's.
+    const isEndless = before !== null && from - around.from > marginMsMin &&
+      around.from - this.#readFrom <= before.stretch.longestPauseMs;
+    const widest = hasOthers || isEndless ? null : peers.addTo(wider(around));
     if (before) warn("before", { changes: before.changes, at: around.from, wider: widest });
     if (after && around.to > lastAt) {
       warn("after", { changes: after.changes, at: around.to, wider: widest });
@@ -253,7 +256,7 @@ export class Surroundings {
   #peers({ from, to }: TimeRange) {
     const { peers: all, isDistinct } = findPeers(this.#work.selected.all, this.#work.others.all);
     const passes = (shape: Shape) => passesFilters(this.#selection, shape);
-    const peers = all.filter((one) => this.#runOf([one], passes) !== null);
+    const peers = this.#unreversed(all).filter(({ shapes }) => shapes.keys().some(passes));
     const { before = [], within = [], after = [] } = Object.groupBy(
       peers,
       ({ whole }) => {
@@ -285,17 +288,27 @@ export class Surroundings {
     const deletes = [...before.shapes, ...within.shapes].filter(({ verb }) => verb === "DELETE");
     const children = dependentsOf(this.#selected.keys(), deletes);
     const steps = findSteps(this.#work.others.all, children, whole);
-    return this.#runOf(steps, (shape) => children.includes(shape));
+    return this.#runOf(this.#unreversed(steps), (shape) => children.includes(shape));
   }
 
-  /** Null if an undo has reversed their changes of the wanted shapes. */
+  /** The rows that an undo has written must suffice for all sessions in its range together. */
+  #unreversed(works: readonly Work[]): readonly Work[] {
+    const named = works.filter(({ shapes }) => this.#undos.haveReversed(shapes));
+    const areReversed = named.length > 0 && this.#undos.haveReversed(merged(named).shapes);
+    return areReversed ? works.filter((one) => !named.includes(one)) : works;
+  }
+
+  /** Null if they have no changes of the wanted shapes. */
   #runOf(works: readonly Work[], isWanted: (shape: Shape) => boolean): Run | null {
-    const left = works.filter(({ shapes }) => !this.#undos.haveReversed(shapes))
-      .flatMap(({ shapes }) => [...shapes]).filter(([shape]) => isWanted(shape));
+    const left = works.flatMap(({ shapes }) => [...shapes]).filter(([shape]) => isWanted(shape));
     if (left.length === 0) return null;
     const changes = new Map<Shape, number>();
     for (const [shape, { rows }] of left) addRows(changes, shape, rows);
     return { changes, stretch: left.map(([, one]) => one).reduce(joined), hasOtherSessions: false };
+  }
+
+  get #readFrom(): number {
+    return Math.max(this.#firstReadAt, this.#beginsAt - leadMs);
   }
 
   get #isOneGtid(): boolean {
@@ -313,7 +326,7 @@ export class Surroundings {
         timelines[side].of(shape).filter((other) => this.#isSimilar(own, other));
       const sides = { before: of("before"), after: of("after") };
       const read = {
-        from: Math.max(this.#firstReadAt, this.#beginsAt - leadMs),
+        from: this.#readFrom,
         to: Math.min(now, own.last.at + leadMs),
       };
       // Beside a single transaction, only those of its size are left, and each may be a mistake.

@@ -288,7 +288,7 @@ export async function withDescendants(
   return [...found.values()];
 }
 
-async function readTriggers(primary: TableReader, { schema, name }: TableName) {
+export async function readTriggers(primary: TableReader, { schema, name }: TableName) {
   const rows = await primary.query(
     "SELECT TRIGGER_NAME AS name, EVENT_MANIPULATION AS event, ACTION_STATEMENT AS body " +
       "FROM information_schema.TRIGGERS " +

@@ -1,8 +1,16 @@
 /** When the changes of one shape were committed, in bounded memory. Pure. */
 import type { Gtid, GtidEvent } from "../../mysql/binary_log/events.ts";
 import { holds } from "../../mysql/binary_log/log_file.ts";
-import { count, emptySet, fromInterval, type GtidSet, intersect, union } from "../../mysql/gtid.ts";
-import { reverses, type Shape, type ShapeCounts } from "./shapes.ts";
+import {
+  count,
+  emptySet,
+  formatLine,
+  fromInterval,
+  type GtidSet,
+  intersect,
+  union,
+} from "../../mysql/gtid.ts";
+import { reverses, reversesOnly, type Shape, type ShapeCounts } from "./shapes.ts";
 
 /** Consecutive transactions of one shape. */
 export interface Stretch {
@@ -99,7 +107,7 @@ export class Timelines {
     const previous = list[index];
     if (previous && previous.last.at > stretch.first.at) list[index] = joined(previous, stretch);
     else list.splice(index + 1, 0, stretch);
-    const lengthMax = Math.max(6, Math.min(96, 30_000 / this.#stretches.size));
+    const lengthMax = Math.max(6, Math.min(96, 15_000 / this.#stretches.size));
     this.#stretches.set(shape, list.length > lengthMax ? shortened(list) : list);
   }
 }
@@ -124,20 +132,33 @@ function shortened(list: readonly Stretch[]): Stretch[] {
   return result;
 }
 
-/** What the batches of earlier undos have written. */
-export class EarlierUndos {
-  readonly #written = new Map<Shape, { readonly gtids: GtidSet; readonly rows: number }>();
+/** The rows of one shape that the batches with the same marker have written. */
+interface Written {
+  readonly shape: Shape;
+  readonly gtids: GtidSet;
+  readonly rows: number;
+}
 
-  add(marked: GtidSet, counts: ShapeCounts): void {
+/** What earlier undos have written. A marker names a whole range, also the changes that were kept. */
+export class EarlierUndos {
+  readonly #byShape = new Map<Shape, Map<string, Written>>();
+
+  add(gtids: GtidSet, counts: ShapeCounts): void {
+    const key = formatLine(gtids);
     for (const [shape, rows] of counts) {
-      const earlier = this.#written.get(shape) ?? { gtids: emptySet, rows: 0 };
-      this.#written.set(shape, { gtids: union(earlier.gtids, marked), rows: earlier.rows + rows });
+      const own = this.#byShape.get(shape) ?? new Map<string, Written>();
+      own.set(key, { shape, gtids, rows: (own.get(key)?.rows ?? 0) + rows });
+      this.#byShape.set(shape, own);
     }
+  }
+
+  #reversing(shape: Shape, matches = reversesOnly): readonly Written[] {
+    return [...this.#byShape].flatMap(([one, own]) => matches(one, shape) ? [...own.values()] : []);
   }
 
   /** Null unless they have written most rows of the stretches that they name. */
   repaired(shape: Shape, stretches: readonly Stretch[]) {
-    const undos = [...this.#written].filter(([one]) => reverses(one, shape)).map(([, one]) => one);
+    const undos = this.#reversing(shape);
     if (undos.length === 0) return null;
     const gtids = undos.map((one) => one.gtids).reduce(union, emptySet);
     const rows = undos.reduce((sum, one) => sum + one.rows, 0);
@@ -157,12 +178,17 @@ export class EarlierUndos {
   }
 
   /** The rows that they have written to reverse this shape, if they name the whole stretch. */
-  rowsFor(shape: Shape, { first, last }: Stretch): number {
-    return this.#written.entries()
-      .filter(([one, { gtids }]) =>
-        reverses(one, shape) && holds(gtids, first) && holds(gtids, last)
-      )
-      .reduce((sum, [, { rows }]) => sum + rows, 0);
+  rowsFor(shape: Shape, stretch: Stretch): number {
+    const near = this.#reversing(shape, reverses).filter(({ gtids }) =>
+      holds(gtids, stretch.first) || holds(gtids, stretch.last) || shareIn(gtids, stretch) > 0
+    );
+    // An undo writes other columns than the shape has if it joins or filters the changes of a row.
+    const undos = near.some((one) => one.shape === shape)
+      ? near.filter((one) => one.shape === shape)
+      : near;
+    const gtids = undos.map((one) => one.gtids).reduce(union, emptySet);
+    if (!holds(gtids, stretch.first) || !holds(gtids, stretch.last)) return 0;
+    return undos.reduce((sum, { rows }) => sum + rows, 0);
   }
 
   /**
@@ -176,7 +202,7 @@ export class EarlierUndos {
 
   /** The stretches that they have not reversed. A marker alone proves nothing, because an undo can stop. */
   remaining(shape: Shape, stretches: readonly Stretch[]): readonly Stretch[] {
-    const undos = [...this.#written].filter(([one]) => reverses(one, shape)).map(([, one]) => one);
+    const undos = this.#reversing(shape);
     const isMarked = (gtid: Gtid) => undos.some(({ gtids }) => holds(gtids, gtid));
     const marked = stretches.filter(({ first, last }) => isMarked(first) && isMarked(last));
     const hasAllRows = undos.reduce((sum, { rows }) => sum + rows, 0) >= rowsIn(marked);

@@ -2,7 +2,7 @@
 import { formatTime } from "../../backup/restore/target.ts";
 import { formatShape, type ShapeCounts } from "../../backup/undo/shapes.ts";
 import type { Entry, Summary } from "../../backup/undo/summary.ts";
-import { plural } from "../../lib/text.ts";
+import { plural, quoteShell } from "../../lib/text.ts";
 import { gtidOf } from "../../mysql/binary_log/log_file.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import { printable, undoCommandFor } from "../undo/command_text.ts";
@@ -12,6 +12,7 @@ const titles: Readonly<Record<Entry["kind"], string>> = {
   script: "Script",
   new: "New",
   burst: "Burst",
+  partial: "Partly undone",
   usual: "Usual",
   undone: "Undone",
   load: "Initial load",
@@ -49,21 +50,25 @@ function entryLines(entry: Entry, logStart: number | null): readonly string[] {
   const [first, last] = [stretch.first.at, stretch.last.at].map(formatTime);
   const times = first === last ? first : `${first} to ${last}`;
   const others = periodRows - stretch.rows;
+  const hasCommand = entry.selection !== null;
   const hasSessions = entry.selection?.sessions !== undefined;
-  const isByTime = entry.selection !== null && !hasSessions;
+  const isByTime = hasCommand && !hasSessions;
   const children = entry.unrestoredChildren?.map(tableLabel) ?? [];
   const details = [
     `${plural(stretch.transactions, "transaction")}, ${times}`,
     hasSessions && "The command keeps the changes of other sessions",
-    kind === "burst" && stretch.transactions > 1 && !hasSessions &&
+    kind === "burst" && stretch.transactions > 1 && isByTime &&
     "This shape occurred before, so correct changes may be among them",
     kind !== "burst" && kind !== "script" && occurredBefore && "This shape occurred before",
     others > 0 && `The period has ${others} more${isByTime ? " at other times" : ""}`,
-    included.size > 0 && `The command includes ${describeChanges(included)}`,
-    kept.size > 0 && `It keeps ${describeChanges(kept)} of the same transactions`,
+    hasCommand && included.size > 0 && `The command includes ${describeChanges(included)}`,
+    hasCommand && kept.size > 0 && `It keeps ${describeChanges(kept)} of the same transactions`,
     entry.restoredRows !== undefined &&
-    `Undos have restored ${plural(entry.restoredRows, "row")}. The others may be correct, ` +
-      "conflicts or changed twice. If an undo has stopped, repeat it",
+    `Undos of this time have restored ${plural(entry.restoredRows, "row")}. The others may be ` +
+      "conflicts, changed twice, or never selected. " +
+      (hasCommand ? "The command skips the restored rows" : "If an undo has stopped, repeat it"),
+    entry.continues && "It continued during this search. Stop its source, and search again",
+    ...mixedLines(entry),
     children.length > 0 &&
     `If they cascaded to ${children.join(", ")}, those rows were not restored`,
     commandOf(entry, logStart),
@@ -72,6 +77,20 @@ function entryLines(entry: Entry, logStart: number | null): readonly string[] {
   return [
     `${title}: ${describeShape(shape, stretch.rows)}`,
     ...details.filter(Boolean).map((line) => `  ${line}`),
+  ];
+}
+
+function mixedLines({ shape, mixed }: Entry): readonly string[] {
+  if (mixed === undefined) return [];
+  const { expectedRows, sessions } = mixed;
+  const reason = expectedRows === null
+    ? "several sessions made them throughout the logs, as an application does"
+    : `about ${expectedRows} are correct at the usual rate, and no sessions tell them apart`;
+  const list = [...sessions].map(([session, rows]) => `${session} (${rows})`).join(", ");
+  return [
+    `No command, because ${reason}`,
+    list && `Sessions with many such changes: ${list}`,
+    `To select some, use --from, --to, --session and --shape ${quoteShell(formatShape(shape))}`,
   ];
 }
 
@@ -101,6 +120,10 @@ export function summaryValue(summary: Summary, logStart: number | null) {
       ...entry.unrestoredChildren &&
         { unrestoredChildren: entry.unrestoredChildren.map(tableLabel) },
       ...entry.restoredRows !== undefined && { restoredRows: entry.restoredRows },
+      ...entry.continues && { continues: true },
+      ...entry.mixed && {
+        mixed: { ...entry.mixed, sessions: Object.fromEntries(entry.mixed.sessions) },
+      },
       transactions: entry.stretch.transactions,
       firstAt: formatTime(entry.stretch.first.at),
       lastAt: formatTime(entry.stretch.last.at),

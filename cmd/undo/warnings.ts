@@ -68,7 +68,8 @@ function messageFor({ reason, changes, at, isSeparate }: Warning): string {
       return "the application also makes such changes at other times, so correct ones may be " +
         "among the selection, and wrong ones just beside it";
     case "otherSessions":
-      return `other sessions made ${list} during the range, unlike the application's usual work. They are kept`;
+      return `other sessions that were active during the range made ${list}, some perhaps outside it. ` +
+        "They are unlike the application's usual work, and are kept";
     case "dependentRows":
       return `rows that may depend on the selected ones are not restored: ${list}` +
         (isSeparate ? ". They need a second undo, after this one" : "");
