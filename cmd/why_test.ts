@@ -39,7 +39,13 @@ Deno.test("xenon why works while the local agent is down", async () => {
   const { code, stdout } = await why({ [second]: up(second), [leader]: up(leader) });
   assert.equal(code, 3);
   assert.match(stdout, new RegExp(`^${leader} is the primary and writable`));
-  assert.match(stdout, new RegExp(`What to do\n  ${first}  the primary reaches its agent`));
+  assert.match(stdout, new RegExp(`What to do\n  ${first}  its agent answers the primary's`));
+});
+
+Deno.test("xenon why does not call a server with --skip-grant-tables eligible", async () => {
+  const mysqld = { ...statusOf(second).mysqld, skipsGrantTables: true };
+  const { stdout } = await why({ ...well, [second]: up(second, { mysqld }) });
+  assert.match(stdout, new RegExp(`${second}  not a switchover target: .*--skip-grant-tables`));
 });
 
 Deno.test("xenon why names the missing voters if the quorum is lost", async () => {

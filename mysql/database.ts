@@ -383,6 +383,7 @@ export class MysqlDatabase implements AsyncDisposable {
    */
   async reconcilePrimary(wanted: PrimaryGoal, facts: ServerFacts): Promise<Round> {
     this.#hasOldChannel &&= facts.replication !== null;
+    this.#maintenance.notePrimary(facts);
     const goal = { ...wanted, hasOldChannel: this.#hasOldChannel };
     this.#isPrimary = goal.staysReadOnly !== true;
     const fresh = this.#executor.isFresh(facts);

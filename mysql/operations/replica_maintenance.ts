@@ -18,6 +18,8 @@ const finishMs = 8_000;
 const smallFilesMax = 500;
 const rotationRetryMs = 60_000;
 const flushMs = 1_000;
+/** A former primary waits this long with its rotation, because the successor needs it first. */
+const rotateAfterMs = 2_000;
 
 export class ReplicaMaintenance {
   readonly #settings: DatabaseSettings;
@@ -28,6 +30,8 @@ export class ReplicaMaintenance {
   #rotatedFile = "";
   #failedAt = -Infinity;
   #files = 0;
+  /** The last file that this server wrote as the primary, and when it began to replicate. */
+  #asPrimary: { readonly file: string; replicatesSince?: number } | null = null;
 
   constructor(settings: DatabaseSettings, sessions: Sessions) {
     this.#settings = settings;
@@ -56,15 +60,22 @@ export class ReplicaMaintenance {
     return this.#closing !== null;
   }
 
+  notePrimary({ binlogEnd }: ServerFacts): void {
+    this.#asPrimary = binlogEnd && { file: binlogEnd.file };
+  }
+
   /**
    * Keeps the current binary log file short. After a promotion, MySQL reads it from its start for a
-   * replica that lacks one of its transactions, and writes wait meanwhile.
+   * replica that lacks one of its transactions, and writes wait meanwhile. A former primary rotates
+   * at any size, because damage in that file may have been the reason for its replacement.
    */
-  rotate({ binlogEnd }: ServerFacts): void {
+  rotate(facts: ServerFacts): void {
+    const { binlogEnd } = facts;
     const { replicaBinlogBytes = 0, now, warn } = this.#settings;
-    if (replicaBinlogBytes === 0 || binlogEnd === null || this.#rotation !== null) return;
+    if (binlogEnd === null || this.#rotation !== null) return;
     const bytesMax = replicaBinlogBytes * Math.max(1, this.#files / smallFilesMax);
-    if (binlogEnd.position <= bytesMax || binlogEnd.file === this.#rotatedFile) return;
+    const isDue = this.#isFormerPrimaryDue(facts) || bytesMax > 0 && binlogEnd.position > bytesMax;
+    if (!isDue || binlogEnd.file === this.#rotatedFile) return;
     if (now() - this.#failedAt < rotationRetryMs) return;
     // With an open connection the statement starts at once, and so before any promotion.
     if (this.#sessions.openNow("spare") === undefined) return;
@@ -87,6 +98,13 @@ export class ReplicaMaintenance {
   /** An agent that switches over in order to exit closes the sessions first. */
   async finish(): Promise<void> {
     if (this.#closing !== null) await endOf(this.#closing.ended, finishMs);
+  }
+
+  #isFormerPrimaryDue({ binlogEnd, replication }: ServerFacts): boolean {
+    if (this.#asPrimary?.file !== binlogEnd?.file) this.#asPrimary = null;
+    if (this.#asPrimary === null || replication?.receiver !== "running") return false;
+    const now = this.#settings.now();
+    return now - (this.#asPrimary.replicatesSince ??= now) >= rotateAfterMs;
   }
 
   async #rotate(file: string): Promise<void> {

@@ -17,6 +17,7 @@ clusterTest(
     assert.match(await next.xenon("history"), /its link was losing packets/);
     losePackets([next]);
     await staysReported(next);
+    await assertStays(next, /\[raft\] cooldown.*"xenon cluster switchover"/);
     losePackets([]);
     assert.equal((await healthy()).id, next.id);
   },
@@ -27,7 +28,7 @@ clusterTest("a lossy link is reported steadily, and moves nothing in a pause", a
   await primary.xenon("cluster pause --for 10m");
   losePackets([primary]);
   await staysReported(primary);
-  assert.equal((await primary.status())?.role, "LEADER");
+  await assertStays(primary, /failovers are paused.*"xenon cluster switchover"/);
   assert.match((await primary.status())?.margin.sentence ?? "", /^[012]\/3 voters healthy/);
   await waitFor(async () => (await primary.run("cluster resume")).code === 0, "it stays paused");
   await writable(replicas);
@@ -40,7 +41,7 @@ clusterTest("a primary keeps its role while a clone may be filling its link", as
   primary.mysql.server!.sessions.get(clone.id)!.command = "clone";
   losePackets([primary]);
   await staysReported(primary);
-  assert.equal((await primary.status())?.role, "LEADER");
+  await assertStays(primary, /a copy or backup may be filling its link$/);
   await clone[Symbol.asyncDispose]();
   await writable(replicas);
   losePackets([]);
@@ -76,6 +77,12 @@ async function stall({ agent }: Member, { members }: AssembledCluster): Promise<
 async function hasWarning(member: Member): Promise<boolean> {
   const { troubles } = await member.waitForStatus(Boolean);
   return troubles.some(({ name }) => name.endsWith("link_lossy"));
+}
+
+async function assertStays(primary: Member, explanation: RegExp): Promise<void> {
+  const { role, troubles } = await primary.waitForStatus(Boolean);
+  assert.equal(role, "LEADER");
+  assert.match(troubles.find(({ name }) => name === "link_lossy")?.sentence ?? "", explanation);
 }
 
 function warned(member: Member): Promise<unknown> {

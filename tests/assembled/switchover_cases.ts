@@ -1,7 +1,9 @@
 /** Every way to start a switchover passes over a replica that cannot take over. */
 import assert from "node:assert/strict";
+import { pause } from "../../lib/real_clock.ts";
 import { type AssembledCluster, clusterTest } from "./cluster.ts";
 import type { Member } from "./member.ts";
+import { waitFor } from "./wait.ts";
 
 /** The second member is the one that the leader prefers. */
 const vetoes = ({ number }: Member) =>
@@ -76,3 +78,31 @@ async function assertPreferred({ primary }: AssembledCluster, replica: Member): 
   const { successors } = await primary.json("switchover --dry-run");
   assert.equal(successors[0].id, replica.id);
 }
+
+clusterTest("a former primary leaves its damaged binary log, and can return", async (cluster) => {
+  const { primary, replicas, writable, healthy } = cluster;
+  const server = primary.mysql.server!;
+  server.isBinlogDamaged = true;
+  await primary.xenon("switchover --yes");
+  const next = await writable(replicas);
+  await pause(500);
+  assert.ok(server.isBinlogDamaged, "the rotation competes with the first acknowledgements");
+  await waitFor(() => !server.isBinlogDamaged, "the former primary does not rotate");
+  await healthy();
+  await next.xenon(`switchover --yes --to ${primary.id}`);
+  assert.equal((await healthy()).id, primary.id);
+});
+
+clusterTest("a new primary's damaged binary log is not blamed on a firewall", async (cluster) => {
+  const { primary, replica, other, writable, healthy } = cluster;
+  replica.mysql.server!.isBinlogDamaged = true;
+  await primary.refusal(`switchover --yes --to ${replica.id}`);
+  await writable([primary, other]);
+  await replica.waitForStatus(({ mysql }) => mysql.receiverRunning);
+  for (const command of ["status", "why", "doctor"]) {
+    const text = (await primary.run(command)).stdout.replace(/\s+/g, " ");
+    assert.match(text, /could not send its binary log to .*1236/);
+    assert.doesNotMatch(text, /firewall/);
+  }
+  await healthy();
+});

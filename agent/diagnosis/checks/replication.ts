@@ -26,7 +26,7 @@ const flappingMs = 15_000;
 const forgottenMs = 10_000;
 
 /** The source reports these after the login, so a receiver runs for a moment before each failure. */
-const failAfterLogin: readonly string[] = [
+export const failAfterLogin: readonly Finding["name"][] = [
   "receiver_failed",
   "transactions_out_of_reach",
   "primary_lacks_transactions",
@@ -76,7 +76,7 @@ export class ReplicationChecks {
     if (!isRunning) return { primary, since, downAt: at, error, had: union(had, has) };
     const name = error?.name ?? "";
     const mayFail = duplicates.includes(name) ||
-      failAfterLogin.includes(name) && contains(had, has);
+      failAfterLogin.some((one) => one === name) && contains(had, has);
     return mayFail && at - downAt < flappingMs ? before : null;
   }
 

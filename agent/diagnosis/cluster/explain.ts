@@ -31,6 +31,8 @@ import {
 } from "./text.ts";
 import { assessCluster, pauseOf, type Verdict } from "./verdict.ts";
 import { encodeKeys, toReleased } from "../../schemas/released_keys.ts";
+import type { NodeStatus } from "../../schemas/status.ts";
+import { switchoverBlocker } from "../registry/effects.ts";
 import { titleOf } from "../registry/problems.ts";
 import { reductionOf } from "./redundancy.ts";
 
@@ -89,7 +91,8 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
     },
   ];
   const isPartial = nodes.some((node) => isUnreachableOnlyFromHere(gathered, node));
-  const unknown = { node: "", message: `Unknown from here: run xenon why on ${view.id}` };
+  const retry = `try again, preferably on ${view.id}`;
+  const unknown = { node: "", message: `Unknown, because a member did not answer: ${retry}` };
   return {
     verdict,
     sections: [
@@ -152,9 +155,21 @@ function candidateLine(
     const rank = id === winner ? "would be promoted, although" : "only a last resort, because";
     return { node: id, message: `${rank} ${drawback}` };
   }
+  const refusal = status && switchoverRefusal(status);
+  if (refusal) {
+    const rank = id === winner ? "would be promoted, but is " : "";
+    return { node: id, message: `${rank}not a switchover target: ${refusal}` };
+  }
   if (winner === null) return { node: id, message: "eligible, given enough votes" };
   const rank = id === winner ? "would be promoted" : "also eligible";
   return { node: id, message: `${rank}${describePolicy(policy)}` };
+}
+
+/** An election may promote a member that a switchover refuses. */
+function switchoverRefusal({ mysqld, warnings }: NodeStatus): string | undefined {
+  if (mysqld.skipsGrantTables) return "its MySQL runs with --skip-grant-tables";
+  const blocker = switchoverBlocker(warnings);
+  return blocker && titleOf(blocker.name);
 }
 
 function lossLine({ node, then, successor, warning, ...loss }: Loss, gathered: ClusterView): Line {

@@ -74,7 +74,7 @@ const unreachable = {
 
 const checkPath: Remedy = {
   message:
-    "the primary reaches its agent, but this host does not: check the network and firewall from here, and that agent's load",
+    "its agent answers the primary's heartbeats, but did not answer this status request: check for packet loss or a firewall between the hosts, and that agent's load",
 };
 
 const rebuildEmpty = remedy("it has lost its data; rebuild it on that host", commands.rebuild());
@@ -290,6 +290,7 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
   ];
   if (explained.some((name) => names.has(name))) names.delete("successor_awaited");
   if (view.leader !== "") names.delete("transactions_lost");
+  if (hasWarning(status, "binlog_unsent")) names.delete("replicas_unconnected");
   // A member without its state file must be replaced, which also copies the data.
   if (names.has("state_file_new")) names.delete("data_lost");
   // The remedy for an eviction includes a rebuild, if that is needed.

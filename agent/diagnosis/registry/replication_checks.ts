@@ -46,6 +46,14 @@ export const replicationChecks = {
       "mysqlbinlog, because it may have the only copy. If the primary was reverted or has lost " +
       "commits, first stop the application's writes, which reuse their GTIDs",
   },
+  binlog_unsent: {
+    severity: "error",
+    title: "A former primary could not send its binary log",
+    details: "It is reported while that failure keeps the member from being promoted again.",
+    election: "ignored",
+    remedy: 'find the error with "xenon cluster log"; if the binary log is damaged, check the ' +
+      "disk of this host",
+  },
   replica_falling_behind: {
     severity: "error",
     title: "Redundancy does not return, because a replica is falling behind",

@@ -7,6 +7,8 @@ import { binlogName, gtidsOf, type StoredChannel } from "./storage.ts";
 
 const sourceBehind = "Got fatal error 1236 from source when reading data from binary log: " +
   "'Replica has more GTIDs than the source has, using the source's SERVER_UUID.'";
+const sourceDamaged = "Got fatal error 1236 from source when reading data from binary log: " +
+  "'bogus data in log event'";
 
 export class Channel {
   receives = false;
@@ -98,9 +100,9 @@ export class Channel {
     const found = network.isCut(address, host) ? null : network.find({ host, port: Number(port) });
     if (!found?.process.isRunning) throw new ServerError(2003, `Cannot connect to ${host}:${port}`);
     const source = found.service as FakeServer;
-    if (this.#isAheadOf(source)) {
+    if (source.isBinlogDamaged || this.#isAheadOf(source)) {
       this.stopReceiver();
-      this.#error = new ServerError(13114, sourceBehind);
+      this.#error = new ServerError(13114, source.isBinlogDamaged ? sourceDamaged : sourceBehind);
       return;
     }
     const dump = this.#dump = source.logIn({ user, password }, address);

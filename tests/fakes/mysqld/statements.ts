@@ -33,6 +33,7 @@ const rules: readonly Rule[] = [
     /^FLUSH (\w+ )?RELAY LOGS|^DELETE FROM mysql.plugin |^UPDATE performance_schema.threads /,
     () => {},
   ],
+  [/^FLUSH \w+ BINARY LOGS$/, ({ server }) => void (server.isBinlogDamaged = false)],
   ...queries,
 ];
 

@@ -10,12 +10,15 @@ import {
   type Finding,
   type Findings,
 } from "../../../diagnosis/registry/finding.ts";
-import { countsFrom, electionWarning } from "../../../diagnosis/registry/effects.ts";
+import { carries, countsFrom, electionWarning } from "../../../diagnosis/registry/effects.ts";
 import { diskFull } from "../../../diagnosis/checks/remedies.ts";
-import { ReplicationChecks } from "../../../diagnosis/checks/replication.ts";
+import { failAfterLogin, ReplicationChecks } from "../../../diagnosis/checks/replication.ts";
 import { checkForeignChannel, checkServer } from "../../../diagnosis/checks/server.ts";
 import type { Context } from "../../context.ts";
 import { gtidFault, isLeading, type State } from "../../../../raft/model/state.ts";
+import { reasonOf } from "../../../../raft/describe.ts";
+import { ineligibleReason } from "../../../../raft/election/eligibility.ts";
+import { chain } from "../../../../raft/model/reason.ts";
 import { Durations } from "../../../diagnosis/checks/durations.ts";
 
 export interface HealthOptions extends Pick<Context, "protocol" | "clock" | "log" | "state"> {
@@ -43,6 +46,8 @@ export class Health {
   #replication = new ReplicationChecks();
   readonly #durations = new Durations<"installing" | "lacking">();
   #diskAt = -Infinity;
+  /** The replicas whose receivers failed after their login, when this node was last the leader. */
+  #unserved: readonly string[] = [];
   readonly #bySource = new Map<string, Findings>();
   /** When each message was last true, oldest first. */
   readonly #logged = new Map<string, number>();
@@ -74,6 +79,7 @@ export class Health {
 
   /** Evaluates one poll of MySQL. Null means that it did not respond, which is reported elsewhere. */
   evaluate(facts: ServerFacts | null): void {
+    this.#checkSending();
     if (facts === null) {
       this.#replication = new ReplicationChecks();
       this.found("data", []);
@@ -101,6 +107,29 @@ export class Health {
     const recent = state.role === "leader" && now - since("lacking") < inTransitMs;
     this.found("data", recent ? [] : data);
     if (now - this.#diskAt >= diskEveryMs) void this.#checkDisk(now);
+  }
+
+  /** The replicas' own warnings end when they follow another primary, so this one keeps the cause. */
+  #checkSending(): void {
+    const { protocol, state } = this.#options;
+    const polled = state();
+    if (polled.role === "leader") {
+      this.#unserved = Object.entries(polled.replies)
+        .filter(([, reply]) => failAfterLogin.some((name) => carries(reply, name)))
+        .map(([id]) => id).toSorted();
+    }
+    this.found("sending", () => {
+      if (this.#unserved.length === 0 || state().role === "leader") return [];
+      const reasons = [reasonOf(protocol, state()), ineligibleReason(protocol, state())]
+        .flatMap((reason) => chain(reason ?? ""));
+      if (!reasons.some(({ name }) => name === "replicas_unconnected")) return [];
+      const message = "as the primary, it could not send its binary log to " +
+        `${
+          this.#unserved.join(", ")
+        }: the login succeeded, and the receiver then stopped with an ` +
+        "error, usually 1236";
+      return [failedCheck("binlog_unsent", message)];
+    });
   }
 
   async #checkDisk(now: number): Promise<void> {

@@ -10,6 +10,8 @@ import { isLeading, type Leader } from "../../../../raft/model/state.ts";
 import type { NodeId } from "../../../../raft/model/types.ts";
 import { parseEndpoint } from "../../../config/endpoint.ts";
 import { betterConnected, linkFindings, LinkLog } from "../../../diagnosis/checks/links.ts";
+import { commands } from "../../../diagnosis/registry/commands.ts";
+import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { carries } from "../../../diagnosis/registry/effects.ts";
 import { chooseTarget } from "../../../operations/switchover_targets.ts";
 import type { LinkRound } from "../../../schemas/node.ts";
@@ -54,6 +56,12 @@ const firstRetryMs = 30_000;
 /** By then, the rounds that a switchover depends on were measured after the copy. */
 const afterCopyMs = 15_000;
 const queryMs = 2_000;
+
+const restraints = {
+  copy: "a copy or backup may be filling its link",
+  pause: "failovers are paused",
+  cooldown: "a primary was already replaced for packet loss or slowness within [raft] cooldown",
+};
 
 export class LinkWatch {
   readonly #options: LinkWatchOptions;
@@ -137,9 +145,40 @@ export class LinkWatch {
       log.add(rounds, clock.now());
       const names = (peer: string, now = state()) =>
         now.role === "leader" && !carries(now.replies[peer as NodeId], "link_lossy");
-      reportFindings("links", () => linkFindings(log.links(clock.now()), names));
+      reportFindings(
+        "links",
+        () => linkFindings(log.links(clock.now()), names).map((one) => this.#withOutlook(one)),
+      );
       return rounds;
     }).finally(() => this.#measuring = null);
+  }
+
+  /** Why the primary does not switch over, however good the other links are; null if it may. */
+  #restraint(): keyof typeof restraints | null {
+    const { clock, state, inCooldown } = this.#options;
+    if (clock.now() - this.#copiedAt <= afterCopyMs) return "copy";
+    if (state().paused) return "pause";
+    return inCooldown() ? "cooldown" : null;
+  }
+
+  /** Adds to the primary's finding whether it will switch over. */
+  #withOutlook(finding: Finding): Finding {
+    if (finding.name !== "link_lossy" || !isLeading(this.#options.state())) return finding;
+    const restraint = this.#restraint();
+    if (restraint === null) {
+      const outlook =
+        "xenon switches over if the loss is severe and enough other servers have good links";
+      return { ...finding, fix: `${finding.fix}; ${outlook}` };
+    }
+    const fix = `${finding.fix}; xenon does not switch over, because ${restraints[restraint]}`;
+    // The loss may end with the copy.
+    if (restraint === "copy") return { ...finding, fix };
+    const command = commands.switchover;
+    return {
+      ...finding,
+      command,
+      fix: `${fix}; if the other members lose no packets, run "${command.line}"`,
+    };
   }
 
   /** Empty if this process has stalled meanwhile. */
@@ -170,10 +209,10 @@ export class LinkWatch {
   }
 
   async #switchOverIfBetter({ durable: { membership }, replies }: Leader): Promise<void> {
-    const { protocol, clock, log, peers, state, inCooldown } = this.#options;
+    const { protocol, clock, log, peers, state } = this.#options;
     if (membership === null || clock.now() < this.#retry.at) return;
     const isBetter = (id: string) =>
-      !state().paused && !inCooldown() && clock.now() - this.#copiedAt > afterCopyMs &&
+      this.#restraint() === null &&
       !replies[id as NodeId]?.suspect &&
       betterConnected(membership, protocol.id, (one) => this.#logOf(one).links(clock.now()))
         .includes(id);
