@@ -74,7 +74,7 @@ const unreachable = {
 
 const checkPath: Remedy = {
   message:
-    "its agent answers the primary's heartbeats, but did not answer this status request: check for packet loss or a firewall between the hosts, and that agent's load",
+    "its agent answers the primary's heartbeats, but did not answer this status request: check the network for packet loss, the firewall, and that agent's load",
 };
 
 const rebuildEmpty = remedy("it has lost its data; rebuild it on that host", commands.rebuild());

@@ -123,11 +123,9 @@ export class Health {
       const reasons = [reasonOf(protocol, state()), ineligibleReason(protocol, state())]
         .flatMap((reason) => chain(reason ?? ""));
       if (!reasons.some(({ name }) => name === "replicas_unconnected")) return [];
-      const message = "as the primary, it could not send its binary log to " +
-        `${
-          this.#unserved.join(", ")
-        }: the login succeeded, and the receiver then stopped with an ` +
-        "error, usually 1236";
+      const replicas = this.#unserved.join(", ");
+      const message = `as the primary, it could not send its binary log to ${replicas}: the ` +
+        "login succeeded, and the receiver then stopped with an error, usually 1236";
       return [failedCheck("binlog_unsent", message)];
     });
   }
