@@ -121,3 +121,11 @@ export async function startFirstBackup(ports: SetupPorts): Promise<FirstBackup> 
     next: `see xenon backup list, and repeat ${retry}`,
   });
 }
+
+/** The status shows a backup only after the primary's next round. The backup is valid without that. */
+export async function waitUntilListed({ cluster, clock, queryMs }: SetupPorts): Promise<void> {
+  await pollUntil(clock, { everyMs: 500, limitMs: 15_000 }, async () => {
+    const gathered = await gather(cluster, queryMs).catch(() => null);
+    return gathered?.view.repository?.lastBackupAt ?? null;
+  });
+}

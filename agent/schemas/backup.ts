@@ -103,7 +103,12 @@ export const repositoryStatusSchema = v.object({
 
 export type RepositoryStatus = Readonly<v.InferOutput<typeof repositoryStatusSchema>>;
 
+/** With `checkNewest`, the leader first lists the objects of the newest backup. */
+export const statusParamsSchema = v.nullish(v.object({ checkNewest: v.optional(v.boolean()) }));
+
 export const backupStatusSchema = v.object({
+  /** Only with `checkNewest`: an object that the newest backup lacks, or null. */
+  missingObject: v.optional(v.nullable(v.string())),
   /** Null if the node has no repository configured. */
   repository: v.nullable(repositoryStatusSchema),
   /** The leader's committed GTID set; null on other nodes. */

@@ -194,7 +194,7 @@ export const methods = {
     confidential: true,
   },
 
-  "backup.status": read(none, backup.backupStatusSchema),
+  "backup.status": read(backup.statusParamsSchema, backup.backupStatusSchema),
   "backup.test": { ...admin(backup.testParamsSchema, backup.testedSchema), confidential: true },
   "backup.start": change(backup.startParamsSchema, backup.startedSchema),
 

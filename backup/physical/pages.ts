@@ -47,7 +47,10 @@ const invalidFile = /decompress failed|match page size|minimum page size|Asserti
 export async function checkPages(request: PageRequest, control: CopyControl): Promise<boolean> {
   const tool = await findTool(request.mysqld, "innochecksum");
   if (tool === null) {
-    control.report("warning: page checksums were not checked: install MySQL's innochecksum");
+    control.report(
+      "warning: page checksums were not checked: install MySQL's innochecksum, " +
+        `which is neither beside ${request.mysqld}, nor in its installation's bin directory, nor on the PATH`,
+    );
     return false;
   }
   control.report(`Checking the page checksums of ${request.running ? "this server" : "the copy"}`);

@@ -10,7 +10,7 @@ import type { MemberNames } from "../../lib/member_names.ts";
 import { messageOf } from "../../lib/text.ts";
 import { openLocalCluster, queryDeadlineMs, waitMs } from "../calls/connect.ts";
 import { readMemberNames } from "../calls/host_names.ts";
-import { CommandError, type Outcome, success } from "../exit.ts";
+import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
 import { followJob } from "../jobs.ts";
 import { findConfig, readConfig } from "../lookup.ts";
 import type { CommandContext } from "../ports.ts";
@@ -19,6 +19,7 @@ import {
   configureRepository,
   type SetupPorts,
   startFirstBackup,
+  waitUntilListed,
 } from "../../procedures/repository_setup.ts";
 import { configurationPorts } from "../config/configure.ts";
 
@@ -95,5 +96,11 @@ async function firstBackup(
   if ("existing" in first) return success(`The repository has the backup ${first.existing}\n`);
   const { node, job } = first;
   context.env.report(`The first backup is job ${job} on ${names.of(node)}`);
-  return await followJob(createCluster(ports.cluster, node), { number: job, context, names });
+  const outcome = await followJob(createCluster(ports.cluster, node), {
+    number: job,
+    context,
+    names,
+  });
+  if (outcome.code === exitCodes.ok) await waitUntilListed(ports);
+  return outcome;
 }

@@ -107,11 +107,12 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       : [{ id: cluster.local, diagnostics: local.diagnostics, aheadMs: 0 }],
     ...remote.flatMap(({ member }) => member),
   ];
-  const [preflight, ssh, caKey, objects] = await Promise.all([
+  const [preflight, ssh, caKey, objects, newestBackup] = await Promise.all([
     runPreflight(cluster, nodes, deadlineMs),
     checkSsh(cluster, members, deadlineMs),
     checkCaKey(cluster, answering, deadlineMs),
     compareObjects(cluster, answering, deadlineMs),
+    checkNewestBackup(cluster, view, deadlineMs),
   ]);
   const covered = (id: string) => [
     ...(members.find((member) => member.id === id)?.diagnostics.findings ?? [])
@@ -132,7 +133,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
         !covered(node).includes(name)
       ),
       ...remote.flatMap(({ id, findings }) => on(id, allowForProxy(findings, statusOf(id)))),
-      ...on("", [...compareDiagnostics(members), ...preflight, ...ssh, ...caKey]),
+      ...on("", [...compareDiagnostics(members), ...preflight, ...ssh, ...caKey, ...newestBackup]),
       ...findingsOfMembers(objects),
       ...on("", checkVersions(nodes, local.env.version)),
       ...on("", view?.cluster ? await checkBackups(cluster, statusesOf(nodes), deadlineMs) : []),
@@ -308,6 +309,30 @@ function checkKeptData(
       message: `${id} ${impact}: ${problem}`,
     }))
   );
+}
+
+/** The status can be minutes old, so the primary lists the backup's objects now. */
+async function checkNewestBackup(
+  cluster: Cluster,
+  view: NodeStatus | null,
+  deadlineMs: number,
+): Promise<readonly Finding[]> {
+  const name = "repository_damaged";
+  if (view?.role !== "LEADER" || !view.repository?.lastBackupAt) return [];
+  if (view.warnings.some(named(name))) return [];
+  const call = { method: "backup.status", params: { checkNewest: true }, deadlineMs } as const;
+  const answer = await callPeer(cluster, view.id, call);
+  if ("failed" in answer) {
+    const message = `the objects of the newest backup were not checked: ${answer.failed.message}`;
+    return [{ name, severity: "note", message, fix: "xenon restore --latest --dry-run" }];
+  }
+  const { missingObject } = answer.ok;
+  // An older agent does not check.
+  if (missingObject === undefined) return [];
+  if (missingObject === null) return [{ name, ...passed("the newest backup has all its objects") }];
+  const message =
+    `the newest backup cannot be restored, because ${missingObject} is missing or damaged`;
+  return [{ name, message, fix: "take a new backup: xenon backup now" }];
 }
 
 /** Asks each member, without a change, whether `backup setup` could edit its configuration. */

@@ -7,6 +7,7 @@ import { readNodeReplication } from "../../agent/features/cluster/adoption/repli
 import { CommandError } from "../exit.ts";
 import type { Doctor } from "../ports.ts";
 import { planFix, planSetup } from "./install/plan.ts";
+import { findRunningAgents } from "./running_agents.ts";
 import { writeAtomically } from "../../lib/files.ts";
 
 const statementMs = 10_000;
@@ -17,7 +18,7 @@ export { readVipPrivileges } from "../../agent/features/monitoring/checks/read_h
 export { checkFiles } from "../../agent/features/process/reload/check_files.ts";
 
 export const doctor: Doctor = {
-  readHost: readHostFacts,
+  readHost: async (config) => readHostFacts(config, { agentUid: await otherAgentUid(config) }),
   replication: readNodeReplication,
   writeOptions,
   planFix,
@@ -25,6 +26,17 @@ export const doctor: Doctor = {
   ...Deno.uid() === 0 && { installAppArmorRule: installRule },
   execute,
 };
+
+/** The user of the running agent, unless that is the caller. Its state directory tells it from others. */
+async function otherAgentUid({ raft }: Config): Promise<number | null> {
+  const owner = await Deno.stat(raft.stateDirectory).then(
+    ({ uid }) => uid,
+    (error) => error instanceof Deno.errors.PermissionDenied ? null : Deno.uid(),
+  );
+  if (owner === Deno.uid()) return null;
+  const uids = findRunningAgents().map(({ uid }) => uid);
+  return uids.find((uid) => uid !== Deno.uid() && uid === (owner ?? uid)) ?? null;
+}
 
 /** Writes atomically, so that a server that starts meanwhile never reads a partial file. */
 async function writeOptions(path: string, text: string): Promise<void> {

@@ -124,7 +124,9 @@ async function dryRun(
   const directory = await realDirectories.realPath(context.directory) ?? context.directory;
   const result = options.datadir === undefined ? "server" : "datadir";
   const run = host && { repository, request, directory, host, result } as const;
-  let plan = run === null ? await planRestore(repository, request) : await planFor(run, null);
+  let plan = await (run === null ? planRestore(repository, request) : planFor(run, null)).catch(
+    refusePlan,
+  );
   try {
     if (options.copy !== undefined) {
       warnings.push(...await checkCopy(context, options, plan.backup));
@@ -366,4 +368,17 @@ export function serverLines(clientFile: string, directory: string | null): strin
     `Copy a table:  xenon restore --copy SCHEMA.TABLE${dir}`,
     `Remove it:     xenon restore --stop${dir}`,
   ];
+}
+
+/** Adds the next step if the repository lacks what the restore needs. */
+function refusePlan(error: unknown): never {
+  const message = messageOf(error);
+  if (message.endsWith("Nothing is recoverable")) {
+    throw new Refusal(message, {
+      next: "put any missing objects back, or if the cluster is running, take a new backup with " +
+        "xenon backup now",
+    });
+  }
+  if (!message.includes("Recoverable with --time")) throw error;
+  throw new Refusal(message, { next: "choose a point in that range; see xenon backup list" });
 }

@@ -138,6 +138,57 @@ clusterTest("start_failed: a start that systemd refuses is named throughout", as
   await replica.xenon("mysql start");
 });
 
+for (const role of ["primary", "replica"] as const) {
+  clusterTest(`start_failed: the ${role}'s mysqld is missing`, async (cluster) => {
+    const { other, advised } = cluster;
+    const member = cluster[role];
+    const { programs } = member.host;
+    const usual = programs.mysqld!;
+    delete programs.systemctl;
+    Deno.writeTextFileSync(
+      member.configPath,
+      Deno.readTextFileSync(member.configPath).replace(/^service = .*$/m, ""),
+    );
+    await member.restartAgent();
+    await cluster.healthy();
+    delete programs.mysqld;
+    const before = await output(other, "doctor");
+    assert.match(before, /could not start MySQL again.*mysqld --version/s);
+    assert.doesNotMatch(before, /as root or/);
+    await cluster.healthy();
+    member.signalServer("SIGKILL");
+    await advised(member, "start_failed");
+    for (const command of ["status", "why", "doctor"]) {
+      const text = await output(other, command);
+      assert.match(text, /start of MySQL failed.*does\s+not\s+exist/s, command);
+      assert.doesNotMatch(text, /restarts MySQL/, command);
+    }
+    // A fake host cannot start a detached process.
+    programs.mysqld = usual;
+    member.mysql.start();
+  });
+}
+
+clusterTest("start_failed: a unit fails without a line in the error log", async (cluster) => {
+  const { primary, replica, advised } = cluster;
+  const { programs } = replica.host;
+  const usual = programs.systemctl!;
+  programs.systemctl = (args, process) => {
+    if (args.includes("start")) return 0;
+    process.stdout.write("ActiveState=failed\n");
+    return usual(args, process);
+  };
+  replica.signalServer("SIGKILL");
+  await advised(replica, "start_failed");
+  for (const command of ["status", "why", "doctor"]) {
+    const text = await output(primary, command);
+    assert.match(text, /systemctl\s+status\s+mysql/, command);
+    assert.doesNotMatch(text, /restarts MySQL/, command);
+  }
+  programs.systemctl = usual;
+  await replica.xenon("mysql start");
+});
+
 clusterTest("advice: evicted hosts are listed while they run", async (cluster) => {
   const { primary, replica, other, write } = cluster;
   other.host.losePower();

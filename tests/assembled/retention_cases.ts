@@ -81,6 +81,37 @@ clusterTest("a release says that backups stop", async (cluster) => {
   assert.match(await release(), /backups and the archiving of binary logs stop/);
 });
 
+clusterTest("repository_damaged: doctor lists the newest backup's objects", async (cluster) => {
+  await addRepository(cluster);
+  const damage = async () =>
+    (await cluster.replica.findings()).find(({ name, severity }) =>
+      name === "repository_damaged" && severity === "warning"
+    );
+  await pause(70_000);
+  assert.equal(await damage(), undefined);
+  removeBackupData(cluster);
+  const { message = "", fix = "" } = await damage() ?? {};
+  assert.match(message, /cannot be restored.*data\.tar/);
+  assert.match(fix, /xenon backup now/);
+  const refusal = await cluster.replica.refusal("restore --latest --dry-run");
+  assert.match(refusal, /Nothing is recoverable; next: .*xenon backup now/);
+});
+
+clusterTest("repository_damaged: the primary notices a lost backup by itself", async (cluster) => {
+  await addRepository(cluster);
+  await pause(70_000);
+  removeBackupData(cluster);
+  await pause(250_000);
+  assert.match((await cluster.primary.run("status")).stdout, /missing\s+or\s+damaged/);
+});
+
+function removeBackupData({ primary }: AssembledCluster): void {
+  const backups = `${primary.host.network.directory}/repository/backups`;
+  for (const { name } of Deno.readDirSync(backups)) {
+    Deno.removeSync(`${backups}/${name}`, { recursive: true });
+  }
+}
+
 /** It has a backup already, because a fake server cannot be copied. */
 async function addRepository({ primary, members }: AssembledCluster): Promise<void> {
   const { network } = primary.host;

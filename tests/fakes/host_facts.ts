@@ -92,6 +92,8 @@ export function hostWith(changes: Partial<HostFacts> = {}): HostFacts {
     stopHook: null,
     openHome: null,
     unusableUnit: null,
+    unusableProgram: null,
+    otherAgentUid: null,
     unitRefusal: null,
     restore: null,
     appArmor: null,

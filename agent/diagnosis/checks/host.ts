@@ -92,7 +92,7 @@ const serverChecks: Checks<LoggedIn> = {
       fix: "install the complete MySQL package",
     },
   copy_tool: checkCopyTool,
-  rewind({ rewind, autoStart, supervisors }) {
+  rewind({ rewind, autoStart, supervisors, unusableProgram, otherAgentUid }) {
     if (rewind === null) return null;
     if (rewind.kind === "ready") {
       // `unit_starts` or `other_supervisor` reports why it could not.
@@ -110,8 +110,12 @@ const serverChecks: Checks<LoggedIn> = {
     }
     const message = `${impact}: ${rewind.reason}`;
     if (rewind.kind === "unsupported") return { message, severity: "note" };
+    if (rewind.kind !== "inaccessible") return { message };
+    const isDenied = /permission denied|not permitted/i.test(rewind.reason);
+    // Both have a finding of their own.
+    if (unusableProgram !== null || (isDenied && otherAgentUid !== null)) return null;
     const fix = "run xenon as root or as the owner of MySQL's files";
-    return rewind.kind === "inaccessible" ? { message, fix } : { message };
+    return isDenied ? { message, fix } : { message };
   },
   digests_unavailable({ server }) {
     if (server.recordsDigests !== false || !server.facts.performanceSchema) return null;
@@ -184,9 +188,15 @@ const hostChecks: Checks<HostFacts> = {
       `another port in ${bindPort === null ? "server.endpoint" : "rpc.bind-port"}`;
     return { message: `another program listens at ${about}`, fix, about };
   },
-  folder_closed({ unwritableDirectories, appArmor, config }) {
+  folder_closed({ unwritableDirectories, appArmor, config, otherAgentUid }) {
     if (unwritableDirectories.length === 0 && appArmor !== null) {
       return checkAppArmor(appArmor, workDirectoryOf(config));
+    }
+    if (otherAgentUid !== null) {
+      const message = "the agent's rights were not checked, because it runs as another user";
+      const fix =
+        `run "xenon doctor" as the user with the ID ${otherAgentUid}, or on another member`;
+      return { severity: "note", message, fix };
     }
     if (unwritableDirectories.length === 0) {
       return passed("the agent can write its state and its log");
@@ -258,7 +268,15 @@ const hostChecks: Checks<HostFacts> = {
         "unacknowledged transactions, so a former primary may need a rebuild";
       return { severity: isCertain ? "warning" : "note", about: name, message, fix: remedy };
     }),
-  unit_unusable({ unusableUnit: state, unitRefusal, service }) {
+  unit_unusable({ unusableUnit: state, unusableProgram, unitRefusal, service }) {
+    if (state === null && unusableProgram !== null) {
+      return {
+        message: `the agent could not start MySQL again, because ${unusableProgram}`,
+        fix: `reinstall MySQL, or correct ${
+          service === null ? "[mysql] mysqld" : `ExecStart of ${service}`
+        }`,
+      };
+    }
     if (state === null) return unitRefusal && refusedUnit(unitRefusal.user, service ?? "");
     const fix = state === "masked"
       ? `systemctl unmask ${service}`

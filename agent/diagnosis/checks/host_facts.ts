@@ -51,6 +51,10 @@ export interface HostFacts {
   readonly openHome: { readonly path: string; readonly through: string } | null;
   /** The LoadState of MySQL's unit, such as "masked", if systemd cannot start it. */
   readonly unusableUnit: string | null;
+  /** Why the program that the next start of MySQL needs does not run. */
+  readonly unusableProgram: string | null;
+  /** The agent runs as this other user, and without a unit, so its rights were not tested. */
+  readonly otherAgentUid: number | null;
   /** Set if systemd does not let the agent's user control that unit. */
   readonly unitRefusal: { readonly user: string } | null;
   /** Null for a witness, and without a repository. */

@@ -331,3 +331,14 @@ Deno.test("an explicit prefix that is longer than the subnet's is reported", () 
   assert.match(ofHook(24)?.fix ?? "", /write \/22 in both hooks/);
   assert.deepEqual([24, 22, 32].map((one) => ofHook(one)?.severity), ["warning", "note", "note"]);
 });
+
+Deno.test("the rights of a caller other than the agent's user are not judged", () => {
+  const rewind = { kind: "inaccessible", reason: "Permission denied (os error 13)" } as const;
+  assert.match(fixOf({ rewind }), /run xenon as root/);
+  assert.deepEqual(failures({ rewind, otherAgentUid: 0 }), ["note folder_closed"]);
+});
+
+Deno.test("a mysqld that does not run is one finding", () => {
+  const rewind = { kind: "inaccessible", reason: "permission denied" } as const;
+  assert.match(fixOf({ rewind, unusableProgram: "it is not executable" }), /^reinstall MySQL/);
+});

@@ -109,9 +109,9 @@ export const hostChecks = {
   },
   unit_unusable: {
     severity: "warning",
-    title: "The agent cannot start MySQL's unit",
+    title: "The agent cannot start MySQL or its unit",
     election: "unreported",
-    remedy: "unmask or repair the unit, let the agent's user manage it, or correct [mysql] service",
+    remedy: "repair mysqld or the unit, let the agent's user manage the unit, or correct [mysql]",
   },
   restore_unready: {
     severity: "warning",

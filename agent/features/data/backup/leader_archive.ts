@@ -7,6 +7,7 @@ import { messageOf } from "../../../../lib/text.ts";
 import { contains, formatLine, intersect, isEmpty, parse, union } from "../../../../mysql/gtid.ts";
 import type { Overview, RepositoryStatus } from "../../../schemas/backup.ts";
 import { LeaderRetention } from "./leader_retention.ts";
+import { ownBackups } from "./scheduler.ts";
 import { runInWorker, WorkerProcess } from "./worker_process.ts";
 import { committedPosition } from "../../../../raft/data/committed.ts";
 import type { State } from "../../../../raft/model/state.ts";
@@ -40,6 +41,9 @@ const refreshShareMax = 0.05;
 const refreshEveryMsMax = 300_000;
 /** One round may upload a transaction of several gigabytes. */
 const roundSilenceMs = 1_800_000;
+const checkEveryMs = 300_000;
+/** Listing a large backup takes seconds, and S3 charges for each request. */
+const checkShareMax = 0.01;
 
 export class LeaderArchive implements AsyncDisposable {
   readonly #options: LeaderArchiveOptions;
@@ -54,6 +58,8 @@ export class LeaderArchive implements AsyncDisposable {
   #caughtUpAt: number;
   /** Counts changes by other processes; `overview` is current if it has seen them all. */
   #changes = { made: 1, seen: 0 };
+  #checkAt = performance.now() + checkEveryMs;
+  #check: Promise<string | null> | null = null;
   overview: Overview | null;
   /** Why the repository cannot be used. */
   error: string | null = null;
@@ -101,6 +107,30 @@ export class LeaderArchive implements AsyncDisposable {
     await runInWorker(this.#options.settings, { task: "applierError", params }, options);
     this.#lastUnapplied = formatLine(archived);
     this.#changes.made++;
+  }
+
+  /**
+   * A missing object of the newest backup, or null. Retention then searches for all damage, which
+   * raises the warning and starts a backup. Concurrent calls share one listing.
+   */
+  checkNewestBackup(): Promise<string | null> {
+    return this.#check ??= this.#findMissing().finally(() => this.#check = null);
+  }
+
+  async #findMissing(): Promise<string | null> {
+    const { overview } = this;
+    const newest = overview && ownBackups(overview).at(-1);
+    if (!newest) return null;
+    const params = { repository: overview.id, name: newest.name, base: newest.base };
+    const options = { signal: this.#abort.signal, silenceMs: roundSilenceMs };
+    const startedAt = performance.now();
+    const task = { task: "findMissing", params } as const;
+    const missing = await runInWorker(this.#options.settings, task, options).finally(() => {
+      const sparingMs = (performance.now() - startedAt) / checkShareMax;
+      this.#checkAt = startedAt + Math.max(checkEveryMs, sparingMs);
+    });
+    if (missing !== null && !newest.damaged) this.retention.runSoon(0);
+    return missing;
   }
 
   /** The newest format that every member is known to read. */
@@ -154,6 +184,8 @@ export class LeaderArchive implements AsyncDisposable {
       if (!behind && logError === null) this.#caughtUpAt = Math.max(this.#caughtUpAt, startedAt);
       this.#known = { repository: overview.id, history: overview.history.number };
       this.#maintainIfDue(position);
+      // The rounds report a repository that cannot be read.
+      if (startedAt > this.#checkAt) this.checkNewestBackup().catch(() => {});
       return behind;
     } catch (error) {
       const vanished = error instanceof Error && error.name === "NoRepository";

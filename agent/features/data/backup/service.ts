@@ -146,7 +146,10 @@ export class BackupService implements AsyncDisposable {
 
   methods(): RpcMethods {
     return serve({
-      "backup.status": () => ({
+      "backup.status": async (params) => ({
+        ...params?.checkNewest && {
+          missingObject: await this.#leadership?.archive.checkNewestBackup() ?? null,
+        },
         ...this.status(),
         format: formatVersion,
         retention: policyOf(this.#options.config.repository),

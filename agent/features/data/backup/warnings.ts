@@ -31,7 +31,9 @@ export function backupWarnings(
   const found: readonly (readonly [CheckName, string | false | null])[] = [
     [
       "repository_unusable",
-      error === null ? accessError : `binary logs are not being archived: ${error}`,
+      error === null
+        ? accessError
+        : `binary logs are not being archived: ${error}${remedyFor(error)}`,
     ],
     [
       "archive_lagging",
@@ -47,6 +49,17 @@ export function backupWarnings(
     ...overview === null ? [] : ofContents(overview, now),
   ];
   return found.flatMap(([name, message]) => message ? [{ name, message }] : []);
+}
+
+/** The errors of a file system name no remedy. */
+function remedyFor(error: string): string {
+  if (error.includes("Read-only file system")) {
+    return ". Mount the repository's file system read-write, and archiving continues";
+  }
+  if (error.includes("No space left")) return ". Free some space there, and archiving continues";
+  return error.includes("Permission denied")
+    ? ". Give the agent's user access to that path, and archiving continues"
+    : "";
 }
 
 function ofStorage({ location, maintenance, overview }: RepositoryStatus) {
@@ -130,7 +143,10 @@ function ofContents(
       "repository_damaged",
       missingObjects.length > 0 &&
       `repository objects are missing or damaged (${missing})${effect}. ` +
-        "To see whether a new backup is needed, run: xenon backup verify",
+        (backups.at(-1)?.damaged
+          ? "The newest backup is affected, so a new one starts automatically. To check all data"
+          : "To see whether a new backup is needed") +
+        ", run: xenon backup verify",
     ],
     [
       "archive_new_history",

@@ -10,6 +10,7 @@ import {
 } from "../../../../backup/repository/backups.ts";
 import { maintain, type MaintenanceOptions } from "../../../../backup/archive/maintenance.ts";
 import {
+  backupSchema,
   type Drill,
   historySchema,
   keys,
@@ -17,6 +18,7 @@ import {
 } from "../../../../backup/repository/records.ts";
 import { keysNeeded } from "../../../../backup/repository/catalog.ts";
 import { readCatalog } from "../../../../backup/repository/catalog_reader.ts";
+import { ListedParts } from "../../../../backup/repository/damage_marks.ts";
 import { NoRepository } from "../../../../backup/repository/marker.ts";
 import { Repository } from "../../../../backup/repository/repository.ts";
 import {
@@ -134,6 +136,25 @@ export class WorkerTasks {
     repository.assertKeysFor([{ recipients: lease?.recipients ?? repository.firstRecipients }]);
     return task.name !== undefined &&
       await freeBackupName(repository, task.name, task.history) === null;
+  }
+
+  /** The first unusable data object of a backup or its base. It lists only their directories. */
+  async findMissing(
+    task: { readonly repository: string; readonly name: string; readonly base: string | undefined },
+  ): Promise<string | null> {
+    const repository = await this.#open(task.repository);
+    for (const key of [keys.backupRecord(task), ...task.base ? [keys.backup(task.base)] : []]) {
+      const backup = await repository.read(backupSchema, key);
+      if (backup === null) return key;
+      const listed = await ListedParts.of(repository.store, keys.backupDirectory(backup));
+      const keyAt = (index: number) => repository.partKey(keys.backupData(backup), index);
+      let index = 0;
+      for (const part of backup.parts) {
+        if (!listed.isUsable(keyAt(index), part)) return keyAt(index);
+        index++;
+      }
+    }
+    return null;
   }
 
   /** Lists, reads, writes and deletes. Returns the repository's ID, or null if there is none. */

@@ -89,11 +89,15 @@ export async function readUnitRefusal(
  * The checks of hooks that are no health warnings: sudo logs each question, and the program of an
  * upgrade may be installed only when it is needed.
  */
-export async function examineHooks(config: Config, unit: AgentUnit | null): Promise<Finding[]> {
+export async function examineHooks(
+  config: Config,
+  unit: AgentUnit | null,
+  user = agentUser(unit),
+): Promise<Finding[]> {
   const hooks = [...commandsOf(config), upgradeHook(config)];
   return [
     ...await checkPrograms([upgradeHook(config)]),
-    ...await checkSudoInHooks(agentUser(unit), hooks),
+    ...await checkSudoInHooks(user, hooks),
     ...await checkHookOwners(unit, hooks),
   ];
 }

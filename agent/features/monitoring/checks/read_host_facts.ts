@@ -1,8 +1,14 @@
 /** Collects the facts about this host for the checks in `agent/diagnosis/checks/`. Changes nothing. */
-import { dirname, resolve } from "node:path";
+import { basename, dirname, resolve } from "node:path";
 import { isServerBehindNat } from "../../../host/own_route.ts";
 import { toolVersionIn } from "../../../../backup/physical/xtrabackup/sending.ts";
-import { lacksProgram, run, succeeded, wasExhausted } from "../../../../lib/process.ts";
+import {
+  describeResult,
+  lacksProgram,
+  run,
+  succeeded,
+  wasExhausted,
+} from "../../../../lib/process.ts";
 import { readOnlyPolicy } from "../../../../raft/election/priority.ts";
 import { firstNearlyFull } from "../../../../mysql/server/server_directories.ts";
 import { takesConnections } from "../../../../mysql/server/reach.ts";
@@ -60,6 +66,7 @@ import { checkLogAccess } from "../../data/rewind/offline_binlog.ts";
 import { rewindFiles, whyNoRewind } from "../../data/rewind/stopped_server.ts";
 import { readSupervisors } from "../../../../mysql/server/running_servers.ts";
 import { readUnit } from "../../../../mysql/server/server_service.ts";
+import { isPackageUpgrading } from "../../../../mysql/server/package_upgrade.ts";
 import { readPidFile } from "../../../../mysql/server/server_process.ts";
 
 const programMs = 5_000;
@@ -74,12 +81,15 @@ interface ReadOptions {
   readonly vipPrivileges?: VipPrivileges | null;
   /** False omits the tests that start programs, and whose findings a switchover ignores. */
   readonly thorough?: boolean;
+  /** The user of the running agent, if that is not the caller. */
+  readonly agentUid?: number | null;
 }
 
 /** Reads the facts in parallel, because some reads are slow. */
 export async function readHostFacts(
   config: Config,
-  { scanMs = localScanMs, vipPrivileges = null, thorough = true }: ReadOptions = {},
+  { scanMs = localScanMs, vipPrivileges = null, thorough = true, agentUid = null }: ReadOptions =
+    {},
 ): Promise<HostFacts> {
   const { witness } = config.raft;
   const location = await readServerLocation(config);
@@ -99,7 +109,9 @@ export async function readHostFacts(
       checkPort(config),
       loadedUnit(),
     ]);
-  const user = agentUser(unit);
+  // Without a unit, only the caller's rights can be tested.
+  const otherAgentUid = runsInUnit(unit) ? null : agentUid;
+  const user = { ...agentUser(unit), ...otherAgentUid !== null && { prefix: null } };
   const service = witness ? null : location.service;
   return {
     config,
@@ -111,14 +123,14 @@ export async function readHostFacts(
     addresses,
     promotion: !mayLead(config) ? [] : [
       ...await checkConfigured(config),
-      ...thorough ? await examineHooks(config, unit) : [],
+      ...thorough ? await examineHooks(config, unit, user) : [],
     ],
     addressPrograms: helpers.map(whyFailed),
-    vipPrivileges: witness || config.vip === null
+    vipPrivileges: witness || config.vip === null || otherAgentUid !== null
       ? null
       : vipPrivileges ?? await agentPrivileges(config.vip.address, unit),
     refusesClients: config.vip === null || await hasNft(),
-    pingRules: thorough ? await testPingRules(config, unit) : null,
+    pingRules: thorough && otherAgentUid === null ? await testPingRules(config, unit) : null,
     clockSynchronized: clockKept,
     port,
     unit,
@@ -128,13 +140,17 @@ export async function readHostFacts(
     stopHook: !thorough || service === null ? null : await readStopHook(service, unit),
     openHome: await openHome(unit),
     unusableUnit: service === null ? null : await whyUnusable(service),
+    unusableProgram: thorough && !witness && user.prefix !== null
+      ? await whyNotRunnable(location)
+      : null,
+    otherAgentUid,
     unitRefusal: !thorough || service === null ? null : await readUnitRefusal(user, service),
     restore: !thorough || witness || config.repository.url === ""
       ? null
       : await readRestoreNeeds(config, user),
     rewind: session === null ? null : await checkRewind(config, location, session.server),
     appArmor: witness ? null : await confiningProfile(location.mysqld, workDirectoryOf(config)),
-    unwritableDirectories: await closedDirectories(config),
+    unwritableDirectories: otherAgentUid !== null ? [] : await closedDirectories(config),
   };
 }
 
@@ -312,6 +328,20 @@ async function loadedUnit(): Promise<AgentUnit | null> {
 async function whyUnusable(service: string): Promise<string | null> {
   const { load = "" } = await readUnit({ service }).catch(() => null) ?? {};
   return ["masked", "not-found", "bad-setting", "error"].includes(load) ? load : null;
+}
+
+/** A package upgrade replaces the program and its libraries, and the agent starts nothing meanwhile. */
+async function whyNotRunnable({ mysqld, service }: ServerLocation): Promise<string | null> {
+  const unit = service === null ? null : await readUnit({ service }).catch(() => null);
+  const program = unit?.command[0] ?? mysqld;
+  // A wrapper script may start a server, whatever its arguments.
+  if (service !== null && !/^mysqld(-debug)?$/.test(basename(program))) {
+    const isMissing = program.startsWith("/") && !await mayExist(program);
+    return isMissing && !await isPackageUpgrading() ? `${program} does not exist` : null;
+  }
+  const result = await run([program, "--version"], { deadlineMs: programMs });
+  if (succeeded(result) || result.ended.how === "timeout" || wasExhausted(result)) return null;
+  return await isPackageUpgrading() ? null : describeResult(result, { timed: false });
 }
 
 async function readRestoreNeeds(config: Config, user: AgentUser): Promise<HostFacts["restore"]> {

@@ -5,9 +5,11 @@ import {
   noteStart,
   type RestartHistory,
   restartWaitMs,
+  StartError,
   UnitRefusal,
 } from "../../../../mysql/server/restart.ts";
 import { type AbortCause, abortCause } from "../../../../mysql/server/log_redaction.ts";
+import { messageOf } from "../../../../lib/text.ts";
 import type { ServerProcess } from "../../../../mysql/server/server_process.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Reason } from "../../../../raft/model/reason.ts";
@@ -39,6 +41,8 @@ interface StartReports {
 const restartAfterMs = 500;
 /** Covers the first steps of the restart backoff. */
 const dueMs = 5_000;
+const seeLogs = "correct what its error log or the system's journal reports";
+const exitedEarly = "it exited during startup";
 
 export class Starter {
   readonly #options: StarterOptions;
@@ -46,7 +50,8 @@ export class Starter {
   #restarts: RestartHistory = noRestarts;
   #restartAt = -Infinity;
   #starting = false;
-  #aborted: AbortCause | UnitRefusal | null = null;
+  /** An `Error` is a start that launched no server. */
+  #aborted: AbortCause | Error | null = null;
   /** A process that has exited unexpectedly, until systemd has been asked about it. */
   #exited: ServerProcess | null = null;
   /** Who started the server; null until it is found or started. */
@@ -92,18 +97,18 @@ export class Starter {
         `unmask or repair the unit, or let the agent's user manage it, and run "${command.line}"`;
       return [{ name: "start_failed", message, fix, command }];
     }
-    const { error, option } = this.#aborted;
+    const { error, option, remedy } = describeFailure(this.#aborted);
     return [{
       name: option ? "option_invalid" : "start_failed",
       message: `the last start of MySQL failed (${error})`,
-      fix: `${remedyFor(this.#aborted)}, and run "${command.line}"`,
+      fix: `${remedy}, and run "${command.line}"`,
       command,
     }];
   }
 
   found(): void {
     this.#startedBy ??= "other";
-    if (this.#aborted instanceof UnitRefusal) this.#aborted = null;
+    if (this.#aborted instanceof Error) this.#aborted = null;
     this.#exited = null;
   }
 
@@ -131,10 +136,10 @@ export class Starter {
     this.#starting = false;
     if (this.#options.store.current.memory.stopped) return null;
     const explained = this.#options.server.whyItDied();
-    this.#aborted = abortCause(explained);
+    this.#aborted = abortCause(explained) ?? { error: exitedEarly };
     const logTail = explained.replaceAll("\n", " | ");
     this.#options.log.write("warning", `The server exited during startup; ${logTail}`, {});
-    return "it exited during startup: see its error log";
+    return `${exitedEarly}: see its error log`;
   }
 
   /** Returns the reason if a start is due but impossible. An operator's request is always due. */
@@ -170,11 +175,13 @@ export class Starter {
     this.#startedBy = "agent";
     try {
       await server.start();
-      if (this.#aborted instanceof UnitRefusal) this.#aborted = null;
+      if (this.#aborted instanceof Error) this.#aborted = null;
       this.#report.down({ name: "server_starting" });
     } catch (error) {
       this.#starting = false;
-      this.#aborted = error instanceof UnitRefusal ? error : abortCause(server.whyItDied());
+      this.#aborted = error instanceof UnitRefusal
+        ? error
+        : abortCause(server.whyItDied()) ?? (error instanceof Error ? error : null);
       this.#report.down(noProcess(error));
       throw error;
     }
@@ -194,7 +201,20 @@ export class Starter {
   }
 }
 
-function remedyFor({ option, isSocketLocked }: AbortCause): string {
+function describeFailure(cause: AbortCause | Error): AbortCause & { readonly remedy: string } {
+  if (!(cause instanceof Error)) return { ...cause, remedy: remedyFor(cause) };
+  // The message of a StartError quotes the error log, which may contain row values.
+  if (cause instanceof StartError) return { error: cause.summary, remedy: seeLogs };
+  const error = messageOf(cause);
+  const isProgram = error.startsWith("Cannot use mysqld");
+  return {
+    error,
+    remedy: isProgram ? "reinstall MySQL or correct [mysql] mysqld" : "correct that",
+  };
+}
+
+function remedyFor({ error, option, isSocketLocked }: AbortCause): string {
+  if (error === exitedEarly) return seeLogs;
   if (option) return "correct that option in my.cnf";
   if (!isSocketLocked) return "correct what its error log reports";
   return "if no other MySQL server uses the same socket, delete the stale lock file beside that socket " +
