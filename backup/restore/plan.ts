@@ -241,11 +241,18 @@ function mayBeIncomplete({ unreadable, segments }: Catalog, { number }: History)
   return unreadable.some((key) => key.startsWith(prefix) && readable.every((other) => other < key));
 }
 
+/** The repository lacks what the target needs. `hasRanges` is true if other points can be restored. */
+export class NotRecoverable extends Error {
+  constructor(message: string, readonly hasRanges: boolean) {
+    super(message);
+  }
+}
+
 function refusal(problem: string, lineage: Lineage, missing: readonly string[]): Error {
   const ranges = rangesOf(lineage).map(({ from, to }) =>
     `${formatTime(from)} to ${formatTime(to)}`
   );
-  return new Error(
+  return new NotRecoverable(
     `Cannot restore: ${problem}. ` +
       (missing.length > 0
         ? `Missing or damaged objects: ${missing.slice(0, 3).join(", ")}. `
@@ -253,6 +260,7 @@ function refusal(problem: string, lineage: Lineage, missing: readonly string[]):
       (ranges.length > 0
         ? `Recoverable with --time: ${ranges.join(", ")}`
         : "Nothing is recoverable"),
+    ranges.length > 0,
   );
 }
 

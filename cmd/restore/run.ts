@@ -13,6 +13,7 @@ import { DamagedObject } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
 import {
+  NotRecoverable,
   type Plan,
   type PlanRequest,
   planRestore,
@@ -372,13 +373,10 @@ export function serverLines(clientFile: string, directory: string | null): strin
 
 /** Adds the next step if the repository lacks what the restore needs. */
 function refusePlan(error: unknown): never {
-  const message = messageOf(error);
-  if (message.endsWith("Nothing is recoverable")) {
-    throw new Refusal(message, {
-      next: "put any missing objects back, or if the cluster is running, take a new backup with " +
-        "xenon backup now",
-    });
-  }
-  if (!message.includes("Recoverable with --time")) throw error;
-  throw new Refusal(message, { next: "choose a point in that range; see xenon backup list" });
+  if (!(error instanceof NotRecoverable)) throw error;
+  const next = error.hasRanges
+    ? "choose a recoverable point; see xenon backup list"
+    : "put any missing objects back, or if the cluster is running, take a new backup with " +
+      "xenon backup now";
+  throw new Refusal(error.message, { next });
 }

@@ -3024,7 +3024,12 @@ var repositoryStatusSchema = v9.object({
     job: v9.number()
   }))
 });
+var statusParamsSchema = v9.nullish(v9.object({
+  checkNewest: v9.optional(v9.boolean())
+}));
 var backupStatusSchema = v9.object({
+  /** Only with `checkNewest`: an object that the newest backup lacks, or null. */
+  missingObject: v9.optional(v9.nullable(v9.string())),
   /** Null if the node has no repository configured. */
   repository: v9.nullable(repositoryStatusSchema),
   /** The leader's committed GTID set; null on other nodes. */
@@ -6518,7 +6523,7 @@ var methods = {
     })),
     confidential: true
   },
-  "backup.status": read(none, backupStatusSchema),
+  "backup.status": read(statusParamsSchema, backupStatusSchema),
   "backup.test": {
     ...admin(testParamsSchema, testedSchema),
     confidential: true

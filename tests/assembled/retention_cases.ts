@@ -103,6 +103,11 @@ clusterTest("repository_damaged: the primary notices a lost backup by itself", a
   removeBackupData(cluster);
   await pause(250_000);
   assert.match((await cluster.primary.run("status")).stdout, /missing\s+or\s+damaged/);
+  // The new backup fails, because a fake server cannot be copied.
+  for (const member of cluster.members) {
+    member.editConfig({ "repository.url": "" });
+    await member.xenon("config reload");
+  }
 });
 
 function removeBackupData({ primary }: AssembledCluster): void {

@@ -110,12 +110,11 @@ const serverChecks: Checks<LoggedIn> = {
     }
     const message = `${impact}: ${rewind.reason}`;
     if (rewind.kind === "unsupported") return { message, severity: "note" };
+    // `unit_unusable` or `folder_closed` reports the cause.
+    if (unusableProgram !== null) return null;
     if (rewind.kind !== "inaccessible") return { message };
-    const isDenied = /permission denied|not permitted/i.test(rewind.reason);
-    // Both have a finding of their own.
-    if (unusableProgram !== null || (isDenied && otherAgentUid !== null)) return null;
     const fix = "run xenon as root or as the owner of MySQL's files";
-    return isDenied ? { message, fix } : { message };
+    return otherAgentUid === null ? { message, fix } : null;
   },
   digests_unavailable({ server }) {
     if (server.recordsDigests !== false || !server.facts.performanceSchema) return null;
@@ -270,11 +269,10 @@ const hostChecks: Checks<HostFacts> = {
     }),
   unit_unusable({ unusableUnit: state, unusableProgram, unitRefusal, service }) {
     if (state === null && unusableProgram !== null) {
+      const setting = service === null ? "[mysql] mysqld" : `ExecStart of ${service}`;
       return {
         message: `the agent could not start MySQL again, because ${unusableProgram}`,
-        fix: `reinstall MySQL, or correct ${
-          service === null ? "[mysql] mysqld" : `ExecStart of ${service}`
-        }`,
+        fix: `reinstall MySQL, or correct ${setting}`,
       };
     }
     if (state === null) return unitRefusal && refusedUnit(unitRefusal.user, service ?? "");

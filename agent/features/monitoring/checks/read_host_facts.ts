@@ -400,7 +400,7 @@ async function checkRewind(
     const reason = await whyNoRewind(server, { ...files, ...location, binaryLog, killed: false });
     return reason === null ? { kind: "ready", binaryLog } : { kind: "refused", reason };
   } catch (error) {
-    return { kind: "inaccessible", reason: messageOf(error) };
+    return { kind: Deno.uid() === 0 ? "refused" : "inaccessible", reason: messageOf(error) };
   }
 }
 

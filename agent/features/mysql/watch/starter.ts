@@ -9,7 +9,6 @@ import {
   UnitRefusal,
 } from "../../../../mysql/server/restart.ts";
 import { type AbortCause, abortCause } from "../../../../mysql/server/log_redaction.ts";
-import { messageOf } from "../../../../lib/text.ts";
 import type { ServerProcess } from "../../../../mysql/server/server_process.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Reason } from "../../../../raft/model/reason.ts";
@@ -205,12 +204,7 @@ function describeFailure(cause: AbortCause | Error): AbortCause & { readonly rem
   if (!(cause instanceof Error)) return { ...cause, remedy: remedyFor(cause) };
   // The message of a StartError quotes the error log, which may contain row values.
   if (cause instanceof StartError) return { error: cause.summary, remedy: seeLogs };
-  const error = messageOf(cause);
-  const isProgram = error.startsWith("Cannot use mysqld");
-  return {
-    error,
-    remedy: isProgram ? "reinstall MySQL or correct [mysql] mysqld" : "correct that",
-  };
+  return { error: cause.message, remedy: "correct that error" };
 }
 
 function remedyFor({ error, option, isSocketLocked }: AbortCause): string {
