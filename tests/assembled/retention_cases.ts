@@ -108,6 +108,7 @@ clusterTest("repository_damaged: the primary notices a lost backup by itself", a
     member.editConfig({ "repository.url": "" });
     await member.xenon("config reload");
   }
+  for (const { mysql } of cluster.members) mysql.unsupported.clear();
 });
 
 function removeBackupData({ primary }: AssembledCluster): void {
