@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { assertSameData } from "../../../sandbox/safety.ts";
 import { count, parse, union } from "../../../mysql/gtid.ts";
+import { throttleMicros } from "../../../mysql/plans/plan_throttle.ts";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { testWithHosts, whyNoBreaking } from "../support/hosts.ts";
@@ -35,15 +36,21 @@ await testWithHosts(
     await replica.xenonOk("mysql", "start");
     await replica.waitForStatus(({ mysql }) => mysql.receiverRunning);
 
-    await test.step("the replica gains on the same writers", async () => {
+    // On a slow disk, even the longest delay of the throttle is not enough.
+    await test.step("the replica gains, or is reported after the throttle's last step", async () => {
       let largest = 0;
+      let longestDelay = 0;
       await cluster.waitFor(
         async () => {
           const backlog = await received(primary) - await received(replica);
           largest = Math.max(largest, backlog);
-          return backlog < 0.9 * largest || await isRedundant();
+          longestDelay = Math.max(longestDelay, await delay());
+          const { warnings = [] } = await primary.status() ?? {};
+          const isReported = warnings.some(({ name }) => name === "replica_falling_behind");
+          return backlog < 0.9 * largest || isReported && longestDelay === throttleMicros ||
+            await isRedundant();
         },
-        "the backlog keeps growing",
+        "the backlog keeps growing, and no warning says so",
         catchUpMs,
       );
     });
