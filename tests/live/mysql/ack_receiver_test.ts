@@ -14,8 +14,8 @@ const rounds = 3;
 
 Deno.test("a slow replica on the default server", () => testSlowReplica());
 await testWithSeries(
-  "a slow replica on MySQL 5.7",
-  { series: ["5.7"] },
+  "a slow replica on MySQL 8.0",
+  { series: ["8.0"] },
   (_, [mysqld]) => testSlowReplica(mysqld),
 );
 
@@ -41,7 +41,7 @@ async function testSlowReplica(mysqld?: string): Promise<void> {
     const slowDump = await waitFor(async () => (await dumps())[0]);
     const closed: number[] = [];
     const progress = (message: string) =>
-      closed.push(...message.match(/(?<=session )\d+/)?.map(Number) ?? []);
+      void closed.push(...message.match(/(?<=session )\d+/)?.map(Number) ?? []);
     Deno.kill(slowPid, "SIGSTOP");
     try {
       const promoted = primary.database.promote({ ...request, term, k: 1, progress }, scope);
