@@ -15,6 +15,8 @@ interface Refused {
   readonly filters?: Partial<Filters>;
   /** The tables to restore instead. */
   readonly tables?: readonly string[];
+  /** An identifier that the message must contain. */
+  readonly names?: string;
 }
 
 const update = "UPDATE t SET a = 0";
@@ -140,6 +142,14 @@ const unloggedCascades: Readonly<Record<string, Refused>> = {
     mistake: "DELETE FROM t",
     tables: ["t", "c", "g"],
   },
+  "a cascade into a table with a trigger": {
+    reason: "cascade",
+    setup: `${child("c", "t", "ON DELETE CASCADE")};
+      CREATE TRIGGER counts BEFORE INSERT ON c FOR EACH ROW DO 1`,
+    mistake: "DELETE FROM t",
+    tables: ["t", "c"],
+    names: "counts on shop.c",
+  },
   "ON UPDATE CASCADE": {
     reason: "cascade",
     setup: child("c", "t", "ON UPDATE CASCADE"),
@@ -177,6 +187,7 @@ async function assertRefused({ lab, server }: Scene, refused: Refused): Promise<
   await assert.rejects(undo(lab, server, gtid, { filters: refused.filters ?? {} }), (error) => {
     assert.ok(error instanceof UndoRefusal, String(error));
     assert.deepEqual([error.reason, error.tables.map(({ name }) => name)], [reason, tables]);
+    assert.ok(error.message.includes(refused.names ?? ""), error.message);
     return true;
   });
   assert.equal(await server.executed(), executed);
