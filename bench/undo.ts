@@ -135,17 +135,21 @@ async function measureSummary(): Promise<void> {
     `CREATE PROCEDURE production.work(is_wrong BOOL) BEGIN
       DECLARE n INT DEFAULT 0;
       WHILE n < 1000 DO
-        UPDATE orders SET state = state + n % 2, visits = visits + 1 WHERE id = n;
-        UPDATE orders SET price = 0 WHERE id = n AND is_wrong;
+        IF is_wrong THEN UPDATE orders SET price = 0 WHERE id = n;
+        ELSE UPDATE orders SET state = state + n % 2, visits = visits + 1 WHERE id = n;
+        END IF;
         SET n = n + 1;
       END WHILE;
     END`,
   );
   const loggedBytes = async () =>
     (await primary.sql("SHOW BINARY LOGS")).reduce((sum, row) => sum + Number(row.File_size), 0);
-  for (let done = 0; done < bytes; done = await loggedBytes()) {
-    await query(primary, `CALL production.work(${done >= bytes / 2})`);
-  }
+  const workUntil = async (logged: number) => {
+    while (await loggedBytes() < logged) await query(primary, "CALL production.work(FALSE)");
+  };
+  await workUntil(bytes / 2);
+  await query(primary, "CALL production.work(TRUE)");
+  await workUntil(bytes);
   const words = ["backup", "find", "--table", "production.orders", "--since", "1d", "-o", "json"];
   const { ms, commandMb, printed } = await runMeasured(primary, words);
   const [first] = JSON.parse(printed).summary.shapes;
