@@ -45,7 +45,7 @@ await testWithHosts(
           const backlog = await received(primary) - await received(replica);
           largest = Math.max(largest, backlog);
           longestDelay = Math.max(longestDelay, await delay());
-          const { warnings = [] } = await primary.status() ?? {};
+          const warnings = (await primary.status())?.troubles ?? [];
           const isReported = warnings.some(({ name }) => name === "replica_falling_behind");
           return backlog < 0.9 * largest || isReported && longestDelay === throttleMicros ||
             await isRedundant();
