@@ -44,7 +44,7 @@ async function rebuildFollower(cluster: Cluster): Promise<void> {
   const result = await joiner.xenon(["mysql", "rebuildme"], long);
   assert.ok(succeeded(result), describeResult(result));
   assert.match(result.stdoutTail, /^Donor: [^]*^Stopped MySQL[^]*^Copied [^]*^Caught up/m);
-  assert.match(result.stdoutTail, /^Moved .*\/\.xenon-old-\d+$/m);
+  assert.match(await joiner.xenonOk("jobs", "follow"), /^Moved .*\/\.xenon-old-\d+$/m);
   assert.match(result.stdoutTail, /^completed OK!$/m);
   assert.notEqual(await uuidOf(joiner), before);
   assert.deepEqual(leftovers(joiner), []);
@@ -110,11 +110,9 @@ async function addNewHost(cluster: Cluster): Promise<void> {
   await votes(node);
   const again = await node.xenon(["mysql", "rebuildme", `--from=${other.id}`], long);
   assert.ok(succeeded(again), describeResult(again));
+  const log = await node.xenonOk("jobs", "follow");
   for (const directory of [node.sandbox.dataDirectory, ...host.logDirectories]) {
-    assert.match(
-      again.stdoutTail,
-      new RegExp(`^Moved .*${directory}/\\.xenon-old-2\\b`, "m"),
-    );
+    assert.match(log, new RegExp(`^Moved .*${directory}/\\.xenon-old-2\\b`, "m"));
     const names = [...Deno.readDirSync(directory)].map(({ name }) => name);
     assert.deepEqual(names.filter((name) => name.startsWith(".xenon-")), [], directory);
     assert.notDeepEqual(names, [], directory);
