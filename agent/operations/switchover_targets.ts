@@ -146,6 +146,8 @@ export async function chooseTarget(
   const { acceptable: [id], successors } = await switchoverTargets(leader.peers, ranked(), options);
   if (leader.state().role !== "leader") return { reason: "this node is no longer the leader" };
   if (id !== undefined) return { id };
-  const reasons = successors.map(({ id, refused }) => `${id}: ${refused?.message}`);
+  // A reason that concerns the primary is the same for all of them.
+  const reasons = [...Map.groupBy(successors, ({ refused }) => refused?.message)]
+    .map(([message, group]) => `${group.map(({ id }) => id).join(", ")}: ${message}`);
   return { reason: reasons.join("; ") || "no other voter with a MySQL server matches" };
 }

@@ -5,6 +5,7 @@
  * MySQL reports waiting commits as successful during a shutdown. An operator's shutdown is
  * persisted, so that neither the monitor nor a restarted agent starts the server again.
  */
+import { truncate } from "../../../../lib/text.ts";
 import { planSetGlobal } from "../../../../mysql/sql/set_global.ts";
 import { RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
 import { killReason } from "../../../../mysql/server/kill_decision.ts";
@@ -77,6 +78,8 @@ const reportEveryMs = 5_000;
 const appearMs = 3_000;
 const killMs = 20_000;
 const switchoverMs = 25_000;
+/** The command shortens a long error, and must still print the advice that follows the reason. */
+const reasonCharactersMax = 700;
 
 export class ServerCommands {
   readonly #options: ServerCommandsOptions;
@@ -237,6 +240,7 @@ export class ServerCommands {
       reason = failure ?? "the switchover timed out";
     }
     if (force) return false;
+    reason = truncate(reason, reasonCharactersMax);
     if (!leadership.leads()) {
       throw new Error(
         `MySQL keeps running, because the next primary may need it: ${reason}; ` +
