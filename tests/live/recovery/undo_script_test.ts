@@ -205,9 +205,11 @@ async function withCascade(node: ClusterNode, table: string): Promise<void> {
       `FOREIGN KEY (owner) REFERENCES ${table} (id) ON DELETE CASCADE)`,
     `INSERT INTO ${items} SELECT n, n DIV 2 + 1 FROM ${sequence(3)}`,
   );
+  // The table has no past, so only the session shows that slower and faster deletes are one loop.
+  await using job = await node.root();
   const { from, to } = await timesOf(async () => {
     for (let id = 1; id <= 50; id++) {
-      await node.sql(`DELETE FROM ${table} WHERE id = ${id}`);
+      await job.query(`DELETE FROM ${table} WHERE id = ${id}`, { deadlineMs: patienceMs });
       if (id % 10 === 1) await node.sql(`DELETE FROM ${items} WHERE id = ${900 + id}`);
     }
   });
@@ -307,7 +309,8 @@ async function withThreeTables(node: ClusterNode, table: string): Promise<void> 
     if (id === 30) {
       for (const counter of [1, 20]) await sessions[0]!.query(sell(counter), limits);
     }
-    if (id % 2 === 0) await request();
+    // Without the pause, the application would have a burst of its own.
+    if (id % 2 === 0) await request().then(() => pause(30));
   }
   for (; requests < 200; await pause(30)) await request();
 
