@@ -45,10 +45,21 @@ export function keepsLossyPrimary(
   period: Period,
 ): boolean {
   const moves = parts.filter((part) =>
-    part.kind === "lost" && part.pendingRequest === "link_lossy"
+    part.kind === "lost" && part.pendingRequest === "link_lossy" && !wasElectedAgain(part, parts)
   );
   const [last = -Infinity] = timesOf(moves, durable, period.date);
   return period.date < last + period.forMs || cooldownOf(parts, durable, period) !== null;
+}
+
+/** The lossy link can interrupt the switchover itself. The primary has then not moved. */
+function wasElectedAgain(
+  { cluster, node, term }: LeadershipRecord,
+  parts: readonly LeadershipRecord[],
+): boolean {
+  const [next] = parts
+    .filter((part) => part.kind === "won" && part.cluster === cluster && part.term > term)
+    .sort((left, right) => left.term - right.term);
+  return next?.node === node;
 }
 
 /** Newest first. */

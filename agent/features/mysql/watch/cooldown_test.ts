@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Durable, Membership } from "../../../../raft/model/types.ts";
-import type { Lost } from "../../../schemas/history.ts";
-import { cooldownOf } from "./cooldown.ts";
+import type { LeadershipRecord, Lost } from "../../../schemas/history.ts";
+import { cooldownOf, keepsLossyPrimary } from "./cooldown.ts";
 
 const date = Date.parse("2026-12-24T03:00:00Z");
 const minute = 60_000;
@@ -64,4 +64,16 @@ Deno.test("cluster resume ends a cooldown, and two more slow primaries start the
 
 Deno.test("a duration of 0 disables the cooldown", () => {
   assert.equal(after([slow(-0.5), slow(-0.5)], null, 0), null);
+});
+
+Deno.test("a switchover for packet loss counts only if another member has won", () => {
+  const left = slow(1, { reasons: [], pendingRequest: "link_lossy" });
+  const durable = { membership: { cluster: "ours" } as Membership, pause: null };
+  const keeps = (...winners: string[]) => {
+    const won = winners.map((node, index) =>
+      ({ kind: "won", cluster: "ours", term: 2 + index, node, at: left.at }) as LeadershipRecord
+    );
+    return keepsLossyPrimary([left, ...won], durable, { date, forMs: 10 * minute });
+  };
+  assert.deepEqual([keeps("b"), keeps("b", "a"), keeps(), keeps("a")], [true, true, true, false]);
 });
