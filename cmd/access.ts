@@ -12,7 +12,7 @@ import {
   tokenRoles,
 } from "../agent/schemas/auth.ts";
 import { featureRefusal } from "../agent/schemas/features.ts";
-import { callOrThrow } from "../procedures/calls.ts";
+import { callOrRefuse } from "../procedures/calls.ts";
 import { gatherAnywhere } from "../procedures/gather.ts";
 import { statusesOf } from "../agent/diagnosis/cluster/gather.ts";
 import { listed, timeOf } from "../agent/diagnosis/cluster/text.ts";
@@ -185,7 +185,7 @@ export const uiCommand = command({
     const reachable = statusesOf(nodes).map(({ id }) => id);
     const node = reachable.includes(cluster.local) ? cluster.local : reachable[0] ?? cluster.local;
     const user = context.env.variable("SUDO_USER") || context.env.variable("USER") || "admin";
-    const { url, role, minutes } = await callOrThrow(cluster, {
+    const { url, role, minutes } = await callOrRefuse(cluster, {
       node,
       method: "dashboard.link",
       params: { user, viewer },

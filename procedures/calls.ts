@@ -17,8 +17,8 @@ export interface ErrorWording {
   readonly next: string;
 }
 
-/** Calls one agent, by default the local one. Throws if the call fails. */
-export async function callOrThrow<M extends MethodName>(
+/** Calls one agent, by default the local one. Throws a `Refusal` with the next step if that fails. */
+export async function callOrRefuse<M extends MethodName>(
   cluster: Cluster,
   { node = cluster.local, ...call }: AgentCall<M> & ErrorWording & { readonly node?: string },
 ): Promise<Result<M>> {
@@ -105,5 +105,5 @@ export async function askJobs<M extends MethodName>(
   cluster: Cluster,
   call: AgentCall<M>,
 ): Promise<Result<M>> {
-  return await callOrThrow(cluster, { ...call, next: jobsAdvice });
+  return await callOrRefuse(cluster, { ...call, next: jobsAdvice });
 }

@@ -1,6 +1,7 @@
 /** A repository in S3-compatible storage. Objects are small, so there are no multipart uploads to clean up. */
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
+import { backoffMs } from "../../lib/backoff.ts";
 import { messageOf } from "../../lib/text.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { openHttpsClient } from "../../lib/trust_store.ts";
@@ -17,7 +18,7 @@ const smallBytes = 2 ** 20;
 const readBytes = 2 ** 18;
 /** More than a part. The buffer grows for a larger object. */
 const allocatedBytesMax = 2 ** 25;
-const firstRetryMs = 200;
+const retry = { firstMs: 200 };
 const notImplemented = 501;
 /** 409 is a conditional write that overlapped with another one. */
 const transientStatuses = [408, 409, 429];
@@ -196,7 +197,7 @@ export class S3Store implements Store {
           error instanceof CommandFailure;
         if (last || !mayPass) throw error;
       }
-      await pause(firstRetryMs * 2 ** (attempt - 1));
+      await pause(backoffMs(retry, attempt - 1));
     }
   }
 

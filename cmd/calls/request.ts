@@ -9,7 +9,7 @@ import type {
   Result,
 } from "../../agent/schemas/methods.ts";
 import type { ChangeReport } from "../../agent/schemas/release.ts";
-import { callOrThrow, type ErrorWording } from "../../procedures/calls.ts";
+import { callOrRefuse, type ErrorWording } from "../../procedures/calls.ts";
 import { oneLine, withoutControls } from "../../agent/diagnosis/cluster/text.ts";
 import { type Outcome, printLines } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";
@@ -20,7 +20,7 @@ export async function callLocal<M extends MethodName>(
   context: CommandContext,
   call: MethodCall<M> & ErrorWording & Partial<CallDeadline>,
 ): Promise<Result<M>> {
-  return await callOrThrow(await openCluster(context), {
+  return await callOrRefuse(await openCluster(context), {
     deadlineMs: changeDeadlineMs(context),
     ...call,
   });

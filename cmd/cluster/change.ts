@@ -6,7 +6,7 @@ import {
   isUnreachable,
   reasonsOf,
 } from "../../agent/transport/rpc/calls.ts";
-import { callError, callOrThrow } from "../../procedures/calls.ts";
+import { callError, callOrRefuse } from "../../procedures/calls.ts";
 import { gatherForChange, waitUntil } from "../../procedures/gather.ts";
 import { becomesAsynchronous } from "../../procedures/members.ts";
 import {
@@ -307,7 +307,7 @@ async function showAddPlan(
   cluster: Cluster,
   { params, deadlineMs }: Omit<AgentCall<"cluster.planAdd">, "method">,
 ): Promise<Outcome> {
-  const answer = await callOrThrow(cluster, {
+  const answer = await callOrRefuse(cluster, {
     method: "cluster.planAdd",
     params,
     deadlineMs,

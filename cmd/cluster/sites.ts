@@ -3,7 +3,7 @@ import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { parseEndpoint } from "../../agent/config/endpoint.ts";
 import { tokenPattern } from "../../agent/schemas/auth.ts";
 import { featureRefusal } from "../../agent/schemas/features.ts";
-import { askJobs, callOrThrow } from "../../procedures/calls.ts";
+import { askJobs, callOrRefuse } from "../../procedures/calls.ts";
 import { gatherWithLeader } from "../../procedures/gather.ts";
 import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { assessCluster } from "../../agent/diagnosis/cluster/verdict.ts";
@@ -54,7 +54,7 @@ export const followCommand = command({
         next: "see the plan with --dry-run",
       });
     }
-    const { number } = await callOrThrow(primary, {
+    const { number } = await callOrRefuse(primary, {
       method: "site.follow",
       params: { address, user, password, transport, replace, erase, dryRun, ...site },
       deadlineMs: callMs,
@@ -173,7 +173,7 @@ export const promoteCommand = command({
   async run(context, { force, dryRun, forgetOldSite }) {
     const primary = await openPrimary(context);
     if (forgetOldSite) {
-      await callOrThrow(primary, {
+      await callOrRefuse(primary, {
         method: "site.forget",
         params: {},
         deadlineMs: callMs,
@@ -218,7 +218,7 @@ async function promote(
   const next = `check xenon cluster status, then repeat the command${forceHint}`;
   let endsAt = env.now() + (timeoutMs ?? promoteMs);
   for (let reported = "";;) {
-    const result = await callOrThrow(primary, {
+    const result = await callOrRefuse(primary, {
       method: "site.promote",
       params,
       deadlineMs: callMs,

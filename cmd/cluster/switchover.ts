@@ -1,7 +1,7 @@
 /** `xenon cluster switchover`: confirmation and output. The procedure is in agent/operations/switchover.ts. */
 import { Option } from "@commander-js/extra-typings";
 import { encodeKeys, toReleased } from "../../agent/schemas/released_keys.ts";
-import { callOrThrow } from "../../procedures/calls.ts";
+import { callOrRefuse } from "../../procedures/calls.ts";
 import { gatherWithLeader } from "../../procedures/gather.ts";
 import { timeScaleOf } from "../../agent/schemas/rpc.ts";
 import { withTimeScale } from "../../agent/transport/rpc/calls.ts";
@@ -208,7 +208,7 @@ async function scheduleSwitchover(
       next: `specify a future time; it is now ${timeOf(new Date(now).toISOString())}`,
     });
   }
-  const { date } = await callOrThrow(cluster, {
+  const { date } = await callOrRefuse(cluster, {
     ...scheduleCall(leader, context),
     method: "raft.orderSwitchover",
     params: { at: atMs, to, ...!schedule.warm && { warm: false } },
@@ -252,7 +252,7 @@ export async function cancelSwitchover(
   leader: string,
   context: CommandContext,
 ): Promise<Output> {
-  const { cancelled } = await callOrThrow(cluster, {
+  const { cancelled } = await callOrRefuse(cluster, {
     ...scheduleCall(leader, context),
     method: "raft.cancelSwitchover",
     params: {},

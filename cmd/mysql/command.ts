@@ -1,7 +1,7 @@
 /** `xenon mysql`, and its read-only commands. */
 import { readersWarning } from "../../agent/schemas/node.ts";
 import { encodeKeys } from "../../agent/schemas/released_keys.ts";
-import { callOrThrow } from "../../procedures/calls.ts";
+import { callOrRefuse } from "../../procedures/calls.ts";
 import { askLocal } from "../../procedures/gather.ts";
 import { withOutput } from "../arguments.ts";
 import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
@@ -86,7 +86,7 @@ const next = "run the same xenon version on all hosts";
 /** Newest first. */
 export async function showRewound(cluster: Cluster, deadlineMs: number): Promise<Output> {
   const action = "list the rewound transactions";
-  const { taken } = await callOrThrow(cluster, {
+  const { taken } = await callOrRefuse(cluster, {
     method: "node.takenBack",
     params: {},
     deadlineMs,

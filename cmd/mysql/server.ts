@@ -2,7 +2,7 @@
 import { callPeer, isUnreachable } from "../../agent/transport/rpc/calls.ts";
 import type { Input, Result } from "../../agent/schemas/methods.ts";
 import { restartKinds } from "../../agent/schemas/restart.ts";
-import { callError, callOrThrow } from "../../procedures/calls.ts";
+import { callError, callOrRefuse } from "../../procedures/calls.ts";
 import { gatherCluster } from "../../agent/diagnosis/cluster/gather.ts";
 import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import { isLastAcknowledger } from "../../agent/diagnosis/cluster/prediction.ts";
@@ -153,7 +153,7 @@ export async function startOrStopServer(
   if (verb === "shutdown") await warnOfLastReplica(cluster, params, context);
   const endsAt = env.now() + (context.timeoutMs ?? Infinity);
   const ask = (method: `mysql.${typeof verb | "work"}`) =>
-    callOrThrow(cluster, {
+    callOrRefuse(cluster, {
       method,
       params: method === "mysql.work" ? {} : params,
       deadlineMs: callMs,

@@ -6,7 +6,7 @@ import { hasAgent, ownServerRoute } from "../../agent/host/own_route.ts";
 import { parseEndpoint } from "../../agent/config/endpoint.ts";
 import { callPeer } from "../../agent/transport/rpc/calls.ts";
 import type { NodeStatus } from "../../agent/schemas/status.ts";
-import { callOrThrow } from "../../procedures/calls.ts";
+import { callOrRefuse } from "../../procedures/calls.ts";
 import { gather } from "../../procedures/gather.ts";
 import { askStatus, statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { temporaryName } from "../../backup/table_import/plan.ts";
@@ -69,7 +69,7 @@ export async function connectToPrimary(
   const password = newPassword(crypto.randomUUID(), Infinity);
   const account = { user, host: "%" };
   const call = { method: "user.change", deadlineMs } as const;
-  await callOrThrow(cluster, {
+  await callOrRefuse(cluster, {
     ...call,
     node: view.id,
     params: {

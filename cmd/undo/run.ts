@@ -6,7 +6,7 @@ import {
   workDirectoryOf,
 } from "../../agent/config/config_shape.ts";
 import { callPeer } from "../../agent/transport/rpc/calls.ts";
-import { callOrThrow } from "../../procedures/calls.ts";
+import { callOrRefuse } from "../../procedures/calls.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
@@ -203,7 +203,7 @@ async function apply(context: Undoing, prepared: Undo): Promise<void> {
     };
     return { method: "undo.record", params, deadlineMs: changeDeadlineMs(context) } as const;
   };
-  await callOrThrow(cluster, {
+  await callOrRefuse(cluster, {
     ...record("started"),
     node: cluster.local,
     action: "write to the audit log",

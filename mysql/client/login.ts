@@ -4,6 +4,7 @@
  * Refused logins are retried less and less often, because wrong passwords can lock the account
  * (FAILED_LOGIN_ATTEMPTS). A change to the password file triggers an immediate retry.
  */
+import { backoffMs } from "../../lib/backoff.ts";
 import type { Connection, ConnectOptions, Endpoint } from "./client.ts";
 import { DatabaseError, type DatabaseErrorDetails, tlsFailed } from "./client_error.ts";
 import { accountChangeAdvice, alterAccount } from "../accounts/advice.ts";
@@ -37,7 +38,6 @@ const countedNumbers = new Set([1045, 1698]);
 /** Common policies lock an account at the fifth wrong password, and each agent start uses two. */
 const countedPausesMs = [60_000, 21_600_000, 43_200_000];
 const locks = /FAILED_LOGIN_ATTEMPTS [1-9]/;
-const pauseMs = 1_000;
 const pauseMsMax = 30_000;
 /** How often the password file is checked while its password is refused. */
 const renewEveryMs = 1_000;
@@ -161,7 +161,7 @@ function pauseAfter(errorNumber: number, count: number): number {
 }
 
 function harmlessPauseMs(count: number): number {
-  return Math.min(pauseMs * 2 ** (count - 1), pauseMsMax);
+  return backoffMs({ firstMs: 1_000, maxMs: pauseMsMax }, count - 1);
 }
 
 const full = "raise max_connections, or disconnect idle clients";

@@ -8,6 +8,7 @@
 import { Connection, type Endpoint } from "./client.ts";
 import { DatabaseError, type DatabaseErrorKind } from "./client_error.ts";
 import { lacksSocket } from "./login.ts";
+import { backoffMs } from "../../lib/backoff.ts";
 import { messageOf } from "../../lib/text.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
 import { type ReplicaName, replicationAccount } from "../accounts/replication_account.ts";
@@ -228,5 +229,5 @@ function pauseAfter(
 ): number {
   if (wrongPassword.has(errorNumber)) return times < triesMax ? 0 : Infinity;
   const harmless = errorNumber !== 0 || !connected;
-  return harmless ? 0 : againMs * 2 ** Math.min(times - 1, 12);
+  return harmless ? 0 : backoffMs({ firstMs: againMs }, Math.min(times - 1, 12));
 }

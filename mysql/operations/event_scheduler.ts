@@ -1,6 +1,7 @@
 /** Keeps scheduled events running on the current primary; see `mysql/plans/events.ts`. */
 
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
+import { backoffMs } from "../../lib/backoff.ts";
 import { plural } from "../../lib/text.ts";
 import {
   type EventNote,
@@ -112,7 +113,7 @@ export class EventScheduler {
       return null;
     }
     this.#written = writtenOption?.("event-scheduler");
-    this.#checkAt = now() + Math.min(checkEveryMs * 2 ** this.#failures, retryMsMax);
+    this.#checkAt = now() + backoffMs({ firstMs: checkEveryMs, maxMs: retryMsMax }, this.#failures);
     this.#failures++;
     const { query } = runner;
     const notes = notesQuery(facts.version);

@@ -2,6 +2,7 @@
  * The restart backoff for mysqld: immediately after the first crash, then with growing delays,
  * since a server that fails at every start needs an operator.
  */
+import { backoffMs } from "../../lib/backoff.ts";
 
 export interface RestartHistory {
   /** Consecutive starts after which the server did not stay up. */
@@ -22,8 +23,7 @@ export const usualStartMsMax = 600_000;
  * time would delay the return of a former primary after a second fault or a fence by SIGKILL.
  */
 const stableMs = 5_000;
-const firstWaitMs = 1_000;
-const waitMsMax = 60_000;
+const retry = { firstMs: 1_000, maxMs: 60_000 };
 
 /** Records a start at `at` (monotonic milliseconds). */
 export function noteStart({ failures }: RestartHistory, at: number): RestartHistory {
@@ -40,7 +40,7 @@ export function noteAnswer(history: RestartHistory, at: number): RestartHistory 
 /** How long to wait from `at` until the next start may be tried; 0 means now. */
 export function restartWaitMs({ failures, startedAt }: RestartHistory, at: number): number {
   if (startedAt === null) return 0;
-  const waitMs = Math.min(firstWaitMs * 2 ** (failures - 1), waitMsMax);
+  const waitMs = backoffMs(retry, failures - 1);
   return Math.max(0, startedAt + waitMs - at);
 }
 

@@ -8,6 +8,7 @@ import { isPackageSocket } from "./choose_process.ts";
 import { findServer, type ServerProcess } from "./server_process.ts";
 import type { Endpoint } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
+import { backoffMs } from "../../lib/backoff.ts";
 import { messageOf } from "../../lib/text.ts";
 import { takesConnections } from "./reach.ts";
 import { type Query, text } from "../sql/rows.ts";
@@ -24,8 +25,8 @@ export interface FinderSettings {
 
 /** The minimum interval between queries. */
 const askAgainMs = 2_000;
-/** Refused logins can lock an account, so they back off up to this interval. */
-const refusedMsMax = 60_000;
+/** Refused logins can lock an account, so they back off. */
+const afterRefusal = { firstMs: askAgainMs, maxMs: 60_000 };
 
 /** Remembers what the server last reported. */
 export class ServerFinder {
@@ -34,7 +35,7 @@ export class ServerFinder {
   #reported: ReportedIdentity | null = null;
   #answer: IdentityResult = { kind: "unreachable" };
   #askAt = -Infinity;
-  #refusedMs = askAgainMs;
+  #refusals = 0;
   /** The paths at which the process was last found. Its option file may since have been removed. */
   #lastFound: ServerPaths | null = null;
   /** The data directory in the option files, if the running server uses another. */
@@ -121,11 +122,10 @@ export class ServerFinder {
     this.#answer = answer;
     const now = performance.now();
     if (answer.kind === "shut") {
-      this.#askAt = now + this.#refusedMs;
-      this.#refusedMs = Math.min(refusedMsMax, 2 * this.#refusedMs);
+      this.#askAt = now + backoffMs(afterRefusal, this.#refusals++);
       return;
     }
-    this.#refusedMs = askAgainMs;
+    this.#refusals = 0;
     this.#askAt = answer.kind === "unreachable" ? now : now + askAgainMs;
     if (answer.kind === "server" && isOfThisHost(answer.is)) await this.#accept(answer.is);
   }

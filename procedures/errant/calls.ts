@@ -1,7 +1,7 @@
 /** Calls to the agents about errant transactions. */
 import type { Report as ErrantReport } from "../../agent/schemas/errant.ts";
 import type { MethodCall, MethodName, Result } from "../../agent/schemas/methods.ts";
-import { callOrThrow } from "../calls.ts";
+import { callOrRefuse } from "../calls.ts";
 import type { Cluster } from "../../agent/transport/rpc/agents.ts";
 
 /** An agent answers every call within 30 s. */
@@ -15,7 +15,7 @@ export async function ask<M extends MethodName>(
 ): Promise<Result<M>> {
   const next =
     "check with xenon cluster status that it is healthy and runs this version, then retry";
-  return await callOrThrow(cluster, {
+  return await callOrRefuse(cluster, {
     ...call,
     node,
     deadlineMs,

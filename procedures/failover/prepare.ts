@@ -5,7 +5,7 @@ import type { Cluster } from "../../agent/transport/rpc/agents.ts";
 import { mayAcceptWrites } from "../../agent/diagnosis/cluster/conditions.ts";
 import { type ClusterView, roundDeadlineMs } from "../../agent/diagnosis/cluster/gather.ts";
 import { isFailingPromotion } from "../../agent/diagnosis/cluster/outage_advice.ts";
-import { callOrThrow } from "../calls.ts";
+import { callOrRefuse } from "../calls.ts";
 import { gatherAnywhere } from "../gather.ts";
 import {
   decideFailover,
@@ -74,7 +74,7 @@ async function inventoryFrom(
   isOutage: boolean,
 ): Promise<FailoverInventory> {
   const giveUp = `, or give up its data with ${agentControl().stop} there`;
-  return await callOrThrow(cluster, {
+  return await callOrRefuse(cluster, {
     node: to,
     method: "cluster.survey",
     params: {},

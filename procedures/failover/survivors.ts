@@ -12,7 +12,7 @@ import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { askStatus, roundDeadlineMs } from "../../agent/diagnosis/cluster/gather.ts";
 import { oneLine } from "../../agent/diagnosis/cluster/text.ts";
-import { callOrThrow } from "../calls.ts";
+import { callOrRefuse } from "../calls.ts";
 import { failoverPollMs, type FailoverPorts } from "./ports.ts";
 
 /** A server without a process for this long has failed to start. */
@@ -85,10 +85,10 @@ export async function fetchMissing(
   };
   const endsAt = clock.now() + limitMs;
   for (let failures = 0;; await clock.sleep(failoverPollMs)) {
-    await callOrThrow(cluster, { ...call, method: "cluster.fetch" });
+    await callOrRefuse(cluster, { ...call, method: "cluster.fetch" });
     let outcomes: readonly { result: string; message: string }[] | null = null;
     while (outcomes === null) {
-      outcomes = await callOrThrow(cluster, { ...call, method: "cluster.fetched" });
+      outcomes = await callOrRefuse(cluster, { ...call, method: "cluster.fetched" });
     }
     const messages = (wanted: string) =>
       outcomes.filter(({ result }) => result === wanted).map(({ message }) => oneLine(message));

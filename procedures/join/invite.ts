@@ -3,7 +3,7 @@ import { callEach } from "../../agent/transport/rpc/calls.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { formatToken, newTokenSecret } from "../../agent/operations/join/exchange.ts";
-import { callOrThrow, valuesIn } from "../calls.ts";
+import { callOrRefuse, valuesIn } from "../calls.ts";
 import { gather } from "../gather.ts";
 import { requireUpgraded } from "./host.ts";
 import type { Host } from "./ports.ts";
@@ -44,7 +44,7 @@ export async function issueTokens(request: Invitation, ports: InvitePorts): Prom
   const secrets = pings.flatMap((answer) =>
     "ok" in answer ? [] : [[answer.id, newTokenSecret()] as const]
   );
-  const { expiresAt, caHash } = await callOrThrow(cluster, {
+  const { expiresAt, caHash } = await callOrRefuse(cluster, {
     node: issuer.id,
     method: "join.invite",
     params: {

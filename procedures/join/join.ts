@@ -3,7 +3,7 @@ import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { hasLostState } from "../../agent/diagnosis/cluster/conditions.ts";
 import { type Gathered, statusesOf, withLocalNode } from "../../agent/diagnosis/cluster/gather.ts";
 import { inheritedCommands } from "../../agent/operations/join/grant.ts";
-import { callOrThrow } from "../calls.ts";
+import { callOrRefuse } from "../calls.ts";
 import { waitUntil } from "../gather.ts";
 import { memberNamed } from "../members.ts";
 import { useClusterLogin } from "./configure.ts";
@@ -188,7 +188,7 @@ async function finish(joining: Joining, { nodes }: Gathered): Promise<boolean> {
   const present = statusesOf(nodes).map(({ id }) => id).filter((id) => founders.includes(id));
   let changed = false;
   for (const node of new Set([cluster.local, ...present])) {
-    const unit = await callOrThrow(cluster, {
+    const unit = await callOrRefuse(cluster, {
       node,
       method: "join.finish",
       params: {},

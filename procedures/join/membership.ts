@@ -9,7 +9,7 @@ import {
   maySuspendWrites,
   suspendWrites,
 } from "../../agent/operations/wait_count.ts";
-import { callOrThrow } from "../calls.ts";
+import { callOrRefuse } from "../calls.ts";
 import { gather, waitUntil } from "../gather.ts";
 import { becomesAsynchronous, withoutReinstalled } from "../members.ts";
 import { isEmptyServer, readServers } from "./data.ts";
@@ -119,7 +119,7 @@ async function nameBalancers(joining: Joining): Promise<void> {
 
 /** The issuer and the hosts that it has invited. */
 export async function invitedHosts(joining: Joining, issuer: string): Promise<readonly string[]> {
-  const { invited } = await callOrThrow(joining.cluster, {
+  const { invited } = await callOrRefuse(joining.cluster, {
     node: issuer,
     method: "join.status",
     params: {},
@@ -149,7 +149,7 @@ export async function formCluster(
   const missing = nodes.filter((id) => !ready.some((node) => node.id === id));
   if (missing.length > 0) return missing;
   if (hasData) {
-    const plan = await callOrThrow(cluster, {
+    const plan = await callOrRefuse(cluster, {
       method: "cluster.planAdd",
       params: { nodes },
       deadlineMs: joining.limits.callMs,

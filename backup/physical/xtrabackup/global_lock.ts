@@ -10,6 +10,7 @@
  * DDL that waits for the tool's backup lock can block the global read lock in turn. The copy is
  * then ended, and repeated after that DDL.
  */
+import { backoffMs } from "../../../lib/backoff.ts";
 import { after, pause, stopwatch } from "../../../lib/real_clock.ts";
 import { Periodic } from "../../../lib/periodic.ts";
 import { messageOf } from "../../../lib/text.ts";
@@ -312,8 +313,8 @@ class Gate {
 
   /** Tries again, because a server that is busy or still exiting fails a login in other ways. */
   async #restore(): Promise<void> {
-    for (let delayMs = pollMs;; delayMs = Math.min(2 * delayMs, retryMsMax)) {
-      await pause(delayMs);
+    for (let failures = 0;; failures++) {
+      await pause(backoffMs({ firstMs: pollMs, maxMs: retryMsMax }, failures));
       try {
         if (this.#isWanted) await this.close();
         return;

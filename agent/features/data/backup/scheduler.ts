@@ -10,6 +10,7 @@ import {
 import { backupName, timeOfName } from "../../../../backup/local/directory.ts";
 import { isFuture } from "../../../../backup/repository/clock_jumps.ts";
 import { seriesOf } from "../../../../backup/restore/ranges.ts";
+import { backoffMs } from "../../../../lib/backoff.ts";
 import { serialQueue } from "../../../../lib/serial_queue.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { JobSummary } from "../../../schemas/jobs.ts";
@@ -50,8 +51,7 @@ interface Failure {
   readonly count: number;
 }
 
-const firstRetryMs = 10_000;
-const retryMsMax = 3_600_000;
+const retry = { firstMs: 10_000, maxMs: 3_600_000 };
 const unreachableMs = 30_000;
 /** Another member may still archive the missing transactions from its own log. */
 const gapGraceMs = 30_000;
@@ -119,7 +119,7 @@ export class BackupScheduler {
     }
     for (const kind of this.#isDrillsTurn(overview, now) ? kinds.toReversed() : kinds) {
       const failure = this.#failures.get(kind);
-      const retryMs = Math.min(retryMsMax, firstRetryMs * 2 ** ((failure?.count ?? 0) - 1));
+      const retryMs = backoffMs(retry, (failure?.count ?? 0) - 1);
       const due = this.#due(kind, overview, now);
       if (due === null || since(failure?.at ?? -Infinity, now) < retryMs) continue;
       return await this.start({ kind }, overview, due).then(() => {}, () => {});
@@ -200,7 +200,7 @@ export class BackupScheduler {
   /** Whether a backup is needed outside the schedule. */
   #needsBackup(overview: Overview, now: number): boolean {
     const newest = ownBackups(overview).at(-1);
-    const isRested = (triedAt: number) => since(triedAt, now) >= retryMsMax;
+    const isRested = (triedAt: number) => since(triedAt, now) >= retry.maxMs;
     const gap = this.#gapSince !== null && since(this.#gapSince, now) >= gapGraceMs &&
       isRested(this.#gapClosedAt);
     if (newest === undefined || newest.damaged || overview.keyReplaced || gap) return true;

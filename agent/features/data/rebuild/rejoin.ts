@@ -3,6 +3,7 @@
  * that the primary lacks, rebuilds itself. This file decides only when to try; the rebuild's own
  * checks may still refuse.
  */
+import { backoffMs } from "../../../../lib/backoff.ts";
 import type { Clock, Log } from "../../../ports.ts";
 
 export interface RejoinMemory {
@@ -27,8 +28,8 @@ export interface RejoinFacts {
 
 /** An election ends within this time, so a node that is still INVALID will stay so. */
 const settledMs = 5_000;
-const firstWaitMs = 60_000;
-const waitMsMax = 1_800_000;
+/** The cause of an unsuccessful rebuild probably needs an operator, so the pauses are long. */
+const retry = { firstMs: 60_000, maxMs: 1_800_000 };
 
 /** The next state, and whether to start a rebuild. */
 export function rejoinDue(
@@ -43,14 +44,10 @@ export function rejoinDue(
   }
   const since = memory.invalidSince ?? at;
   const next = { ...memory, invalidSince: since };
-  const waited = memory.triedAt === null || at - memory.triedAt >= backOffMs(memory.failures);
+  const waited = memory.triedAt === null ||
+    at - memory.triedAt >= backoffMs(retry, memory.failures - 1);
   if (leader === "" || at - since < settledMs || !waited) return { memory: next, begin: false };
   return { memory: { ...next, failures: memory.failures + 1, triedAt: at }, begin: true };
-}
-
-/** Doubles after each unsuccessful rebuild, whose cause probably needs an operator. */
-function backOffMs(failures: number): number {
-  return Math.min(waitMsMax, firstWaitMs * 2 ** Math.min(failures - 1, 10));
 }
 
 export interface RejoinOptions {

@@ -3,6 +3,7 @@
  * file, but none can connect again, so a primary switches over while they are connected.
  */
 import { basename } from "node:path";
+import { backoffMs } from "../../../../lib/backoff.ts";
 import type { DeletedLogs } from "../../../../mysql/binary_log/files.ts";
 import { quoteString } from "../../../../mysql/sql/quote.ts";
 import { isStarting } from "../../../../raft/model/reason_messages.ts";
@@ -31,7 +32,7 @@ export type BinaryLogCheckOptions = Pick<
 /** A rotation or purge changes the files and the index one after the other. */
 const confirmMs = 500;
 const polledMs = 100;
-const firstRetryMs = 5_000;
+const retry = { firstMs: 5_000 };
 
 export class BinaryLogCheck {
   readonly #options: BinaryLogCheckOptions;
@@ -111,7 +112,7 @@ export class BinaryLogCheck {
       ? await askToLead(peers, target.id, 3 * protocol.transferMs)
       : target.reason;
     if (failure !== null) log.write("warning", `The switchover failed: ${failure}`, {});
-    this.#retry = { at: clock.now() + firstRetryMs * 2 ** attempts, attempts: attempts + 1 };
+    this.#retry = { at: clock.now() + backoffMs(retry, attempts), attempts: attempts + 1 };
   }
 }
 

@@ -2,6 +2,7 @@
  * Measures the links between the members while heartbeats keep arriving late, and switches over from a
  * primary whose own link loses packets. A cluster with punctual heartbeats sends no probe.
  */
+import { backoffMs } from "../../../../lib/backoff.ts";
 import { wait } from "../../../../lib/clock.ts";
 import { alignedDelayMs, Periodic } from "../../../../lib/periodic.ts";
 import { cloneSessionsQuery } from "../../../../mysql/facts/blockers.ts";
@@ -52,7 +53,7 @@ const stallMsMax = 300;
 /** The call itself may cross the lossy link. */
 const callMs = 12_000;
 /** Each failed switchover may have delayed writes, so the intervals double. */
-const firstRetryMs = 30_000;
+const retry = { firstMs: 30_000 };
 /** By then, the rounds that a switchover depends on were measured after the copy. */
 const afterCopyMs = 15_000;
 const queryMs = 2_000;
@@ -228,6 +229,6 @@ export class LinkWatch {
     log.write("warning", `Switching over to ${target.id}, because this host loses packets`, {});
     const failure = await askToLead(peers, target.id, 3 * protocol.transferMs);
     if (failure !== null) log.write("warning", `The switchover failed: ${failure}`, {});
-    this.#retry = { at: clock.now() + firstRetryMs * 2 ** attempts, attempts: attempts + 1 };
+    this.#retry = { at: clock.now() + backoffMs(retry, attempts), attempts: attempts + 1 };
   }
 }

@@ -19,6 +19,7 @@ import {
 } from "./health_events.ts";
 import type { Store } from "../../../state/store.ts";
 import type { Context } from "../../context.ts";
+import { backoffMs } from "../../../../lib/backoff.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
 import { sha256 } from "../../../credentials/hashes.ts";
 import * as v from "valibot";
@@ -53,8 +54,7 @@ export interface WebhooksOptions extends Pick<Context, "clock" | "date" | "log" 
 /** Delays posts, because a promotion has more urgent disk and network work. */
 const checkAfterMs = 1_000;
 const outageEveryMs = 5_000;
-const firstWaitMs = 1_000;
-const waitMsMax = 300_000;
+const retry = { firstMs: 1_000, maxMs: 300_000 };
 /** Older events are dropped; they remain in the history. */
 const ageMsMax = 86_400_000;
 const noHealthEvents: HealthMemory["record"] = { open: [], events: [] };
@@ -267,7 +267,7 @@ class Receiver {
     void this.#work().then((waitMs) => {
       this.#busy = false;
       if (waitMs === null || this.#options.signal.aborted) return;
-      this.#cancel = this.#options.clock.after(this.#hurried ? firstWaitMs : waitMs, () => {
+      this.#cancel = this.#options.clock.after(this.#hurried ? retry.firstMs : waitMs, () => {
         this.hurry();
       });
     });
@@ -310,7 +310,7 @@ class Receiver {
       log.write("warning", message, {});
     }
     this.#lastError = reason;
-    return Math.min(waitMsMax, firstWaitMs * 2 ** this.#failures++);
+    return backoffMs(retry, this.#failures++);
   }
 
   #succeeded(): void {

@@ -3,6 +3,7 @@
  * command starts with the promotion and never delays or ends it. It is retried until it succeeds,
  * and then repeated, because a request of a former leader may still have been in transit.
  */
+import { backoffMs } from "../../../../lib/backoff.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { PublishStatus } from "../../../schemas/status.ts";
 import type { Context } from "../../context.ts";
@@ -28,9 +29,8 @@ export interface PublisherOptions
   readonly run: (run: PublishRun) => Promise<string | null>;
 }
 
-const retryMsMin = 500;
 /** Cloud APIs limit the rate of requests. */
-const retryMsMax = 15_000;
+const retry = { firstMs: 500, maxMs: 15_000 };
 const firstRepeatMs = 5_000;
 
 /** The attempts for one term and one command. */
@@ -124,7 +124,7 @@ export class Publisher {
       log.write("info", "Published the address of the primary", { term: series.term });
     }
     const { intervalMs } = config.publish;
-    const repeatMs = Math.min(firstRepeatMs * 2 ** series.successes++, intervalMs);
+    const repeatMs = backoffMs({ firstMs: firstRepeatMs, maxMs: intervalMs }, series.successes++);
     series.nextAt = intervalMs === 0 ? Infinity : clock.now() + repeatMs;
     series.tookMs ??= Math.round(clock.now() - series.startedAt);
     series.failures = 0;
@@ -134,7 +134,7 @@ export class Publisher {
 
   #failed(series: Series, error: string): void {
     const { clock, reportFindings } = this.#options;
-    series.nextAt = clock.now() + Math.min(retryMsMin * 2 ** series.failures++, retryMsMax);
+    series.nextAt = clock.now() + backoffMs(retry, series.failures++);
     series.error = error;
     this.#failuresTotal++;
     const message = `clients may not find this primary, because publish.command failed: ${error}`;

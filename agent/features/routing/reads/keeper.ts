@@ -1,4 +1,5 @@
 /** Adds, renews and removes the read address on this host, as the coordinator decides. */
+import { backoffMs } from "../../../../lib/backoff.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { ReadsMessage } from "../../../schemas/reads.ts";
 import type { Context } from "../../context.ts";
@@ -15,8 +16,7 @@ export interface KeeperOptions extends Pick<Context, "protocol" | "clock" | "log
 
 const retryMs = 1_000;
 /** Each attempt interrupts the readers, so a replica waits twice as long after each failure. */
-const suspensionMs = 15_000;
-const doublingsMax = 8;
+const suspension = { firstMs: 15_000, maxMs: 64 * 60_000 };
 const noFailure = { message: "", at: -Infinity, count: 0 };
 
 export class ReadAddressKeeper {
@@ -41,9 +41,7 @@ export class ReadAddressKeeper {
   /** Why this host has recently failed to add or renew the address, or null. */
   get failure(): string | null {
     const { message, at, count } = this.#failure;
-    return this.#options.clock.now() - at < suspensionMs * 2 ** Math.min(count, doublingsMax)
-      ? message
-      : null;
+    return this.#options.clock.now() - at < backoffMs(suspension, count) ? message : null;
   }
 
   /** Called after every poll, message and change of state. Returns at once. */

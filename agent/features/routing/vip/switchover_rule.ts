@@ -1,4 +1,5 @@
 /** Decides when a primary that clients cannot reach switches over. The simulator runs this too. */
+import { backoffMs } from "../../../../lib/backoff.ts";
 import { hasAnswered } from "../../../../raft/roles/peer_status.ts";
 import { failsPromotion } from "../../../../raft/election/priority.ts";
 import { otherVoters } from "../../../../raft/model/quorum.ts";
@@ -46,8 +47,9 @@ export class SwitchoverRule {
     if (target === undefined) return null;
     this.#asked.add(target);
     this.#candidates = able;
-    if (at - this.#nextAt > intervalMax * config.electionMs) this.#attempts = 0;
-    this.#nextAt = at + config.electionMs * Math.min(2 ** this.#attempts++, intervalMax);
+    const retry = { firstMs: config.electionMs, maxMs: intervalMax * config.electionMs };
+    if (at - this.#nextAt > retry.maxMs) this.#attempts = 0;
+    this.#nextAt = at + backoffMs(retry, this.#attempts++);
     return target;
   }
 }
