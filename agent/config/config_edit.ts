@@ -9,6 +9,7 @@ import { findPlaces } from "./config_places.ts";
 import { displayName, findSetting, settings } from "./config_schema.ts";
 import { arrayValue, normalizeToml, readValue, unitHint, unitWarning } from "./config_typing.ts";
 import { isJsonConfig } from "./json_config.ts";
+import { setJsonKey } from "./lenient_json.ts";
 
 export interface Wanted {
   readonly section: string;
@@ -23,6 +24,9 @@ export interface Wanted {
 type Refused = { readonly refused: string };
 
 const hasErrors = "the configuration has errors: run xenon config check";
+
+const needsToml =
+  "this change needs a TOML configuration: run xenon config convert, and restart the agent with the new file";
 
 const setupCommands: Readonly<Record<string, string>> = {
   "repository.url": "xenon backup setup URL",
@@ -70,31 +74,31 @@ export interface Edited {
   readonly from: Value | null;
 }
 
-/** Returns the text unchanged if the key already has the value. */
+/**
+ * Returns the text unchanged if the key already has the value. It also edits a radondb/xenon file,
+ * because the advice for an outage can include `config set`.
+ */
 export function editSetting(text: string, wanted: Wanted): Edited | Refused {
-  const edited = editSettings(text, [wanted]);
+  const edited = applyEdits(text, [wanted]);
   if ("refused" in edited) return edited;
   return { text: edited.text, from: edited.before.get(pathOf(wanted)) ?? null };
 }
 
-/** The keys need to be valid only together. */
-export function editSettings(
-  text: string,
-  wanted: readonly Wanted[],
-): { readonly text: string; readonly before: DetailedConfig["values"] } | Refused {
+type EditedKeys = { readonly text: string; readonly before: DetailedConfig["values"] };
+
+/** Edits a TOML file. The keys need to be valid only together. */
+export function editSettings(text: string, wanted: readonly Wanted[]): EditedKeys | Refused {
+  const edited = applyEdits(text, wanted);
+  return isJsonConfig(text) && "text" in edited && edited.text !== text
+    ? { refused: needsToml }
+    : edited;
+}
+
+function applyEdits(text: string, wanted: readonly Wanted[]): EditedKeys | Refused {
   const before = readConfigText(text);
   if (before.kind === "wrong") return { refused: hasErrors };
   const due = wanted.filter((edit) => before.values.get(pathOf(edit)) !== edit.value);
-  if (due.length > 0 && isJsonConfig(text)) {
-    return {
-      refused:
-        "xenon does not edit a JSON configuration: run xenon config convert, and restart the agent with the new file",
-    };
-  }
-  const edited = due.reduce(
-    (all, edit) => replaceValue(all, edit) ?? addKey(all, edit) ?? all,
-    text,
-  );
+  const edited = due.reduce(isJsonConfig(text) ? editJson : editToml, text);
   const values = new Map(due.map((edit) => [pathOf(edit), edit.value]));
   const after = readConfigText(edited);
   if (after.kind === "wrong") {
@@ -105,6 +109,7 @@ export function editSettings(
     [...before.values].every(([key, old]) => after.values.get(key) === (values.get(key) ?? old)) &&
     after.given.symmetricDifference(before.given.union(values)).size === 0
   ) return { text: edited, before: before.values };
+  if (isJsonConfig(text)) return { refused: needsToml };
   const edits = due.map((edit) =>
     findSetting(pathOf(edit))?.secret ? edit.name : `${edit.name} = ${JSON.stringify(edit.value)}`
   );
@@ -112,6 +117,15 @@ export function editSettings(
     refused: `[${due[0]?.section}] uses TOML syntax that xenon cannot edit: ` +
       `set ${edits.join(", ")} there manually`,
   };
+}
+
+function editToml(text: string, wanted: Wanted): string {
+  return replaceValue(text, wanted) ?? addKey(text, wanted) ?? text;
+}
+
+function editJson(text: string, wanted: Wanted): string {
+  const names = [wanted.name, findSetting(pathOf(wanted))?.name ?? wanted.name];
+  return setJsonKey(text, { ...wanted, names });
 }
 
 function pathOf({ section, name }: Wanted): string {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describeConfigMessage, parseConfig } from "./config.ts";
 import { canManageVip } from "./json_config.ts";
-import { editSettings } from "./config_edit.ts";
+import { editSetting, editSettings } from "./config_edit.ts";
 
 const valid = '// db1\n{ "server": { "endpoint": "10.0.0.1:8801" }, "mysql": { "port": 3307 } }';
 
@@ -54,7 +54,37 @@ Deno.test("hooks become [vip] only if the agent can manage the address", () => {
   assert.deepEqual(["3000", "1000", "0000"].map(status).map(canManageVip), [true, false, false]);
 });
 
-Deno.test("an edit of a JSON file is refused with the remedy", () => {
+Deno.test("one key of a JSON file is edited in place, and the rest stays as it was", () => {
+  const minimum = { section: "raft", name: "min-acknowledgements", value: 0 };
+  const cases: readonly (readonly [before: string, after: string])[] = [
+    ["{}", '{ "raft": { "min-acknowledgements": 0 } }'],
+    ['{\n\t"log": {}\n}', '{\n\t"raft": { "min-acknowledgements": 0 },\n\t"log": {}\n}'],
+    ['{"raft":{}}', '{"raft":{ "min-acknowledgements": 0 }}'],
+    [
+      '{"Raft": { // a "}"\r\n  "super-idle": false,\r\n}}',
+      '{"Raft": { "min-acknowledgements": 0, // a "}"\r\n  "super-idle": false,\r\n}}',
+    ],
+    [
+      '{"x": {"raft": {}}, "raft": {/* "min-acknowledgements": 1 */ "Min-Acknowledgements": "1"}}',
+      '{"x": {"raft": {}}, "raft": {/* "min-acknowledgements": 1 */ "Min-Acknowledgements": 0}}',
+    ],
+  ];
+  for (const [before, after] of cases) {
+    const edited = editSetting(before, minimum);
+    assert.equal("text" in edited ? edited.text : edited.refused, after);
+  }
+});
+
+Deno.test("a key that a JSON file cannot have, or an invalid value, is refused", () => {
+  const refusal = (section: string, name: string, value: number) => {
+    const edited = editSetting(valid, { section, name, value });
+    return "refused" in edited ? edited.refused : "";
+  };
+  assert.match(refusal("vip", "lease", 1_500), /xenon config convert/);
+  assert.match(refusal("raft", "heartbeat-timeout", 2_900), /election-timeout: Two heartbeats/);
+});
+
+Deno.test("a setup that edits several keys of a JSON file is refused with the remedy", () => {
   const edited = editSettings(valid, [{ section: "log", name: "level", value: "DEBUG" }]);
   assert.ok("refused" in edited);
   assert.match(edited.refused, /xenon config convert/);

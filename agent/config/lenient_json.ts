@@ -1,4 +1,4 @@
-/** Parses handwritten JSON, with comments and trailing commas. */
+/** Parses and edits handwritten JSON, with comments and trailing commas. */
 import { curlyQuoted, unicodeSpace } from "./config_typing.ts";
 
 export type LenientJson =
@@ -39,23 +39,57 @@ function asPlainJson(text: string): string {
   });
 }
 
-/** Ignores case, as radondb/xenon did. */
-function namesTwice(text: string): readonly string[] {
+/**
+ * Sets a key of a section, and preserves the rest of the text. If the key exists under one of `names`,
+ * its value must be a scalar. Otherwise it is added with the first name.
+ */
+export function setJsonKey(
+  text: string,
+  { section, names, value }: {
+    readonly section: string;
+    readonly names: readonly string[];
+    readonly value: unknown;
+  },
+): string {
+  const plain = asPlainJson(text);
+  const members = [...membersOf(plain)];
+  const json = JSON.stringify(value);
+  const old = members.findLast(({ path }) => names.some((name) => path === `${section}.${name}`));
+  if (old !== undefined) {
+    const [scalar = ""] = /^"(?:[^"\\]|\\.)*"|^[^\s,}]*/.exec(plain.slice(old.valueAt)) ?? [];
+    return text.slice(0, old.valueAt) + json + text.slice(old.valueAt + scalar.length);
+  }
+  const parent = members.findLast(({ path }) => path === section);
+  const key = `"${names[0]}": ${json}`;
+  const added = parent === undefined ? `"${section}": { ${key} }` : key;
+  const at = plain.indexOf("{", parent?.valueAt) + 1;
+  const indentation = /^\r?\n[ \t]+/.exec(text.slice(at))?.[0] ?? " ";
+  const isEmpty = /^\s*\}/.test(plain.slice(at));
+  return `${text.slice(0, at)}${indentation}${added}${isEmpty ? " " : ","}${text.slice(at)}`;
+}
+
+/** The members of all objects, as `outer.inner`. Their names ignore case, as in radondb/xenon. */
+function* membersOf(plain: string) {
   const open: { readonly path: readonly string[]; readonly seen: Set<string> }[] = [];
-  const twice = new Set<string>();
   let path: readonly string[] = [];
-  for (const [token, name] of text.matchAll(/"((?:[^"\\]|\\.)*)"(\s*:)?|[{}]/g)) {
+  for (const match of plain.matchAll(/"((?:[^"\\]|\\.)*)"(\s*:\s*)?|[{}]/g)) {
+    const [token, name, colon] = match;
     const object = open.at(-1);
     if (token === "{") open.push({ path, seen: new Set() });
     else if (token === "}") open.pop();
-    else if (token.endsWith(":") && name !== undefined && object !== undefined) {
+    else if (colon !== undefined && name !== undefined && object !== undefined) {
       const known = name.toLowerCase();
       path = [...object.path, known];
-      if (object.seen.has(known)) twice.add(path.join("."));
+      const valueAt = match.index + token.length;
+      yield { path: path.join("."), valueAt, isDuplicate: object.seen.has(known) };
       object.seen.add(known);
     }
   }
-  return [...twice];
+}
+
+function namesTwice(plain: string): readonly string[] {
+  const duplicates = membersOf(plain).filter(({ isDuplicate }) => isDuplicate);
+  return [...new Set(duplicates.map(({ path }) => path))];
 }
 
 function withoutTrailingCommas(text: string): string {
