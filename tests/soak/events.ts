@@ -5,6 +5,7 @@ import { pause } from "../../lib/real_clock.ts";
 import type { DebianHost } from "../live/install/debian_hosts.ts";
 import type { Deployment } from "./deployment.ts";
 import { largeTransaction, longAlter, overload } from "./heavy_load.ts";
+import { revertHost } from "./revert.ts";
 
 export interface SoakEvent {
   readonly name: string;
@@ -87,6 +88,18 @@ export const events: readonly SoakEvent[] = [
       await pause(longMs);
       await target.powerOn();
     },
+  },
+  {
+    name: "revert of a replica",
+    changesPrimary: "if it is the target",
+    restartsAgent: true,
+    run: (target, deployment) => revertHost(target, deployment, "replica"),
+  },
+  {
+    name: "revert of a primary",
+    changesPrimary: "always",
+    restartsAgent: true,
+    run: (target, deployment) => revertHost(target, deployment, "primary"),
   },
   {
     name: "S3 outage",

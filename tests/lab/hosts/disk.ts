@@ -4,13 +4,14 @@
  * loop devices it is a tmpfs, which can only fill up.
  */
 import { freeBytes } from "../../../mysql/server/server_directories.ts";
-import { run, succeeded } from "../../../lib/process.ts";
+import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { disksDirectory, imagesOf, memoryDirectory, must, removeDisk, unmount } from "./cleanup.ts";
 
 /** Enough memory for five full disks, their servers and the page cache. */
 const plentyBytes = 16 * 2 ** 30;
 const commandMs = 30_000;
+const copyMs = 600_000;
 const fullMs = 10_000;
 
 export class HostDisk {
@@ -60,8 +61,15 @@ export class HostDisk {
     await must(["perl", "-e", program, this.directory]);
   }
 
-  /** Remounts the disk, as a boot does. No process may be using it. */
-  async mountAgain(): Promise<void> {
+  /** Copies the disk into a file, for `mountAgain`. Writes wait meanwhile. */
+  async saveSnapshot(path: string): Promise<void> {
+    if (this.kind !== "ext4") throw new Error("A snapshot of a disk needs loop devices");
+    await using _frozen = await this.freeze();
+    await copyImage(this.#image, path);
+  }
+
+  /** Remounts the disk, as a boot does, or reverts it to `snapshot`. No process may be using it. */
+  async mountAgain(snapshot?: string): Promise<void> {
     if (this.kind !== "ext4") return;
     await unmount(this.directory);
     // A mount namespace of another test may have a copy of the mount. Removing the mount point ends it.
@@ -72,6 +80,7 @@ export class HostDisk {
       async () => await must(["losetup", "-j", this.#image]) === "",
       `${this.directory} is still in use`,
     );
+    if (snapshot !== undefined) await copyImage(snapshot, this.#image);
     // Exit code 1 means that errors were corrected, such as the one recorded by `turnReadOnly`.
     const checked = await run(["e2fsck", "-p", this.#image], { deadlineMs: commandMs });
     if (checked.ended.how !== "exit" || checked.ended.code > 1) {
@@ -122,6 +131,11 @@ export class HostDisk {
   #mounting(): readonly string[] {
     return ["mount", "-o", "loop,errors=remount-ro", this.#image, this.directory];
   }
+}
+
+async function copyImage(from: string, to: string): Promise<void> {
+  const result = await run(["cp", "--sparse=always", from, to], { deadlineMs: copyMs });
+  if (!succeeded(result)) throw new Error(`Cannot copy ${from}: ${describeResult(result)}`);
 }
 
 /** Prefers memory, because syncs on one shared disk would dominate all timings. */
