@@ -1,9 +1,11 @@
-/** Two servers get a witness, choose to continue alone, and meet agents of xenon 0.7.0. */
+/** Two servers and a witness that may continue with one copy, beside agents of earlier releases. */
 import assert from "node:assert/strict";
 import { newPrivateKey, parseToken, redeemToken } from "../../../agent/operations/join/exchange.ts";
 import { Progress } from "../../../cmd/join/progress.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
+import { program } from "../../lab/checkout.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
@@ -87,6 +89,63 @@ Deno.test(skippable("min-acknowledgements from join to rollback", missing), asyn
   });
   await cluster.waitHealthy();
   await cluster.assertNothingLost();
+});
+
+Deno.test({
+  ...skippable("0.8.0 is upgraded while the count is lowered", await whyReleaseMissing("0.8.0")),
+  async fn(test) {
+    await using cluster = await startCluster({ size: 2, program: await releasedProgram("0.8.0") });
+    const primary = await cluster.waitForPrimary();
+    const replica = cluster.nodes.find((node) => node !== primary)!;
+    const witness = await cluster.startNode({ witness: true });
+    await primary.xenonOk("cluster", "add", witness.id, "--wait");
+    await primary.xenonOk("config", "set", "raft.min-acknowledgements", "0", "--cluster", "--yes");
+    await primary.waitForStatus(({ lowestCount, margin }) =>
+      lowestCount === 0 && margin.losses > 0
+    );
+    const workload = cluster.startWorkload({ everyMs: 20 });
+    await replica.kill();
+    await witness.waitForStatus(({ reduced }) => reduced);
+    const step = async (name: string, work: () => Promise<void>) =>
+      assert.ok(await test.step(name, work));
+    const upgrade = async (node: ClusterNode) => {
+      await node.stopAgent("SIGTERM");
+      await node.startAgent(program);
+    };
+
+    await step("the witness and the primary keep the record, and writes continue", async () => {
+      const server = await primary.serverProcess();
+      for (const node of [witness, primary]) {
+        await upgrade(node);
+        await node.waitForStatus(({ reduced }) => reduced);
+        await workload.waitForWrites(10);
+      }
+      assert.equal((await primary.serverProcess())?.incarnation, server?.incarnation);
+    });
+
+    await step("the outdated replica still runs 0.8.0, and cannot be elected", async () => {
+      await primary.kill();
+      await replica.startAgent();
+      await replica.waitForStatus(({ mysql }) => mysql.executed !== "");
+      const refused = await replica.xenon(["raft", "trytoleader"]);
+      assertSafe(!succeeded(refused), "a server without the newest writes was elected");
+    });
+
+    await step(
+      "it catches up with the upgraded primary, and takes over once upgraded",
+      async () => {
+        await primary.startAgent(program);
+        await workload.waitForWrites(10);
+        await primary.waitForStatus(({ reduced, margin }) => !reduced && margin.losses > 0);
+        await upgrade(replica);
+        await cluster.waitHealthy();
+        await primary.xenonOk("switchover", "--to", replica.id, "--yes");
+        await workload.waitForWrites(10);
+      },
+    );
+    await cluster.waitHealthy();
+    await cluster.assertNothingLost();
+  },
 });
 
 /** The state of a join that has configured the host and started its agent. */

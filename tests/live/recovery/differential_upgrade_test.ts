@@ -1,4 +1,4 @@
-/** Differential and monthly backups of a real server, through an upgrade from 0.7.0 and a rollback. */
+/** Differential and monthly backups of a real server, through an upgrade and a rollback. */
 import assert from "node:assert/strict";
 import { maintain } from "../../../backup/archive/maintenance.ts";
 import { piecesPerSegment } from "../../../backup/repository/catalog.ts";
@@ -11,7 +11,12 @@ import type { ArchivedServer } from "../../lab/archived_server.ts";
 import { findMysqld, program } from "../../lab/checkout.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { skippable, whyMissing } from "../../programs.ts";
-import { releasedProgram, unpackRelease, whyReleaseMissing } from "../support/releases.ts";
+import {
+  releasedProgram,
+  type ReleasedVersion,
+  unpackRelease,
+  whyReleaseMissing,
+} from "../support/releases.ts";
 import { createTable, inserts, RecoveryLab, restoredAt } from "./recovery_lab.ts";
 import { clientFileIn, patienceMs, shell } from "./repository_steps.ts";
 
@@ -24,14 +29,21 @@ interface Version {
 }
 
 const policy = { keepCount: 1, keepDays: 0, keepMonths: 12 };
-const missing = await whyReleaseMissing("0.7.0") ?? whyMissing("age");
 
-Deno.test(skippable("0.7.0 and this version use each other's backups", missing), async (test) => {
+for (const release of ["0.7.0", "0.8.0"] as const) {
+  const missing = await whyReleaseMissing(release) ?? whyMissing("age");
+  Deno.test(
+    skippable(`${release} and this version use each other's backups`, missing),
+    (test) => upgradeAndRollBack(test, release),
+  );
+}
+
+async function upgradeAndRollBack(test: Deno.TestContext, release: ReleasedVersion): Promise<void> {
   await using lab = new RecoveryLab(await findMysqld());
   await shell(`cd ${lab.directory}; mkdir repository; age-keygen -o key`, "");
   const server = await lab.server();
   const current = { program, server, Repository, maintain };
-  const old = await loadReleased(lab, server);
+  const old = await loadReleased(lab, server, release);
   const list = async () => (await readCatalog(await open(lab, current))).backups;
   const kinds = async () =>
     (await list()).map(({ monthly, base }) => monthly ? "monthly" : base ?? "full");
@@ -55,27 +67,55 @@ Deno.test(skippable("0.7.0 and this version use each other's backups", missing),
     assert.deepEqual(await restore(lab, version, "--time", monthlyTime), monthlyData);
     assert.deepEqual(await restore(lab, version, "--latest"), await tableChecksums(server.sandbox));
   };
-  await test.step("this version restores the backups of 0.7.0", () => assertRestores(current));
+  // The index of 0.7.0 has another layout, and is ignored.
+  if (release !== "0.7.0") {
+    await test.step("this version uses the index", async () => {
+      await assertIndexIsUsed(await open(lab, current), `${lab.directory}/repository/index`);
+    });
+  }
+  await test.step("this version restores the older backups", () => assertRestores(current));
   await test.step("it continues on their base, and keeps the monthly backup", async () => {
     await backUpAndWrite(lab, current);
     assert.deepEqual(await kinds(), ["monthly", "full", base, base]);
   });
-  await test.step("after a rollback, 0.7.0 restores and continues", async () => {
+  await test.step("after a rollback, the older version restores and continues", async () => {
     await assertRestores(old);
     await backUpAndWrite(lab, old);
     assert.deepEqual(await kinds(), ["monthly", "full", base, base, base]);
     await xenon(lab, current, "backup", "verify");
   });
-});
+}
 
-async function loadReleased(lab: RecoveryLab, { sandbox }: ArchivedServer): Promise<Version> {
+/** With the index, the same catalog is read from fewer records. */
+async function assertIndexIsUsed(repository: Repository, index: string): Promise<void> {
+  const { store } = repository;
+  const get = store.get.bind(store);
+  let records = 0;
+  store.get = (key, ...rest) => {
+    if (key.startsWith("catalog/")) records++;
+    return get(key, ...rest);
+  };
+  const indexed = await readCatalog(repository);
+  const withIndex = records;
+  await Deno.rename(index, `${index}-aside`);
+  assert.deepEqual(await readCatalog(repository), indexed);
+  await Deno.rename(`${index}-aside`, index);
+  const withoutIndex = records - withIndex;
+  assert.ok(withIndex < withoutIndex, `${withIndex} records instead of ${withoutIndex}`);
+}
+
+async function loadReleased(
+  lab: RecoveryLab,
+  { sandbox }: ArchivedServer,
+  release: ReleasedVersion,
+): Promise<Version> {
   const sources = `${lab.directory}/old`;
-  await unpackRelease("0.7.0", sources);
+  await unpackRelease(release, sources);
   const { ArchivedServer } = await import(`${sources}/tests/lab/archived_server.ts`);
   return {
     ...await import(`${sources}/backup/repository/repository.ts`),
     ...await import(`${sources}/backup/archive/maintenance.ts`),
-    program: await releasedProgram("0.7.0"),
+    program: await releasedProgram(release),
     server: new ArchivedServer(sandbox),
   };
 }
