@@ -7,11 +7,12 @@
  * Options: [--factors 1,10] [--unindexed 1] [--round-trip-ms 30]
  *
  * `--unindexed` names the factors that are also measured before maintenance has written the index,
- * which is how xenon 0.7.0 leaves a repository. Each record then takes one request. XENON_PROGRAM selects
- * a built executable.
+ * which is how xenon 0.7.0 leaves a repository. Each record then takes one request. The agent's worker
+ * then runs its first maintenance, while `backup list` is repeated. XENON_PROGRAM selects a built executable.
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
+import { settingsOf } from "../backup/repository/settings.ts";
 import { versionOf } from "../mysql/server/server.ts";
 import { findMysqld } from "../tests/lab/checkout.ts";
 import { shapes } from "../tests/lab/generated_records.ts";
@@ -37,6 +38,7 @@ const commands = [
   ["restore --latest", ["restore", "--latest", "--dry-run", "--mysqld", mysqld], /DROP TABLE/],
 ] as const;
 const rows: (string | number)[][] = [];
+const maintenanceLines: string[] = [];
 /** Of the first size, by command. */
 const firstSeconds = new Map<string, number>();
 
@@ -50,12 +52,14 @@ for (const text of options.factors.split(",")) {
   await using remote = await RemoteS3.start(generated.s3, { roundTripMs });
   // A server knows the sizes of its objects before it is asked.
   generated.list("catalog/").forEach(() => {});
-  if (options.unindexed.split(",").includes(text)) await measure(generated, remote, "no");
-  await generated.addIndex();
+  if (options.unindexed.split(",").includes(text)) {
+    await measure(generated, remote, "no");
+    await measureFirstMaintenance(generated, remote);
+  } else await generated.addIndex();
   await measure(generated, remote, "yes");
 }
 print(table(["Records", "Index", "Command", "Seconds", "Ratio", "Peak MB", "Requests"], rows));
-print(`\n${heading}`);
+print(`\n${[...maintenanceLines, heading].join("\n")}`);
 
 async function measure(generated: GeneratedRepository, remote: RemoteS3, index: "yes" | "no") {
   const { s3Endpoint, s3CaFile } = remote.options;
@@ -68,4 +72,31 @@ async function measure(generated: GeneratedRepository, remote: RemoteS3, index: 
     const figures = [seconds.toFixed(1), ratio.toFixed(1), peakMb, generated.s3.requests];
     rows.push([generated.records.shape.records, index, name, ...figures]);
   }
+}
+
+async function measureFirstMaintenance(generated: GeneratedRepository, remote: RemoteS3) {
+  const { s3Endpoint, s3CaFile } = remote.options;
+  const { days, records } = generated.records.shape;
+  const settings = settingsOf({ ...generated.s3.options(), ...remote.options });
+  const policy = { keepCount: Math.ceil(days / 7), keepDays: 0, keepMonths: 0 };
+  const params = { repository: "generated", history: 1, policy, now: Date.now() };
+  const stdin = `${JSON.stringify({ settings, task: "maintain", params })}\n`;
+  generated.listings = 0;
+  let isRunning = true;
+  const worker = runMeasured(["__backup-worker"], { stdin, until: /^\{"(result|error)"/ })
+    .finally(() => isRunning = false);
+  const times: string[] = [];
+  while (isRunning) {
+    const flags = [...generated.flags(s3Endpoint), "--s3-ca-file", s3CaFile];
+    const { code, output, seconds } = await runMeasured(["backup", "list", ...flags]);
+    assert.equal(code, 0, output);
+    times.push(seconds.toFixed(1));
+  }
+  const { output, seconds, peakMb } = await worker;
+  assert.match(output, /^\{"result".*"error":null/m);
+  const listed = times.join(", ");
+  maintenanceLines.push(
+    `The first maintenance of ${records} records took ${seconds.toFixed(0)} s and ${peakMb} MB. ` +
+      `Meanwhile, backup list took ${listed} s. Both made ${generated.listings} listings.`,
+  );
 }

@@ -4,6 +4,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { maintain } from "../backup/archive/maintenance.ts";
 import { piecesOf } from "../backup/archive/pieces.ts";
+import { readIndex } from "../backup/repository/catalog_index.ts";
 import { CatalogReader, readCatalog } from "../backup/repository/catalog_reader.ts";
 import { keys } from "../backup/repository/records.ts";
 import { Repository } from "../backup/repository/repository.ts";
@@ -77,4 +78,20 @@ Deno.test("no catalog is held while the next one is read", async () => {
   const { damage } = await maintain(repository, { history: 1, policy, now: Date.now() });
   assert.deepEqual(damage.objects, [key]);
   assert.deepEqual(new Set(held), new Set([0]));
+});
+
+Deno.test("a repository without an index gets one before its objects are listed", async () => {
+  using primary = new SyntheticPrimary(Date.now() - 3 * dayMs);
+  const repository = await filled(primary);
+  const { store } = repository;
+  assert.deepEqual(await readIndex(store), []);
+  const list = store.list.bind(store);
+  const indexFiles: number[] = [];
+  store.list = async function* (prefix, isKnown) {
+    if (prefix.startsWith("binlog/")) indexFiles.push((await readIndex(store)).length);
+    yield* list(prefix, isKnown);
+  };
+  const policy = { keepCount: 0, keepDays: 0 };
+  assert.equal((await maintain(repository, { history: 1, policy, now: Date.now() })).error, null);
+  assert.equal(indexFiles[0], 1);
 });

@@ -1,6 +1,7 @@
 /** The periodic work on a repository: the search for damage, retention, merging and indexing. */
 import { messageOf } from "../../lib/text.ts";
 import { type Catalog, type Damage, isReadable, withDamage } from "../repository/catalog.ts";
+import { hasIndex } from "../repository/catalog_index.ts";
 import { CatalogReader, findDamage, storeDirectoryOf } from "../repository/catalog_reader.ts";
 import { markMonthly, removeItems, removeLeftovers, renew } from "../repository/expire.ts";
 import { leaseOf, ownHistories } from "../repository/ownership.ts";
@@ -58,6 +59,8 @@ class Maintenance {
 
   /** Two large catalogs do not fit in the heap, so each stays within the method that reads it. */
   async run(): Promise<Maintained> {
+    // A full repository may refuse the file until retention has run. The last step reports a failure.
+    await this.#addFirstIndex().catch(() => {});
     const { damage, expired } = await this.#expireAndMerge();
     if (this.#corrupt.size > 0) await this.#step("merge binary logs", () => this.#removeReplaced());
     await this.#step("renew the oldest records", () => renew(this.#repository, this.#options.now));
@@ -70,6 +73,11 @@ class Maintenance {
       error: this.#error,
       behind: this.#behind,
     };
+  }
+
+  /** The other steps can take many minutes, during which each command would read every record. */
+  async #addFirstIndex(): Promise<void> {
+    if (!await hasIndex(this.#repository.store)) await this.#reader.updateIndex();
   }
 
   async #expireAndMerge(): Promise<Pick<Maintained, "damage" | "expired">> {

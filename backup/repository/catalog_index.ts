@@ -26,6 +26,10 @@ const earlierFile = /^index\/[0-9a-f-]{36}\.json\.zst$/;
 const rewriteMs = 300_000;
 const deferredRowsMax = 64;
 
+export async function hasIndex(store: Store): Promise<boolean> {
+  return (await Array.fromAsync(store.list("index/"))).some(({ key }) => ownFile.test(key));
+}
+
 /** Largest first. */
 export async function readIndex(store: Store): Promise<readonly IndexFile[]> {
   const objects = await Array.fromAsync(store.list("index/"));
