@@ -48,6 +48,17 @@ Deno.test("deno install leaves deno.lock unchanged, and has no install script to
   assert.deepEqual(Object.keys(npm).filter((name) => npm[name].scripts), []);
 });
 
+Deno.test("Deno and npm install the same version of each runtime dependency", () => {
+  const read = (name: string) => JSON.parse(Deno.readTextFileSync(`${root}${name}`));
+  const ofDeno = Object.keys(read("deno.lock").npm).map((name) => name.replace(/_.*/, ""));
+  const { packages } = read("package-lock.json");
+  // The optional packages are Deno itself, and the peers have only types.
+  const ofNpm = Object.keys(packages)
+    .filter((path) => path !== "" && !packages[path].optional && !packages[path].peer)
+    .map((path) => `${path.replace(/.*node_modules\//, "")}@${packages[path].version}`);
+  assert.deepEqual(ofNpm.filter((name) => !ofDeno.includes(name)), []);
+});
+
 function isShellScript(path: string): boolean {
   return path.endsWith(".sh") || /^#!.*\b(ba)?sh\b/.test(Deno.readTextFileSync(`${root}${path}`));
 }
