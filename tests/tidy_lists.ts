@@ -410,6 +410,7 @@ export const impureFiles: readonly string[] = [
   "mysql/replication/partial_transaction.ts",
   "mysql/replication/relay_log_guard.ts",
   "mysql/server/disk_probe.ts",
+  "mysql/server/greeting.ts",
   "mysql/server/package_upgrade.ts",
   "mysql/server/reach.ts",
   "mysql/server/running_servers.ts",

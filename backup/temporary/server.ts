@@ -9,6 +9,7 @@ import { loginMsMax } from "../../mysql/client/slow_logins.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { readIfPossible } from "../../lib/files.ts";
 import { describeEnd, run, startDetached, succeeded } from "../../lib/process.ts";
+import { greetsClients } from "../../mysql/server/greeting.ts";
 import { checkProcess, signalServer } from "../../mysql/server/server.ts";
 import {
   argumentsOf,
@@ -16,7 +17,7 @@ import {
   readPidFile,
   type ServerProcess,
 } from "../../mysql/server/server_process.ts";
-import { pause } from "../../lib/real_clock.ts";
+import { helpUntil, pause } from "../../lib/real_clock.ts";
 import type { Version } from "../../mysql/version.ts";
 import { killOrphans } from "./orphan_processes.ts";
 import type { Owner } from "../files/directories.ts";
@@ -52,6 +53,9 @@ const socketPathMax = 100;
 const pollMs = 50;
 const pollMsMax = 1_000;
 const killedMs = 30_000;
+const greetingEveryMs = 1_000;
+/** One greeting could precede a shutdown that has already been requested. */
+const stuckGreetings = 2;
 /** The cause of a failed start is followed by several general errors. */
 const startErrorsMax = 8;
 const logBytesMax = 2 ** 20;
@@ -150,14 +154,24 @@ export async function runServer(
   { deadlineMs, failure }: { readonly deadlineMs: number; readonly failure: string },
 ): Promise<void> {
   const { workDirectory, signal } = options;
-  const command = commandLine(options, await prepareFiles(options));
-  const result = await run(command, { deadlineMs, ownSession: true, ...signal && { signal } });
+  const socketPath = await prepareFiles(options);
+  const command = commandLine(options, socketPath);
+  const running = run(command, { deadlineMs, ownSession: true, ...signal && { signal } });
+  let greetings = 0;
+  await helpUntil(running, async () => {
+    if (await greetsClients(socketPath) && ++greetings === stuckGreetings) {
+      await stopServerIn(workDirectory);
+    }
+  }, greetingEveryMs);
+  const result = await running;
   await killServerIn(workDirectory);
   signal?.throwIfAborted();
-  if (succeeded(result)) return;
+  const isStuck = greetings >= stuckGreetings;
+  if (succeeded(result) && !isStuck) return;
   // Until it has opened its log, the server writes to standard error.
   const log = `${result.stderrTail}\n${readLog(workDirectory)}`;
-  throw startFailure(failure, `mysqld ${describeEnd(result)}`, log);
+  const end = isStuck ? "a statement of its init file failed" : `mysqld ${describeEnd(result)}`;
+  throw startFailure(failure, end, log);
 }
 
 /** Creates the data directory of an empty server, whose root account has no password. */

@@ -3,14 +3,13 @@
  * data directory, and do not start a disabled unit again. RPM packages only restart the unit.
  */
 import { run } from "../../lib/process.ts";
-import { within } from "../../lib/real_clock.ts";
 import { packageServerOf } from "./choose_process.ts";
+import { greetsClients } from "./greeting.ts";
 import { argumentsOf } from "./server_process.ts";
 
 const serverPackages = ["mysql*-server*", "percona-server-server*"];
 const packageManager = /(^|\/)(dpkg|apt|apt-get|aptitude|unattended-upgrades?)( |$)/;
 const queryMs = 10_000;
-const greetingMs = 5_000;
 
 /** Whether apt or dpkg is running, and has begun but not finished installing a server package. */
 export async function isPackageUpgrading(): Promise<boolean> {
@@ -39,19 +38,10 @@ function isDpkgLocked(): boolean {
 }
 
 /**
- * Whether the process is a package script's server that will never exit. Its init file ends with
- * SHUTDOWN, but MySQL abandons the file when super_read_only refuses a statement. A server greets
- * clients only after its init file.
+ * Whether the process is a package script's server that will never exit, because super_read_only has
+ * refused a statement of its init file.
  */
 export async function isPackageServerStuck(pid: number): Promise<boolean> {
   const server = packageServerOf(argumentsOf(pid));
-  if (server === null || !server.hasInitFile) return false;
-  try {
-    using connection = await Deno.connect({ transport: "unix", path: server.socket });
-    const greeting = connection.read(new Uint8Array(1));
-    return await within(greetingMs, greeting, () => new Error("no greeting")) !== null;
-  } catch {
-    // It is still starting, or already stopping.
-    return false;
-  }
+  return server !== null && server.hasInitFile && await greetsClients(server.socket);
 }
