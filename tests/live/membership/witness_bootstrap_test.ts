@@ -1,11 +1,11 @@
 /** Two servers and a witness: a concurrent bootstrap, and then a rebuild of the only replica. */
 import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
-import { assertSameData } from "../../../sandbox/safety.ts";
+import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { refusal, withoutSsh } from "../backup/copy_steps.ts";
+import { withoutSsh } from "../backup/copy_steps.ts";
 
 type Nodes = readonly [one: ClusterNode, two: ClusterNode, witness: ClusterNode];
 
@@ -35,8 +35,8 @@ async function bootstrapConcurrently(nodes: Nodes): Promise<void> {
   assert.equal(new Set(clusters).size, 1, clusters.join());
 }
 
-/** The replica is rebuilt while the primary waits for its acknowledgement. */
-async function loseReplica([one, two, witness]: Nodes): Promise<void> {
+/** The primary waits for the replica, so the rebuild suspends writes, and resumes them at its end. */
+async function loseReplica([one, two]: Nodes): Promise<void> {
   const status = await two.waitForStatus((seen) => (seen.leader ?? "") !== "");
   const [primary, replica] = status?.leader === one.id ? [one, two] : [two, one];
   await primary.waitForStatus((seen) => seen.margin.losses === 1);
@@ -52,12 +52,9 @@ async function loseReplica([one, two, witness]: Nodes): Promise<void> {
   });
   await primary.waitForStatus(({ mysql }) => mysql.semiSync.clients === 0);
 
-  const said = refusal(await replica.xenon(["mysql", "rebuildme"]));
-  const remedy = /"xenon (cluster remove .*?)"/.exec(said)?.[1];
-  assert.ok(remedy !== undefined, said);
-  await primary.xenonOk(...remedy.split(" "));
-  assert.equal(await insert, "committed");
-  await replica.xenonOk("mysql", "rebuildme", `--from=${primary.id}`);
-  await primary.xenonOk("cluster", "add", witness.id, "--wait");
+  await replica.xenonOk("mysql", "rebuildme");
+  assertSafe(await insert !== "committed", "a commit was confirmed without an acknowledgement");
+  await primary.sql("INSERT INTO shop.t VALUES (2)");
+  await primary.waitForStatus(({ margin, reduced }) => margin.losses === 1 && !reduced);
   await assertSameData([primary.sandbox, replica.sandbox]);
 }
