@@ -53,7 +53,7 @@ const socketPathMax = 100;
 const pollMs = 50;
 const pollMsMax = 1_000;
 const killedMs = 30_000;
-const greetingEveryMs = 1_000;
+const stuckCheckMs = 1_000;
 /** One greeting could precede a shutdown that has already been requested. */
 const stuckGreetings = 2;
 /** The cause of a failed start is followed by several general errors. */
@@ -63,6 +63,8 @@ const logBytesMax = 2 ** 20;
 const errorLine = /\[ERROR\]|^\S*mysqld\S*: /;
 /** mysqld tries to create a data directory that it may not read, and reports that it exists. */
 const accessError = /Permission denied|not permitted|create directory|err(no:?|or number) 13\b/;
+/** InnoDB cannot repair such a page, and its crash recovery then waits for the page indefinitely. */
+const damagedPage = /Database page corruption on disk.*You may have to recover from a backup/;
 const appArmorSwitch = "/sys/module/apparmor/parameters/enabled";
 
 /** The message quotes the server's log, which may hold row data. The summary does not. */
@@ -157,21 +159,30 @@ export async function runServer(
   const socketPath = await prepareFiles(options);
   const command = commandLine(options, socketPath);
   const running = run(command, { deadlineMs, ownSession: true, ...signal && { signal } });
-  let greetings = 0;
-  await helpUntil(running, async () => {
-    if (await greetsClients(socketPath) && ++greetings === stuckGreetings) {
-      await stopServerIn(workDirectory);
-    }
-  }, greetingEveryMs);
+  const stuck = await killIfStuck(running, { workDirectory, socketPath });
   const result = await running;
   await killServerIn(workDirectory);
   signal?.throwIfAborted();
-  const isStuck = greetings >= stuckGreetings;
-  if (succeeded(result) && !isStuck) return;
+  if (succeeded(result)) return;
   // Until it has opened its log, the server writes to standard error.
   const log = `${result.stderrTail}\n${readLog(workDirectory)}`;
-  const end = isStuck ? "a statement of its init file failed" : `mysqld ${describeEnd(result)}`;
-  throw startFailure(failure, end, log);
+  throw startFailure(failure, stuck ?? `mysqld ${describeEnd(result)}`, log);
+}
+
+/** Waits for the server to exit, and kills it if it never would. Returns the reason for a kill. */
+async function killIfStuck(
+  running: Promise<unknown>,
+  { workDirectory, socketPath }: { readonly workDirectory: string; readonly socketPath: string },
+): Promise<string | null> {
+  let greetings = 0;
+  let reason: string | null = null;
+  await helpUntil(running, async () => {
+    if (await greetsClients(socketPath)) greetings++;
+    if (greetings >= stuckGreetings) reason = "a statement of its init file failed";
+    if (damagedPage.test(readLog(workDirectory))) reason = "it has read a damaged page";
+    if (reason !== null) await killServerIn(workDirectory);
+  }, stuckCheckMs);
+  return reason;
 }
 
 /** Creates the data directory of an empty server, whose root account has no password. */

@@ -1,5 +1,7 @@
 /** Tables for the tests of page checksums, and damage to their files. */
 import { findTool } from "../../../backup/physical/tools.ts";
+import type { Row } from "../../../mysql/client/client.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 
 export const formats = { plain: "", zipped: "KEY_BLOCK_SIZE=4", sparse: "COMPRESSION='zlib'" };
@@ -15,6 +17,20 @@ export function createTables(
       `INSERT INTO shop.${name} SELECT n, REPEAT(SHA2(n, 256), 3) FROM ${sequence(3)}`,
     ]),
   ];
+}
+
+/** Waits until the redo log is no longer needed for the changes so far. Otherwise, a recovery may repair a page. */
+export async function untilCheckpoint(
+  sql: (...statements: readonly string[]) => Promise<readonly Row[]>,
+): Promise<void> {
+  const read = async (label: string) => {
+    const [row] = await sql("SHOW ENGINE INNODB STATUS");
+    return Number(RegExp(`${label}\\s+(\\d+)`).exec(String(row?.["Status"]))?.[1]);
+  };
+  const written = await read("Log sequence number");
+  await sql("SET GLOBAL innodb_max_dirty_pages_pct = 0");
+  await waitFor(async () => await read("Last checkpoint at") >= written, "there is no checkpoint");
+  await sql("SET GLOBAL innodb_max_dirty_pages_pct = DEFAULT");
 }
 
 /** Overwrites 512 bytes, by default among the rows. Returns the function that restores the file. */

@@ -6,7 +6,7 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { tableChecksums } from "../../../sandbox/safety.ts";
 import { readHint } from "../../../mysql/verify/unlogged_hints.ts";
 import { skippable } from "../../programs.ts";
-import { createTables, damage, whyNoPageCheck } from "../backup/damaged_page.ts";
+import { createTables, damage, untilCheckpoint, whyNoPageCheck } from "../backup/damaged_page.ts";
 import {
   repositorySection,
   restoreOn,
@@ -42,6 +42,7 @@ Deno.test(test, async (t) => {
   await primary.sql(...createTables());
   await replica.catchUp(await primary.executed());
   await replica.sql("FLUSH TABLES shop.plain FOR EXPORT");
+  await untilCheckpoint((sql) => replica.sql(sql));
   damage(`${replica.sandbox.dataDirectory}/shop/plain.ibd`);
   const named = naming(replica.id, "shop/plain.ibd (page 6)");
 
