@@ -2,9 +2,9 @@
  * Stops the event scheduler while super_read_only is off on a server that is not a writable primary.
  * MySQL would otherwise run its enabled events, which a former primary or a copy has, as errant transactions.
  */
-import { databaseCauseOf } from "../client/client_error.ts";
+import { databaseCauseOf, DatabaseError } from "../client/client_error.ts";
 import { enabledEventsQuery, setScheduler } from "../plans/events.ts";
-import { type Query, text } from "../sql/rows.ts";
+import { type Query, type Row, text } from "../sql/rows.ts";
 
 /** The start time of the server, by which a restart is noticed. */
 const startQuery = "SELECT UNIX_TIMESTAMP() - VARIABLE_VALUE AS started " +
@@ -23,11 +23,7 @@ export class SchedulerPause {
 
   /** Changes nothing unless the scheduler is on, and an event is enabled. */
   async begin(query: Query): Promise<void> {
-    const rows = await query(enabledEventsQuery).catch((error) => {
-      if (databaseCauseOf(error)?.errno !== eventsUnavailable) throw error;
-      return [];
-    });
-    if (rows.length > 0) await this.stop(query);
+    if ((await listEvents(query, enabledEventsQuery)).length > 0) await this.stop(query);
   }
 
   /** For a scheduler that is on. */
@@ -46,6 +42,15 @@ export class SchedulerPause {
     if (this.#started === await startOf(query)) await query(setScheduler("ON").sql);
     this.#started = null;
   }
+}
+
+/** Runs a query on the events. A server that cannot run events has none. */
+export function listEvents(query: Query, sql: string): Promise<readonly Row[]> {
+  return query(sql).catch((error) => {
+    const { errno } = error instanceof DatabaseError ? error : databaseCauseOf(error) ?? {};
+    if (errno !== eventsUnavailable) throw error;
+    return [];
+  });
 }
 
 async function startOf(query: Query): Promise<string> {

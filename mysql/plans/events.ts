@@ -88,6 +88,10 @@ export const schedulerSourceQuery = "SELECT UNIX_TIMESTAMP() AS now, " +
 export const enabledEventsQuery = "SELECT 1 FROM information_schema.EVENTS " +
   "WHERE @@GLOBAL.event_scheduler = 'ON' AND STATUS = 'ENABLED' LIMIT 1";
 
+/** Has a row if an event is enabled, whatever the state of the scheduler. */
+export const anyEnabledEventQuery =
+  "SELECT 1 FROM information_schema.EVENTS WHERE STATUS = 'ENABLED' LIMIT 1";
+
 /** The server's time zone tables may be empty. */
 const isOver = "COALESCE(CONVERT_TZ(EXECUTE_AT, TIME_ZONE, '+00:00') <= UTC_TIMESTAMP(), " +
   "EXECUTE_AT IS NOT NULL)";

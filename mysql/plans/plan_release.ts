@@ -25,6 +25,8 @@ export interface ReleaseFacts {
   readonly accounts: readonly AccountRow[];
   /** The applier is in a long transaction, for which turning super_read_only back on would wait. */
   readonly applierBusy?: boolean;
+  /** A replica has enabled events, as a former primary or a copy does. Only super_read_only stops them. */
+  readonly hasEnabledEvents?: boolean;
 }
 
 export interface ReleaseGoal {
@@ -51,6 +53,13 @@ const pluginsKept: ServerChange = {
   kind: "manual",
   text: "The semi-sync plugins are turned off but still installed, because the replica is " +
     "applying a long transaction; uninstall them later",
+};
+
+const eventsStopped: ServerChange = {
+  kind: "manual",
+  text: "This replica has enabled events, so super_read_only stays on, and the semi-sync plugins " +
+    "stay installed. Stop the event scheduler whenever you turn super_read_only off, or the " +
+    "events write errant transactions",
 };
 
 export function ownSemiSync(facts: Omit<ReleaseFacts, "accounts">): OwnSemiSync {
@@ -108,15 +117,29 @@ export function releaseReplica(
     },
     sqlChange(dialect.startReplica),
   ];
-  const strict = isStrict(startup);
-  const plugins = uninstallPlugins(facts);
-  const keepsPlugins = strict && facts.applierBusy === true && plugins.length > 0;
-  const uninstall = keepsPlugins ? [] : plugins;
   const skip = dialect.variables.skipReplicaStart;
   return [
     ...sourceSettings(facts, false),
     ...acknowledge(facts, acknowledges),
     ...isDone ? [] : reconnect,
+    ...facts.hasEnabledEvents ? keepSuperReadOnly(facts) : restoreReadOnly(facts),
+    ...keepAfterRestart(startup, {
+      names: skip === "skip_replica_start" ? skipNames : ["skip_slave_start"],
+      value: "OFF",
+      fallback: "OFF",
+      persistable: skip !== undefined,
+    }),
+  ];
+}
+
+/** Returns a replica to the protection that its option files give it, and at least to read_only. */
+function restoreReadOnly(facts: ReleaseFacts): readonly ServerChange[] {
+  const { state, startup } = facts;
+  const strict = isStrict(startup);
+  const plugins = uninstallPlugins(facts);
+  const keepsPlugins = strict && facts.applierBusy === true && plugins.length > 0;
+  const uninstall = keepsPlugins ? [] : plugins;
+  return [
     ...state.readOnly ? [] : [sqlChange("SET GLOBAL read_only = ON")],
     // UNINSTALL PLUGIN is refused under super_read_only.
     ...state.superReadOnly && (!strict || uninstall.length > 0)
@@ -130,12 +153,16 @@ export function releaseReplica(
       ? unpersist(startup, ["read_only"])
       : keepAfterRestart(startup, { names: ["read_only"], value: "ON", fallback: "OFF" }),
     ...unpersist(startup, ["super_read_only"]),
-    ...keepAfterRestart(startup, {
-      names: skip === "skip_replica_start" ? skipNames : ["skip_slave_start"],
-      value: "OFF",
-      fallback: "OFF",
-      persistable: skip !== undefined,
-    }),
+  ];
+}
+
+/** It applies whether or not the scheduler runs now, because a restart can turn that on. */
+function keepSuperReadOnly({ state, startup }: ReleaseFacts): readonly ServerChange[] {
+  return [
+    ...state.superReadOnly ? [] : [sqlChange("SET GLOBAL super_read_only = ON")],
+    ...unpersist(startup, ["read_only"]),
+    ...keepAfterRestart(startup, { names: ["super_read_only"], value: "ON", fallback: "OFF" }),
+    eventsStopped,
   ];
 }
 

@@ -119,6 +119,40 @@ for (const series of ["8.4", "8.0", "5.7"] as const) {
   );
 }
 
+Deno.test("a release keeps the enabled events of a replica from running", async () => {
+  await using existing = await ExistingTopology.open();
+  const { primary } = existing;
+  const replica = existing.db(1);
+  await adopt(existing);
+  await primary.sql(
+    "CREATE TABLE shop.ticks (id SERIAL PRIMARY KEY)",
+    "CREATE EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.ticks VALUES ()",
+  );
+  await waitFor(async () => (await replica.sql("SHOW EVENTS FROM shop")).length > 0);
+  // A copy or a former primary has the event in this state.
+  await existing.stopAgents([replica]);
+  await replica.sql(
+    "SET GLOBAL event_scheduler = OFF, super_read_only = OFF",
+    "SET sql_log_bin = 0",
+    "ALTER EVENT shop.tick ENABLE",
+    "SET GLOBAL super_read_only = ON",
+    "SET GLOBAL event_scheduler = ON",
+  );
+  await existing.startAgents([replica]);
+  await existing.cluster.waitHealthy();
+
+  const output = await primary.xenonOk("cluster", "release");
+  assertSafe((await replicationOf(replica)).superReadOnly, "Events can write on the replica");
+  assert.match(output, /super_read_only stays on/);
+  await existing.stopAgents([replica]);
+  await existing.restartServer(replica);
+  assertSafe((await replicationOf(replica)).superReadOnly, "Events can write after a restart");
+  const ticks = async (node: ClusterNode) => (await node.sql("SELECT id FROM shop.ticks")).length;
+  const wanted = await ticks(primary) + 3;
+  await waitFor(async () => await ticks(replica) >= wanted);
+  await assertRoles(existing, "repl_plain");
+});
+
 const interrupted =
   "an interrupted release is finished by a second run, and keeps the operator's semi-sync";
 

@@ -13,6 +13,8 @@ import {
   allAccountsQuery,
   isReplicationAccount,
 } from "../../../../mysql/accounts/replication_account.ts";
+import { listEvents } from "../../../../mysql/operations/scheduler_pause.ts";
+import { anyEnabledEventQuery } from "../../../../mysql/plans/events.ts";
 import { findLongTransactions } from "../../../../mysql/replication/busy_applier.ts";
 import {
   readReplicationState,
@@ -33,6 +35,7 @@ export type StepParts = Pick<Context, "secrets" | "config">;
 const loginMs = 15_000;
 const connectMs = 15_000;
 const pollMs = 50;
+const unlessUninstalled = "If you keep xenon installed";
 
 /** Changes nothing. */
 export function probeServer(
@@ -75,8 +78,10 @@ export function runReleaseStep(
       );
     }
     const applierBusy = step === "replica" && await findLongTransactions(session.query) !== null;
+    const hasEnabledEvents = step === "replica" &&
+      (await listEvents(session.query, anyEnabledEventQuery)).length > 0;
     const report = await session.apply((read) => {
-      const facts = { ...read, accounts, applierBusy };
+      const facts = { ...read, accounts, applierBusy, hasEnabledEvents };
       if (step === "primary") return releasePrimary(facts, goal);
       if (step === "replica") return releaseReplica(facts, goal);
       // In a dry run the members still use their own accounts.
@@ -152,10 +157,13 @@ async function hostAdvice(config: Config): Promise<readonly string[]> {
   const unit = service === null ? null : await readUnit({ service }).catch(() => null);
   const advice: string[] = [];
   if (unit?.enabled === false) {
-    advice.push(`Run "systemctl enable ${service}", so that MySQL starts without the agent`);
+    advice.push(`${unlessUninstalled}, run "systemctl enable ${service}", so that MySQL starts`);
   }
   if (unit?.restart === "") {
-    advice.push(`Remove "Restart=no" from the unit ${service}: the agent no longer restarts MySQL`);
+    advice.push(
+      `${unlessUninstalled}, remove "Restart=no" from the unit ${service}: ` +
+        "the agent no longer restarts MySQL",
+    );
   }
   if (service === null && config.mysql.monitored) {
     advice.push("Put MySQL under a service manager: the agent no longer restarts it after a crash");
