@@ -422,7 +422,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const commitTimeout: CommitTimeout = { kind: "unbounded", progress: () => {} };
     await this.#executor.change("set the wait count", { commitTimeout, scope }, async (runner) => {
       if (request.revoked !== null) this.#accounts.forget();
-      await changeWaitCount(this.#executor, runner, request);
+      await changeWaitCount(this.#executor, runner, request, this.#accounts);
     });
   }
 

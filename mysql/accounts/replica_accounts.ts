@@ -5,6 +5,7 @@
 
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 import { Connection, type Endpoint } from "../client/client.ts";
+import { DatabaseError } from "../client/client_error.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import type { ReplicationAccount } from "../plans/plan_promote.ts";
 import {
@@ -123,6 +124,27 @@ export class ReplicaAccounts {
         this.#failures.set(user, (this.#failures.get(user) ?? 0) + 1);
       }
     }
+  }
+
+  /** Whether the account with the configured name rejects the password. False if that is unknown. */
+  async sharedHasOtherPassword(): Promise<boolean> {
+    const { endpoint, statementMs, replication: { user, password, passwords } } = this.#parts;
+    const login = { ...endpoint, user, preferredUser: user, passwords: undefined };
+    for (const tried of new Set([password, ...passwords?.all ?? []])) {
+      try {
+        await using _ = await Connection.connect({
+          ...login,
+          password: tried,
+          connectMs: statementMs(),
+          programName: loginName,
+        });
+        return false;
+      } catch (error) {
+        const errno = error instanceof DatabaseError ? error.errno : 0;
+        if (errno !== receiverErrors.accessDenied) return false;
+      }
+    }
+    return true;
   }
 
   /** Whether this account on this server is known to have the configured password. */

@@ -42,7 +42,7 @@ export interface AccountRow {
 const userCharactersMax = 32;
 const hashCharacters = 10;
 /** Replicas may connect from any host. */
-const anyHost = "%";
+export const anyHost = "%";
 
 /** The account name for a membership: the configured name and ten hexadecimal digits. */
 export function replicationAccount(user: string, { id, since }: ReplicaName): string {

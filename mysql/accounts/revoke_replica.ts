@@ -10,6 +10,7 @@ import {
   type AccountRow,
   accountRows,
   accountsQuery,
+  anyHost,
   lockAccounts,
   type ReplicaName,
   replicationAccount,
@@ -43,6 +44,8 @@ export interface RevokeParts {
   readonly k: number;
   readonly deadlineMs: number;
   readonly run: (statements: readonly Statement[]) => Promise<void>;
+  /** Whether the account `user` rejects the replication password. */
+  readonly hasOtherPassword: () => Promise<boolean>;
 }
 
 const pollMs = 5;
@@ -62,14 +65,32 @@ export async function revokeReplica(
   { replica, staying }: ReplicaRevocation,
 ): Promise<void> {
   const { connection, user, k, deadlineMs } = parts;
-  const accounts = [replicationAccount(user, replica), user];
-  const rows = accountRows(await connection.query(accountsQuery(accounts), { deadlineMs }));
+  const own = replicationAccount(user, replica);
+  const found = accountRows(await connection.query(accountsQuery([own, user]), { deadlineMs }));
   const sessions = await sessionsOf(connection, deadlineMs);
+  const accounts = await isShared(parts, found, sessions) ? [own, user] : [own];
+  const rows = found.filter((row) => accounts.includes(row.user));
   const stay = staying.map((member) => replicationAccount(user, member));
   const reason = stillShared({ rows, sessions, user, stay, k });
   if (reason !== null) throw new Error(`Cannot remove ${replica.id}: ${reason}`);
   await parts.run(lockAccounts(rows));
   await endSessions(parts, accounts);
+}
+
+/**
+ * Whether a member may replicate with the account that has the configured name. An adopted server
+ * often has an operator's account of that name, on which other replicas and programs depend. An agent
+ * selects the account only if it exists for any host, and logs in with the replication password.
+ */
+export async function isShared(
+  { user, hasOtherPassword }: Pick<RevokeParts, "user" | "hasOtherPassword">,
+  rows: readonly AccountRow[],
+  sessions: readonly ReplicaSession[],
+): Promise<boolean> {
+  if (sessions.some((session) => session.user === user && session.acknowledges)) return true;
+  const row = rows.find((row) => row.user === user && row.host === anyHost);
+  // An earlier attempt may have locked it without ending its sessions.
+  return row !== undefined && (row.locked || !await hasOtherPassword());
 }
 
 /**

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { leaving, type ReplicaSession, stillShared } from "./revoke_replica.ts";
+import { isShared, leaving, type ReplicaSession, stillShared } from "./revoke_replica.ts";
 
 function session(sessionId: number, user: string, acknowledges = true): ReplicaSession {
   return { sessionId, user, acknowledges };
@@ -28,4 +28,16 @@ Deno.test("stillShared() keeps the shared account while too few replicas use the
   const locked = { ...seen, rows: [{ ...shared, locked: true }] };
   assert.equal(stillShared({ ...locked, sessions: [] }), null);
   assert.equal(stillShared({ ...seen, rows: [], sessions: [] }), null);
+});
+
+Deno.test("isShared() leaves out an operator's account that no member can use", async () => {
+  const usable = { locked: false, replicates: true, hasPassword: true, native: false };
+  const row = { user: "repl", host: "%", ...usable };
+  const same = { user: "repl", hasOtherPassword: () => Promise.resolve(false) };
+  const other = { user: "repl", hasOtherPassword: () => Promise.resolve(true) };
+  assert.equal(await isShared(same, [row], []), true);
+  assert.equal(await isShared(other, [row], [session(1, "repl", false)]), false);
+  assert.equal(await isShared(same, [{ ...row, host: "10.%" }], []), false);
+  assert.equal(await isShared(other, [row], [session(1, "repl")]), true, "It acknowledges");
+  assert.equal(await isShared(other, [{ ...row, locked: true }], []), true);
 });

@@ -175,6 +175,7 @@ export async function changeWaitCount(
   executor: Executor,
   runner: StatementRunner,
   { k, revoked }: WaitCountChange,
+  accounts: Pick<ReplicaAccounts, "sharedHasOtherPassword">,
 ): Promise<void> {
   const { statementMs, replication: { user } } = executor.settings;
   const facts = await executor.readFacts("work");
@@ -185,7 +186,8 @@ export async function changeWaitCount(
   }
   if (revoked !== null) {
     const run = (statements: readonly Statement[]) => runner.run(statements);
-    const parts = { connection: work, user, k, deadlineMs: statementMs, run };
+    const hasOtherPassword = () => accounts.sharedHasOtherPassword();
+    const parts = { connection: work, user, k, deadlineMs: statementMs, run, hasOtherPassword };
     await runner.guarded(work, {
       what: "revoke a replica's access",
       run: () => revokeReplica(parts, revoked),

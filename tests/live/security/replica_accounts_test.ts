@@ -2,6 +2,7 @@
  * A cluster from xenon 0.1.0 migrates from the shared replication account to one account per
  * member.
  */
+import { Connection } from "../../../mysql/client/client.ts";
 import assert from "node:assert/strict";
 import { waitFor } from "../../../sandbox/wait.ts";
 import type { ServerFacts } from "../../../mysql/facts/facts.ts";
@@ -48,6 +49,27 @@ Deno.test("replicas move from the shared account to their own, and unused accoun
     await usableOn(b, userOf(b));
     await b.followUntilSettled(a);
     await reads(b, userOf(b));
+  });
+
+  await test.step("a removal keeps an account of that name with another password, and its sessions", async () => {
+    await using root = await a.client();
+    await b.until("it acknowledges", (seen) => seen.semiSyncReplica.status);
+    await using rootOfC = await c.client();
+    await rootOfC.query("STOP REPLICA IO_THREAD", quick);
+    const dumps = `SELECT ID AS id FROM information_schema.PROCESSLIST WHERE USER = '${shared}'`;
+    for (const { id } of await root.query(dumps, quick)) await root.query(`KILL ${id}`, quick);
+    await waitFor(async () => (await root.query(dumps, quick)).length === 0);
+    await root.query("ALTER USER repl@'%' IDENTIFIED BY 'operator'", quick);
+    const { port } = labs[0]!.sandbox;
+    const login = { host: "127.0.0.1", port, user: shared, password: "operator", connectMs: 5_000 };
+    await using program = await Connection.connect(login);
+    const revoked = { replica: { id: "gone:8801", since: 0 }, staying: [b.replica] };
+    await a.database.setWaitCount({ k: 1, revoked }, endless);
+    await program.query("SELECT 1", quick);
+    await using _again = await Connection.connect(login);
+    await root.query("ALTER USER repl@'%' IDENTIFIED BY 'geheim''1'", quick);
+    await rootOfC.query("START REPLICA IO_THREAD", quick);
+    await reads(c, shared);
   });
 
   await test.step("a removal waits for replicas on the shared account, then locks both accounts", async () => {
