@@ -87,7 +87,9 @@ function rejoin(id: string, isWitness: boolean): Remedy {
 
 /** The other reasons have their remedy in the node's own status message. */
 export function remediesByReason(id: string, on: string): Readonly<Record<string, Remedy>> {
-  const addAgain = { ...remedy("add it again, from another member", commands.add(id)), on };
+  const readmit = "to retire that host, uninstall xenon there; otherwise add it again, from " +
+    "another member";
+  const addAgain = { ...remedy(readmit, commands.add(id)), on };
   return {
     disabled: remedy("enable it again, on that host", "xenon raft enable"),
     server_stopped: startMysql,

@@ -194,7 +194,11 @@ function describeReadOnly(view: NodeStatus, node: string): string {
 
 /** Distinguishes a lost quorum from an election in progress, which no single node can do. */
 function withoutLeader(gathered: Gathered): Writes {
-  const { nodes, view: { voters, quorum } } = gathered;
+  const { nodes, view: { id, cluster, members, voters, quorum } } = gathered;
+  if (!members.includes(id) && statusesOf(nodes).every((status) => status.cluster !== cluster)) {
+    const summary = `${id} is no longer a member, and no member of its former cluster responds`;
+    return { name: "majority_silent", summary, outlook: "Check the cluster from a member" };
+  }
   // Followers forget a leader whose heartbeats stop, so this one may be unreachable only from here.
   const followed = nodes.filter((node) => "failed" in node).find(({ id }) =>
     statusesOf(nodes).some(({ leader }) => leader === id)

@@ -117,6 +117,11 @@ Deno.test("verdictMessage() reports that writes are down only if that is certain
     verdictMessage(lost("refused", receiving)),
     /^No quorum: the last primary may still accept writes/,
   );
+  const view = statusOf("10.0.0.9:8801", { leader: "", members: guideNodes });
+  const nodes = guideNodes.map((id) =>
+    ({ id, failed: { kind: "refused", message: "no answer" } }) as const
+  );
+  assert.match(verdictMessage({ nodes, view }), /^10\.0\.0\.9:8801 is no longer a member/);
 });
 
 Deno.test("verdictMessage() predicts the next primary if there is a quorum, or names what blocks it", () => {
