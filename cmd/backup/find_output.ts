@@ -221,6 +221,8 @@ function hintsFor(
   const [first] = matches;
   if (first === undefined) return [];
   const isSingle = matches.length === 1 && !limited;
+  // The summary's commands select whole mistakes, which a command for one transaction would not.
+  if (!isSingle && summary?.entries.some(({ selection }) => selection !== null)) return [];
   const gtid = isSingle ? first.gtid : "GTID";
   // The only large transaction of a table is often its initial load.
   const isLoad = first.rows.updated + first.rows.deleted === 0;

@@ -19,6 +19,8 @@ const titles: Readonly<Record<Entry["kind"], string>> = {
   undo: "Earlier undo",
 };
 const shownMax = 10;
+/** A change this close to the start of the logs may have begun before them. */
+const logStartMs = 10_000;
 
 /** `logStart` is set if transactions of the period were purged. */
 export function summaryLines(summary: Summary, logStart: number | null): readonly string[] {
@@ -27,7 +29,7 @@ export function summaryLines(summary: Summary, logStart: number | null): readonl
     `Changes from ${formatTime(Math.max(from, logStart ?? 0))} to ${formatTime(to)}, ` +
     (logStart === null
       ? `compared with those since ${formatTime(comparedFrom)}:`
-      : "before which the logs were purged:"),
+      : "with no earlier logs to compare them with:"),
     ...entries.slice(0, shownMax).flatMap((entry) => entryLines(entry, logStart)),
   ];
   if (entries.length > shownMax) {
@@ -60,7 +62,10 @@ function entryLines(entry: Entry, logStart: number | null): readonly string[] {
     kind === "burst" && stretch.transactions > 1 && isByTime &&
     "This shape occurred before, so correct changes may be among them",
     kind !== "burst" && kind !== "script" && occurredBefore && "This shape occurred before",
-    others > 0 && `The period has ${others} more${isByTime ? " at other times" : ""}`,
+    kind === "new" && logStart !== null && stretch.first.at - logStart <= logStartMs &&
+    "The logs begin with it, so it may be the application's usual work",
+    others > 0 &&
+    `The period has ${plural(others, "more such row")}${isByTime ? " at other times" : ""}`,
     hasCommand && included.size > 0 && `The command includes ${describeChanges(included)}`,
     hasCommand && kept.size > 0 && `It keeps ${describeChanges(kept)} of the same transactions`,
     entry.restoredRows !== undefined &&
