@@ -158,9 +158,14 @@ export function whyUnfinished(output: string): string | null {
   return errorsIn(lines) || `its last line is not "completed OK!": ${last || "no output"}`;
 }
 
+/** Version 8.0.6 prints this error without a time or log level. */
+const ddlError = /An optimized ?\(without redo logging\) DDL/;
+const entryStart = /\d{6} [\d:]{8} |\d{4}-\d\d-\d\dT\d|(xtrabackup|InnoDB|Error): /;
 /** The statement of a client, which may contain a secret. It ends without a line break. */
-const quotedQuery =
-  /Waiting for query [\s\S]*?(?=\d{6} [\d:]{8} |\d{4}-\d\d-\d\dT\d|(xtrabackup|InnoDB|Error): |$)/g;
+const quotedQuery = new RegExp(
+  `Waiting for query [^]*?(?=${entryStart.source}|${ddlError.source}|$)`,
+  "g",
+);
 const errorLine = /\[ERROR\]|\berror:|\bfailed\b[ :]|\bfailed\.?$/i;
 const errorsMax = 3;
 /** The time, thread, level and code of a log entry. A line may quote other entries. */
@@ -171,7 +176,7 @@ function errorsIn(lines: readonly string[]): string {
   const fatal = lines.findIndex((line) => /\[FATAL\]|Assertion failure/.test(line));
   const errors = fatal >= 0
     ? lines.slice(fatal, fatal + 2)
-    : lines.filter((line) => errorLine.test(line));
+    : lines.filter((line) => errorLine.test(line) || failedOnDdl(line));
   const last = errors.slice(-errorsMax);
   const cause = errors.slice(0, -errorsMax).find((line) => line.includes("[ERROR]"));
   const shown = cause === undefined ? last : [cause, ...last];
@@ -180,7 +185,7 @@ function errorsIn(lines: readonly string[]): string {
 
 /** Whether the tool failed because DDL wrote an index without redo logging. */
 export function failedOnDdl(output: string): boolean {
-  return /An optimized ?\(without redo logging\) DDL/.test(output);
+  return ddlError.test(output);
 }
 
 /** The file that this line of the tool's output reports as damaged, if any. */

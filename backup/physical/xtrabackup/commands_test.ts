@@ -71,6 +71,14 @@ Deno.test("whyUnfinished() shows a fatal error, and neither its stack trace nor 
   assert.equal(lockStageIn(`${query}261231 Executing FLUSH TABLES WITH READ LOCK...`), "locking");
 });
 
+Deno.test("whyUnfinished() shows the DDL error of version 8.0.6, which has no log level", () => {
+  const error = "An optimized (without redo logging) DDL operation has been performed.";
+  const output = `${error}\n    PXB will not be able to take a consistent backup.\n`;
+  assert.equal(whyUnfinished(output), error);
+  const query = "270105 08:13:01 Waiting for query 9 (duration 3 sec): SELECT 'secret'";
+  assert.equal(whyUnfinished(`${query}${output}`), `270105 08:13:01 ${error}`);
+});
+
 Deno.test("damagedFileIn() finds the file of a damaged page, also of the first one", () => {
   const read =
     "[01] xtrabackup: Error: failed to read page after 10 retries. File ./a/b.ibd seems to be corrupted.";
