@@ -56,7 +56,8 @@ await testWithHosts(
       if (lags) {
         assert.match(await replica.xenonOk("jobs", "follow"), /^gtid_purged needs no change/m);
       }
-      assert.ok(namesIn(logs).includes("other-name.000001"), namesIn(logs).join());
+      // The real tool copies the donor's last log, and the numbers continue from there.
+      assert.match(namesIn(logs).join(), usesRealTool ? /other-name\.\d{6}/ : /other-name\.000001/);
       await assertSameData([primary, replica, other]);
     });
 

@@ -79,10 +79,12 @@ export class SshSetup implements AsyncDisposable {
   /** Makes xtrabackup a script that adds an option to its copies, until the result is disposed of. */
   addOption(option: string): Disposable {
     const tool = `${this.toolDirectory}/xtrabackup`;
-    Deno.renameSync(tool, `${tool}.plain`);
+    const wrapped = `${tool}.${crypto.randomUUID()}`;
+    Deno.renameSync(tool, wrapped);
     const add = `case "$*" in *--backup*) set -- "$@" ${quoteShell(option)};; esac`;
-    Deno.writeTextFileSync(tool, `#!/bin/sh\n${add}\nexec "$0.plain" "$@"\n`, { mode: 0o755 });
-    return { [Symbol.dispose]: () => Deno.renameSync(`${tool}.plain`, tool) };
+    const script = `#!/bin/sh\n${add}\nexec ${quoteShell(wrapped)} "$@"\n`;
+    Deno.writeTextFileSync(tool, script, { mode: 0o755 });
+    return { [Symbol.dispose]: () => Deno.renameSync(wrapped, tool) };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
