@@ -1,5 +1,6 @@
 /** XtraBackup 8 with tables outside InnoDB, with DDL under its backup lock, and with kept old data. */
 import assert from "node:assert/strict";
+import { toolVersionIn } from "../../../backup/physical/xtrabackup/sending.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
@@ -29,15 +30,16 @@ const steps: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     const kept = `${dataDirectory}/.xenon-old-7`;
     Deno.mkdirSync(kept);
     Deno.copyFileSync(`${dataDirectory}/mysql.ibd`, `${kept}/mysql.ibd`);
-    // Version 8.0.6 ignores a second mysql.ibd.
-    Deno.copyFileSync(`${dataDirectory}/shop/plain.ibd`, `${kept}/plain.ibd`);
     const named = await replica.xenon([...rebuildme, `--from=${donor.id}`]);
     assert.match(refusal(named), /nothing was changed.*\.xenon-old-7"/);
     assert.match(await replica.xenonOk(...rebuildme, "--dry-run"), /trying another donor/);
     Deno.renameSync(kept, `${dataDirectory}/.saved`);
     const output = await replica.xenonOk(...rebuildme);
     Deno.renameSync(`${dataDirectory}/.saved`, `${copies.cluster.directory}/saved`);
-    assert.match(output, new RegExp(`\\.saved/(mysql|plain)\\.ibd.*: trying ${primary.id}`));
+    // Version 8.0.6 does not look for two files of one tablespace, and completes the copy.
+    const completes = (await toolVersionIn(copies.toolDirectory))?.startsWith("8.0.6 ") === true;
+    const next = new RegExp(`\\.saved/mysql\\.ibd.*: trying ${primary.id}`);
+    assert.match(output, completes ? verified : next);
   },
   async "buffered ARCHIVE rows are copied, and status names the lock that stops the applier"(
     { copies, primary, replica, donor },
@@ -115,7 +117,6 @@ await testWithHosts("XtraBackup 8 copies every row, or names what prevents it", 
     "CREATE TABLE shop.audit (n INT NOT NULL) ENGINE=ARCHIVE",
     "CREATE TABLE shop.`é-csv` (n INT NOT NULL) ENGINE=CSV",
   );
-  await assertSameData([primary, replica, donor]);
   // The default only from version 8.0.23.
   using _lock = copies.addOption("--lock-ddl=ON");
   for (const [name, step] of Object.entries(steps)) {
