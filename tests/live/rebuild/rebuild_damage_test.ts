@@ -42,7 +42,12 @@ Deno.test(test, async (t) => {
   await primary.sql(...createTables());
   await replica.catchUp(await primary.executed());
   await replica.sql("FLUSH TABLES shop.plain FOR EXPORT");
-  await untilCheckpoint((sql) => replica.sql(sql));
+  {
+    // While any page is dirty, the checkpoint stays about 2 MB behind, so the applier has to wait.
+    await using holder = await replica.root();
+    await holder.query("FLUSH TABLES WITH READ LOCK", { deadlineMs: 120_000 });
+    await untilCheckpoint((sql) => replica.sql(sql));
+  }
   damage(`${replica.sandbox.dataDirectory}/shop/plain.ibd`);
   const named = naming(replica.id, "shop/plain.ibd (page 6)");
 

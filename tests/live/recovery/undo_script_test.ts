@@ -363,6 +363,7 @@ async function withPurgedLogs(node: ClusterNode, table: string): Promise<void> {
     assert.ok(JSON.parse(found).logsBeginAt, name);
   }
   const text = await node.xenonOk("backup", "find", "--table", table);
+  // deno-lint-ignore xenon/no-prose-pattern -- only the text has this caveat
   assert.match(text, /The logs begin with it, so it may be the application's usual work/);
   assert.doesNotMatch(text, /xenon undo GTID/);
   const { reasons, complete } = await undoOn(node, await firstCommand(node, table));
