@@ -160,6 +160,7 @@ export function whyUnfinished(output: string): string | null {
 
 /** Version 8.0.6 prints this error without a time or log level. */
 const ddlError = /An optimized ?\(without redo logging\) DDL/;
+/** The time or prefix with which the other entries of the tool's log begin. */
 const entryStart = /\d{6} [\d:]{8} |\d{4}-\d\d-\d\dT\d|(xtrabackup|InnoDB|Error): /;
 /** The statement of a client, which may contain a secret. It ends without a line break. */
 const quotedQuery = new RegExp(

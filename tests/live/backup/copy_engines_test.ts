@@ -117,7 +117,7 @@ await testWithHosts("XtraBackup 8 copies every row, or names what prevents it", 
     "CREATE TABLE shop.audit (n INT NOT NULL) ENGINE=ARCHIVE",
     "CREATE TABLE shop.`é-csv` (n INT NOT NULL) ENGINE=CSV",
   );
-  // The default only from version 8.0.23.
+  // The steps need the backup lock, which XtraBackup takes by default only from version 8.0.23.
   using _lock = copies.addOption("--lock-ddl=ON");
   for (const [name, step] of Object.entries(steps)) {
     await test.step(name, async () => {

@@ -56,8 +56,9 @@ await testWithHosts(
       if (lags) {
         assert.match(await replica.xenonOk("jobs", "follow"), /^gtid_purged needs no change/m);
       }
-      // The real tool copies the donor's last log, and the numbers continue from there.
-      assert.match(namesIn(logs).join(), usesRealTool ? /other-name\.\d{6}/ : /other-name\.000001/);
+      // The real XtraBackup 8 copies the donor's last binary log, and the numbers continue from there.
+      const log = usesRealTool && canClone ? /^other-name\.\d{6}$/ : /^other-name\.000001$/;
+      assert.ok(namesIn(logs).some((name) => log.test(name)), namesIn(logs).join());
       await assertSameData([primary, replica, other]);
     });
 
