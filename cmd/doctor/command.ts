@@ -185,7 +185,10 @@ export async function applyFixes(
   const { env, doctor } = context;
   const fixes = findings.flatMap((finding) => finding.autoFix ?? []);
   const { login, config, stopHook } = facts;
-  const hookUnit = stopHook && lacksStopHook(stopHook, configPath ?? "") ? stopHook.unit : null;
+  // Only root can write the hook. For another user, the finding says so, and the other changes are made.
+  const hookUnit = stopHook && !stopHook.lacksRoot && lacksStopHook(stopHook, configPath ?? "")
+    ? stopHook.unit
+    : null;
   const installation = configPath === null ? null : await doctor.planFix(configPath, hookUnit);
   const { paths = [], warnings = [] } = installation ?? {};
   for (const warning of warnings) env.report(`Warning: ${warning}`);

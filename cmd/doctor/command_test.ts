@@ -32,6 +32,7 @@ async function doctor(words: string, host: Host = {}) {
   const told: string[] = [];
   const said: string[] = [];
   const seen: string[] = [];
+  const hooked: string[] = [];
   const port: Doctor = {
     readHost: ({ server }) => {
       seen.push(server.id);
@@ -41,7 +42,10 @@ async function doctor(words: string, host: Host = {}) {
       written[path] = options;
       return Promise.resolve();
     },
-    planFix: () => Promise.resolve(null),
+    planFix: (_configPath, hookUnit) => {
+      if (hookUnit !== null) hooked.push(hookUnit);
+      return Promise.resolve(null);
+    },
     ...host.installAppArmorRule && { installAppArmorRule: host.installAppArmorRule },
     execute: (_config, statements) => {
       told.push(...statements);
@@ -66,7 +70,7 @@ async function doctor(words: string, host: Host = {}) {
     report: (line) => said.push(line),
   });
   const typed = ["doctor", ...words.split(" ").filter((word) => word !== "")];
-  return { written, told, said, seen, ...await run(typed, { env, services }) };
+  return { written, told, said, seen, hooked, ...await run(typed, { env, services }) };
 }
 
 const loose = {
@@ -177,4 +181,15 @@ Deno.test("an AppArmor profile that cannot be reloaded stops no other fix", asyn
   });
   assert.deepEqual([code, told.length], [1, 1]);
   assert.match(said.at(-1) ?? "", /cannot install the AppArmor rule: syntax error/);
+});
+
+Deno.test("xenon doctor --fix installs the stop hook as root, and otherwise makes the other changes", async () => {
+  const fix = (lacksRoot: boolean) =>
+    doctor("--fix --yes", {
+      sight: { ...wrong, stopHook: { unit: "mysql.service", commands: [], lacksRoot } },
+    });
+  assert.deepEqual((await fix(false)).hooked, ["mysql.service"]);
+  const { code, hooked, told, stdout } = await fix(true);
+  assert.deepEqual([code, hooked, told.length], [1, [], 1]);
+  assert.match(stdout, /run as root xenon doctor --fix/);
 });

@@ -163,7 +163,8 @@ async function assertSameRows({ confined, other }: Members): Promise<void> {
 
 /** What doctor reports about AppArmor. */
 async function findingOf(host: EmulatedHost, doctor = "xenon doctor") {
-  const { stdoutTail } = await host.run(`${doctor} --here -o json`);
+  const { stdoutTail, stderrTail } = await host.run(`${doctor} --here -o json`);
+  assert.notEqual(stdoutTail, "", stderrTail);
   const findings: { about: string; severity: string; fix: string }[] =
     JSON.parse(stdoutTail).findings;
   return findings.find(({ about }) => about === "repository.work-dir");
