@@ -105,6 +105,24 @@ const add = (name = hostInterface) => [`addr replace ${address}/32 dev ${name}`]
 const remove = (name = hostInterface) => [`addr del ${address}/32 dev ${name}`];
 const batches = (system: PackagedHost) => system.processes(/^\S*ip -force -batch/);
 
+/**
+ * Stops a process and its parents on the host, and returns a function that resumes them. sudo and
+ * nsenter stop themselves when they find their child stopped, which they may do after the SIGCONT.
+ * So each parent must have stopped before its child does, and is resumed after it.
+ */
+async function freezeWithParents(system: PackagedHost, pid: number): Promise<() => void> {
+  const field = (one: number, name: string) =>
+    new RegExp(`^${name}:\\s+(\\S+)`, "m").exec(Deno.readTextFileSync(`/proc/${one}/status`))?.[1];
+  const onHost = await system.host.pids();
+  const childFirst: number[] = [];
+  for (let one = pid; onHost.includes(one); one = Number(field(one, "PPid"))) childFirst.push(one);
+  for (const one of childFirst.toReversed()) {
+    Deno.kill(one, "SIGSTOP");
+    await waitFor(() => field(one, "State") === "T");
+  }
+  return () => childFirst.forEach((one) => Deno.kill(one, "SIGCONT"));
+}
+
 async function oneProcess(system: PackagedHost): Promise<void> {
   const clock = new FakeClock();
   {
@@ -119,14 +137,12 @@ async function oneProcess(system: PackagedHost): Promise<void> {
     assert.equal(failed.stderrTail, 'Cannot find device "absent0"');
 
     const [pid = NaN] = await batches(system);
-    await system.host.signalAll("SIGSTOP");
+    const resume = await freezeWithParents(system, pid);
     const late = sudo.run(add(), { deadlineMs: 1_000 });
     await clock.advance(1_000);
     assert.equal((await late).ended.how, "timeout");
     const removal = sudo.run(remove(), limit);
-    // A parent that found its child stopped would stop again.
-    const childrenFirst = (await system.host.pids()).toSorted((one, other) => other - one);
-    for (const one of childrenFirst) Deno.kill(one, "SIGCONT");
+    resume();
     assert.ok(succeeded(await removal));
     assert.ok(!await system.host.has(address));
     assert.equal(sudoCalls(system), 1);
