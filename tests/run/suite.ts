@@ -87,10 +87,12 @@ export const heavy: readonly string[] = [
 /**
  * Files that run first and alone. The upgrade tests run released versions, which fail over or time out
  * when other clusters delay them for a second or two. The flood takes a core, and times health checks.
+ * In many_sessions, 120 queued transactions must end within the agent's limit for a demotion.
  */
 export const exclusive: readonly string[] = [
   ...heavy,
   ...["install/upgrade", "install/upgrade_tls", "security/flood"].map(livePath),
+  livePath("mysql/many_sessions"),
 ];
 
 const liveParts: readonly (readonly [Part, RegExp])[] = [
