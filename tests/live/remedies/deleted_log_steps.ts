@@ -1,5 +1,6 @@
 /** Log files that are deleted while the server uses them. */
 import assert from "node:assert/strict";
+import type { Advice } from "../../../agent/diagnosis/cluster/advice.ts";
 import { canAcknowledge } from "../../../agent/diagnosis/cluster/conditions.ts";
 import type { Loss } from "../../../agent/diagnosis/cluster/prediction.ts";
 import { dirname } from "node:path";
@@ -15,13 +16,11 @@ export const deletedLogSteps: Steps = {
     await cluster.startWorkload().waitForWrites();
     for (const path of await logsOf(primary)) Deno.removeSync(path);
     await cluster.waitForPrimary({ except: primary });
-    await assert.rejects(primary.xenonOk("switchover", "--to", primary.id), /was deleted/);
-    await primary.waitForStatus((status) => canAcknowledge(decodeKeys(status)));
-    const { lastChange, losses } = await why(primary);
+    // A former primary begins a new file by itself, so only the entry in the index remains.
+    await follow(primary, "binlog_index_stale");
+    const { lastChange } = await why(primary);
     assert.equal(lastChange.cause.automatic, true);
     assert.match(lastChange.cause.sentence, /was deleted/);
-    assert.ok(losses.some(({ dependsOn }: Loss) => dependsOn?.includes(primary.id)));
-    await follow(primary, "binlog_missing");
     await cluster.assertNothingLost();
     assert.equal(cluster.serverKills(), kills);
     await restartServer(primary);
@@ -49,6 +48,10 @@ export const deletedLogSteps: Steps = {
     const [row] = await primary.sql("SELECT @@log_bin_index AS path");
     for (const path of [...await logsOf(primary), String(row?.path)]) Deno.removeSync(path);
     await cluster.waitForPrimary({ except: primary });
+    await assert.rejects(primary.xenonOk("switchover", "--to", primary.id), /was deleted/);
+    await primary.waitForStatus((status) => canAcknowledge(decodeKeys(status)));
+    const { losses } = await why(primary);
+    assert.ok(losses.some(({ dependsOn }: Loss) => dependsOn?.includes(primary.id)));
     assert.match((await follow(primary, "binlog_missing")).fix ?? "", /rebuildme/);
   },
   async "the replicas reconnect before a switchover"({ cluster, primary, replicas, follow }) {
@@ -56,7 +59,13 @@ export const deletedLogSteps: Steps = {
     for (const path of await logsOf(primary)) Deno.removeSync(path);
     await Promise.all(replicas.map((node) => node.sql(...reconnect)));
     await cluster.waitForPrimary({ except: primary });
-    await follow(primary, "binlog_missing");
+    // A former primary that was killed cannot start without its files, and needs a rebuild.
+    const isFinal = ({ node, name, fix }: Advice) =>
+      node === primary.id && (name === "binlog_index_stale" || name === "binlog_missing" && fix);
+    const { name } = await cluster.waitFor<Advice>(async () =>
+      (await why(primary)).advice.find(isFinal)
+    );
+    await follow(primary, name);
     await cluster.assertNothingLost();
   },
 };
