@@ -20,7 +20,7 @@ import { readDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { withSudoTested } from "../config/address_hooks.ts";
-import { exitCodes } from "../exit.ts";
+import { exitCodes, explain } from "../exit.ts";
 import { lookForConfig } from "../lookup.ts";
 import { render } from "../output/output.ts";
 import type { CommandContext, Doctor, FoundConfig, Services, Setup } from "../ports.ts";
@@ -74,9 +74,11 @@ export const doctorCommand = command({
       };
     };
     let host = await check();
+    const failures: unknown[] = [];
     if (options.fix && host.facts !== null) {
       const checked = { ...host, facts: host.facts, configPath: lookup.found?.path ?? null };
-      if (await applyFixes(checked, options, { ...context, doctor })) host = await check();
+      const how = { yes: options.yes, onFailure: (error: unknown) => void failures.push(error) };
+      if (await applyFixes(checked, how, { ...context, doctor })) host = await check();
     }
     if (options.fix && !options.here && lookup.found !== null) {
       await fixObjects(lookup.found, options, context);
@@ -98,6 +100,10 @@ export const doctorCommand = command({
       next,
     });
     const outcome = render(shown, context);
+    if (failures.length > 0) {
+      const stderr = outcome.stderr + failures.map((error) => explain(error).stderr).join("");
+      return { ...outcome, stderr, code: exitCodes.failed };
+    }
     if (needsWork(reported)) return { ...outcome, code: exitCodes.failed };
     return cluster.unreachable.length > 0 ? { ...outcome, code: exitCodes.partial } : outcome;
   },
@@ -175,10 +181,12 @@ export async function applyFixes(
     /** Null if there is no configuration file yet. */
     readonly configPath: string | null;
   },
-  { yes, brief = false }: {
+  { yes, brief = false, onFailure }: {
     readonly yes: boolean;
     /** Counts the MySQL settings instead of listing them, for a server that is not in use yet. */
     readonly brief?: boolean;
+    /** Receives the error of a change, after which the others are made. Without it, the error is thrown. */
+    readonly onFailure?: (error: unknown) => void;
   },
   context: CommandContext & { readonly doctor: Doctor },
 ): Promise<boolean> {
@@ -189,7 +197,9 @@ export async function applyFixes(
   const hookUnit = stopHook && !stopHook.lacksRoot && lacksStopHook(stopHook, configPath ?? "")
     ? stopHook.unit
     : null;
-  const installation = configPath === null ? null : await doctor.planFix(configPath, hookUnit);
+  const installation = configPath === null
+    ? null
+    : await doctor.planFix(configPath, hookUnit).catch(onFailure);
   const { paths = [], warnings = [] } = installation ?? {};
   for (const warning of warnings) env.report(`Warning: ${warning}`);
   const { ownFile = null, ownLines = [] } = login?.kind === "in" ? login.options : {};
@@ -221,11 +231,13 @@ export async function applyFixes(
     });
   }
   if (ownFile !== null && lines.length > 0) {
-    await doctor.writeOptions(ownFile, ownFileText(ownLines, lines));
+    await doctor.writeOptions(ownFile, ownFileText(ownLines, lines)).catch(onFailure);
   }
-  for (const warning of await installation?.apply() ?? []) env.report(`Warning: ${warning}`);
+  for (const warning of await installation?.apply().catch(onFailure) ?? []) {
+    env.report(`Warning: ${warning}`);
+  }
   await appArmor?.apply();
-  await doctor.execute(config, statements);
+  await doctor.execute(config, statements).catch(onFailure);
   return true;
 }
 

@@ -10,6 +10,7 @@ import {
   placeWith,
   serverWith,
 } from "../../tests/fakes/host_facts.ts";
+import { CommandError } from "../exit.ts";
 import type { Doctor, Services, Setup } from "../ports.ts";
 import { run } from "../program.ts";
 
@@ -23,6 +24,8 @@ interface Host {
   /** Null for a host without a configuration. */
   readonly config?: string | null;
   readonly installAppArmorRule?: NonNullable<Doctor["installAppArmorRule"]>;
+  /** Replaces operations of the fake, for example to make them fail. */
+  readonly port?: Partial<Doctor>;
 }
 
 /** Runs doctor on a fake host, and records its output and changes. */
@@ -51,6 +54,7 @@ async function doctor(words: string, host: Host = {}) {
       told.push(...statements);
       return Promise.resolve();
     },
+    ...host.port,
   };
   const setup: Partial<Setup> = {
     interactive: answer !== undefined,
@@ -192,4 +196,31 @@ Deno.test("xenon doctor --fix installs the stop hook as root, and otherwise make
   const { code, hooked, told, stdout } = await fix(true);
   assert.deepEqual([code, hooked, told.length], [1, [], 1]);
   assert.match(stdout, /run as root xenon doctor --fix/);
+});
+
+Deno.test("a change that fails stops neither the other changes nor the findings", async (test) => {
+  const fail = () => Promise.reject(new CommandError("Cannot do it", { next: "run it as root" }));
+  const installation = { paths: ["/hook.conf"], warnings: [], apply: fail };
+  const cases: readonly [string, Partial<Doctor>, { files: number; statements: number }][] = [
+    ["the option file", { writeOptions: fail }, { files: 0, statements: 1 }],
+    ["a unit file", { planFix: () => Promise.resolve(installation) }, { files: 1, statements: 1 }],
+    ["the choice of the unit files", { planFix: fail }, { files: 1, statements: 1 }],
+    ["a statement", { execute: fail }, { files: 1, statements: 0 }],
+  ];
+  for (const [name, port, expected] of cases) {
+    await test.step(name, async () => {
+      const { code, written, told, stdout, stderr } = await doctor("--fix --yes", {
+        sight: wrong,
+        port,
+      });
+      assert.deepEqual({ files: Object.keys(written).length, statements: told.length }, expected);
+      assert.match(stdout, /^2 warnings; /);
+      assert.deepEqual([code, stderr], [1, "xenon: Cannot do it; next: run it as root\n"]);
+    });
+  }
+  await test.step("the exit code is 1 even if no finding is left", async () => {
+    const port = { planFix: () => Promise.resolve(installation) };
+    const { code, stdout } = await doctor("--fix --yes", { port });
+    assert.deepEqual([code, /^No problems found/.test(stdout)], [1, true]);
+  });
 });

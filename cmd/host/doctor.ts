@@ -43,7 +43,8 @@ async function writeOptions(path: string, text: string): Promise<void> {
   try {
     await writeAtomically(path, text, { mode: optionMode });
   } catch (cause) {
-    throw new CommandError(`Cannot write "${path}"`, { next: "run it as root", cause });
+    const next = Deno.uid() === 0 ? "correct that, and repeat the command" : "run it as root";
+    throw new CommandError(`Cannot write "${path}"`, { next, cause });
   }
 }
 
