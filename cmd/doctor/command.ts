@@ -27,7 +27,7 @@ import type { CommandContext, Doctor, FoundConfig, Services, Setup } from "../po
 import { appArmorFix } from "./apparmor.ts";
 import { checkCluster, type ClusterFindings, mergeServerFindings, noCluster } from "./cluster.ts";
 import { fixObjects } from "./objects.ts";
-import { isOutsideCluster, localStatus, observedSteps } from "./observed.ts";
+import { forLaterMember, isOutsideCluster, localStatus, observedSteps } from "./observed.ts";
 import { allowForProxy, isUnbound } from "./proxy.ts";
 import { needsWork, shownFindings } from "./show.ts";
 
@@ -62,11 +62,14 @@ export const doctorCommand = command({
         ? await localStatus(open, readDeadlineMs(context))
         : null;
       const findings = allowForProxy(found, status);
-      const observed = facts?.login?.kind === "in" && doctor.replication &&
-          await isOutsideCluster(open, readDeadlineMs(context))
-        ? await doctor.replication(facts.config)
-        : null;
-      if (observed === null) return { facts, findings, steps: [] };
+      if (
+        facts === null || !doctor.replication ||
+        !await isOutsideCluster(open, readDeadlineMs(context))
+      ) {
+        return { facts, findings, steps: [] };
+      }
+      const observed = facts.login?.kind === "in" && await doctor.replication(facts.config);
+      if (!observed) return { facts, findings: findings.map(forLaterMember), steps: [] };
       return {
         facts,
         findings: observedFindings(findings, observed),
@@ -165,7 +168,9 @@ function nextSteps(
   if (!fix && facts.appArmor?.localFile && !facts.appArmor.hasRule) {
     steps.push("As root, xenon doctor --fix installs the AppArmor rule, after confirmation");
   }
-  if (findings.some(({ restart }) => restart)) {
+  if (fix && findings.some(({ autoFix }) => autoFix?.kind === "line")) {
+    steps.push("Do not restart MySQL yet: the option file still lacks the settings above");
+  } else if (findings.some(({ restart }) => restart)) {
     const byHand = facts.service === null ? "" : `: systemctl restart ${facts.service}`;
     const how = isManaged ? ": xenon cluster restart" : byHand;
     steps.push(`Changes to option files take effect after a MySQL restart${how}`);

@@ -224,3 +224,20 @@ Deno.test("a change that fails stops neither the other changes nor the findings"
     assert.deepEqual([code, /^No problems found/.test(stdout)], [1, true]);
   });
 });
+
+Deno.test("xenon doctor --fix advises no restart for settings that it could not write", async () => {
+  const port = { writeOptions: () => Promise.reject(new Error("Read-only file system")) };
+  const { stdout } = await doctor("--fix --yes", { sight: wrong, port });
+  assert.match(stdout, /Do not restart MySQL yet: the option file still lacks the settings/);
+  assert.doesNotMatch(stdout, /systemctl restart/);
+});
+
+Deno.test("without a login, doctor lets systemd start the MySQL of a host outside a cluster", async () => {
+  const sight = hostWith({
+    login: null,
+    autoStart: { reason: "systemd starts MySQL", remedy: "systemctl disable mysql" },
+  });
+  const port = { replication: () => Promise.reject(new Error("This needs a login")) };
+  const { stdout } = await doctor("", { sight, port });
+  assert.match(stdout, /once this host is a member, systemctl disable mysql\n/);
+});

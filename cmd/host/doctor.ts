@@ -43,7 +43,10 @@ async function writeOptions(path: string, text: string): Promise<void> {
   try {
     await writeAtomically(path, text, { mode: optionMode });
   } catch (cause) {
-    const next = Deno.uid() === 0 ? "correct that, and repeat the command" : "run it as root";
+    // If the agent runs without root, its MySQL account may not admit root.
+    const next = Deno.uid() === 0
+      ? "correct that, and repeat the command"
+      : "as root, add the settings that xenon doctor lists to [mysqld] in that file, and repeat the command";
     throw new CommandError(`Cannot write "${path}"`, { next, cause });
   }
 }

@@ -25,6 +25,8 @@ export interface ServerInventory {
   readonly persisted: ReadonlySet<string>;
   /** Accounts with a DNS host name, such as 'app'@'web1.example'. */
   readonly namedAccounts: readonly string[];
+  /** Application accounts at localhost, which a TCP login matches only with name resolution. */
+  readonly localhostAccounts: readonly string[];
   /** Some tables without a primary or unique key, such as shop.log; null if the scan failed. */
   readonly keylessTables: readonly string[] | null;
   /** Some non-InnoDB application tables; null likewise. */
@@ -44,6 +46,17 @@ const namedAccountsQuery =
   "SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS account FROM mysql.user WHERE " +
   "Host REGEXP '[a-z]' AND Host NOT LIKE '%:%' AND Host <> 'localhost' " +
   `ORDER BY User, Host LIMIT ${accountsMax}`;
+/**
+ * Leaves out the accounts that cannot log in over TCP or also exist at 127.0.0.1, and those of the
+ * package and of xenon. The agent's own login is checked separately.
+ */
+const localhostAccountsQuery =
+  "SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS account FROM mysql.user " +
+  "WHERE Host = 'localhost' AND account_locked = 'N' " +
+  "AND plugin NOT IN ('auth_socket', 'mysql_no_login') " +
+  "AND User NOT IN (SELECT User FROM mysql.user WHERE Host = '127.0.0.1') " +
+  "AND User NOT IN ('root', 'debian-sys-maint') AND LEFT(User, 6) <> 'xenon_' " +
+  `AND CONCAT(User, '@localhost') <> CURRENT_USER() ORDER BY User LIMIT ${accountsMax}`;
 
 const tablesMax = 5;
 /** Every member must list the same tables, because doctor merges only equal warnings. */
@@ -93,6 +106,8 @@ export async function readServerInventory(
     const own = origins.filter((row) => text(row, "source") === source);
     return new Set(own.map((row) => text(row, "name")));
   };
+  const accounts = async (sql: string) =>
+    (await ask(sql).catch(() => [])).map((row) => text(row, "account"));
   const [self = {}] = await ask("SELECT CURRENT_USER() AS account");
   return {
     facts: { ...facts, privileges: missingPrivileges(grants, facts.version) },
@@ -103,9 +118,8 @@ export async function readServerInventory(
     clientKeys: await readClientKeys(ask, new Map(variables)),
     // A missing privilege is reported separately.
     recordsDigests: await recordsDigests(ask).catch(() => true),
-    namedAccounts: (await ask(namedAccountsQuery).catch(() => [])).map((row) =>
-      text(row, "account")
-    ),
+    namedAccounts: await accounts(namedAccountsQuery),
+    localhostAccounts: await accounts(localhostAccountsQuery),
     otherEngines: (await scan(otherEnginesQuery))?.map((row) => ({
       schema: text(row, "db"),
       name: text(row, "name"),

@@ -38,6 +38,7 @@ export function serverWith(
     untouched: new Set(),
     persisted: new Set(),
     namedAccounts: [],
+    localhostAccounts: [],
     keylessTables: [],
     otherEngines: [],
     account: "root@localhost",

@@ -119,7 +119,7 @@ function overridesPolicy(
 /** What the operator must do before the variable can change; "" for nothing. */
 function firstStep(
   name: string,
-  { facts, knownByName, namedAccounts }: ServerSettingFacts,
+  { facts, knownByName, namedAccounts, localhostAccounts }: ServerSettingFacts,
 ): string {
   if (name === "sync_relay_log") {
     return "check that no two members share a power supply or hypervisor";
@@ -135,6 +135,9 @@ function firstStep(
       "longer match localhost",
     namedAccounts.length > 0 &&
     `change the host names of ${namedAccounts.join(", ")} to IP addresses or patterns`,
+    localhostAccounts.length > 0 &&
+    `check that the clients of ${localhostAccounts.join(", ")} use the socket, or create the ` +
+      "same accounts at 127.0.0.1, because TCP logins will no longer match localhost",
   ].filter(Boolean).join("; ");
 }
 

@@ -145,6 +145,10 @@ Deno.test("skip_name_resolve is not set while accounts use host names", () => {
     firstOf({ namedAccounts: ["'app'@'web1'"] }),
     /^change the host names of 'app'@'web1' to IP/,
   );
+  assert.match(
+    firstOf({ localhostAccounts: ["'app'@'localhost'"] }),
+    /^check that the clients of 'app'@'localhost' use the socket, or .* at 127\.0\.0\.1/,
+  );
   assert.match(firstOf({ knownByName: true }), /^set \[mysql\] socket/);
 });
 

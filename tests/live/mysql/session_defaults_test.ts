@@ -85,10 +85,16 @@ async function findsWhatOthersLeft(connection: Connection): Promise<void> {
     "CREATE TABLE shop.log (text INT)",
     "CREATE TABLE shop.carts (number INT PRIMARY KEY)",
     "CREATE USER 'app'@'web1.example' IDENTIFIED BY 'secret'",
+    "CREATE USER cron@localhost IDENTIFIED BY 'secret'",
+    "CREATE USER twice@localhost IDENTIFIED BY 'secret', twice@'127.0.0.1' IDENTIFIED BY 'secret'",
+    "CREATE USER retired@localhost IDENTIFIED BY 'secret' ACCOUNT LOCK",
+    "CREATE USER xenon_agent_0123456789ab@localhost IDENTIFIED BY 'secret'",
   ];
   for (const sql of statements) await own.query(sql, { deadlineMs: 20_000 });
-  const { keylessTables, namedAccounts } = await readServerInventory(own, 20_000, 20_000);
-  assert.deepEqual([keylessTables, namedAccounts], [["shop.log"], ["'app'@'web1.example'"]]);
+  const inventory = await readServerInventory(own, 20_000, 20_000);
+  assert.deepEqual(inventory.keylessTables, ["shop.log"]);
+  assert.deepEqual(inventory.namedAccounts, ["'app'@'web1.example'"]);
+  assert.deepEqual(inventory.localhostAccounts, ["'cron'@'localhost'"]);
   // The order of creation differs between members.
   for (const name of "fedcba") {
     await own.query(`CREATE DATABASE ${name}`, { deadlineMs: 20_000 });
