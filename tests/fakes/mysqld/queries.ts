@@ -81,6 +81,8 @@ export const queries: readonly Rule[] = [
   [/ AS locked, .* AS readers FROM /, () => [{ oldest: 0, newest: 0, locked: 0, readers: null }]],
   // No password expires.
   [/ AS seconds_left FROM mysql.user /, () => []],
+  // No application has an account at localhost.
+  [/ AS account FROM mysql.user WHERE Host = 'localhost' /, () => []],
   [/^(SELECT .* AS commits_may_wait),/, shortPoll],
   [
     /user_variables_by_thread.* HAVING semi = '1'$/,
