@@ -95,6 +95,8 @@ layoutTest(
     await pause(1_850 - Date.now() % 1_000);
     await replica.xenon("mysql start");
     const { startedAt } = replica.mysql.server!;
+    // The agent can take 750 ms to begin the second start, which must end in the same second.
+    replica.mysql.startMs = 50;
     await replica.xenon("mysql restart");
     assert.equal(replica.mysql.server!.startedAt, startedAt);
   },

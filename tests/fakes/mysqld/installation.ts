@@ -10,7 +10,6 @@ import { Storage } from "./storage.ts";
 import { defaults } from "./variables.ts";
 
 export const mysqlPort = 3306;
-const startMs = 200;
 const version = requireVersion(defaults.version!);
 
 export class FakeInstallation {
@@ -25,6 +24,8 @@ export class FakeInstallation {
   #wasStopped = false;
   /** The latest run. */
   server: FakeServer | null = null;
+  /** How long mysqld takes until it accepts connections. */
+  startMs = 200;
 
   constructor(readonly host: FakeHost, serverId: number) {
     const { root } = host;
@@ -81,7 +82,7 @@ export class FakeInstallation {
   async #serve(args: readonly string[], process: FakeProcess): Promise<number> {
     const { host, storage, paths } = this;
     process.changeDirectory(storage.directory);
-    await pause(startMs);
+    await pause(this.startMs);
     const variables = new Map(Object.entries({
       ...optionsOf(args),
       hostname: host.name,
