@@ -12,6 +12,7 @@ const releases = {
   "0.6.0": "4c9b4e835b2cb006217343354a53229562c562fe",
   "0.7.0": "40d1c1a2c36bc89604d9a9362fc280ab6aff9ec4",
   "0.8.0": "bccc52b9352049507e739e3ccc3b6973ddc578d8",
+  "0.9.0": "b725aba42861dc22370726d663e6c318a0222b29",
 };
 const root = new URL("../../../", import.meta.url).pathname;
 const gitMs = 30_000;
