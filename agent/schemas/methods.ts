@@ -1,8 +1,6 @@
 /**
  * Every RPC method of an agent: who may call it, whether it changes anything, and the schemas of its
  * parameters and result. Handlers (`serve.ts`) and callers (`calls.ts`) are typed from this table.
- *
- * Clusters are upgraded host by host: a new field must be optional, and an older agent may not know a new method.
  */
 import * as v from "valibot";
 import { offerSchema } from "../../backup/physical/clone/offer.ts";
