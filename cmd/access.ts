@@ -11,7 +11,6 @@ import {
   tokenPrefix,
   tokenRoles,
 } from "../agent/schemas/auth.ts";
-import { featureRefusal } from "../agent/schemas/features.ts";
 import { callOrRefuse } from "../procedures/calls.ts";
 import { gatherAnywhere } from "../procedures/gather.ts";
 import { statusesOf } from "../agent/diagnosis/cluster/gather.ts";
@@ -20,7 +19,7 @@ import { outputOption, spanUpTo, withOutput } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
 import { callLocal } from "./calls/request.ts";
 import { command, group } from "./command.ts";
-import { CommandError, type Outcome, printLines, success } from "./exit.ts";
+import { type Outcome, printLines, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 
 const defaultLifeMs = 90 * 86_400_000;
@@ -51,12 +50,6 @@ const create = command({
       )
       .addOption(outputOption()),
   async run(context, { role, expires = role === "site" ? Infinity : defaultLifeMs }, [name]) {
-    if (role === "site") {
-      // An older agent cannot read a token list with this role.
-      const { nodes } = await gatherAnywhere(await openCluster(context), readDeadlineMs(context));
-      const refusal = featureRefusal(statusesOf(nodes), "standby");
-      if (refusal !== null) throw new CommandError(`Cannot create the token: ${refusal}`, { next });
-    }
     const token = tokenPrefix + (await context.services.openSetup()).newSecret();
     const { tokens: [info], missing } = await callLocal(context, {
       method: "token.create",

@@ -1,9 +1,8 @@
 /** Makes the cluster read-only or writable, through its leader. */
 import { callPeer } from "../agent/transport/rpc/calls.ts";
-import { featureRefusal } from "../agent/schemas/features.ts";
 import type { Params } from "../agent/schemas/methods.ts";
 import { type Cluster, Refusal } from "../agent/transport/rpc/agents.ts";
-import { type ClusterView, statusesOf } from "../agent/diagnosis/cluster/gather.ts";
+import type { ClusterView } from "../agent/diagnosis/cluster/gather.ts";
 import { assessCluster } from "../agent/diagnosis/cluster/verdict.ts";
 
 /** The keys appear in JSON output and must not change. */
@@ -27,12 +26,6 @@ export async function setAccess(
   if (view?.role !== "LEADER") {
     throw new Refusal(`${cannot}. ${assessCluster(gathered).message}`, {
       next: "run xenon why, and repeat the command once there is a primary",
-    });
-  }
-  const outdated = featureRefusal(params.readOnly ? statusesOf(nodes) : [view], "read-only");
-  if (outdated !== null) {
-    throw new Refusal(`${cannot}: ${outdated}`, {
-      next: "upgrade the agents one at a time, the leader last",
     });
   }
   const answer = await callPeer(cluster, view.id, {

@@ -41,7 +41,7 @@ export function isRaiseDue({ nodes, view }: Gathered, isBack = isAcknowledging):
 /** Whether only its minimum keeps this primary from lowering its count, and it can suspend writes instead. */
 export function maySuspendWrites(leader: NodeStatus): boolean {
   return leader.role === "LEADER" && leader.reducible === true &&
-    leader.lowestCount === fullCount(leader) && leader.features?.includes("replace") === true;
+    leader.lowestCount === fullCount(leader);
 }
 
 /**

@@ -8,7 +8,7 @@ import { followParams, lastAppliedSchema } from "./standby.ts";
 export const siteAccessSchema = v.object({
   token: v.pipe(v.string(), v.regex(tokenPattern)),
   ca: v.nullable(v.string()),
-  /** A node with TLS may send the token without it. Absent if stored by 0.4.0, which always did. */
+  /** A node with TLS may send the token without it. Absent means true: 0.4.0 stored it so. */
   cleartext: v.optional(v.boolean()),
 });
 
@@ -53,5 +53,6 @@ export const demoteParams = v.object({
   cluster: id,
   /** How to follow it; null after a forced promotion. */
   follow: v.nullable(v.omit(followParams, ["cluster"])),
+  /** From `site.prepare`; absent after a forced promotion. */
   ticket: v.optional(ticket),
 });

@@ -248,7 +248,7 @@ export const nodeStatusSchema = v.object({
   zone: v.optional(name, ""),
   /** On a leader with a zone: the zone that each other member last reported, by id. */
   zones: v.exactOptional(v.record(v.string(), name)),
-  /** See `features.ts`. */
+  /** See `previous_release.ts`. */
   features: v.exactOptional(v.pipe(v.array(name), v.readonly())),
   /** Null unless the cluster is read-only. `replacedBy` is the cluster that has its writes. */
   readOnly: v.exactOptional(

@@ -190,9 +190,8 @@ async function confirmRemoval(
 ): Promise<void> {
   if (!(await context.services.openSetup()).interactive) return;
   const { view, nodes: members } = await gatherForChange(cluster, changeDeadlineMs(context));
-  // The removal of a reinstalled member keeps the wait count, unless an older agent runs it.
-  const keepsCount = statusesOf(members).every(({ features }) => features?.includes("replace"));
-  const kept = keepsCount ? statusesOf(members).filter(hasLostState).map(({ id }) => id) : [];
+  // The removal of a reinstalled member keeps the wait count.
+  const kept = statusesOf(members).filter(hasLostState).map(({ id }) => id);
   if (view === null || !becomesAsynchronous(view, nodes.filter((id) => !kept.includes(id)))) return;
   await requireConfirmation(context, {
     question:

@@ -9,7 +9,7 @@ import type { Setup } from "../ports.ts";
 const [first = "", second = "", leader = ""] = guideNodes;
 
 /** A node without an entry is down. */
-function clusterOf(members: Record<string, object>, features = ["rotate"]) {
+function clusterOf(members: Record<string, object>) {
   const cluster = createFakeCluster(Object.fromEntries(
     Object.entries(members).map(([id, own]) => {
       const answer = { variables: {}, revision: 0, running: {}, pending: [], problems: {}, ...own };
@@ -19,7 +19,7 @@ function clusterOf(members: Record<string, object>, features = ["rotate"]) {
         "variables.check": {},
         "password.step": own,
       };
-      return [id, { kind: "up", status: statusOf(id, { features }), answers }];
+      return [id, { kind: "up", status: statusOf(id), answers }];
     }),
   ));
   const { env, services } = contextOf(cluster);
@@ -116,16 +116,12 @@ Deno.test("join warns of a lower max_connections, and leaves it unchanged", asyn
   assert.deepEqual(sent("variables.write", "variables"), []);
 });
 
-Deno.test("mysql rotate changes nothing without a password, or with an older agent", async () => {
+Deno.test("mysql rotate changes nothing without a password", async () => {
   const own = { login: { accounts: "root (auth_socket)", hasPassword: false } };
   const members = { [first]: own, [second]: own, [leader]: own };
   const { context, sent } = clusterOf(members);
   assert.match((await runLine("mysql rotate admin", context)).stdout, /has no password/);
   assert.deepEqual(sent("password.step", "step"), ["check", "check", "check"]);
-  assert.match(
-    (await runLine("mysql rotate admin", clusterOf(members, []).context)).stderr,
-    /upgrade all/,
-  );
 });
 
 Deno.test("a host name finds its member, also one that is down", () => {

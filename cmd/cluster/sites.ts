@@ -2,10 +2,8 @@
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { parseEndpoint } from "../../agent/config/endpoint.ts";
 import { tokenPattern } from "../../agent/schemas/auth.ts";
-import { featureRefusal } from "../../agent/schemas/features.ts";
 import { askJobs, callOrRefuse } from "../../procedures/calls.ts";
 import { gatherWithLeader } from "../../procedures/gather.ts";
-import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { assessCluster } from "../../agent/diagnosis/cluster/verdict.ts";
 import { whyNoPassword } from "../../mysql/accounts/replication_account.ts";
 import { sslModes, verifiesServer } from "../../mysql/client/transport.ts";
@@ -39,7 +37,7 @@ export const followCommand = command({
     const address = tokenFile === undefined ? serverAddress(source) : parseNode(source);
     const transport = transportOf(options);
     const site = await readSiteAccess(context.env, options);
-    const primary = await openPrimary(context, erase ? "reseed" : "standby");
+    const primary = await openPrimary(context);
     const password = await context.env.readSecret(
       path === undefined ? { kind: "prompt" } : { kind: "file", path },
       "--password-file",
@@ -238,7 +236,6 @@ async function promote(
 /** The cluster, with its primary as the agent to call. */
 async function openPrimary(
   context: CommandContext,
-  feature: "standby" | "reseed" = "standby",
 ): Promise<Cluster> {
   const cluster = await openCluster(context);
   const gathered = await gatherWithLeader(cluster, changeDeadlineMs(context));
@@ -248,9 +245,5 @@ async function openPrimary(
       { next: "run xenon why" },
     );
   }
-  const unsupported = featureRefusal(statusesOf(gathered.nodes), feature);
-  if (unsupported === null) return { ...cluster, local: gathered.view.id };
-  throw new CommandError(`Nothing was changed: ${unsupported}`, {
-    next: "check xenon version --all",
-  });
+  return { ...cluster, local: gathered.view.id };
 }

@@ -1,7 +1,6 @@
 /** `xenon cluster verify`: starts the job on the primary's agent, follows it and prints its report. */
 import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { callEach } from "../../agent/transport/rpc/calls.ts";
-import { featureRefusal } from "../../agent/schemas/features.ts";
 import type { VerifyReport, VerifySummary } from "../../agent/schemas/verify.ts";
 import { askJobs, valuesIn } from "../../procedures/calls.ts";
 import { gather } from "../../procedures/gather.ts";
@@ -145,9 +144,7 @@ async function chooseJob(
     if (primary === null) {
       throw new CommandError("Cannot verify without a primary", { next: "run xenon why" });
     }
-    const refusal = featureRefusal([primary], upstream ? "reseed" : "verify");
-    if (refusal === null) return await submit(primary.id, null);
-    throw new CommandError(`Cannot verify: ${refusal}`, { next: "run xenon version --all" });
+    return await submit(primary.id, null);
   }
   if (last !== undefined && action === "last") return last;
   if (last !== undefined && action === "resume" && last.state !== "done") {

@@ -1,12 +1,10 @@
 /** Runs `xenon mysql rotate`. agent/features/mysql/settings/passwords.ts explains the steps. */
 import { Argument } from "@commander-js/extra-typings";
-import { featureRefusal } from "../../agent/schemas/features.ts";
 import type { Input } from "../../agent/schemas/methods.ts";
 import { rotatedAccounts } from "../../agent/schemas/settings.ts";
 import { callEachMember, failuresIn } from "../../procedures/calls.ts";
 import { gather } from "../../procedures/gather.ts";
 import { primaryServesClients } from "../../agent/diagnosis/cluster/conditions.ts";
-import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { newPassword } from "../../mysql/accounts/new_password.ts";
 import { changeDeadlineMs, openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { command } from "../command.ts";
@@ -25,7 +23,6 @@ export const rotateCommand = command({
     const cluster = await openCluster(context);
     const gathered = await gather(cluster, queryDeadlineMs(context));
     const problem = failuresIn(gathered.nodes)[0] ??
-      featureRefusal(statusesOf(gathered.nodes), "rotate") ??
       primaryServesClients(gathered);
     if (problem !== null) {
       throw new CommandError(`${failure}, and nothing was changed: ${problem}`, {

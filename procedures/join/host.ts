@@ -5,11 +5,9 @@ import { changeUnit, readUnit } from "../../mysql/server/server_service.ts";
 import { callPeer } from "../../agent/transport/rpc/calls.ts";
 import { type CheckName, withTrait } from "../../agent/diagnosis/registry/checks.ts";
 import { describe, type Finding, toJson } from "../../agent/diagnosis/registry/finding.ts";
-import { featureRefusal } from "../../agent/schemas/features.ts";
 import type { NodeReplication } from "../../agent/schemas/replication.ts";
 import { checkHost } from "../../agent/diagnosis/checks/host.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
-import { type Gathered, statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { observedFindings } from "../observed_findings.ts";
 import { checkNewServer, needsRestart } from "./new_server.ts";
 import type { Host } from "./ports.ts";
@@ -30,12 +28,6 @@ async function agentResponds(host: Host): Promise<boolean> {
   const { cluster } = host;
   const call = { method: "node.ping", params: {}, deadlineMs: host.limits.probeMs } as const;
   return "ok" in await callPeer(cluster, cluster.local, call);
-}
-
-export function requireUpgraded({ nodes }: Gathered): void {
-  const refusal = featureRefusal(statusesOf(nodes), "join");
-  if (refusal === null) return;
-  throw new Refusal(`Cannot add a host: ${refusal}`, { next: "see xenon version --all" });
 }
 
 interface Preparation {

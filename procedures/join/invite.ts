@@ -5,7 +5,7 @@ import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { formatToken, newTokenSecret } from "../../agent/operations/join/exchange.ts";
 import { callOrRefuse, valuesIn } from "../calls.ts";
 import { gather } from "../gather.ts";
-import { requireUpgraded } from "./host.ts";
+import { requireSameVersion } from "../../agent/operations/versions.ts";
 import type { Host } from "./ports.ts";
 
 export interface Invitation {
@@ -67,7 +67,7 @@ export async function issueTokens(request: Invitation, ports: InvitePorts): Prom
 /** Prefers a member with the CA key, then this host. A witness may lack the MySQL settings. */
 async function chooseIssuer({ newCa }: Invitation, { cluster, limits, createCa }: InvitePorts) {
   const { nodes, view } = await gather(cluster, limits.probeMs);
-  requireUpgraded({ nodes, view });
+  requireSameVersion(statusesOf(nodes));
   const ids = statusesOf(nodes).map(({ id }) => id);
   const call = {
     method: "join.status",

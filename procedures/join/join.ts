@@ -8,7 +8,8 @@ import { waitUntil } from "../gather.ts";
 import { memberNamed } from "../members.ts";
 import { useClusterLogin } from "./configure.ts";
 import { copyData, isEmptyServer, needsCopy, readServers } from "./data.ts";
-import { enableAgent, prepareHost, requireUpgraded } from "./host.ts";
+import { enableAgent, prepareHost } from "./host.ts";
+import { requireSameVersion } from "../../agent/operations/versions.ts";
 import {
   enterCluster,
   formCluster,
@@ -121,7 +122,7 @@ async function needsPreparation(joining: Joining, { view }: Gathered): Promise<b
 /** Everything that must be settled before the agent starts. */
 async function prepare(joining: Joining, { nodes, view }: Gathered): Promise<void> {
   const { request: { discardData }, progress, settings: { values }, clock } = joining;
-  requireUpgraded({ nodes, view });
+  requireSameVersion(statusesOf(nodes));
   const own = await joining.system.readReplication();
   const ids = view.cluster === null ? [view.id] : statusesOf(nodes).map(({ id }) => id);
   const others = await readServers(joining, ids.filter((id) => id !== own.id));

@@ -7,7 +7,6 @@ import {
 } from "../../agent/diagnosis/cluster/conditions.ts";
 import { type Gathered, statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { fullCount, hasVacancy } from "../../agent/diagnosis/cluster/redundancy.ts";
-import { featureRefusal } from "../../agent/schemas/features.ts";
 import { quorumOf } from "../../raft/model/quorum.ts";
 import { failuresIn } from "../calls.ts";
 import { memberNamed, withoutReinstalled } from "../members.ts";
@@ -26,8 +25,7 @@ export type Replacement =
       | "agent_running"
       | "already_voter"
       | "vacancy_open"
-      | "too_few_servers"
-      | "needs_upgrade";
+      | "too_few_servers";
     readonly dead: string;
   };
 
@@ -63,8 +61,7 @@ export function decideReplacement(members: Gathered, { local, request, state }: 
   if (view.voters.includes(local) && dead !== local) return { kind: "already_voter", dead };
   const mayLower = view.role === "LEADER" && (view.reduced || view.reducible) &&
     !lacksServers(present, fullCount(view) - 1);
-  if (!mayLower) return { kind: "too_few_servers", dead };
-  return { kind: featureRefusal([view], "replace") === null ? "possible" : "needs_upgrade", dead };
+  return { kind: mayLower ? "possible" : "too_few_servers", dead };
 }
 
 /** The servers whose absence keeps the primary from giving a new member its vote. Usually none. */
@@ -140,12 +137,6 @@ export async function planReplacement(joining: Joining, members: Gathered): Prom
   // `idle` also lists learners, such as the host of a replacement that has failed.
   const idle = view.idle.includes(dead) && !view.learners?.includes(dead);
   await progress.update({ replace: dead, idle });
-  if (kind === "needs_upgrade") {
-    throw new Refusal(`Cannot replace ${dead}: xenon on ${view.id} is too old to do that now`, {
-      details: failuresIn(nodes),
-      next: `upgrade xenon on ${view.id}, which keeps MySQL running, and repeat xenon join`,
-    });
-  }
   if (kind === "too_few_servers") {
     throw new Refusal(`Cannot replace ${dead}: too few of the other servers respond`, {
       details: failuresIn(nodes),

@@ -39,9 +39,9 @@ Deno.test("a repeated join continues its replacement, unless the member has left
   assert.equal(decide(stranger, { prepared: false, replace: stranger }), "none");
 });
 
-function underRecord(features: readonly string[]) {
+function underRecord() {
   const reduced = { leader, term: 1, k: 0, servers: [dead, leader], since: 0 };
-  const view = statusOf(leader, { reduced, witness: alive, features });
+  const view = statusOf(leader, { reduced, witness: alive });
   const nodes = [
     { id: dead, failed: { kind: "refused", message: "no agent" } as const },
     { id: alive, ok: statusOf(alive, { role: "WITNESS" }) },
@@ -50,23 +50,22 @@ function underRecord(features: readonly string[]) {
   return { nodes, view };
 }
 
-Deno.test("under a lowered wait count, a replacement needs a primary that supports it", () => {
+Deno.test("under a lowered wait count, a replacement is possible", () => {
   const joining = { local: stranger, request: { replace: dead }, state: { prepared: false } };
-  assert.equal(decideReplacement(underRecord(["replace"]), joining).kind, "possible");
-  assert.equal(decideReplacement(underRecord([]), joining).kind, "needs_upgrade");
+  assert.equal(decideReplacement(underRecord(), joining).kind, "possible");
 });
 
 Deno.test("a further host cannot get its vote under a lowered wait count", () => {
-  assert.deepEqual(obstaclesToGrowth(underRecord([])), [dead]);
+  assert.deepEqual(obstaclesToGrowth(underRecord()), [dead]);
 });
 
 Deno.test("a voter cannot take the place of the only other server", () => {
   const joining = { local: leader, request: { replace: dead }, state: {} };
-  assert.equal(decideReplacement(underRecord(["replace"]), joining).kind, "already_voter");
+  assert.equal(decideReplacement(underRecord(), joining).kind, "already_voter");
 });
 
 Deno.test("a second replacement is refused before its copy while the first has no new voter", () => {
-  const { nodes, view } = underRecord(["replace"]);
+  const { nodes, view } = underRecord();
   const vacant = { nodes, view: { ...view, reduced: null, quorum: { n: 4, q: 3, k: 2 } } };
   const joining = { local: stranger, request: { replace: dead }, state: { prepared: false } };
   assert.equal(decideReplacement(vacant, joining).kind, "vacancy_open");

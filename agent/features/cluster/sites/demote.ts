@@ -4,7 +4,6 @@ import { demotionOf } from "../../../../raft/sites/site_promotion.ts";
 import { minus } from "../../../schemas/errant_record.ts";
 import type { Params, Result } from "../../../schemas/methods.ts";
 import { isPrimary, primaryState, type SiteContext } from "./context.ts";
-import { demotionSkipsMax } from "./refusals.ts";
 import { sitePeers } from "./site_peers.ts";
 import { call, findLeader } from "./source.ts";
 import { ownOrigins } from "./own_data.ts";
@@ -39,7 +38,7 @@ async function lacking({ administration }: SiteContext, gtids: string) {
   return parse(minus(gtids, (await administration.errant.gtids()).executed));
 }
 
-/** Returns the final GTID set. Agents of 0.4.0 send no ticket, and have not prepared `skip`. */
+/** Returns the final GTID set. */
 export async function demoteSite(
   context: SiteContext,
   { cluster, follow, ticket }: Params<"site.demote">,
@@ -55,16 +54,12 @@ export async function demoteSite(
     const reason = `cluster ${cluster} was promoted by force`;
     return await access.set({ readOnly: true, reason, replacedBy: cluster }, expected);
   }
-  const { process = context.seed, until = context.clock.now() + ticketMs } = ticket ?? {};
-  if (process !== context.seed) throw new Error("the agent has restarted; nothing was changed");
-  const skip = await lacking(context, follow.skip);
-  if (count(skip) > demotionSkipsMax) {
-    throw new Error("the standby has too many purged transactions: upgrade its agents");
+  if (ticket?.process !== context.seed) {
+    throw new Error("the agent has restarted; nothing was changed");
   }
-  await context.administration.errant.commitEmpty(skip);
   return await standby.follow({ ...follow, cluster, own: ownOrigins(context) }, {
     expected,
-    until,
+    until: ticket.until,
   });
 }
 

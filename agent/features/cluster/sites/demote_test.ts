@@ -57,14 +57,11 @@ Deno.test("a late demotion keeps the deadline of its preparation", async () => {
   assert.deepEqual(changes.conditions, { expected: "v1", until: ticket.until });
 });
 
-Deno.test("the ticket of an earlier process, or too many unprepared GTIDs, change nothing", async () => {
+Deno.test("the ticket of an earlier process changes nothing", async () => {
   const { context, changes } = oldSite();
   const ticket = { process: 2, until: Infinity };
   await assert.rejects(demoteSite(context, { ...request("b:1"), ticket }), /restarted/);
-  await assert.rejects(demoteSite(context, request("b:1-1001")), /upgrade/);
   assert.deepEqual({ ...changes }, {});
-  await demoteSite(context, request("b:1-1000"));
-  assert.equal(changes.executed, gtids("b:1-1000"));
 });
 
 Deno.test("a site cannot give away the writes that a third site has", async () => {

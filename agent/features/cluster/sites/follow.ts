@@ -17,7 +17,6 @@ import {
   union,
 } from "../../../../mysql/gtid.ts";
 import { callEach } from "../../../transport/rpc/calls.ts";
-import { featureRefusal } from "../../../schemas/features.ts";
 import { encodeSubmitParams } from "../../../schemas/jobs.ts";
 import type { SourceRequest } from "../../../schemas/sites.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
@@ -155,8 +154,6 @@ export class FollowJob {
     using peers = leader && sitePeers(this.#context, request.site);
     const members = await readMemberStatuses(context.peers, ids);
     const sourceMembers = leader && peers && await readMemberStatuses(peers, leader.members);
-    const unsupported = featureRefusal([...members, ...sourceMembers ?? []], "standby");
-    if (unsupported !== null) throw new Error(`Cannot follow the source: ${unsupported}`);
     const local = await readSummary(context.query);
     const source = await readSummary(sourceServer(mysql, request).query);
     const role = leader ? `, the primary of cluster ${leader.cluster}` : "";
@@ -175,7 +172,7 @@ export class FollowJob {
       );
     }
     const problems = plan.clones && plan.problems.length === 0
-      ? await this.#cloneProblems(mysql, members)
+      ? await this.#cloneProblems(mysql)
       : plan.problems;
     if (problems.length > 0) throw new Error(`Cannot follow the source. ${problems.join(". ")}`);
     report(`Plan: ${this.#steps(plan.clones, members, local).join("; ")}`);
@@ -242,10 +239,7 @@ export class FollowJob {
     });
   }
 
-  async #cloneProblems(donor: string, members: readonly NodeStatus[]): Promise<readonly string[]> {
-    // Older voters would demand the discarded transactions.
-    const unsupported = featureRefusal(members, "reseed");
-    if (unsupported !== null) return [`Cannot replace the data, because ${unsupported}`];
+  async #cloneProblems(donor: string): Promise<readonly string[]> {
     const { number: job, signal } = this.#task;
     const control = { signal, report: () => {}, progress: () => {} };
     const options = seedOptions(this.#context, this.#request, donor);

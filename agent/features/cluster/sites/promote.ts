@@ -28,7 +28,6 @@ import { decodeSiteAccess, sitePeers } from "./site_peers.ts";
 import { call, findLeader, readMs, sourceServer } from "./source.ts";
 import { describeSaved } from "../../../../mysql/replication/relay_log_guard.ts";
 import { callEach, type Peers } from "../../../transport/rpc/calls.ts";
-import { featureRefusal } from "../../../schemas/features.ts";
 import { followsAnother } from "./demote.ts";
 import { readHistory } from "./divergence.ts";
 import { missingObjects } from "./missing_objects.ts";
@@ -231,9 +230,10 @@ async function demoteUpstream(
     readonly tokenName: string;
   },
 ): Promise<string | Promoted> {
-  const { left, ticket } = featureRefusal([leader], "reseed") === null
-    ? await call(peers, leader.id, { method: "site.prepare", params: { cluster, skip } })
-    : { left: 0, ticket: undefined };
+  const { left, ticket } = await call(peers, leader.id, {
+    method: "site.prepare",
+    params: { cluster, skip },
+  });
   if (left > 0) {
     return {
       done: false,

@@ -1,16 +1,12 @@
 /** Checks that throw before `cluster follow` or `cluster promote` changes anything. */
-import { count, parse } from "../../../../mysql/gtid.ts";
+import { parse } from "../../../../mysql/gtid.ts";
 import type { Access, Upstream } from "../../../../raft/model/types.ts";
 import type { Config } from "../../../config/config_shape.ts";
-import { featureRefusal } from "../../../schemas/features.ts";
 import type { SiteAccess } from "../../../schemas/sites.ts";
 import type { UpstreamStatus } from "../../../schemas/standby.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
 import { describeDivergence, reseed } from "./divergence.ts";
 import { type DataNotes, describeVerification, foreignGtids } from "./own_data.ts";
-
-/** A demotion itself commits at most this many empty transactions. */
-export const demotionSkipsMax = 1_000n;
 
 export function refuseErase(record: Partial<Access> | undefined): void {
   if (record?.replacedBy ?? record?.upstream?.cluster) {
@@ -87,7 +83,7 @@ export function refuseSkip(
   skip: string,
   leader: NodeStatus,
   { own, begun }: {
-    /** This cluster's UUIDs. Older agents did not store them. */
+    /** This cluster's UUIDs. An upstream that an earlier release stored may lack them. */
     readonly own: readonly string[] | undefined;
     /** The UUIDs that the old site has only from an earlier attempt. */
     readonly begun: ReadonlySet<string>;
@@ -99,6 +95,4 @@ export function refuseSkip(
       `the upstream lacks ${skip}, of which not all began in this cluster; nothing was changed`,
     );
   }
-  const unsupported = featureRefusal([leader], "reseed");
-  if (unsupported !== null && count(parse(skip)) > demotionSkipsMax) throw new Error(unsupported);
 }

@@ -61,8 +61,8 @@ Deno.test("a switch does not make a site with TLS send its token without it, unl
 });
 
 /** This cluster has the UUID b, and an earlier attempt has begun to record c. */
-function skip(short: string, features = ["reseed"]): void {
-  const status = statusOf("east:8801", { features });
+function skip(short: string): void {
+  const status = statusOf("east:8801");
   const leader = { ...status, mysql: { ...status.mysql, executed: gtids("a:1,b:1,c:1") } };
   refuseSkip(gtids(short), leader, { own: [uuid("b")], begun: new Set([uuid("c")]) });
 }
@@ -70,10 +70,4 @@ function skip(short: string, features = ["reseed"]): void {
 Deno.test("a switch does not hide the old site's lost transactions with empty ones", () => {
   assert.throws(() => skip("a:2,b:2"), /lacks.*a:2/);
   assert.doesNotThrow(() => skip("b:2,c:2,d:1"));
-});
-
-Deno.test("an old site that cannot prepare a switch skips at most 1,000 transactions", () => {
-  assert.doesNotThrow(() => skip("d:1-1000", []));
-  assert.throws(() => skip("d:1-1001", []), /upgrade/);
-  assert.doesNotThrow(() => skip("d:1-1001"));
 });

@@ -59,11 +59,9 @@ export function openSites(context: SiteContext, jobs: () => Jobs, resources: Asy
   const methods = serve({
     "site.follow": (request) =>
       refusing(async () => {
-        // A command of 0.4.0 does not send `cleartext`.
-        const site = request.site &&
-          JSON.stringify({ cleartext: false, ...decodeSiteAccess(context, request.site) });
+        if (request.site !== undefined) decodeSiteAccess(context, request.site);
         const sealed = seal(
-          JSON.stringify({ ...request, site }),
+          JSON.stringify(request),
           sealing(),
           randomBytes(SEAL_NONCE_BYTES),
         );

@@ -44,7 +44,7 @@ import type { NodeMemory } from "../../../state/store.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { promotionBlocker } from "../../../diagnosis/registry/effects.ts";
 import type { Cooldown } from "../../mysql/watch/cooldown.ts";
-import { features } from "../../../schemas/features.ts";
+import { features } from "../../../schemas/previous_release.ts";
 
 export interface SnapshotContext {
   readonly config: Config;
