@@ -1,12 +1,7 @@
-/** Renamed commands and flags keep working under their released names, which are not shown. */
+/** A command of radondb/xenon keeps working under its name there, which is not shown. */
 import assert from "node:assert/strict";
 import { complete } from "./completion/complete.ts";
 import { buildTree, parseArguments } from "./program.ts";
-
-const renamed = [
-  { parent: ["mysql"], former: "takenback", name: "rewound" },
-  { parent: ["cluster", "status"], former: "--wait-leader", name: "--wait-primary" },
-];
 
 function helpOf(...path: readonly string[]): string {
   const parsed = parseArguments(["help", ...path]);
@@ -20,28 +15,12 @@ function completions(...words: readonly string[]): readonly string[] {
   return completion.candidates.map(({ value }) => value);
 }
 
-for (const { parent, former, name } of renamed) {
-  Deno.test(`${parent.join(" ")} ${former} is a hidden alias of ${name}`, () => {
-    const parsed = parseArguments([...parent, name, "-o", "json"]);
-    assert.equal(parsed.kind, "command");
-    const alias = parseArguments([...parent, former, "-o", "json"]);
-    assert.equal(alias.kind, "command");
-    assert.equal(alias.target.name(), parsed.target.name());
-    assert.deepEqual({ ...alias.target.opts(), ...parsed.target.opts() }, alias.target.opts());
-    assert.ok(helpOf(...parent).includes(name));
-    assert.ok(!helpOf(...parent).includes(former));
-    assert.deepEqual(completions(...parent, former), []);
-    assert.deepEqual(completions(...parent, former, "-o", "j"), ["json"]);
-  });
-}
-
-Deno.test("help for an alias shows only the current name", () => {
-  assert.equal(helpOf("mysql", "takenback"), helpOf("mysql", "rewound"));
-  assert.doesNotMatch(helpOf("mysql", "rewound"), /takenback/);
-});
-
-Deno.test("an alias conflicts with the same options as its current name", () => {
-  for (const flag of ["--wait-leader", "--wait-primary"]) {
-    assert.equal(parseArguments(["cluster", "status", flag, "--watch"]).kind, "usageError", flag);
-  }
+Deno.test("mysql shutdown is a hidden alias of mysql stop", () => {
+  const alias = parseArguments(["mysql", "shutdown", "--force"]);
+  assert.equal(alias.kind, "command");
+  assert.equal(alias.target.name(), "stop");
+  assert.doesNotMatch(helpOf("mysql"), /shutdown/);
+  assert.equal(helpOf("mysql", "shutdown"), helpOf("mysql", "stop"));
+  assert.deepEqual(completions("mysql", "shutdown"), []);
+  assert.deepEqual(completions("mysql", "shutdown", "--fo"), ["--force"]);
 });

@@ -18,7 +18,7 @@ export type Declaration = (parent: Tree, select: (invocation: Invocation) => voi
 
 interface CommandHelp {
   readonly name: string;
-  /** A former name. It keeps working, but is not shown. */
+  /** radondb/xenon's name. It works, but is not shown. */
   readonly alias?: string;
   /** Also runs if only its group is named. */
   readonly isDefault?: boolean;

@@ -57,8 +57,6 @@ export interface Services {
   writePrivate(path: string, text: string, how: { readonly replace: boolean }): Promise<void>;
   /** Never overwrites a file. */
   writeArchive(path: string, archive: Archive): Promise<void>;
-  /** Atomically replaces a file, and keeps its mode and owner. */
-  replaceInPlace(path: string, text: string): Promise<void>;
   /** Terminal output for streaming progress. */
   openScreen(): Promise<Screen>;
   /** Terminal output that is redrawn in place. */

@@ -186,7 +186,7 @@ function prepare(tree: Tree, output: OutputConfiguration): void {
     showGlobalOptions: true,
     // Names only: arguments would leave no room for the descriptions.
     subcommandTerm: (command) => command.name(),
-    // Aliases are former names. They keep working but are not shown.
+    // Aliases are radondb/xenon's names. They work but are not shown.
     commandUsage: (command) => `${nameOf(command)} ${command.usage()}`,
     // Omit "(default: false)" on flags.
     optionDescription: (option) =>

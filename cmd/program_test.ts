@@ -113,7 +113,6 @@ function servicesOf(cluster = createFakeCluster({})) {
     checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
     readVipPrivileges: () =>
       Promise.resolve({ access: "direct", user: "root", announces: "works" }),
-    replaceInPlace: () => Promise.resolve(),
     writePrivate: () => Promise.resolve(),
     openAuthority: () => Promise.reject(new Error("not used")),
     openStoppedState: () => Promise.reject(new Error("its agent runs")),

@@ -92,13 +92,13 @@ source_version() {
   sed -n 's/^  "version": "\(.*\)",$/\1/p' package.json
 }
 
-# What a build reports, such as 0.4.0-dev+1a2b3c4d. Outside a git checkout the commit is unknown and omitted.
+# What a build reports, such as 1.2.0-dev+1a2b3c4d. Outside a git checkout the commit is unknown and omitted.
 build_version() {
   commit=$(git --git-dir=.git describe --always --abbrev=8 --exclude='*' --dirty=.modified 2>/dev/null || true)
   echo "$(source_version)${commit:++$commit}"
 }
 
-# dpkg and rpm sort 0.4.0~dev before 0.4.0.
+# dpkg and rpm sort 1.2.0~dev before 1.2.0.
 package_version() {
   source_version | tr - '~'
 }

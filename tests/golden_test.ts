@@ -36,7 +36,6 @@ async function printed(
       checkFiles: () => Promise.resolve({ problems: [], warnings: [] }),
       readVipPrivileges: () =>
         Promise.resolve({ access: "direct", user: "root", announces: "works" }),
-      replaceInPlace: () => Promise.resolve(),
       writePrivate: () => Promise.resolve(),
       openAuthority: () => Promise.reject(new Error("not used")),
       openStoppedState: () => Promise.reject(new Error("its agent runs")),

@@ -40,7 +40,7 @@ export interface BuildOptions
   readonly renewPassword: DatabaseOptions["renewPassword"];
   /** The configuration fingerprint that other members compare with their own. */
   readonly fingerprint: () => ConfigFingerprint;
-  /** Open if [vip] replaces hooks that release 0.7.0 would run, for a user without capabilities. */
+  /** Open if [vip] replaces a radondb/xenon file's hooks, for a user without capabilities. */
   readonly hookAccess: VipAccess | null;
   readonly pendingSettings?: () => readonly string[];
 }

@@ -81,8 +81,6 @@ export interface DetailedConfig extends Valid {
   readonly values: Values;
   /** The keys that the file sets. */
   readonly given: ReadonlySet<string>;
-  /** Those whose value is written in another form than in `values`, such as "3s" for 3000. */
-  readonly converted: ReadonlySet<string>;
   readonly paths?: HostPaths;
 }
 
@@ -124,7 +122,6 @@ export function readConfigText(typed: string, keepsHooks = false): DetailedResul
     settings.map((setting) => [setting.path, setting.fallback]),
   );
   const given = new Set<string>();
-  const converted = new Set<string>();
   const take = (section: string, name: string, written: unknown) => {
     const path = `${section}.${name}`;
     const setting = findSetting(path);
@@ -144,7 +141,6 @@ export function readConfigText(typed: string, keepsHooks = false): DetailedResul
     if (value !== null) {
       const warning = unitWarning(setting, written);
       if (warning !== null) report(warnings, setting.path, warning);
-      if (value !== written) converted.add(setting.path);
       return values.set(setting.path, value);
     }
     const found = setting.secret ? "another kind of value" : JSON.stringify(written).slice(0, 60);
@@ -170,7 +166,7 @@ export function readConfigText(typed: string, keepsHooks = false): DetailedResul
   const byLine = (left: ConfigMessage, right: ConfigMessage) => left.line - right.line;
   return problems.length > 0
     ? { kind: "wrong", problems: problems.sort(byLine) }
-    : { kind: "config", config, values, given, converted, warnings: warnings.sort(byLine) };
+    : { kind: "config", config, values, given, warnings: warnings.sort(byLine) };
 }
 
 /** Accepts a radondb/xenon file that converts without corrections. */

@@ -13,7 +13,6 @@ import { setJsonKey } from "./lenient_json.ts";
 
 export interface Wanted {
   readonly section: string;
-  /** The released name, so that the file still loads after a downgrade. */
   readonly name: string;
   readonly value: Value;
   /** The value as TOML, if it was typed with a suffix or as an array. */
@@ -48,7 +47,7 @@ export function readWanted(path: string, typed: string): Wanted | Refused {
     const fix = "edit the configuration file on that host, then run xenon config reload";
     return { refused: `${path} is specific to one host: ${fix}` };
   }
-  const { section, name, alias, wanted } = setting;
+  const { section, name, wanted } = setting;
   // The shell may have removed the quotes of the items.
   const items = setting.split && /^\s*\[(.*)\]\s*$/.exec(typed)?.[1]?.replace(/["']/g, "");
   const value = readValue(setting, items === undefined ? typed : setting.split?.(items));
@@ -61,7 +60,7 @@ export function readWanted(path: string, typed: string): Wanted | Refused {
   const warning = unitWarning(setting, typed);
   return {
     section,
-    name: alias ?? name,
+    name,
     value,
     ...(hasSuffix || items !== undefined) && { toml: formatValue(value, setting) },
     ...warning !== null && { warning },
@@ -124,29 +123,14 @@ function editToml(text: string, wanted: Wanted): string {
 }
 
 function editJson(text: string, wanted: Wanted): string {
-  const names = [wanted.name, findSetting(pathOf(wanted))?.name ?? wanted.name];
+  const names = [findSetting(pathOf(wanted))?.alias ?? wanted.name, wanted.name];
   return setJsonKey(text, { ...wanted, names });
 }
 
-function pathOf({ section, name }: Wanted): string {
-  return `${section}.${name}`;
-}
-
-/** Rewrites suffixes and arrays as the numbers and strings that versions up to 0.3.0 read. */
-export function downgradeValues(text: string): { readonly text: string } | Refused {
-  const before = readConfigText(text);
-  if (before.kind === "wrong") return { refused: hasErrors };
-  let edited = text;
-  for (const { section, name, alias, path } of settings) {
-    const value = before.converted.has(path) ? before.values.get(path) ?? null : null;
-    if (value !== null) {
-      edited = replaceValue(edited, { section, name: alias ?? name, value }) ?? edited;
-    }
-  }
-  const after = readConfigText(edited);
-  const complete = after.kind === "config" && after.converted.size === 0 &&
-    [...before.values].every(([key, old]) => after.values.get(key) === old);
-  return complete ? { text: edited } : { refused: "it uses TOML syntax that xenon cannot edit" };
+/** The `Setting.path` of the key. */
+function pathOf({ section, name }: Pick<Wanted, "section" | "name">): string {
+  const path = `${section}.${name}`;
+  return findSetting(path)?.path ?? path;
 }
 
 const scalarValue = /"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|[^\s#"'[{][^\s#]*/.source;
@@ -162,7 +146,7 @@ function replaceValue(
   { section, name, value, toml = formatValue(value) }: Wanted,
 ): string | null {
   const places = findPlaces(normalizeToml(text));
-  const path = `${section}.${name}`;
+  const path = pathOf({ section, name });
   const line = (places.get(path) ?? places.get(displayName(path)))?.line;
   if (line === undefined) return null;
   const head = splitLines(text).slice(0, line - 1).join("");

@@ -48,14 +48,14 @@ Deno.test("a value that would keep an agent from starting is refused", () => {
   assert.match(edit(`${server}[log]\nlevle = "INFO"\n`, "log.level", "DEBUG"), /config check/);
 });
 
-Deno.test("a renamed key keeps its spelling in the file, and is added under its released name", () => {
+Deno.test("a renamed key keeps its spelling in the file, and is added under its current name", () => {
   const names = ["max-missed-pings", "admit-defeat-ping-count"];
   for (const typed of names) {
     for (const written of names) {
       const text = `[mysql]\n${written} = 2\n`;
       assert.equal(edit(text, `mysql.${typed}`, "3"), text.replace("2", "3"));
     }
-    assert.equal(edit("[mysql]\n", `mysql.${typed}`, "3"), `[mysql]\n${names[1]} = 3\n`);
+    assert.equal(edit("[mysql]\n", `mysql.${typed}`, "3"), `[mysql]\n${names[0]} = 3\n`);
   }
 });
 

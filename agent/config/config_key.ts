@@ -5,8 +5,7 @@ import { splitList } from "../../lib/text.ts";
 import { formatQuantity, parseQuantity, type Unit, units } from "../../lib/units.ts";
 
 /**
- * A value in the form that every release reads, which RPC and JSON use: a duration or size is a
- * number, and a list is one string.
+ * A value as RPC and JSON have it: a duration or size is a number, and a list is one string.
  */
 export type Value = string | number | boolean;
 
@@ -70,7 +69,7 @@ export class Key<T> {
     return this.#with({ secret: true });
   }
 
-  /** The name under which the key was released. Files may use either; RPC and JSON use this one. */
+  /** A second name. Files may use either; RPC and JSON output use this one. */
   alias(alias: string): Key<T> {
     return this.#with({ alias });
   }
@@ -228,7 +227,7 @@ export function withUnit(spec: KeySpec | undefined, value: Value): Value {
     : value;
 }
 
-/** The value as TOML, with a suffix or as an array. Without a key, in the form of older releases. */
+/** The value as TOML, with a suffix or as an array. Without a key, a plain number or string. */
 export function formatValue(value: Value, spec?: KeySpec): string {
   if (spec?.split) {
     return `[${spec.split(String(value)).map((item) => formatValue(item)).join(", ")}]`;

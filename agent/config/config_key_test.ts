@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { readConfigText } from "./config.ts";
-import { downgradeValues, editSetting, readWanted } from "./config_edit.ts";
+import { editSetting, readWanted } from "./config_edit.ts";
 import { hook } from "./config_key.ts";
 
 const withUnits = `[raft]
@@ -37,15 +37,6 @@ hold-limit-mb = 51200
 Deno.test("units and arrays yield the same values as numbers and strings", () => {
   assert.deepEqual(read(withUnits).values, read(withoutUnits).values);
   assert.deepEqual([...read(withUnits).warnings, ...read(withoutUnits).warnings], []);
-});
-
-Deno.test("downgradeValues() rewrites only units and arrays", () => {
-  for (const end of ["\n", "\r\n"]) {
-    const text = withoutUnits.replaceAll("\n", end);
-    assert.deepEqual(downgradeValues(withUnits.replaceAll("\n", end)), { text });
-    assert.deepEqual(downgradeValues(text), { text });
-  }
-  assert.ok("refused" in downgradeValues('raft = { max-lag = "5s" }'));
 });
 
 Deno.test("an implausible bare number keeps its meaning, with a warning", () => {

@@ -459,7 +459,7 @@ export interface Setting extends KeySpec, Pick<Key<unknown>, "convert"> {
   readonly section: string;
   /** Its field in the section of `Config`. */
   readonly field: string;
-  /** `section.key` with the released name: identifies the key in code, RPC and JSON. */
+  /** `section.key` with the alias, if it has one: identifies the key in code, RPC and JSON. */
   readonly path: string;
 }
 

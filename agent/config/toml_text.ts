@@ -16,8 +16,8 @@ export function renderSettings(settings: Settings, head?: string): string {
     );
     if (present.length > 0) lines.push("", `[${section}]`);
     for (const setting of present) {
-      const { path, name, alias } = setting;
-      lines.push(`${alias ?? name} = ${formatValue(settings.get(path) ?? "", setting)}`);
+      const { path, name } = setting;
+      lines.push(`${name} = ${formatValue(settings.get(path) ?? "", setting)}`);
     }
   }
   return `${lines.join("\n")}\n`;

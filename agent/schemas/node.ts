@@ -98,8 +98,6 @@ export type Reloaded = v.InferOutput<typeof reloadedSchema>;
 export const setParams = v.object({
   key: v.pipe(v.string(), v.maxLength(200)),
   value: v.pipe(v.string(), v.maxLength(4096)),
-  /** The same value as the operator typed it, which versions up to 0.3.0 may not accept. */
-  typed: v.optional(v.pipe(v.string(), v.maxLength(4096))),
   write: v.boolean(),
 });
 

@@ -85,7 +85,7 @@ Deno.test("cluster status --wait prints the last status, and fails after a timeo
     vain.stderr,
     /^xenon: Timed out after 2 s waiting for a healthy cluster: 192\.168\.0\.109:8801 is LEARNER: copying; next: /,
   );
-  const leads = await run(["cluster", "status", "--wait-leader"], { env, services });
+  const leads = await run(["cluster", "status", "--wait-primary"], { env, services });
   assert.deepEqual([leads.code, leads.stderr], [exitCodes.ok, ""]);
 });
 

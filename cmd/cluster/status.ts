@@ -1,5 +1,4 @@
 /** The read-only `cluster` commands: status, gtid, mysql, raft and xenon. */
-import { Option } from "@commander-js/extra-typings";
 import { encodeKeys, toReleased } from "../../agent/schemas/released_keys.ts";
 import { gather, waitUntil } from "../../procedures/gather.ts";
 import {
@@ -125,11 +124,6 @@ function statusOptions(line: CommandLine) {
     .option(
       "--wait-primary",
       "Wait until a primary serves clients (up to --timeout, default 60 s)",
-    )
-    .addOption(
-      new Option("--wait-leader", "Former name of --wait-primary").hideHelp().implies({
-        waitPrimary: true,
-      }),
     )
     .addOption(watchOption().conflicts(["wait", "waitPrimary"]));
 }

@@ -1,6 +1,5 @@
-/** `xenon config`, and its commands for local files: `check`, `show`, `convert` and `downgrade`. */
+/** `xenon config`, and its commands for local files: `check`, `show` and `convert`. */
 import { type FileFindings, readConfigText } from "../../agent/config/config.ts";
-import { downgradeValues } from "../../agent/config/config_edit.ts";
 import { withUnit } from "../../agent/config/config_key.ts";
 import { displayName, findSetting } from "../../agent/config/config_schema.ts";
 import { type EffectiveSetting, effectiveSettings } from "../../agent/config/effective_settings.ts";
@@ -35,7 +34,6 @@ import { exampleCommand } from "./example.ts";
 import { haproxyCommand } from "./haproxy.ts";
 import { reloadCommand } from "./reload.ts";
 import { setCommand } from "./set.ts";
-import { whyNoRollback } from "./rollback.ts";
 
 const check = command({
   name: "check",
@@ -103,46 +101,11 @@ const convert = command({
   },
 });
 
-const downgrade = command({
-  name: "downgrade",
-  description:
-    "Check that a rollback is possible, and rewrite units and arrays for versions up to 0.3.0",
-  examples: ["xenon config downgrade"],
-  async run({ env, services, config }) {
-    const { path, text } = await findConfig(env, config);
-    const reason = await whyNoRollback(env, config);
-    if (reason !== null) {
-      throw new CommandError(`Cannot roll back now: ${reason}`, {
-        next:
-          "bring the missing servers back or finish their replacement, run xenon status --wait, and repeat the command",
-      });
-    }
-    const edited = downgradeValues(text);
-    if ("refused" in edited) {
-      throw new CommandError(`Cannot rewrite ${path}: ${edited.refused}`, {
-        next: "edit it by hand, with the values of xenon config show -o wide",
-      });
-    }
-    if (edited.text === text) return success(`${path} has no units or arrays\n`);
-    await services.replaceInPlace(path, edited.text);
-    return success(`Rewrote ${path}; no setting changed\n`);
-  },
-});
-
 export const configCommand = group({
   name: "config",
   description: "Check, show and change the agent's configuration",
   examples: ["xenon config check", "xenon config convert xenon.json"],
-  commands: [
-    check,
-    show,
-    reloadCommand,
-    setCommand,
-    exampleCommand,
-    haproxyCommand,
-    convert,
-    downgrade,
-  ],
+  commands: [check, show, reloadCommand, setCommand, exampleCommand, haproxyCommand, convert],
 });
 
 function withFile(line: CommandLine) {
@@ -298,9 +261,6 @@ export async function differences(cluster: Cluster, deadlineMs: number): Promise
 
 /** A value that is derived on every node differs only because another setting does. */
 function differ(own: readonly (EffectiveSetting | undefined)[]): boolean {
-  // An older agent lacks the newer settings, which matters only where one has been set.
-  const isSet = own.some((setting) => setting?.origin === "file");
-  const compared = own.filter((setting) => isSet || setting !== undefined);
-  const values = new Set(compared.map((setting) => setting?.value ?? null));
+  const values = new Set(own.map((setting) => setting?.value ?? null));
   return values.size > 1 && own.some((setting) => setting?.origin !== "derived");
 }

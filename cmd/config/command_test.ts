@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { readConfigText } from "../../agent/config/config.ts";
 import { effectiveSettings } from "../../agent/config/effective_settings.ts";
-import { encodeState } from "../../agent/state/codec.ts";
 import {
   createFakeCluster,
   type FakeNode,
@@ -12,7 +11,6 @@ import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
 import { exitCodes } from "../exit.ts";
 import type { FileFindings, Services } from "../ports.ts";
 import { run } from "../program.ts";
-import { whyNoRollback } from "./rollback.ts";
 
 const good = '[server]\nendpoint = "127.0.0.1:8801"\n[mysql]\npasswd = "s3cret"\n';
 const fine: FileFindings = { problems: [], warnings: [] };
@@ -175,14 +173,13 @@ vip.address: "" -> "10.0.0.9", effective after an agent restart
 });
 
 Deno.test("config reload --all reports each node, including failures", async () => {
-  const old = 'knows no method "node.reload"';
-  const { code, stdout, stderr } = await reload("config reload --all", [taken, refused, old]);
+  const { code, stdout, stderr } = await reload("config reload --all", [taken, refused, "is busy"]);
   assert.equal(code, exitCodes.failed);
   const [first = "", second = "", third = ""] = guideNodes;
   assert.ok(stdout.startsWith(`${first} log.level: "INFO" -> "DEBUG"`));
   assert.ok(stdout.includes(`${second} problem: ${path}:4:1 raft.witnes: Unknown\n`));
   assert.match(stderr, new RegExp(`^${second}: Cannot use the config .*: it has one problem`));
-  assert.match(stderr, new RegExp(`^${third}: Cannot reload .* knows no method.*restart`, "m"));
+  assert.match(stderr, new RegExp(`^${third}: Cannot reload .* is busy`, "m"));
   assert.match(stderr, /^xenon: Cannot reload the configuration on 2 of 3 nodes; next: /m);
   const json = JSON.parse((await reload("config reload --all -o json", [taken, refused])).stdout);
   assert.deepEqual(json.nodes.map(({ good }: { good: boolean }) => good), [true, false, false]);
@@ -198,7 +195,7 @@ Deno.test("config show --all lists the settings that differ between nodes", asyn
   const first = told('[server]\nendpoint = "10.0.0.1:8801"\n');
   const slow = told('[raft]\nelection-timeout = 3000\n[mysql]\npasswd = "s3cret"\n');
   const line = "config show --all -o tsv";
-  const { code, stdout, stderr } = await ask(line, "node.settings", [first, slow, "is older"]);
+  const { code, stdout, stderr } = await ask(line, "node.settings", [first, slow, "is busy"]);
   assert.deepEqual([code, stdout], [
     exitCodes.partial,
     `Setting\t${guideNodes[0]}\t${guideNodes[1]}
@@ -206,26 +203,5 @@ raft.election-timeout\t1000\t3000
 mysql.passwd\t\t(hidden)
 `,
   ]);
-  assert.match(stderr, /Cannot read the settings of .*: is older$/m);
-  const older = { settings: first.settings.filter(({ key }) => key !== "min-acknowledgements") };
-  const same = await ask("config show --all", "node.settings", [first, first, older]);
-  assert.deepEqual([same.code, same.stdout], [0, "All settings are the same on these nodes\n"]);
-});
-
-Deno.test("a rollback to 0.8.0 is refused only during a replacement under a record", async () => {
-  const filesWith = (vacancy: boolean): Record<string, string> => ({
-    "/etc/xenon/xenon.toml": `${good}[raft]\nmeta-datadir = "/meta"\n`,
-    "/meta/state.json": encodeState({
-      durable: { membership: { reduced: { leader: "a" }, vacancy } },
-    }),
-  });
-  const { code, stderr } = await xenon("config downgrade", { files: filesWith(true) });
-  assert.notEqual(code, exitCodes.ok);
-  assert.match(stderr, /being replaced.*0\.8\.0 and earlier/s);
-  for (const vacancy of [true, false]) {
-    const env = createFakeEnvironment({
-      readText: (path) => Promise.resolve(filesWith(vacancy)[path]),
-    });
-    assert.equal(await whyNoRollback(env, undefined, "0.8.0") !== null, vacancy);
-  }
+  assert.match(stderr, /Cannot read the settings of .*: is busy$/m);
 });

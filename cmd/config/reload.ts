@@ -1,5 +1,4 @@
 /** `config reload`: makes agents reread their files, and prints what changed. */
-import { agentControl } from "../../agent/config/agent_control.ts";
 import { countProblems, describeFinding } from "../../agent/config/findings.ts";
 import {
   describeSettingChange,
@@ -52,7 +51,7 @@ async function reloadOne(cluster: Cluster, id: string, deadlineMs: number): Prom
   const answer = await callPeer(cluster, id, { method: "node.reload", params: {}, deadlineMs });
   if ("failed" in answer) {
     const action = `reload the configuration of "${id}"`;
-    const next = `if the agent is an older version, restart it with ${agentControl().restart}`;
+    const next = "correct that, and repeat the command";
     return { id, reloaded: null, failed: callError(id, answer.failed, { action, next }) };
   }
   const reloaded = answer.ok;

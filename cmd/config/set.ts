@@ -47,16 +47,12 @@ export const setCommand = command({
       ? await requireAllMembers(cluster, key, queryDeadlineMs(context))
       : [cluster.local];
     const deadlineMs = changeDeadlineMs(context);
-    // Older agents know only the released name of a key, and neither suffixes nor arrays.
-    const released = { key: `${wanted.section}.${wanted.name}`, value: String(wanted.value) };
     const call = (write: boolean) =>
-      ({ method: "node.set", params: { ...released, typed: value, write }, deadlineMs }) as const;
+      ({ method: "node.set", params: { key, value, write }, deadlineMs }) as const;
     const previews = await callEach(cluster, ids, call(false));
     const failures = failuresIn(previews);
     if (failures.length > 0) {
-      const next =
-        "correct them (upgrade any agent that does not support the command), then try again";
-      throw nothingChanged(key, failures, next);
+      throw nothingChanged(key, failures, "correct them, then try again");
     }
     const answers = valuesIn(previews);
     const due = answers.filter(({ from, to }) => from !== to);

@@ -95,8 +95,3 @@ Deno.test("a secret never leaves this host", async () => {
   assert.match(stderr, /is specific to one host/);
   assert.doesNotMatch(stderr, /s3cret/);
 });
-
-Deno.test("a renamed key is sent under its released name, which older agents know", async () => {
-  const { writes } = await xenon("config set mysql.max-missed-pings 3 --yes");
-  assert.deepEqual(writes.map(({ params }) => params["key"]), ["mysql.admit-defeat-ping-count"]);
-});

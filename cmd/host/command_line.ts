@@ -7,7 +7,6 @@ import { openCluster } from "./cluster.ts";
 import { createEnvironment, leaveClosedDirectory, writePrivate } from "./environment.ts";
 import { openRemote } from "./remote.ts";
 import { openPages, openScreen, print } from "./terminal.ts";
-import { replaceInPlace } from "../../lib/files.ts";
 import { readOwnCa } from "../../agent/transport/tls/ca_key.ts";
 import { readConfig } from "../lookup.ts";
 
@@ -22,13 +21,6 @@ export async function runCommandLine(args: readonly string[], version: string): 
   }
   if (args[0] === "__before-removal") {
     return await (await import("./removal.ts")).prepareRemoval(createEnvironment(version));
-  }
-  if (args[0] === "__before-rollback") {
-    await (await import("../config/rollback.ts")).warnOfRollback(
-      createEnvironment(version),
-      args[1],
-    );
-    return 0;
   }
   if (args[0] === "__after-installation") {
     return await (await import("./install/run.ts")).handOverToPackage(createEnvironment(version));
@@ -57,7 +49,6 @@ export async function runCommandLine(args: readonly string[], version: string): 
       writePrivate,
       writeArchive: async (path, archive) =>
         (await import("./archive.ts")).writeArchive(path, archive),
-      replaceInPlace,
       openScreen: () => Promise.resolve(openScreen()),
       openPages: () => Promise.resolve(openPages()),
       openSetup: async () => (await import("./setup.ts")).openSetup(),

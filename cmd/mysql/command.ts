@@ -30,7 +30,6 @@ export const mysqlCommand = group({
       ...copyCommands,
       command({
         name: "rewound",
-        alias: "takenback",
         description: "List unacknowledged transactions that were rewound after a failover",
         examples: [
           "xenon mysql rewound",

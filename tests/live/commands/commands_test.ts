@@ -63,7 +63,7 @@ Deno.test("the commands of the executable show the state of a cluster", async (t
 async function showsCluster(cluster: Cluster, leader: ClusterNode): Promise<void> {
   const { well, column } = operator(leader);
   await well("cluster status --wait");
-  await well("cluster status --wait-leader");
+  await well("cluster status --wait-primary");
   const table = await well("cluster status");
   assert.match(table, /\(3 rows\)\nn=3 q=2 k=1: 3\/3 voters healthy/);
   for (const { id } of cluster.nodes) assert.ok(table.includes(`| ${id} `), table);
@@ -175,7 +175,7 @@ async function showsProblems(cluster: Cluster, leader: ClusterNode): Promise<voi
 
   // Without a quorum, the leader fences its server and steps down.
   await waitFor(async () => (await leader.status())?.role !== "LEADER");
-  const vain = await run(leader, "cluster status --wait-leader --timeout 2");
+  const vain = await run(leader, "cluster status --wait-primary --timeout 2");
   assert.equal(vain.code, 1);
   const away = cluster.nodes.filter((node) => node !== leader).map(({ id }) => id).sort().join(
     " or ",

@@ -102,7 +102,7 @@ async function rewinds(cluster: NamespaceCluster<PackagedNode>): Promise<void> {
   const gtid = await crashWhileCommitting(cluster, former);
   await cluster.waitHealthy();
   assert.match(
-    (await former.xenon(["mysql", "takenback"])).stdoutTail,
+    (await former.xenon(["mysql", "rewound"])).stdoutTail,
     new RegExp(gtid),
   );
 

@@ -8,12 +8,10 @@ import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
-import { skippable } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { accounts } from "../../lab/hosts/packaged_data.ts";
 import { documentedOptions, ownOptionFile, packagedFiles } from "../../lab/hosts/packaged_files.ts";
 import { furnish, unpackedBeside } from "../../lab/hosts/packaged_host.ts";
-import { rollBack, upgradeAgain, whyNoRollback } from "./rollback.ts";
 import { address, SystemdHost, whyNoSystemd } from "./systemd_host.ts";
 
 const built = new URL("../../../dist/xenon.deb", import.meta.url).pathname;
@@ -59,7 +57,6 @@ async function serve(test: Deno.TestContext): Promise<void> {
     "a hung or dead agent is restarted, and a stopped one is not": supervise,
     "its log is rotated": rotate,
     "after an upgrade, a new agent runs and writes succeed": upgrade,
-    "the documented rollbacks to 0.2.0 and 0.1.0 work": rollBackAndForth,
     "MySQL was never restarted": async () => {
       assert.equal(await mainPid(host, "mysql"), server);
     },
@@ -68,8 +65,7 @@ async function serve(test: Deno.TestContext): Promise<void> {
     ...exists(builtForRedHat) ? { "the Red Hat package behaves the same": useRpm } : {},
   };
   for (const [name, step] of Object.entries(steps)) {
-    const skipped = skippable(name, step === rollBackAndForth ? await whyNoRollback() : null);
-    if (!await test.step({ ...skipped, fn: () => step(host) }) && !skipped.ignore) break;
+    if (!await test.step(name, () => step(host))) break;
   }
 }
 
@@ -123,17 +119,6 @@ async function upgrade(host: SystemdHost): Promise<void> {
   await repack(host.path("/root/next.deb"));
   await host.must("dpkg -i /root/next.deb");
   assert.notEqual(await mainPid(host, "xenon"), agent);
-  await takesWrites(host);
-}
-
-async function rollBackAndForth(host: SystemdHost): Promise<void> {
-  await host.must("sed -i /^warm-interval/d /etc/xenon/xenon.toml");
-  await host.must("xenon config downgrade");
-  for (const version of ["0.2.0", "0.1.0"] as const) {
-    await rollBack(host, version);
-    await takesWrites(host);
-  }
-  await upgradeAgain(host, "/root/next.deb");
   await takesWrites(host);
 }
 

@@ -1,4 +1,4 @@
-/** The names that scripts, monitoring and older agents use, compared with the sources of the last release. */
+/** The documented names that scripts and monitoring use, compared with the sources of the last release. */
 import assert from "node:assert/strict";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { Setting } from "../../../agent/config/config_schema.ts";
@@ -6,7 +6,7 @@ import { isRecord } from "../../../lib/json.ts";
 import { skippable } from "../../programs.ts";
 import { listFiles } from "../../tidy_lists.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { releasedVersions, unpackRelease, whyReleaseMissing } from "../support/releases.ts";
+import { unpackRelease, whyReleaseMissing } from "../support/releases.ts";
 
 /** Files are found by the end of their path, because directories move between releases. */
 class Sources {
@@ -44,8 +44,8 @@ const kinds: Record<string, (sources: Sources) => string[] | Promise<string[]>> 
     return settings.flatMap(({ section, name, path }: Setting) => [`${section}.${name}`, path])
       .concat(Object.keys(retiredKeys));
   },
-  "RPC methods, API routes and their keys": async (sources) =>
-    (await wireFields(sources)).map(({ path }) => path),
+  "API routes and their keys": async (sources) =>
+    (await apiFields(sources)).map(({ path }) => path),
   "HTTP paths without credentials": async (sources) => [
     ...(await sources.load("status/endpoints.ts")).endpointsOf().keys(),
     ...Object.values((await sources.load("join/exchange.ts")).joinPaths),
@@ -60,7 +60,10 @@ const kinds: Record<string, (sources: Sources) => string[] | Promise<string[]>> 
   ],
 };
 
-const version = releasedVersions.at(-1)!;
+const version = "0.9.0";
+
+/** The rollback, and two aliases that the manual did not show. */
+const removed = /^xenon (config downgrade|mysql takenback|cluster status --wait-leader)\b/;
 
 Deno.test(
   skippable(`the names of ${version} still exist`, await whyReleaseMissing(version)),
@@ -73,13 +76,14 @@ Deno.test(
       await test.step(kind, async () => {
         const names = new Set(await namesIn(released));
         assert.notEqual(names.size, 0);
-        assert.deepEqual([...names.difference(new Set(await namesIn(current)))], []);
+        const missing = [...names.difference(new Set(await namesIn(current)))];
+        assert.deepEqual(missing.filter((name) => !removed.test(name)), []);
       });
     }
-    await test.step("new keys of released RPC messages and API requests are optional", async () => {
-      const known = new Set((await wireFields(released)).map(({ path }) => path));
-      const added = (await wireFields(current)).filter(({ path, requiredIn = "" }) =>
-        !known.has(path) && known.has(requiredIn) && !/^(GET|POST) \S+ result/.test(path)
+    await test.step("new keys of released API requests are optional", async () => {
+      const known = new Set((await apiFields(released)).map(({ path }) => path));
+      const added = (await apiFields(current)).filter(({ path, requiredIn = "" }) =>
+        !known.has(path) && known.has(requiredIn) && !/^\w+ \S+ result/.test(path)
       );
       assert.deepEqual(added.map(({ path }) => path), []);
     });
@@ -124,21 +128,15 @@ interface Field {
   readonly requiredIn?: string;
 }
 
-async function wireFields(sources: Sources): Promise<Field[]> {
-  const { methods } = await sources.load("schemas/methods.ts");
+async function apiFields(sources: Sources): Promise<Field[]> {
   const { routes, apiPrefix } = await sources.load("api/routes.ts");
   const message = (schema: Schema, path: string) => [{ path }, ...fieldsOf(schema, path)];
   const call = (name: string, request: Schema, result: Schema) =>
     message(request, `${name} request`).concat(message(result, `${name} result`));
-  return [
-    ...Object.keys(methods).flatMap((name) =>
-      call(name, methods[name].params, methods[name].result)
-    ),
-    ...Object.keys(routes).flatMap((name) => {
-      const { method, path, input, result } = routes[name];
-      return call(`${method} ${apiPrefix}${path}`, input, result);
-    }),
-  ];
+  return Object.keys(routes).flatMap((name) => {
+    const { method, path, input, result } = routes[name];
+    return call(`${method} ${apiPrefix}${path}`, input, result);
+  });
 }
 
 function fieldsOf(schema: Schema, parent: string): Field[] {

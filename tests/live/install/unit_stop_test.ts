@@ -302,7 +302,7 @@ async function noSuccessor(host: SystemdHost): Promise<void> {
 
 async function noAgent(host: SystemdHost): Promise<void> {
   await host.must(
-    `systemctl start db2 db3; ${second.xenon} cluster status --wait-leader --timeout 100 || [ $? = 3 ]
+    `systemctl start db2 db3; ${second.xenon} cluster status --wait-primary --timeout 100 || [ $? = 3 ]
     ${first.xenon} mysql start`,
   );
   await makePrimary(host, first);
@@ -322,7 +322,7 @@ async function stopWhileCommitWaits(host: SystemdHost, row: number): Promise<voi
 
 /** The new primary, which the history must show as the result of a switchover. */
 async function switchedFrom(host: SystemdHost, former: Member): Promise<Member> {
-  await host.must(`${former.xenon} cluster status --wait-leader --timeout 60 || [ $? = 3 ]`);
+  await host.must(`${former.xenon} cluster status --wait-primary --timeout 60 || [ $? = 3 ]`);
   const [last] = JSON.parse(await host.must(`${former.xenon} history -o json`)).changes;
   assert.deepEqual(
     [last.before, last.cause.name],

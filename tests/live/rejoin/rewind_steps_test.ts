@@ -66,7 +66,7 @@ await testWithHosts(
         assert.ok(await former.serverGone());
       }
       await followsWithout(cluster, former, gtid);
-      const shown = await former.xenon(["mysql", "takenback"], { deadlineMs: statementMs });
+      const shown = await former.xenon(["mysql", "rewound"], { deadlineMs: statementMs });
       assert.ok(succeeded(shown) && shown.stdoutTail.includes(gtid), describeResult(shown));
     });
   },

@@ -59,7 +59,7 @@ Deno.test("readers outside the cluster are served and shown", async (test) => {
     await crashWithReadersAhead(cluster, primary, received);
     const named = /rewound.*: outside@.*, outside@/;
     await waitForWarning(primary, "external_replica_ahead", /outside@.*, outside@/);
-    assert.match((await primary.xenon(["mysql", "takenback"])).stdoutTail, named);
+    assert.match((await primary.xenon(["mysql", "rewound"])).stdoutTail, named);
     await assertSameData(cluster.nodes);
   });
 

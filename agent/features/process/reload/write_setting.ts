@@ -32,10 +32,10 @@ export function configEditor(parts: SetSettingParts) {
 
 async function set(
   parts: SetSettingParts,
-  { key, value, typed = value, write }: SetRequest,
+  { key, value, write }: SetRequest,
 ): Promise<SettingAnswer> {
   const { path, check = checkFiles, logger } = parts;
-  const wanted = readWanted(key, typed);
+  const wanted = readWanted(key, value);
   if ("refused" in wanted) throw new RpcError("refused", wanted.refused);
   const text = await refusing(() => readExactly(path));
   const edited = editSetting(text, wanted);

@@ -143,7 +143,7 @@ Deno.test("a command with a syntax error is named but never quoted", async () =>
   assert.equal(hidden, "raft.switchover-check-command: bash cannot parse it: syntax error");
 });
 
-Deno.test("an invalid start or stop command is only a warning, as 0.1.0 accepted it", async () => {
+Deno.test("an invalid start or stop command is only a warning", async () => {
   using _time = new FrozenTime();
   for (const name of ["leader-start-command", "leader-stop-command"]) {
     const { problems, warnings } = await judge(name, "echo 's3cret");

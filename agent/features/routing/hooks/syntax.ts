@@ -15,7 +15,7 @@ const readMsMax = 2_000;
 const safeErrors =
   /unexpected EOF while looking for matching `..?'|unexpected end of file|unexpected token `([();&|<>{}]+|newline|then|elif|else|fi|do|done|esac)'/;
 
-/** Invalid start and stop commands are only warnings, because 0.1.0 started with them. */
+/** Invalid start and stop commands are only warnings, so that existing files with one still open. */
 export async function checkCommandSyntax(config: Config): Promise<FileFindings> {
   const { raft, mysql, publish } = config;
   const [problems, warnings] = await Promise.all([

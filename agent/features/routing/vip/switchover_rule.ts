@@ -54,7 +54,7 @@ export class SwitchoverRule {
   }
 }
 
-/** An agent that is older, or has just started, does not report whether clients would reach it. */
+/** An agent that has just started does not report whether clients would reach it. */
 function reachableVoters(config: Config, state: Leader, at: Millis): readonly NodeId[] {
   return otherVoters(state.durable.membership, config.id).filter((id) => {
     const reply = state.replies[id];
