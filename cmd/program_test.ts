@@ -85,7 +85,7 @@ Deno.test("global options may come before or after the command", async () => {
     assert.match((await runLine(line, context)).stderr, /a\.toml", specified by --config/);
   }
   for (const line of ["--version", "-v", "-V"]) {
-    assert.equal((await runLine(line, context)).stdout, "xenon 0.1.0\n");
+    assert.equal((await runLine(line, context)).stdout, "xenon 0.9.0\n");
   }
 });
 
@@ -227,5 +227,5 @@ Deno.test("run() shows the versions of all nodes", async () => {
   );
   const { services } = servicesOf(cluster);
   const { stdout } = await run(["version", "--all", "-o", "tsv"], { env, services });
-  assert.equal(stdout.split("\n")[1], `${local}\t0.1.0\t9.7.4`);
+  assert.equal(stdout.split("\n")[1], `${local}\t0.9.0\t9.7.4`);
 });

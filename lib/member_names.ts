@@ -8,13 +8,13 @@ export type HostNames = Readonly<Record<string, string>>;
 
 interface NamingStatus {
   readonly id: string;
-  readonly names?: { readonly host: string; readonly members?: HostNames };
+  readonly names: { readonly host: string; readonly members?: HostNames };
 }
 
 /** A member's own report replaces what the others remember, and both replace `earlier`. */
 export function hostNamesIn(statuses: readonly NamingStatus[], earlier: HostNames = {}): HostNames {
-  const remembered = statuses.flatMap(({ names }) => Object.entries(names?.members ?? {}));
-  const own = statuses.flatMap(({ id, names }) => names ? [[id, names.host] as const] : []);
+  const remembered = statuses.flatMap(({ names }) => Object.entries(names.members ?? {}));
+  const own = statuses.map(({ id, names }) => [id, names.host] as const);
   return { ...earlier, ...Object.fromEntries([...remembered, ...own]) };
 }
 

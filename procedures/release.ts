@@ -139,7 +139,7 @@ class ReleaseRun {
   async #findDependents(ids: readonly string[], primary?: string) {
     const replies = await this.#callAll(ids, { method: "node.status", params: {} });
     const statuses = required(replies, again);
-    const balancers = statuses.flatMap(({ clients }) => clients?.balancers ?? []);
+    const balancers = statuses.flatMap(({ clients }) => clients.balancers);
     return {
       balancers: {
         addresses: [...new Set(balancers.map(({ address }) => address))].sort(),

@@ -46,6 +46,7 @@ function replicaWith(...findings: readonly Finding[]) {
     ...{ config, state, warnings: health.warnings, notes: [], memory: freshMemory, jobs: noJobs },
     ...{ facts: null, factsAgeMs: 0, now: 120, uptimeSeconds: 0, stateUptimeSeconds: 0 },
     ...{ mysqlEndpoint: "", serverRuns: true, serverIsRestarting: false, monitor: true },
+    ...{ names: { cluster: "", host: "" }, lastSeen: {}, clients: { balancers: [] } },
     ...{ agentVersion: "", settings: [], downtime: null, cooldown: null },
     counters: new Counters().current,
   });
@@ -84,11 +85,6 @@ function predicted(replicas: readonly { readonly status: Partial<NodeStatus> }[]
   return nodes.findIndex(({ id }) => id === chances[0]?.id);
 }
 
-function asOfOlderAgent({ status }: Replica) {
-  const { healthWarning: _, ...election } = status.election;
-  return { status: { ...status, election } };
-}
-
 const healthy = replicaWith();
 
 Deno.test("the first of two equal replicas is passed over only for a check that declares it", () => {
@@ -108,7 +104,6 @@ Deno.test("the successor is predicted for every check, against a rival with each
       for (const pair of [[replica, rival], [rival, replica]]) {
         const about = pair.map(({ status }) => status.warnings[0]?.name ?? "healthy").join(" and ");
         assert.equal(predicted(pair), elected(pair), about);
-        assert.equal(predicted(pair.map(asOfOlderAgent)), elected(pair), `${about}, with 0.7.0`);
       }
     }
   }

@@ -75,7 +75,7 @@ Deno.test("cluster status draws dead hosts, a dead server and a failed backup", 
   const status = statusOf(second, {
     role: "INVALID",
     message: "3 transactions exist only here: run xenon mysql rebuildme",
-    mysqld: { running: "NOTRUNNING", monitor: "OFF" },
+    mysqld: { running: "NOTRUNNING", monitor: "OFF", restarting: false },
     backup: { state: "NONE", lastError: "no room on disk", last: null },
     mysql: { ...mysql, state: "DEAD", option: "" },
   });

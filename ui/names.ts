@@ -33,7 +33,7 @@ export function sentence(message: string): string {
 
 /** The configured name, or else the start of the cluster's ID. */
 export function clusterName({ cluster, members }: ClusterDocument): string | null {
-  const named = members.map(({ status }) => status?.names?.cluster).find(Boolean);
+  const named = members.map(({ status }) => status?.names.cluster).find(Boolean);
   return named ?? (cluster && unnamedCluster(cluster));
 }
 

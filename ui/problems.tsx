@@ -3,13 +3,13 @@ import type { ClusterDocument } from "../agent/api/schemas.ts";
 import { memberName, sentence, withNames } from "./names.ts";
 import { Card, Command, State } from "./widgets.tsx";
 
-type Group = NonNullable<ClusterDocument["problems"]>[number];
+type Group = ClusterDocument["problems"][number];
 
 /** With `node`, only the problems of that member. */
 export function Problems(
   { cluster, node }: { readonly cluster: ClusterDocument; readonly node?: string },
 ) {
-  const all = cluster.problems ?? ungrouped(cluster);
+  const all = cluster.problems;
   const groups = node === undefined ? all : all.flatMap((group) => ofMember(group, node));
   if (groups.length === 0) return null;
   return (
@@ -49,10 +49,4 @@ function ofMember({ title, steps }: Group, node: string): readonly Group[] {
     nodes: [],
   }));
   return own.length === 0 ? [] : [{ title, nodes: [], steps: own }];
-}
-
-/** For a page that stays open while its agent is rolled back to an older version. */
-function ungrouped({ warnings }: ClusterDocument): readonly Group[] {
-  const steps = warnings.map(({ node, message, fix }) => ({ nodes: [node], message, fix }));
-  return steps.length === 0 ? [] : [{ title: "Problems", nodes: [], steps }];
 }

@@ -11,7 +11,7 @@ export interface Link {
   readonly broken: boolean;
 }
 
-/** For a page that stays open while its agent is rolled back to an older version. */
+/** A primary has no rating of its replication. */
 const unrated = { level: "neutral", message: "Unknown" } as const;
 
 const verdicts: Readonly<Record<ClusterDocument["verdict"]["name"], readonly [Tone, string]>> = {
@@ -63,7 +63,7 @@ function problemOf({ id, health, replication }: Member): readonly string[] {
 
 export function describeMember(
   { primary }: ClusterDocument,
-  { id, status, health = unrated }: Member,
+  { id, status, health }: Member,
 ): { role: string; state: string; tone: Tone } {
   const role = id === primary ? "Primary" : roleOf(status);
   return { role, state: health.message, tone: health.level };

@@ -116,7 +116,7 @@ function MemberCard(
 ) {
   const { id, status } = member;
   const { role, state, tone } = describeMember(cluster, member);
-  const seenAt = cluster.members.flatMap((other) => other.status?.lastSeen?.[id] ?? []).sort().at(
+  const seenAt = cluster.members.flatMap((other) => other.status?.lastSeen[id] ?? []).sort().at(
     -1,
   );
   const notes = [

@@ -87,9 +87,7 @@ export const clusterSchema = v.object({
       v.boolean(),
     ),
   ),
-  readOnly: v.exactOptional(
-    v.nullable(v.object({ reason: text, replacedBy: v.exactOptional(text) })),
-  ),
+  readOnly: v.nullable(v.object({ reason: text, replacedBy: v.exactOptional(text) })),
   upstream: v.exactOptional(
     about(
       "Present if the cluster is a standby",
@@ -109,13 +107,11 @@ export const clusterSchema = v.object({
   tls: about("Whether the agent that responded has TLS enabled", v.boolean()),
   members: list(v.object({
     ...memberSchema.entries,
-    health: v.exactOptional(about("Absent before xenon 0.4.0", ratingSchema)),
-    replication: v.exactOptional(about("Also absent for the primary", ratingSchema)),
+    health: ratingSchema,
+    replication: v.exactOptional(about("Absent for the primary", ratingSchema)),
   })),
   warnings: list(warningSchema),
-  problems: v.exactOptional(
-    about("As in xenon status: each once, the worst first", list(problemSchema)),
-  ),
+  problems: about("As in xenon status: each once, the worst first", list(problemSchema)),
   jobs: about("The running jobs of all members", list(jobSchema)),
 });
 

@@ -204,6 +204,8 @@ export class Node implements RunningNode {
         host: Deno.hostname(),
         members: store.current.memory.hostNames ?? {},
       },
+      lastSeen: this.#parts.contacts.lastSeen,
+      clients: this.#parts.reach.status(),
       pendingSettings: this.#services.pendingSettings?.() ?? [],
       agentVersion: this.#services.version,
       settings: shownSettings(config),
@@ -212,14 +214,12 @@ export class Node implements RunningNode {
       downtime: this.#parts.downtime.now(protocol, this.state),
     });
     const { vip } = this.#services;
-    const { lastSeen, runningEvicted } = this.#parts.contacts;
+    const { runningEvicted } = this.#parts.contacts;
     return {
       ...status,
       ...this.#parts.standby.status(),
       ...this.reads.status(),
-      lastSeen,
       ...runningEvicted.length > 0 && { runningEvicted },
-      clients: this.#parts.reach.status(),
       ...vip.address !== "" && { vip: { address: vip.address, held: vip.holds() } },
     };
   }

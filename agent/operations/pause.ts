@@ -114,12 +114,6 @@ async function store(
     throw new Refusal(`${cannot}: ${assessCluster(gathered).message}`, { next: repeat });
   }
   const reachable = statusesOf(nodes);
-  const old = reachable.filter(({ pause }) => pause === undefined).map(({ id }) => id);
-  if (old.length > 0) {
-    throw new Refusal(`${cannot}: the xenon version on ${listed(old, "and")} does not support it`, {
-      next: "upgrade the agents one at a time, the leader last",
-    });
-  }
   const last = Math.max(...reachable.map(({ pause }) => pause?.number ?? 0));
   // The time makes it unlikely that two operators choose the same number.
   const params = { number: Math.max(last + 1, Math.floor(date)), forMs, reason };

@@ -113,7 +113,7 @@ function hasEnded(reason: string | undefined, status: NodeStatus): boolean {
     case "successor_login_failed":
       return !hasWarning(status, "agent_login_failed");
     case "successor_without_clients":
-      return status.clients?.reachable !== false;
+      return status.clients.reachable !== false;
     case "successor_list_outdated":
     case "successor_silent":
       return Boolean(status.leader);

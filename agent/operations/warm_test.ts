@@ -10,7 +10,9 @@ function linesFor(listedMegabytes: number, missingMegabytes: number): readonly s
     unmatchedBytes: 0,
     measuredAt: "2026-07-31T15:58:00.000Z",
   };
-  const ok = statusOf(id, { mysqld: { running: "RUNNING", monitor: "ON", bufferPool } });
+  const ok = statusOf(id, {
+    mysqld: { running: "RUNNING", monitor: "ON", restarting: false, bufferPool },
+  });
   return coldLines({ nodes: [{ id, ok }] });
 }
 

@@ -27,18 +27,18 @@ export const diagnosticsSchema = v.object({
       about: text,
       sentence: text,
       fix: v.nullable(text),
-      restart: v.optional(v.boolean(), false),
+      restart: v.boolean(),
     })),
     v.maxLength(findingsMax),
   ),
   /** See `comparedVariables`. */
   variables: v.record(v.string(), text),
-  /** See `ClientKeys`. */
+  /** See `ClientKeys`. Absent if they could not be read. */
   clientKeys: v.exactOptional(v.object({ ca: v.nullable(text), rsa: v.nullable(text) })),
   /** Where this host receives XtraBackup streams; null if it uses the clone plugin. */
   destination: v.nullable(destinationSchema),
   /** Whether this host has the clone plugin. */
-  canClone: v.exactOptional(v.boolean()),
+  canClone: v.boolean(),
 });
 
 export type Diagnostics = Readonly<v.InferOutput<typeof diagnosticsSchema>>;
@@ -46,6 +46,6 @@ export type Diagnostics = Readonly<v.InferOutput<typeof diagnosticsSchema>>;
 export const proofSchema = v.object({
   unlike: v.array(v.object({ name: text, setting: text, sentence: text })),
   unreached: v.array(text),
-  /** The entries of `unreached` that are a failed call to one node. Since 0.6.0. */
+  /** The entries of `unreached` that are a failed call to one node; absent if no call was made. */
   failedCalls: v.exactOptional(v.array(v.object({ node: text, message: text }))),
 });

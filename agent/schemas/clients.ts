@@ -1,4 +1,4 @@
-/** The part of a node's status that says how clients reach it. Since 0.7.0. */
+/** The part of a node's status that says how clients reach it. */
 import * as v from "valibot";
 
 export const balancersMax = 256;

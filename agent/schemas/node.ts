@@ -36,8 +36,8 @@ const value = v.nullable(v.union([text, v.number(), v.boolean()]));
 /** Entries of a kind that only a newer agent knows are dropped. */
 export const historySchema = v.object({
   parts: v.pipe(v.array(v.unknown()), v.readonly(), v.transform((parts) => readRecords(parts))),
-  disturbances: v.optional(disturbancesSchema, []),
-  events: v.optional(eventsSchema, []),
+  disturbances: disturbancesSchema,
+  events: eventsSchema,
 });
 
 export const rewindsSchema = v.object({ taken: v.array(rewindSchema) });
@@ -123,7 +123,7 @@ export const configureParams = v.object({
 export const configuredSchema = v.object({
   /** The keys whose value or file differed. */
   changed: v.array(text),
-  /** In a check, those of them that had a value. */
+  /** Those of them that had a value; absent after a write. */
   replaced: v.optional(v.array(text), []),
   /** Where each file is on that host, by its key. */
   paths: v.record(v.string(), text),

@@ -1,4 +1,4 @@
-/** What agents tell each other about lag and the read address. Versions up to 0.7.0 ignore it. */
+/** What agents tell each other about lag and the read address. */
 import * as v from "valibot";
 import type { DeepReadonly } from "../../lib/json.ts";
 

@@ -1,6 +1,6 @@
 /**
  * The status record of a node, as commands, the API and other agents receive it. The keys are
- * public. Optional keys are missing from older agents.
+ * public. An optional flag is absent if it is false.
  */
 import * as v from "valibot";
 import { clientsSchema } from "./clients.ts";
@@ -87,7 +87,7 @@ const warnings = v.pipe(
       name,
       sentence: text,
       fix: v.exactOptional(text),
-      /** The precondition of `fix`; null if it has none. */
+      /** Present with `fix`: its precondition, or null if it has none. */
       needs: v.exactOptional(v.nullable(preconditionSchema)),
       sql: v.exactOptional(text),
       /** Nothing has to be done yet. */
@@ -131,7 +131,7 @@ const mysqlSchema = v.object({
   applierRunning: v.boolean(),
   /** The lag in whole seconds, as text like in SHOW REPLICA STATUS; empty while unknown. */
   secondsBehind: name,
-  /** SOURCE_DELAY. Absent if it is 0, and up to xenon 0.6.0. */
+  /** SOURCE_DELAY. Absent if it is 0. */
   delaySeconds: v.exactOptional(count),
   lastError: text,
   sourceLogFile: name,
@@ -155,16 +155,14 @@ const electionSchema = v.object({
   needed: count,
   uncertain: v.boolean(),
   /** The health warning by which the leader ranks it; null if none affects elections. */
-  healthWarning: v.exactOptional(v.nullable(name)),
+  healthWarning: v.nullable(name),
   promised: text,
   bound: v.exactOptional(text),
-  committed: v.exactOptional(text),
+  committed: text,
   /** What it has heard of the last leader's commits; absent while it knows a leader. */
   heard: v.exactOptional(text),
   lastLeader: v.nullable(v.object({ term: count, id: name })),
-  checked: v.exactOptional(
-    v.pipe(v.array(v.object({ term: count, id: name, origin: name })), v.readonly()),
-  ),
+  checked: v.pipe(v.array(v.object({ term: count, id: name, origin: name })), v.readonly()),
 });
 
 const countersSchema = v.object({
@@ -183,15 +181,15 @@ export const nodeStatusSchema = v.object({
   id: name,
   /** The cluster's id, null before the node has joined one. */
   cluster: v.nullable(name),
-  /** `[server] cluster-name` and the name of the host. Not in the status without credentials. */
-  names: v.exactOptional(v.object({
+  /** `[server] cluster-name` and the name of the host. */
+  names: v.object({
     cluster: name,
     host: name,
-    /** The last known host names of present and former members, by id. */
+    /** The last known host names of present and former members, by id. Absent without credentials. */
     members: v.exactOptional(v.record(v.string(), name)),
-  })),
+  }),
   /** When each member's agent last responded to this one, by id. It is asked every few seconds. */
-  lastSeen: v.exactOptional(v.record(v.string(), name)),
+  lastSeen: v.record(v.string(), name),
   /** On the leader: the evicted hosts whose agent responds; absent if there are none. */
   runningEvicted: v.exactOptional(names),
   /** The virtual IP, and whether this host has it; absent without one. */
@@ -202,7 +200,7 @@ export const nodeStatusSchema = v.object({
   ),
   /** "excluded" by `[clients] serve-reads`, or "offline" because of offline_mode. */
   refusesReads: v.exactOptional(name),
-  clients: v.exactOptional(clientsSchema),
+  clients: clientsSchema,
   /** The changed configuration keys that need a restart of the agent; absent if there are none. */
   pendingSettings: v.exactOptional(v.pipe(v.array(name), v.readonly())),
   role: v.picklist(roles),
@@ -220,20 +218,17 @@ export const nodeStatusSchema = v.object({
   /** n voters, a quorum of q, and k acknowledgements for each commit; on the leader, the count in force. */
   quorum: v.object({ n: count, q: count, k: count }),
   /** Commits may have completed with a lower wait count; see `Reduction` in `raft/model/types.ts`. */
-  reduced: v.exactOptional(
-    v.nullable(v.object({ leader: name, term: count, k: count, servers: names, since: count })),
+  reduced: v.nullable(
+    v.object({ leader: name, term: count, k: count, servers: names, since: count }),
   ),
   /** The lowest wait count with which this node would continue as the primary. */
-  lowestCount: v.exactOptional(count),
-  /** The layout and all agents allow a lower wait count, whatever `min-acknowledgements` is. */
-  reducible: v.exactOptional(v.boolean()),
+  lowestCount: count,
+  /** The layout allows a lower wait count, whatever `min-acknowledgements` is. */
+  reducible: v.boolean(),
   /** The failure tolerance, and the reasons why it is not higher. */
-  margin: v.object({ losses: count, sentence: text, reasons: v.optional(toleranceReasons, []) }),
+  margin: v.object({ losses: count, sentence: text, reasons: toleranceReasons }),
   /** The predicted write downtime if the primary's host or (`crashMs`) its mysqld failed now. */
-  away: v.optional(
-    v.nullable(v.object({ ms: seconds, crashMs: v.exactOptional(seconds), sentence: text })),
-    null,
-  ),
+  away: v.nullable(v.object({ ms: seconds, crashMs: seconds, sentence: text })),
   /** The delay that the agent currently adds to commits; absent if there is none. */
   commitThrottleMs: v.exactOptional(seconds),
   /** On a leader that has a `[publish] command`. */
@@ -241,28 +236,24 @@ export const nodeStatusSchema = v.object({
   /** The status message. */
   sentence: text,
   /** The reasons behind the message, the outermost first. See `raft/model/reason.ts`. */
-  reasons: v.optional(reasons, []),
+  reasons: reasons,
   /** `[raft] priority`. */
-  priority: v.optional(count, 100),
+  priority: count,
   /** `[raft] zone`; empty for none. */
-  zone: v.optional(name, ""),
+  zone: name,
   /** On a leader with a zone: the zone that each other member last reported, by id. */
   zones: v.exactOptional(v.record(v.string(), name)),
-  /** See `previous_release.ts`. */
-  features: v.exactOptional(v.pipe(v.array(name), v.readonly())),
   /** Null unless the cluster is read-only. `replacedBy` is the cluster that has its writes. */
-  readOnly: v.exactOptional(
-    v.nullable(v.object({
-      reason: text,
-      replacedBy: v.exactOptional(name),
-      /** The primary ends this state by itself, once a replica acknowledges again. */
-      suspended: v.exactOptional(v.literal(true)),
-    })),
-  ),
+  readOnly: v.nullable(v.object({
+    reason: text,
+    replacedBy: v.exactOptional(name),
+    /** The primary ends this state by itself, once a replica acknowledges again. */
+    suspended: v.exactOptional(v.literal(true)),
+  })),
   /** This node is the primary, and rejects writes on purpose: see `readOnly`, or by hand during a pause. */
-  readOnlyPrimary: v.exactOptional(v.boolean()),
+  readOnlyPrimary: v.boolean(),
   /** The last pause of failovers; null before the first. */
-  pause: v.exactOptional(v.nullable(v.object({
+  pause: v.nullable(v.object({
     /** A later pause or resume has a higher number. */
     number: count,
     /** 0 once it has ended. */
@@ -270,36 +261,36 @@ export const nodeStatusSchema = v.object({
     /** By the clock of that host. */
     until: name,
     reason: text,
-  }))),
+  })),
   /** On the leader, the longer timeout for its server after a failover; see `cooldown.ts`. */
-  cooldown: v.exactOptional(v.nullable(v.object({
+  cooldown: v.nullable(v.object({
     leftMs: seconds,
     until: name,
     patienceMs: seconds,
     sentence: text,
-  }))),
+  })),
   /** On the leader, a scheduled switchover, and why it failed. */
-  switchover: v.exactOptional(v.nullable(v.object({
+  switchover: v.nullable(v.object({
     at: name,
     /** Null leaves the choice to the leader. */
     to: v.nullable(name),
     refused: v.nullable(text),
-  }))),
+  })),
   /** Why this node cannot be promoted now; null if it can. */
-  unfit: v.optional(v.nullable(v.object({ sentence: text, reasons })), null),
+  unfit: v.nullable(v.object({ sentence: text, reasons })),
   /**
    * Whether it acknowledges commits. "restarting": it will in a moment. "spare": it does not apply, and
    * will when too few others do.
    */
-  acknowledges: v.exactOptional(v.picklist(["yes", "restarting", "spare", "no"])),
-  /** What an election would read of this node; see `raft/election/election.ts`. */
+  acknowledges: v.picklist(["yes", "restarting", "spare", "no"]),
+  /** What an election would read of this node; absent without a member list. */
   election: v.exactOptional(electionSchema),
   /** Errant transactions, which elections ignore. */
-  errant: v.optional(text, ""),
-  /** Errant transactions may have changed data, or are not classified yet. Since 0.8.0. */
+  errant: text,
+  /** Errant transactions may have changed data, or are not classified yet. */
   mayHaveDiverged: v.exactOptional(v.boolean()),
   /** Health warnings: the checks that fail on this node. */
-  troubles: v.optional(warnings, []),
+  troubles: warnings,
   /** Replicas and other binary log readers that are not members; absent if there are none. */
   readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
   /** Present if the cluster is a standby. */
@@ -309,7 +300,7 @@ export const nodeStatusSchema = v.object({
   /** Absent without a backup repository. */
   repository: v.exactOptional(repositorySummarySchema),
   /** Why this server's data may differ from that of the others; null if it is not suspect. */
-  suspect: v.exactOptional(v.nullable(suspicionSchema)),
+  suspect: v.nullable(suspicionSchema),
   /** The last result of `cluster verify`; absent before the first. */
   verification: v.exactOptional(summarySchema),
   mysqld: v.object({
@@ -326,7 +317,7 @@ export const nodeStatusSchema = v.object({
     /** Commits have been waiting for acknowledgements, whether or not replicas are connected. */
     commitsBlocked: v.exactOptional(v.boolean()),
     /** MySQL is restarting, and the node will vote again once it is up. */
-    restarting: v.exactOptional(v.boolean()),
+    restarting: v.boolean(),
     /** It was the primary, and its agent delays the start until a new leader allows a rewind. */
     awaitsLeader: v.exactOptional(v.boolean()),
     /** Its data directory is empty, so the agent does not start it. */
@@ -340,7 +331,7 @@ export const nodeStatusSchema = v.object({
     state: name,
     lastError: text,
     /** The newest verified backup on this host. */
-    last: v.optional(v.nullable(v.object({ endedAt: name, sentence: text })), null),
+    last: v.nullable(v.object({ endedAt: name, sentence: text })),
     /** A copy would be inconsistent until InnoDB's next checkpoint. */
     uncheckedRedo: v.exactOptional(v.boolean()),
   }),
@@ -354,9 +345,9 @@ export const nodeStatusSchema = v.object({
    * What a new primary waits for before it becomes writable, as radondb/xenon names it; otherwise
    * empty.
    */
-  promotion: v.optional(name, ""),
+  promotion: name,
   /** The settings that `cluster xenon` lists. */
-  settings: v.optional(settings, []),
+  settings: settings,
 });
 
 /** @internal */

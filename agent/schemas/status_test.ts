@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
 import * as v from "valibot";
 import { decodeNodeStatus, membersMax, type NodeStatus, nodeStatusSchema } from "./status.ts";
+import { emptyFields } from "../../tests/fakes/status.ts";
 import { encodeKeys } from "./released_keys.ts";
 
 const status: NodeStatus = {
+  ...emptyFields,
+  lowestCount: 0,
+  acknowledges: "no",
   version: 1,
   priority: 100,
   zone: "",
@@ -25,7 +29,7 @@ const status: NodeStatus = {
   ineligible: { message: "it is disabled by an operator", reasons: [{ name: "disabled" }] },
   errant: "",
   warnings: [{ name: "applier_stopped", message: "the applier stopped" }],
-  mysqld: { running: "RUNNING", monitor: "ON" },
+  mysqld: { running: "RUNNING", monitor: "ON", restarting: false },
   backup: { state: "NONE", lastError: "", last: null },
   mysql: {
     state: "ALIVE",
@@ -54,7 +58,7 @@ const status: NodeStatus = {
     stateUptimeSeconds: 10,
   },
   ageMs: 40,
-  agentVersion: "0.1.0",
+  agentVersion: "0.9.0",
   promotion: "",
   settings: [{ name: "LogLevel", value: "INFO" }],
 };

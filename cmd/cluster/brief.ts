@@ -101,9 +101,7 @@ function addressLines({ nodes, view }: ClusterView, names: MemberNames) {
     : absent;
   const address = statuses.find(({ vip }) => vip)?.vip?.address;
   const holders = statuses.filter(({ vip }) => vip?.held).map(({ id }) => names.of(id));
-  // Agents up to 0.5.0 do not report it.
-  const allTell = nodes.every((node) => "ok" in node && (node.ok.vip || node.id === view.witness));
-  const unheld = allTell ? "ON NO HOST" : "host unknown";
+  const unheld = nodes.every((node) => "ok" in node) ? "ON NO HOST" : "host unknown";
   const where = holders.length > 0 ? `on ${listed(holders, "and")}` : unheld;
   return [
     `Primary:    ${primary}`,

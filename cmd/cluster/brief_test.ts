@@ -38,10 +38,9 @@ Deno.test("members that share a host are named by their addresses", () => {
   assert.ok(shown.startsWith(`${primary} is the primary`), shown);
 });
 
-Deno.test("the virtual IP is not reported as lost if an older agent may have it", () => {
+Deno.test("the virtual IP is reported as lost only if one is configured", () => {
   const vip = { address: "10.0.0.100", held: false };
   assert.match(overviewOf(() => ({ vip })), /ON NO HOST/);
-  assert.doesNotMatch(overviewOf((id) => id === primary ? {} : { vip }), /ON NO HOST/);
   assert.doesNotMatch(overviewOf(() => ({})), /Virtual IP/);
 });
 

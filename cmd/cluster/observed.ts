@@ -16,7 +16,7 @@ const joinHint = 'If hosts were invited, the cluster starts when each has run "x
 /** The agent has to open a new MySQL connection for this. */
 const deadlineMsMin = 5_000;
 
-/** Null for a member, and if the agent cannot read its server or is of an older version. */
+/** Null for a member, and if the agent cannot read its server or refuses the call. */
 export async function askObserved(
   cluster: Cluster,
   view: NodeStatus | null,

@@ -17,19 +17,17 @@ interface Place {
   readonly pause?: NodeStatus["pause"];
   readonly cooldown?: NodeStatus["cooldown"];
   readonly leaderless?: boolean;
-  /** An agent that runs an earlier version. */
-  readonly old?: string;
   readonly silent?: readonly string[];
 }
 
 async function xenon(words: readonly string[], place: Place = {}) {
-  const { pause = null, cooldown = null, leaderless = false, old, silent = [] } = place;
+  const { pause = null, cooldown = null, leaderless = false, silent = [] } = place;
   const up = (id: string): FakeNode => {
-    const { pause: _pause, ...status } = statusOf(
+    const status = statusOf(
       id,
       leaderless ? { leader: "", role: "FOLLOWER" } : {},
     );
-    return { kind: "up", status: id === old ? status : { ...status, pause, cooldown } };
+    return { kind: "up", status: { ...status, pause, cooldown } };
   };
   const nodes = guideNodes.filter((id) => !silent.includes(id)).map((id) => [id, up(id)]);
   const fake = createFakeCluster(Object.fromEntries(nodes));
@@ -83,12 +81,10 @@ Deno.test("cluster pause lasts an hour by default and at most seven days", async
   }
 });
 
-Deno.test("cluster pause is refused without a primary, or if an agent is too old", async () => {
+Deno.test("cluster pause is refused without a primary", async () => {
   const leaderless = await xenon(["cluster", "pause"], { leaderless: true });
   assert.match(leaderless.stderr, /^xenon: Cannot pause failovers without a writable primary\. /);
-  const mixed = await xenon(["cluster", "pause"], { old: second });
-  assert.match(mixed.stderr, new RegExp(`version on ${second} does not support it`));
-  assert.deepEqual([leaderless.said, mixed.said], [[], []]);
+  assert.deepEqual(leaderless.said, []);
 });
 
 Deno.test("cluster pause names the unreachable members", async () => {

@@ -189,8 +189,8 @@ function statusOutput(gathered: Gathered): Output {
       ...zones.length > 0 && { zones: toReleased(zones) },
       ...encodeKeys({ downtime }),
       pause,
-      cooldown: encodeKeys(gathered.view.cooldown ?? null),
-      switchover: gathered.view.switchover ?? null,
+      cooldown: encodeKeys(gathered.view.cooldown),
+      switchover: gathered.view.switchover,
       ...gathered.view.repository && { repository: gathered.view.repository },
       ...gathered.view.upstream && { upstream: gathered.view.upstream },
       ...gathered.view.standbys && { standbys: gathered.view.standbys },
@@ -258,7 +258,7 @@ function tables(
 
 /** The table shows neither a pause nor why the primary is read-only, so the verdict comes first. */
 function isRestricted({ nodes, view }: Gathered): boolean {
-  return pauseOf(nodes) !== null || view.readOnlyPrimary === true;
+  return pauseOf(nodes) !== null || view.readOnlyPrimary;
 }
 
 /** The lines below the status table: quorum, failure tolerance, and each node's message. */

@@ -141,7 +141,7 @@ Deno.test("clusterStatus() shows a dead server and a failed backup", async () =>
   const base = statusOf(first);
   const status = statusOf(first, {
     role: "INVALID",
-    mysqld: { running: "NOTRUNNING", monitor: "OFF" },
+    mysqld: { running: "NOTRUNNING", monitor: "OFF", restarting: false },
     backup: { state: "NONE", lastError: "no room on disk", last: null },
     mysql: { ...base.mysql, state: "DEAD", option: "" },
   });
@@ -188,10 +188,10 @@ Deno.test("clusterGtid() lists the primary last and keeps the order of the other
 
 Deno.test("clusterStatus() shows mixed versions", async () => {
   for (const format of ["table", "brief"] as const) {
-    const status = statusOf(first, { agentVersion: "0.5.0" });
+    const status = statusOf(first, { agentVersion: "0.10.0" });
     const cluster = createFakeCluster({ ...healthy(), [first]: { kind: "up", status } });
     const { result } = await cluster.finish(print(format, clusterStatus(cluster, deadlineMs)));
-    const line = `Mixed xenon versions: 0.5.0 on ${first}; 0.1.0 on ${second}, ${leader}`;
+    const line = `Mixed xenon versions: 0.10.0 on ${first}; 0.9.0 on ${second}, ${leader}`;
     assert.ok(result.stdout.replaceAll("\n", " ").includes(line), result.stdout);
     assert.equal(result.code, exitCodes.ok);
   }

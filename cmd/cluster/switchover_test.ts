@@ -64,10 +64,19 @@ async function switchover(words: string, place: Place = {}) {
       "raft.orderSwitchover": { date: Date.UTC(2026, 6, 31, 15, 58), order: null },
       "raft.cancelSwitchover": { cancelled: null },
       "raft.successors": { successors },
-      "node.checkup": { date: 0, findings: place.findings ?? [], variables: {}, destination: null },
+      "node.checkup": {
+        date: 0,
+        findings: (place.findings ?? []).map((finding) => ({
+          restart: false,
+          ...finding as object,
+        })),
+        variables: {},
+        destination: null,
+        canClone: true,
+      },
       "warm.start": place.warming,
       "warm.measure": place.warming,
-      "node.history": { parts: place.history ?? [] },
+      "node.history": { parts: place.history ?? [], disturbances: [], events: [] },
       "variables.read": {
         ...{ variables: {}, revision: 0, pending: [], problems: {} },
         running: { max_connections: place.maxConnections?.[id] ?? "151" },

@@ -86,10 +86,10 @@ Deno.test("xenon doctor asks all members, and passes a healthy cluster", async (
 });
 
 Deno.test("xenon doctor notes an unfinished upgrade of the agents", async () => {
-  const older = up(second, { status: { agentVersion: "0.0.9" } });
+  const older = up(second, { status: { agentVersion: "0.10.0" } });
   const { code, stdout } = await doctor({ [second]: older });
   assert.equal(code, 0);
-  assert.match(stdout, new RegExp(`, but ${second} runs 0.0.9"`));
+  assert.match(stdout, new RegExp(`, but ${second} runs 0.10.0"`));
 });
 
 Deno.test("xenon doctor --here calls no other member", async () => {

@@ -10,6 +10,6 @@ export function allowForProxy<Name extends string>(
   findings: readonly Finding<Name>[],
   status: NodeStatus | null | undefined,
 ): readonly Finding<Name>[] {
-  const hasProxy = status?.clients?.bound === false && !status.warnings.some(isUnbound);
+  const hasProxy = status?.clients.bound === false && !status.warnings.some(isUnbound);
   return hasProxy ? findings.filter((finding) => !isUnbound(finding)) : findings;
 }

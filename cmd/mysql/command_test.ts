@@ -29,7 +29,7 @@ Deno.test("mysqlStatus() reports a primary as replicating without lag", async ()
 Deno.test("mysqlStatus() of a dead server shows no thread as running", async () => {
   const { mysql } = statusOf(leader);
   const changes = {
-    mysqld: { running: "NOTRUNNING", monitor: "ON" },
+    mysqld: { running: "NOTRUNNING", monitor: "ON", restarting: false },
     mysql: { ...mysql, state: "DEAD", lastError: "connection refused" },
   } as const;
   assert.deepEqual(await jsonOf(leader, changes), {

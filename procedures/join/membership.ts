@@ -108,7 +108,7 @@ async function nameBalancers(joining: Joining): Promise<void> {
   const statuses = statusesOf((await gatherMembers(joining)).nodes);
   const balancersOf = (members: typeof statuses) =>
     new Set(
-      members.flatMap(({ clients }) => clients?.balancers ?? []).map(({ address }) => address),
+      members.flatMap(({ clients }) => clients.balancers).map(({ address }) => address),
     );
   const missing = balancersOf(statuses).difference(
     balancersOf(statuses.filter(({ id }) => id === local)),

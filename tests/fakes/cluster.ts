@@ -4,6 +4,11 @@
  */
 import type { NodeStatus } from "../../agent/schemas/status.ts";
 import type { Cluster } from "../../cmd/ports.ts";
+import { votingPosition } from "../../agent/diagnosis/cluster/conditions.ts";
+import { electionWarning } from "../../agent/diagnosis/registry/effects.ts";
+import { isHeldName } from "../../raft/data/held.ts";
+import { isNeverWritable } from "../../raft/election/priority.ts";
+import { emptyFields } from "./status.ts";
 import { settle } from "./clock.ts";
 import {
   type CallDeadline,
@@ -111,7 +116,8 @@ export const guideNodes: readonly string[] = [
 export function statusOf(id: string, changes: Partial<NodeStatus> = {}): NodeStatus {
   const leader = "192.168.0.155:8801";
   const leads = id === leader;
-  return {
+  const status: Omit<NodeStatus, keyof ReturnType<typeof derivedFrom>> = {
+    ...emptyFields,
     version: 1,
     priority: 100,
     zone: "",
@@ -127,13 +133,13 @@ export function statusOf(id: string, changes: Partial<NodeStatus> = {}): NodeSta
     members: guideNodes,
     quorum: { n: 3, q: 2, k: 1 },
     tolerance: { losses: 1, message: "3/3 voters healthy; tolerates 1 failure", reasons: [] },
-    downtime: leads ? { ms: 1_450, message: "about 1.4 s" } : null,
+    downtime: leads ? { ms: 1_450, crashMs: 300, message: "about 1.4 s" } : null,
     message: leads ? "leading term 182: 3 of 3 voters answered" : `following ${leader}`,
     reasons: [],
     ineligible: null,
     errant: "",
     warnings: [],
-    mysqld: { running: "RUNNING", monitor: "ON" },
+    mysqld: { running: "RUNNING", monitor: "ON", restarting: false },
     backup: { state: "NONE", lastError: "", last: null },
     mysql: mysqlOf(id, leads),
     uptimeSeconds: 3600.5,
@@ -147,7 +153,7 @@ export function statusOf(id: string, changes: Partial<NodeStatus> = {}): NodeSta
       stateUptimeSeconds: 3500,
     },
     ageMs: 120,
-    agentVersion: "0.1.0",
+    agentVersion: "0.9.0",
     promotion: "",
     settings: [
       { name: "LogLevel", value: "INFO" },
@@ -156,6 +162,36 @@ export function statusOf(id: string, changes: Partial<NodeStatus> = {}): NodeSta
     ],
     ...changes,
   };
+  return { ...derivedFrom(status as NodeStatus), ...status };
+}
+
+/** The fields that an agent in this state would report, unless a test sets them itself. */
+function derivedFrom(
+  status: NodeStatus,
+): Pick<NodeStatus, "lowestCount" | "acknowledges" | "election"> {
+  const { cluster, role, ineligible, mysql, quorum, warnings } = status;
+  const name = ineligible?.reasons[0]?.name ?? "";
+  const readOnly = name === "diverged" || isNeverWritable({ ineligibleName: name });
+  const election = {
+    votes: role === "WITNESS" || role !== "IDLE" && mysql.state === "ALIVE",
+    stands: ineligible === null || readOnly || name === "transactions_uncertain",
+    readOnly,
+    needed: quorum.q,
+    uncertain: ineligible?.reasons.some(({ name }) => name === "transactions_uncertain") ?? false,
+    healthWarning: electionWarning(warnings),
+    promised: votingPosition(status),
+    committed: "",
+    lastLeader: null,
+    checked: [],
+  };
+  const acknowledges = acknowledgementOf(status);
+  return { lowestCount: quorum.k, acknowledges, ...cluster !== null && { election } };
+}
+
+function acknowledgementOf({ role, mysql, ineligible }: NodeStatus): NodeStatus["acknowledges"] {
+  if (role !== "FOLLOWER" || mysql.state !== "ALIVE" || !mysql.receiverRunning) return "no";
+  if (mysql.semiSync.replica) return "yes";
+  return ineligible?.reasons.some(({ name }) => isHeldName(name)) ? "spare" : "no";
 }
 
 function mysqlOf(id: string, leads: boolean): NodeStatus["mysql"] {

@@ -45,6 +45,7 @@ const applierStopped = {
   message: "the applier stopped with error 1062 (Duplicate entry '7' for key 'orders.PRIMARY'): " +
     'rebuild the replica: run "xenon mysql rebuildme" on it',
   fix: "xenon mysql rebuildme",
+  needs: { kind: "rebuild" },
 };
 const readLock = {
   name: "global_read_lock",
@@ -59,7 +60,7 @@ const noLeader: Changes = {
 const stopped: Changes = {
   reasons: [{ name: "server_stopped" }],
   ineligible: { message: "MySQL is down", reasons: [{ name: "server_unavailable" }] },
-  mysqld: { running: "NOTRUNNING", monitor: "OFF" },
+  mysqld: { running: "NOTRUNNING", monitor: "OFF", restarting: false },
   mysql: { state: "DEAD", option: "", receiverRunning: false, applierRunning: false },
 };
 const damaged: Changes = {

@@ -7,7 +7,7 @@ export function createFakeEnvironment(changes: Partial<Environment> = {}): Envir
   return {
     workingDirectory: "/home/op",
     executable: "/opt/xenon",
-    version: "0.1.0",
+    version: "0.9.0",
     color: false,
     columns: null,
     now: () => nowMs,

@@ -18,7 +18,7 @@ interface Condition {
 
 const serverDown: Changes = {
   ...ineligible("server_unavailable"),
-  mysqld: { running: "NOTRUNNING", monitor: "ON" },
+  mysqld: { running: "NOTRUNNING", monitor: "ON", restarting: false },
   mysql: { state: "DEAD", option: "", receiverRunning: false, applierRunning: false },
 };
 
@@ -43,7 +43,10 @@ const replicaConditions = {
   serverDown: { acknowledges: false, status: serverDown },
   starting: {
     acknowledges: false,
-    status: { ...serverDown, mysqld: { running: "RUNNING", monitor: "ON", starting: true } },
+    status: {
+      ...serverDown,
+      mysqld: { running: "RUNNING", monitor: "ON", restarting: false, starting: true },
+    },
   },
   rebuilding: {
     acknowledges: false,
@@ -59,10 +62,13 @@ const replicaConditions = {
 const primaryConditions = {
   healthy: {},
   crashedBefore: warning("server_crashing"),
-  overloaded: { ...serverDown, mysqld: { running: "RUNNING", monitor: "ON", overloaded: true } },
+  overloaded: {
+    ...serverDown,
+    mysqld: { running: "RUNNING", monitor: "ON", restarting: false, overloaded: true },
+  },
   inaccessible: {
     ...serverDown,
-    mysqld: { running: "RUNNING", monitor: "ON", inaccessible: true },
+    mysqld: { running: "RUNNING", monitor: "ON", restarting: false, inaccessible: true },
   },
   promoting: { promotion: "MYSQL_WAIT_UNTIL_AFTER_GTID", mysql: { option: "READONLY" } },
   serverDown: { ...serverDown, role: "FOLLOWER" },
@@ -137,6 +143,8 @@ function statusWith(state: ClusterState, id: string, changes: Changes): NodeStat
   return {
     ...status,
     election: {
+      ...statusOf(id).election!,
+      ...status.election,
       votes,
       stands,
       readOnly,

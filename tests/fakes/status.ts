@@ -2,9 +2,25 @@
 import { Counters } from "../../agent/features/monitoring/status/counters.ts";
 import type { NodeStatus } from "../../agent/schemas/status.ts";
 
+/** The fields that have nothing to report on most nodes. They have the same keys on the wire. */
+export const emptyFields = {
+  names: { cluster: "", host: "" },
+  lastSeen: {},
+  clients: { balancers: [] },
+  reduced: null,
+  reducible: false,
+  readOnly: null,
+  readOnlyPrimary: false,
+  pause: null,
+  cooldown: null,
+  switchover: null,
+  suspect: null,
+} as const;
+
 /** In wire format; `mysql` overrides fields of the server's status. */
 export function fakeStatus(id: string, mysql: Partial<NodeStatus["mysql"]> = {}) {
   return {
+    ...emptyFields,
     version: 1,
     id,
     cluster: "c",
@@ -17,11 +33,19 @@ export function fakeStatus(id: string, mysql: Partial<NodeStatus["mysql"]> = {})
     witness: null,
     members: [],
     quorum: { n: 3, q: 2, k: 1 },
-    margin: { losses: 1, sentence: "" },
+    lowestCount: 1,
+    margin: { losses: 1, sentence: "", reasons: [] },
     away: null,
     sentence: "",
-    mysqld: { running: "RUNNING", monitor: "ON" },
-    backup: { state: "NONE", lastError: "" },
+    reasons: [],
+    priority: 100,
+    zone: "",
+    unfit: null,
+    acknowledges: "yes",
+    errant: "",
+    troubles: [],
+    mysqld: { running: "RUNNING", monitor: "ON", restarting: false },
+    backup: { state: "NONE", lastError: "", last: null },
     mysql: {
       state: "ALIVE",
       option: "READONLY",
@@ -42,6 +66,8 @@ export function fakeStatus(id: string, mysql: Partial<NodeStatus["mysql"]> = {})
     uptimeSeconds: 1,
     counters: { ...new Counters().current, stateUptimeSeconds: 0 },
     ageMs: 0,
-    agentVersion: "",
+    agentVersion: "0.9.0",
+    promotion: "",
+    settings: [],
   };
 }

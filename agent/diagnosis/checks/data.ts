@@ -78,12 +78,7 @@ function* checkReplicas(config: Config, state: Leader): Iterable<Finding> {
     const { serverDown, position } = state.replies[id] ?? {};
     return !serverDown || position !== EMPTY_POSITION;
   });
-  const voters = replicas.filter((id) => {
-    // An older agent does not report which errant transactions it excludes from its position.
-    const { errant = true, errantSet } = state.replies[id] ?? {};
-    const known = !errant || errantSet !== undefined;
-    return known && memberOf(state.durable.membership, id)?.kind === "voter";
-  });
+  const voters = replicas.filter((id) => memberOf(state.durable.membership, id)?.kind === "voter");
   for (const [set, ids] of Map.groupBy(voters, (id) => unreplicableSet(config, state, id))) {
     // The command is for the replicas, which report it themselves.
     const { command: _, ...finding } = purgedOnPrimary(ids.join(" and "), set, config.id);

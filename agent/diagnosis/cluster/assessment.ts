@@ -14,7 +14,7 @@ import { formatLag, listed } from "./text.ts";
 import { assessCluster, type Verdict } from "./verdict.ts";
 import { commands } from "../registry/commands.ts";
 import type { ratingLevels } from "../../schemas/assessment.ts";
-import { commitsWithinZone, fullCount, hasVacancy, lowestCountOf } from "./redundancy.ts";
+import { commitsWithinZone, fullCount, hasVacancy } from "./redundancy.ts";
 
 export interface Rating {
   readonly level: typeof ratingLevels[number];
@@ -113,7 +113,7 @@ function differentMinimums({ nodes, view }: ClusterView): readonly Advice[] {
     reducible && epoch === view.epoch && view.voters.includes(id) && id !== view.witness
   );
   const k = fullCount(view);
-  const continuing = servers.filter((one) => lowestCountOf(one) < k).map(({ id }) => id);
+  const continuing = servers.filter((one) => one.lowestCount < k).map(({ id }) => id);
   const waiting = servers.map(({ id }) => id).filter((id) => !continuing.includes(id));
   if (continuing.length === 0 || waiting.length === 0) return [];
   const what = `raft.min-acknowledgements lets ${listed(continuing, "and")} continue with fewer ` +

@@ -5,8 +5,6 @@ import { explainCluster } from "./explain.ts";
 import { assessMember, assessWithAdvice, rateReplication, rateUpstream } from "./assessment.ts";
 import { problemsOf, statusWithConditions } from "./member_problems.ts";
 import { assessCluster } from "./verdict.ts";
-import { needsOf } from "./premature.ts";
-import type { CheckName } from "../registry/checks.ts";
 import { type AdvisedCommand, commands } from "../registry/commands.ts";
 
 const [replica = "", , primary = ""] = guideNodes;
@@ -126,8 +124,11 @@ Deno.test("no rebuild is advised that blocks writes, and one that does is to be 
   const { mysql, backup, leader } = statusOf(replica);
   const [, other = ""] = guideNodes;
   const down = { mysql: { ...mysql, state: "DEAD", receiverRunning: false } } as const;
-  const warnings = [{ name: "applier_stopped", message: "", fix: "xenon mysql rebuildme" }];
-  const blocked = { mysqld: { running: "RUNNING", monitor: "ON", commitsBlocked: true } } as const;
+  const rebuild = { fix: "xenon mysql rebuildme", needs: { kind: "rebuild" } };
+  const warnings = [{ name: "applier_stopped", message: "", ...rebuild }];
+  const blocked = {
+    mysqld: { running: "RUNNING", monitor: "ON", restarting: false, commitsBlocked: true },
+  } as const;
   const fixes = (own: Partial<NodeStatus>, others = {}, primary = {}) =>
     adviceWith({ [replica]: { warnings, ...own }, [other]: others, [leader]: primary })
       .filter(({ node }) => node === replica).map(({ fix }) => fix);
@@ -181,30 +182,6 @@ Deno.test("no command is offered that would be refused, and the status names its
     for (const text of [advice?.message, statusWithConditions(node, { nodes, view })]) {
       assert.match(text ?? "", condition ?? /^(?!.*once)/);
     }
-  }
-});
-
-Deno.test("each command of an agent up to 0.7.0 has its precondition", () => {
-  const released: readonly (readonly [CheckName, AdvisedCommand])[] = [
-    ["applier_stopped", commands.rebuild()],
-    ["binlog_missing", commands.rebuild()],
-    ["binlog_missing", commands.rebuild({ force: true })],
-    ["binlog_space", { line: "xenon raft enablepurgebinlog" }],
-    ["data_suspect", commands.lastVerification],
-    ["data_suspect", commands.rebuild()],
-    ["diverged", commands.rebuildErrant(replica)],
-    ["objects_differ", commands.doctorFix],
-    ["receiver_failed", commands.switchover],
-    ["setting_differs", commands.setVariable("sql_mode", "ANSI")],
-    ["start_failed", commands.startMysql],
-    ["transactions_out_of_reach", commands.rebuild({ from: primary })],
-    ["unlogged_writes", commands.verify],
-    ["variable_not_set", commands.restartPending],
-    ["virtual_address", commands.switchoverAtOnce],
-    ["virtual_address", { line: "ip link set dev eth0 up" }],
-  ];
-  for (const [name, { line: fix, needs = null }] of released) {
-    assert.deepEqual(needsOf({ name, message: "", fix }, statusOf(replica)), needs, fix);
   }
 });
 

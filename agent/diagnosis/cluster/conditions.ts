@@ -11,14 +11,13 @@ import { downOrStarting, oneLine } from "./text.ts";
 import { gtidPositions, position } from "../../schemas/positions.ts";
 import type { Elector } from "../../../raft/election/election.ts";
 import { EMPTY_POSITION, type Position } from "../../../raft/model/types.ts";
-import { isHeldName } from "../../../raft/data/held.ts";
 import { isNeverWritable } from "../../../raft/election/priority.ts";
 import { isRevertName } from "../../../raft/model/state.ts";
 import type { ReasonName } from "../../../raft/model/reason.ts";
 import { contains, countIn, parse } from "../../../mysql/gtid.ts";
 import { type CheckName, withTrait } from "../registry/checks.ts";
 import { named } from "../registry/problems.ts";
-import { fullCount, lowestCountOf } from "./redundancy.ts";
+import { fullCount } from "./redundancy.ts";
 
 export type Condition = (gathered: Gathered) => string | null;
 
@@ -28,7 +27,7 @@ const lagSecondsMax = 5;
 
 /** Whether the node has finished its promotion. In a read-only cluster, its server stays read-only. */
 export function servesClients({ role, mysql, readOnlyPrimary }: NodeStatus): boolean {
-  return role === "LEADER" && (mysql.option === "READWRITE" || readOnlyPrimary === true);
+  return role === "LEADER" && (mysql.option === "READWRITE" || readOnlyPrimary);
 }
 
 export function primaryServesClients(gathered: Gathered): string | null {
@@ -53,7 +52,7 @@ export function primaryServesClients(gathered: Gathered): string | null {
 /** The primary serves clients, and they can reach it at the virtual IP. */
 export function clientsReachPrimary(gathered: Gathered): string | null {
   const leader = leaderOf(gathered.nodes);
-  return leader?.clients?.reachable === false
+  return leader?.clients.reachable === false
     ? `clients cannot reach ${leader.id} at the virtual IP`
     : primaryServesClients(gathered);
 }
@@ -104,7 +103,7 @@ export function isFailing(status: NodeStatus): boolean {
 /** Whether the leader in `view` could commit with a lower wait count, whatever its minimum is. */
 export function canLowerCount(cluster: Gathered): boolean {
   const { view } = cluster;
-  return view.reducible === true && reachesQuorum(cluster) &&
+  return view.reducible && reachesQuorum(cluster) &&
     !lacksAcknowledgers(cluster, fullCount(view) - 1);
 }
 
@@ -119,7 +118,7 @@ export function canUnblockCopy(cluster: Gathered): boolean {
     view.voters.includes(one.id) && electionOf(one).votes
   );
   return canLowerCount(cluster) &&
-    (lowestCountOf(view) < fullCount(view) || votes.length >= view.quorum.q);
+    (view.lowestCount < fullCount(view) || votes.length >= view.quorum.q);
 }
 
 /** Whether the leader could copy its data and change the member list. */
@@ -194,23 +193,14 @@ export function isDelayed({ ineligible }: NodeStatus): boolean {
   return ineligible?.reasons.some(({ name }) => name === "replica_delayed") ?? false;
 }
 
-/** Whether the node acknowledges commits. It is derived for an agent up to 0.5.0. */
-export function acknowledgement(status: NodeStatus): NonNullable<NodeStatus["acknowledges"]> {
-  const { acknowledges, role, mysql, ineligible, quorum } = status;
-  if (acknowledges !== undefined) return acknowledges;
-  if (role !== "FOLLOWER" || mysql.state !== "ALIVE" || !mysql.receiverRunning) return "no";
-  if (mysql.semiSync.replica) return "yes";
-  return quorum.k > 0 && ineligible?.reasons.some(({ name }) => isHeldName(name)) ? "spare" : "no";
-}
-
 /** Whether it acknowledges now, in a moment, or as soon as it is needed. */
 export function canAcknowledge(status: NodeStatus): boolean {
-  return acknowledgement(status) !== "no";
+  return status.acknowledges !== "no";
 }
 
 /** The same without a receiver that is restarting, and may fail to connect. */
 export function isAcknowledging(status: NodeStatus): boolean {
-  return canAcknowledge(status) && acknowledgement(status) !== "restarting";
+  return canAcknowledge(status) && status.acknowledges !== "restarting";
 }
 
 /** A new voter, for example, has yet to restart its receiver. */
@@ -382,10 +372,6 @@ export function canStand({ ineligible }: NodeStatus): boolean {
   return ineligible === null || minorBlockers.includes(ineligible.reasons[0]?.name ?? "");
 }
 
-function isUncertain(status: NodeStatus): boolean {
-  return status.ineligible?.reasons.some(({ name }) => name === "transactions_uncertain") ?? false;
-}
-
 /** The set that voters compare: executed plus retrieved, without errant transactions. */
 export function votingPosition({ mysql, errant, election, ineligible }: NodeStatus): Position {
   const all = gtidPositions.union(position(mysql.executed), position(mysql.received));
@@ -427,19 +413,19 @@ export function overdueElectionMs({ nodes }: ClusterView): number | null {
   return times.length > 0 && Math.min(...times) > electionMsMax ? Math.min(...times) : null;
 }
 
-/** The node in an election. Some of that is derived, or unknown, for an agent up to 0.5.0. */
+/** The node in an election. */
 export function electionOf(
   status: NodeStatus,
 ): Elector & Readonly<Record<"stands" | "readOnly", boolean>> & { readonly needed: number } {
-  const { id, role, ineligible, mysql, errant, quorum } = status;
+  const { id, ineligible, errant, quorum } = status;
   const name = ineligible?.reasons[0]?.name;
-  const readOnly = name === "diverged" || isNeverWritable({ ineligibleName: name ?? "" });
+  // A node without a member list takes no part.
   const election = status.election ?? {
-    votes: role === "WITNESS" || role !== "IDLE" && mysql.state === "ALIVE",
-    stands: ineligible === null || readOnly || name === "transactions_uncertain",
-    readOnly,
+    votes: false,
+    stands: false,
+    readOnly: false,
     needed: quorum.q,
-    uncertain: isUncertain(status),
+    uncertain: false,
     promised: votingPosition(status),
     lastLeader: null,
   };

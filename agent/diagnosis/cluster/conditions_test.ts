@@ -85,21 +85,10 @@ Deno.test("healthyAndCaughtUp() waits for lag, also for lag that MySQL does not 
   assert.equal(check(210, 200, "1"), null);
 });
 
-Deno.test("canAcknowledge() counts a replica with a failed applier before it is needed", () => {
-  const { mysql } = statusOf(first);
-  const quiet = { ...mysql, semiSync: { ...mysql.semiSync, replica: false } };
-  const ineligible = {
-    message: "",
-    reasons: [{ name: "applier_failed" }],
-  } as NodeStatus["ineligible"];
-  const statuses = [
-    statusOf(first),
-    statusOf(first, { mysql: quiet, ineligible }),
-    statusOf(first, { mysql: quiet }),
-    statusOf(first, { mysql: { ...quiet, receiverRunning: false }, ineligible }),
-    statusOf(first, { mysql: quiet, ineligible, quorum: quorumOf(2) }),
-  ];
-  assert.deepEqual(statuses.map(canAcknowledge), [true, true, false, false, false]);
+Deno.test("canAcknowledge() counts a replica that will acknowledge when it is needed", () => {
+  const statuses = (["yes", "restarting", "spare", "no"] as const)
+    .map((acknowledges) => statusOf(first, { acknowledges }));
+  assert.deepEqual(statuses.map(canAcknowledge), [true, true, true, false]);
 });
 
 Deno.test("a restart does not rely on a receiver that has yet to connect", () => {

@@ -5,13 +5,8 @@ import { parseEndpoint } from "../../config/endpoint.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import { canAcknowledge, hasWarning, isDelayed } from "./conditions.ts";
 
-/** Agents up to 0.2.0 report an IPv6 endpoint without brackets. */
-function bracketed(endpoint: string): string {
-  return endpoint.replace(/^([^[]*:.*):(\d+)$/, "[$1]:$2");
-}
-
 export function candidateOf(id: string, status: NodeStatus | null): DonorCandidate {
-  const endpoint = status === null ? null : parseEndpoint(bracketed(status.mysql.endpoint));
+  const endpoint = status === null ? null : parseEndpoint(status.mysql.endpoint);
   if (status === null || endpoint === null) return { id, status: null };
   const { mysql, role, backup } = status;
   const seconds = Number(mysql.secondsBehind);
@@ -23,7 +18,7 @@ export function candidateOf(id: string, status: NodeStatus | null): DonorCandida
       replicates: mysql.receiverRunning && mysql.applierRunning,
       acknowledges: canAcknowledge(status),
       delayed: isDelayed(status),
-      suspect: Boolean(status.suspect),
+      suspect: status.suspect !== null,
       damaged: status.suspect?.damaged !== undefined,
       ...hasWarning(status, "applier_stopped") &&
         { unapplied: formatLine(subtract(parse(mysql.received), parse(mysql.executed))) },

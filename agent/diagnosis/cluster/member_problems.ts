@@ -28,7 +28,7 @@ import {
 } from "./gather.ts";
 import { lastSeenNotes } from "./names.ts";
 import { nextLeader } from "./prediction.ts";
-import { needsOf, unmetCondition } from "./premature.ts";
+import { unmetCondition } from "./premature.ts";
 import { oneLine, statusMessage } from "./text.ts";
 import { named, type ProblemName, titleOf } from "../registry/problems.ts";
 import { commands } from "../registry/commands.ts";
@@ -249,7 +249,7 @@ function warningsOf(status: NodeStatus, { nodes, view }: Gathered): readonly Pro
     }
     return sourceFails && named("transactions_out_of_reach", "receiver_failed")(warning)
       ? { name, message: `it needs no rebuild: ${view.id} cannot send its binary log` }
-      : { ...warning, message, needs: needsOf(warning, status) };
+      : { ...warning, message, needs: warning.needs ?? null };
   });
 }
 
@@ -301,7 +301,7 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
   if (!view.members.includes(id)) names.delete("replication_held");
   // Waiting does not help a replica that cannot catch up.
   const needsRebuild = rebuildReasons.some((name) => names.has(name)) ||
-    status.warnings.some((one) => needsOf(one, status)?.kind === "rebuild");
+    status.warnings.some(({ needs }) => needs?.kind === "rebuild");
   if (names.has("applier_failed") || names.has("state_file_new") || needsRebuild) {
     names.delete("transactions_uncertain");
   }
@@ -391,7 +391,7 @@ function roleProblem(status: NodeStatus, view: NodeStatus): Symptom | null {
     if (!servesClients(status)) {
       return symptom("promotion_pending", ["warn", "Not writable yet"], own);
     }
-    if (status.clients?.reachable === false) {
+    if (status.clients.reachable === false) {
       const cause = status.warnings.find(
         named("virtual_address", "virtual_address_unbound", "virtual_address_duplicate"),
       );

@@ -21,6 +21,6 @@ export function memberNamesOf(cluster: ClusterView): MemberNames {
 export function lastSeenNotes(node: StatusResult, cluster: ClusterView): readonly string[] {
   if ("ok" in node || !isUnreachable(node.failed)) return [];
   if (isUnreachableOnlyFromHere(cluster, node)) return [];
-  const times = statusesOf(cluster.nodes).flatMap(({ lastSeen }) => lastSeen?.[node.id] ?? []);
+  const times = statusesOf(cluster.nodes).flatMap(({ lastSeen }) => lastSeen[node.id] ?? []);
   return times.sort().slice(-1).map((time) => `last seen ${timeOf(time)}`);
 }

@@ -34,7 +34,7 @@ import { listed } from "./text.ts";
 import { pauseOf, type Verdict } from "./verdict.ts";
 import { commands } from "../registry/commands.ts";
 import { named, type ProblemName } from "../registry/problems.ts";
-import { describeCopies, fullCount, hasVacancy, lowestCountOf, startOf } from "./redundancy.ts";
+import { describeCopies, fullCount, hasVacancy, startOf } from "./redundancy.ts";
 import { coversReduction } from "../../../raft/model/quorum.ts";
 import type { NodeId } from "../../../raft/model/types.ts";
 
@@ -141,7 +141,7 @@ function unblockCommits(cluster: Gathered): readonly Advice[] {
   }
   // Continuing without such a replica would reuse the GTIDs of its transactions.
   if (hasReplicaAhead(cluster)) return [];
-  const k = view.reducible && reachesQuorum(cluster) ? lowestCountOf(view) : view.quorum.k;
+  const k = view.reducible && reachesQuorum(cluster) ? view.lowestCount : view.quorum.k;
   if (!lacksAcknowledgers(cluster, k) || mayAcceptWrites(cluster)) return [];
   const lower = fullCount(view) - 1;
   if (!canLowerCount(cluster)) {

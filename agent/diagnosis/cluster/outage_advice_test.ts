@@ -3,7 +3,6 @@ import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import type { StatusResult } from "./gather.ts";
 import { outageAdvice } from "./outage_advice.ts";
-import { electionOf } from "./conditions.ts";
 import { assessWithAdvice } from "./assessment.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
@@ -81,7 +80,7 @@ Deno.test("a primary with the only copy is advised before a new cluster, whose l
 
 Deno.test("a new cluster is not advised while a replica receives from the primary", () => {
   const behind = receiving(replica(first, "1-5"));
-  const election = { ...electionOf(behind), lastLeader: { id: leader, term: 182 } };
-  const view = { ...behind, election } as NodeStatus;
+  const election = { ...behind.election!, lastLeader: { id: leader, term: 182 } };
+  const view = { ...behind, election };
   assert.doesNotMatch(adviceWithoutPrimary(view, replica(second, "1-9", stateless)), /--alone/);
 });

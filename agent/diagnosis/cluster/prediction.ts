@@ -35,7 +35,7 @@ import {
 import type { Clock } from "../../ports.ts";
 import { callEach, type Peers } from "../../transport/rpc/calls.ts";
 import type { Finding } from "../registry/finding.ts";
-import { carries, electionWarning } from "../registry/effects.ts";
+import { carries } from "../registry/effects.ts";
 import { gtidPositions as positions, position } from "../../schemas/positions.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import {
@@ -59,10 +59,10 @@ import {
   statusesOf,
   type StatusResult,
 } from "./gather.ts";
-import { listed, oneLine } from "./text.ts";
+import { oneLine } from "./text.ts";
 import { electionEffectOf, withTrait } from "../registry/checks.ts";
 import { named, type ProblemName } from "../registry/problems.ts";
-import { lowestCountOf, neighborCount, reductionOf } from "./redundancy.ts";
+import { neighborCount, reductionOf } from "./redundancy.ts";
 
 /** One voter with a MySQL server. The keys here and in `Outlook` appear in JSON output. */
 export interface CandidateOutlook extends Pick<NodeStatus, "id" | "priority" | "zone"> {
@@ -176,7 +176,7 @@ function blockerOf(node: StatusResult, wins: boolean): CandidateOutlook["blocker
       ? null
       : { name, message: oneLine(ineligible.message) };
   }
-  // An older agent does not report a reason.
+  // A job that controls the server makes its node a learner.
   const runs = role === "LEADER" || role === "FOLLOWER" || role === "CANDIDATE";
   return runs ? null : { name, message: `it is ${role}` };
 }
@@ -206,15 +206,13 @@ function dataBlocker(
 function preferenceOf(node: StatusResult): Preference {
   if ("failed" in node) return { unapplied: 0 };
   const { priority, zone, mysql: { received, executed }, suspect, warnings, clients } = node.ok;
-  // Agents up to 0.7.0 do not report which warning their replies carry.
-  const { healthWarning = electionWarning(warnings) } = node.ok.election ?? {};
   return {
     priority,
     zone,
-    suspect: Boolean(suspect) || warnings.some(withTrait("suspect")),
-    reachable: clients?.reachable ?? true,
+    suspect: suspect !== null || warnings.some(withTrait("suspect")),
+    reachable: clients.reachable ?? true,
     unrouted: warnings.some(withTrait("unrouted")),
-    healthWarning,
+    healthWarning: node.ok.election?.healthWarning ?? null,
     unapplied: countIn(positions.subtract(position(received), position(executed))),
   };
 }
@@ -225,7 +223,7 @@ export function drawbackOf(status: NodeStatus): string | null {
   if (suspect?.damaged !== undefined) return "it has a damaged InnoDB page";
   if (isCrashing(status)) return "its MySQL keeps crashing";
   if (suspect) return "its data is suspect";
-  if (clients?.reachable === false) return "clients could not reach it at the virtual IP";
+  if (clients.reachable === false) return "clients could not reach it at the virtual IP";
   return hasWarning(status, "load_balancer_missing") ? "a load balancer does not check it" : null;
 }
 
@@ -243,7 +241,7 @@ export interface Loss {
 /** Empty if writes are down already. */
 export function nextLosses(gathered: Gathered): readonly Loss[] {
   if (gathered.view.readOnly?.suspended) return [];
-  if (!hasServingPrimary(gathered) || gathered.view.clients?.reachable === false) return [];
+  if (!hasServingPrimary(gathered) || gathered.view.clients.reachable === false) return [];
   return statusesOf(gathered.nodes).filter(({ id }) => gathered.view.voters.includes(id))
     .map(({ id }) => ({ node: id, ...effectOfLosing(gathered, [id]) }));
 }
@@ -265,7 +263,7 @@ function effectOfLosing(gathered: Gathered, lost: readonly string[]): Omit<Loss,
 /** Whether commits would wait while this replica's server is stopped, and do not wait now. */
 export function isLastAcknowledger(gathered: Gathered, id: string): boolean {
   const able = acknowledgers(gathered);
-  return able.length === lowestCountOf(gathered.view) && able.includes(id);
+  return able.length === gathered.view.lowestCount && able.includes(id);
 }
 
 function acknowledgers({ nodes, view }: Gathered): readonly string[] {
@@ -285,7 +283,7 @@ function outcomeOf(gathered: Gathered, lost: readonly string[]): Omit<Loss, "nod
     // The leader lowers its wait count only after a quorum has stored the record of the lower
     // count. Members that cannot write their state file do not count for that.
     const k = left.filter((one) => !cannotWriteState(one)).length >= q
-      ? lowestCountOf(status)
+      ? status.lowestCount
       : status.quorum.k;
     return acknowledgers(gathered).filter((id) => id !== primary && !lost.includes(id)).length >= k;
   };
@@ -316,7 +314,7 @@ export const isUnprotected = named("semi_sync_loose", "outsider_acknowledges");
 
 /** Empty without zones, and if writes are down already. */
 export function zoneLosses(gathered: ClusterView): readonly ZoneLoss[] {
-  if (!hasServingPrimary(gathered) || gathered.view.clients?.reachable === false) return [];
+  if (!hasServingPrimary(gathered) || gathered.view.clients.reachable === false) return [];
   const { view } = gathered;
   const voters = statusesOf(gathered.nodes).filter(({ id, zone }) =>
     view.voters.includes(id) && zone !== ""
@@ -395,12 +393,11 @@ export function failureTolerance(
   const extra = extraVotes(state, present);
   const unsettled = extra > 0 ? [{ name: "list_unsettled", node: null }] : [];
   const reduced = membership.reduced ? [{ name: "redundancy_reduced", node: null }] : [];
-  const older = describeOlderAgents(config, state);
   if (acknowledging < k || membership.reduced) {
     const needed = plural(awaitedCount(state), "acknowledgement");
     const usual = awaitedCount(state) < k ? ` instead of ${k}` : "";
     const description = `${health}; commits need ${needed}${usual}, ` +
-      `and ${plural(acknowledging, "replica")} can acknowledge now${older}`;
+      `and ${plural(acknowledging, "replica")} can acknowledge now`;
     return { losses: 0, message: description, reasons: [...reduced, ...unsettled, ...unable] };
   }
   const left = toleratedFailures(membership, n - unable.length) - extra;
@@ -421,7 +418,7 @@ export function failureTolerance(
   const note = extra > 0 ? " (the member list is not settled yet)" : "";
   return {
     losses: Math.max(0, limited ? writers : left),
-    message: `${asynchronous}${health}; ${tolerates}${note}${older}`,
+    message: `${asynchronous}${health}; ${tolerates}${note}`,
     reasons: [
       ...k === 0 ? [{ name: "asynchronous", node: null }] : [],
       ...unsettled,
@@ -438,15 +435,6 @@ function commonLowerCount(config: Config, state: Leader): number | null {
     .filter(({ id }) => !isNeverPrimary(state, id))
     .flatMap(({ id }) => replies[id]?.minAcknowledgements ?? []);
   return reducedCount(durable, Math.max(config.minAcknowledgements, ...minimums));
-}
-
-/** A suffix with the agents whose version alone prevents a lower wait count. */
-function describeOlderAgents(config: Config, { durable, replies }: Leader): string {
-  if (reducedCount({ ...durable, reducible: true }, config.minAcknowledgements) === null) return "";
-  const older = (durable.membership?.members ?? []).map(({ id }) => id)
-    .filter((id) => replies[id] && replies[id].minAcknowledgements === undefined);
-  if (older.length === 0) return "";
-  return ` (the wait count cannot be lowered until xenon is upgraded on ${listed(older, "and")})`;
 }
 
 function failureOfPrimary(

@@ -12,30 +12,9 @@ import {
 import { candidateOf } from "./donor_candidate.ts";
 import { type Gathered, statusesOf } from "./gather.ts";
 import { isLastAcknowledger } from "./prediction.ts";
-import { checkOf } from "../registry/checks.ts";
-import { commands } from "../registry/commands.ts";
 import { fullCount, hasVacancy } from "./redundancy.ts";
 
 const untilWrites = "once writes are back";
-
-/**
- * The precondition of a health warning's command. Agents up to 0.7.0 send none. Their command is one
- * of those listed here, or has the precondition that its check declares.
- */
-export function needsOf(
-  { name, fix, needs }: NodeStatus["warnings"][number],
-  { members }: NodeStatus,
-): Precondition | null {
-  if (needs !== undefined || fix === undefined) return needs ?? null;
-  const released = [
-    commands.switchover,
-    commands.switchoverAtOnce,
-    commands.rebuild(),
-    commands.rebuild({ force: true }),
-    ...members.map((from) => commands.rebuild({ from })),
-  ];
-  return (released.find(({ line }) => line === fix) ?? checkOf(name)?.command)?.needs ?? null;
-}
 
 /** When a command with this precondition can run for this member; null if it can now. */
 export function unmetCondition(

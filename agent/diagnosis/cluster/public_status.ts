@@ -48,7 +48,6 @@ const openKeys = [
     "suspect",
     "verification",
     "standbys",
-    "features",
     "pendingSettings",
     "readOnlyPrimary",
     "acknowledges",
@@ -70,8 +69,7 @@ export function redactStatus(status: NodeStatus): NodeStatus {
     reasons.map((reason) => redactReason(reason, members));
   return {
     ...pick(status, openKeys),
-    ...status.names &&
-      { names: { cluster: hide(status.names.cluster), host: hide(status.names.host) } },
+    names: { cluster: hide(status.names.cluster), host: hide(status.names.host) },
     ...status.vip && { vip: { ...status.vip, address: redacted } },
     ...readAddress &&
       {
@@ -81,12 +79,10 @@ export function redactStatus(status: NodeStatus): NodeStatus {
           obstacle: readAddress.obstacle && redacted,
         },
       },
-    ...status.clients && { clients: redactClients(status.clients) },
-    ...pause !== undefined && { pause: pause && { ...pause, reason: hide(pause.reason) } },
-    ...status.readOnly !== undefined &&
-      { readOnly: status.readOnly && { reason: hide(status.readOnly.reason) } },
-    ...switchover !== undefined &&
-      { switchover: switchover && { ...switchover, refused: switchover.refused && redacted } },
+    clients: redactClients(status.clients),
+    pause: pause && { ...pause, reason: hide(pause.reason) },
+    readOnly: status.readOnly && { reason: hide(status.readOnly.reason) },
+    switchover: switchover && { ...switchover, refused: switchover.refused && redacted },
     ...readers !== undefined &&
       { readers: readers.map((reader) => ({ ...reader, user: redacted })) },
     ...publish && { publish: { ...publish, error: publish.error && redacted } },
@@ -127,7 +123,7 @@ export function redactStatus(status: NodeStatus): NodeStatus {
   };
 }
 
-function redactClients(clients: NonNullable<NodeStatus["clients"]>) {
+function redactClients(clients: NodeStatus["clients"]) {
   return { ...clients, balancers: clients.balancers.map((one) => ({ ...one, address: redacted })) };
 }
 

@@ -32,7 +32,6 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     lastSeen: {},
     runningEvicted: [other],
     learners: [other],
-    features: [],
     readOnly: { reason: text },
     readOnlyPrimary: true,
     standbys: [],
@@ -49,6 +48,9 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
       uncertain: false,
       promised: "",
       lastLeader: null,
+      healthWarning: null,
+      committed: "",
+      checked: [],
     },
     upstream: {
       cluster: null,

@@ -1,7 +1,6 @@
 /**
  * Removes row values, hook commands and the unknown text of other programs from replies, for tokens and
- * `xenon report`. The receiver does this, so that it also covers stored logs and history, and the replies
- * of older agents.
+ * `xenon report`. The receiver does this, so that it also covers stored logs and history.
  */
 import { isHookName } from "../../config/config_key.ts";
 import { type CallResult, decodeResult } from "../../transport/rpc/calls.ts";
@@ -10,7 +9,6 @@ import { isRecord } from "../../../lib/json.ts";
 import { redacted } from "./public_status.ts";
 import { rowValuesStart } from "../../../mysql/row_values.ts";
 import { unknownTextStart } from "../../../mysql/safe_text.ts";
-import { redactErrorLog } from "../../../mysql/server/log_redaction.ts";
 
 /** Fields that consist of row values. */
 const valueKeys = new Set(["keyRange", "firstKey", "lastKey"]);
@@ -63,13 +61,6 @@ export function hideCommands(answer: CallResult): CallResult {
   return { ok: { settings } };
 }
 
-/** An older agent sends more of the lines. */
-function redactLog(answer: CallResult): CallResult {
-  const decoded = "failed" in answer ? answer : decodeResult("mysql.errorLog", answer.ok);
-  if ("failed" in decoded) return withoutRowValues(decoded) as CallResult;
-  return { ok: { ...decoded.ok, lines: redactErrorLog(decoded.ok.lines) } };
-}
-
 function withoutHookOutput(text: string): string {
   return hookOutput.reduce((rest, pattern) => rest.replace(pattern, `$1${redacted}`), text);
 }
@@ -82,7 +73,8 @@ export function redactingCluster(cluster: Cluster): Cluster {
     history: async () => redact(await cluster.history?.() ?? []),
     async call(id, request, options) {
       const answer = await cluster.call(id, request, options);
-      if (request.method === "mysql.errorLog") return redactLog(answer);
+      // The agent has redacted these lines by their own rules.
+      if (request.method === "mysql.errorLog" && "ok" in answer) return answer;
       return redact(request.method === "node.settings" ? hideCommands(answer) : answer);
     },
   };

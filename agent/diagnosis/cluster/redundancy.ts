@@ -22,18 +22,14 @@ export function hasVacancy(view: NodeStatus): boolean {
   return fullCount(view) > quorumOf(view.quorum.n).k;
 }
 
-/** Agents up to 0.7.0 never lower their wait count. */
-export function lowestCountOf({ lowestCount, quorum }: NodeStatus): number {
-  return lowestCount ?? quorum.k;
-}
-
 /** The record in the newest member list. A member that was cut off has an older list. */
 export function reductionOf(statuses: readonly NodeStatus[]): Reduction | null {
   // A witness has no last leader, and neither has a server between its vote and the next heartbeat.
   const termOf = ({ election, term, reduced }: NodeStatus) =>
     Math.max(election?.lastLeader?.term ?? term, reduced?.term ?? 0);
-  const [newest] = statuses.filter(({ reduced }) => reduced !== undefined)
-    .sort((one, other) => termOf(other) - termOf(one) || other.epoch - one.epoch);
+  const [newest] = statuses.toSorted((one, other) =>
+    termOf(other) - termOf(one) || other.epoch - one.epoch
+  );
   // The brands of ids exist only in the types.
   return (newest?.reduced ?? null) as Reduction | null;
 }

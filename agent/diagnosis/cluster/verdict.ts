@@ -20,7 +20,7 @@ import { nextLeader } from "./prediction.ts";
 import { describeUpstream, listed, oneLine, timeOf } from "./text.ts";
 import { withTrait } from "../registry/checks.ts";
 import type { verdictNames } from "../../schemas/assessment.ts";
-import { describeCopies, describeReduction, lowestCountOf, startOf } from "./redundancy.ts";
+import { describeCopies, describeReduction, startOf } from "./redundancy.ts";
 
 export interface Verdict {
   readonly name: typeof verdictNames[number];
@@ -64,7 +64,7 @@ export function describeSchedule(view: NodeStatus | null): string {
 }
 
 /** The pause according to the newest record among the members; null if there is none. */
-export function pauseOf(nodes: readonly StatusResult[]): NonNullable<NodeStatus["pause"]> | null {
+export function pauseOf(nodes: readonly StatusResult[]): NodeStatus["pause"] {
   const known = statusesOf(nodes).flatMap(({ pause }) => pause ?? []);
   const [last] = known.toSorted((one, other) => other.number - one.number);
   return last !== undefined && last.leftMs > 0 ? last : null;
@@ -108,12 +108,12 @@ export function assessWrites(gathered: ClusterView): Writes {
   }
   const waiting = primaryServesClients(gathered);
   if (waiting !== null) {
-    const cause = lacksServers(gathered, lowestCountOf(view))
+    const cause = lacksServers(gathered, view.lowestCount)
       ? "; too few servers are reachable to acknowledge writes"
       : "";
     return { name: "leader_opening", summary: `Writes are not possible yet: ${waiting}${cause}` };
   }
-  if (view.clients?.reachable === false) {
+  if (view.clients.reachable === false) {
     const summary =
       `${node} is the primary, but ITS VIRTUAL IP IS DOWN, so clients cannot reach it`;
     return { name: "writes_wait", summary, outlook: expectedSwitchover(gathered) };
@@ -165,14 +165,12 @@ function limitOfWrites(view: NodeStatus): string {
 function expectedSwitchover({ nodes }: Gathered): string {
   const replicas = statusesOf(nodes).filter(({ role }) => role === "FOLLOWER");
   const manual = '"xenon cluster switchover --no-warm"';
-  if (replicas.some(({ clients }) => clients?.reachable)) {
+  if (replicas.some(({ clients }) => clients.reachable)) {
     return pauseOf(nodes) === null
       ? 'It switches over as soon as a replica can take over; "xenon history" lists failed attempts'
       : `It does not switch over during the pause, unless you run ${manual}`;
   }
-  return replicas.some(({ clients }) => clients === undefined)
-    ? `Older agents do not report their link; if one has a link, run ${manual}`
-    : "It does not switch over, because clients could reach no successor either";
+  return "It does not switch over, because clients could reach no successor either";
 }
 
 function describeReadOnly(view: NodeStatus, node: string): string {

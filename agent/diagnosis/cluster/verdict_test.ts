@@ -141,8 +141,7 @@ Deno.test("verdictMessage() predicts the next primary if there is a quorum, or n
     verdictMessage(asked({})),
     `No primary: writes are down. 2/3 voters reachable; ${first} should be promoted within seconds.`,
   );
-  const standing = { votes: true, stands: true, readOnly: false, needed: 2, uncertain: false };
-  const election = { ...standing, promised: "", lastLeader: null, leaderlessMs: 60_000 };
+  const election = { ...statusOf(first).election!, promised: "", leaderlessMs: 60_000 };
   assert.match(
     verdictMessage(asked({ election, message: "its own reason" })),
     /none has been elected for 1 ?m.*: its own reason/,

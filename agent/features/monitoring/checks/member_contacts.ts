@@ -5,7 +5,7 @@ import type { Context } from "../../context.ts";
 
 type Options = Pick<Context, "date"> & { readonly store: Pick<Store, "current" | "remember"> };
 
-/** The result of calling one member. `hostName` is absent if its agent is too old to report it. */
+/** The result of calling one member. `hostName` is absent if it did not respond. */
 export interface Contact {
   readonly id: string;
   readonly responded: boolean;

@@ -28,7 +28,7 @@ Deno.test("a leader reports the failure tolerance, its reasons, and whether writ
     {
       role: "LEADER",
       margin: { losses: 0, sentence: "", reasons: [{ name: "silent", node: "b:1" }] },
-      away: { ms: 1_700, sentence: "" },
+      away: { ms: 1_700, crashMs: 500, sentence: "" },
       mysql: { ...mysql, semiSync } as ReleasedStatus["mysql"],
     },
     { role: "leader", server },

@@ -131,7 +131,7 @@ export class DowntimeEstimator {
 
   #applying(id: NodeId, state: Leader): ApplyBacklog {
     const { unapplied: left = 0, unappliedMs, applyingMs = 0 } = state.replies[id] ?? {};
-    // The replica's own estimate is not reset by a change of leader. Older agents send none.
+    // The replica's own estimate is not reset by a change of leader.
     const ms = unappliedMs || this.#paces.get(id)?.applyingMs() || left * transactionMs;
     const purpose = isNeverPrimary(state, id)
       ? " before it can pass on transactions that only it may have"

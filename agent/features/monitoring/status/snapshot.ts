@@ -75,13 +75,15 @@ export interface SnapshotContext {
     "verification" | "errant" | "stopped" | "switchover" | "readers" | "uncheckedRedo"
   >;
   readonly jobs: JobView;
-  readonly suspect?: NonNullable<NodeStatus["suspect"]> | null;
+  readonly suspect?: NodeStatus["suspect"];
   readonly repository?: NonNullable<NodeStatus["repository"]> | null;
   readonly uptimeSeconds: number;
   readonly stateUptimeSeconds: number;
   readonly agentVersion: string;
   readonly pendingSettings?: readonly string[];
-  readonly names?: NonNullable<NodeStatus["names"]>;
+  readonly names: NodeStatus["names"];
+  readonly lastSeen: NodeStatus["lastSeen"];
+  readonly clients: NodeStatus["clients"];
   readonly settings: NodeStatus["settings"];
   readonly downtime: PredictedDowntime | null;
   readonly cooldown: Cooldown | null;
@@ -98,7 +100,9 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     version: 1,
     id: config.id,
     cluster: membership?.cluster ?? null,
-    ...context.names && { names: context.names },
+    names: context.names,
+    lastSeen: context.lastSeen,
+    clients: context.clients,
     ...context.pendingSettings?.length ? { pendingSettings: context.pendingSettings } : {},
     // While a job controls the server, the node does not vote until it has caught up again.
     role: context.jobs.controlReason === null ? roleOf(config, state) : "LEARNER",
@@ -119,7 +123,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     priority: config.priority,
     zone: config.zone,
     ...zonesOf(config, state),
-    features,
+    ...{ features },
     readOnlyPrimary: isReadOnlyPrimary(state),
     readOnly: readOnlyOf(membership?.access),
     pause: pauseOf(state, context.now),
@@ -235,7 +239,7 @@ function toleranceOf(context: SnapshotContext): NodeStatus["tolerance"] {
 
 function acknowledgementOf(
   { config, state, facts }: SnapshotContext,
-): NonNullable<NodeStatus["acknowledges"]> {
+): NodeStatus["acknowledges"] {
   const { following, server, durable } = state;
   if (roleOf(config, state) !== "FOLLOWER" || server.health !== "alive") return "no";
   if (!following || facts === null || !receivesOrRestarts(facts, following.source)) return "no";
@@ -283,7 +287,7 @@ function throttleOf(facts: ServerFacts | null): Pick<NodeStatus, "commitThrottle
   return micros === 0 || isOperatorDelay(micros) ? {} : { commitThrottleMs: micros / 1_000 };
 }
 
-function pauseOf(state: State, now: number): NonNullable<NodeStatus["pause"]> | null {
+function pauseOf(state: State, now: number): NodeStatus["pause"] {
   const { pause } = state.durable;
   if (pause === null) return null;
   const { number, reason, until } = pause;

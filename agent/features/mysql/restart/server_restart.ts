@@ -9,7 +9,6 @@ import { describe } from "../../../diagnosis/registry/finding.ts";
 import { isRestart, type RestartPhase } from "../../../schemas/restart.ts";
 import { checkOptionErrors } from "../../../diagnosis/checks/variables.ts";
 import type { Cluster } from "../../../transport/rpc/agents.ts";
-import { acknowledgement } from "../../../diagnosis/cluster/conditions.ts";
 import { gatherCluster, statusesOf } from "../../../diagnosis/cluster/gather.ts";
 import {
   describeJob,
@@ -172,7 +171,7 @@ async function gatherSettled({ cluster, clock }: ServerRestartOptions, signal: A
   const polling = { everyMs: pollMs, limitMs: restartCallMs, signal };
   return await pollUntil(clock, polling, async () => {
     const gathered = await gatherCluster(cluster, restartCallMs);
-    return !statusesOf(gathered.nodes).map(acknowledgement).includes("restarting") && gathered;
+    return statusesOf(gathered.nodes).every((one) => one.acknowledges !== "restarting") && gathered;
   }) ?? await gatherCluster(cluster, restartCallMs);
 }
 

@@ -77,7 +77,7 @@ export class HealthChecks {
       return whyUnreadable(this.#ownStatus());
     }
     const lagMax = secondsOf(url, "max-lag") ?? Infinity;
-    const isPrimary = this.#options.node.isWritable() || this.#ownStatus().readOnlyPrimary === true;
+    const isPrimary = this.#options.node.isWritable() || this.#ownStatus().readOnlyPrimary;
     if (url.pathname === "/replica" || !isPrimary) {
       return whyNoReplica(this.#ownStatus(), lagMax);
     }

@@ -55,14 +55,14 @@ export class ClientReach {
     const { protocol, state, reportFindings } = this.#options;
     const members = state().durable.membership?.members ?? [];
     this.#vip?.binding.compare(others, members.map(({ id }) => id));
-    this.balancers.compare(others.map(({ clients }) => clients?.balancers ?? []));
+    this.balancers.compare(others.map(({ clients }) => clients.balancers));
     reportFindings("load balancers", () => {
       const missing = this.#missingBalancers();
       return missing.length > 0 ? [unknownToBalancers(protocol.id, missing)] : [];
     });
   }
 
-  status(): NonNullable<NodeStatus["clients"]> {
+  status(): NodeStatus["clients"] {
     const { reachable } = this.#options.state().server;
     const bound = this.#vip?.binding.bound;
     return {

@@ -61,8 +61,8 @@ export class VipBinding {
   compare(others: readonly Pick<NodeStatus, "id" | "clients">[], members: readonly string[]): void {
     this.#compared = true;
     for (const { id, clients } of others) {
-      if (clients?.bound === true) this.#boundMembers.add(id);
-      if (clients?.bound === false) this.#boundMembers.delete(id);
+      if (clients.bound === true) this.#boundMembers.add(id);
+      if (clients.bound === false) this.#boundMembers.delete(id);
     }
     for (const id of this.#boundMembers) if (!members.includes(id)) this.#boundMembers.delete(id);
   }

@@ -82,7 +82,9 @@ function dependsOnPrimary(gathered: ClusterView): boolean {
   return loss !== undefined && loss.then !== "another_leads";
 }
 
-export function memberDocument(node: StatusResult): ClusterDocument["members"][number] {
+export function memberDocument(
+  node: StatusResult,
+): Omit<ClusterDocument["members"][number], "health"> {
   const { id } = node;
   return "ok" in node
     ? { id, answered: true, error: null, status: encodeKeys(node.ok) }

@@ -23,7 +23,7 @@ Deno.test("the dashboard gets a remedy that members share once, and no deferred 
   const problemsIn = async (nodes: Readonly<Record<string, FakeNode>>) => {
     const cluster = createFakeCluster(nodes);
     const { result } = await cluster.finish(gatherCluster(cluster, 1_500));
-    return clusterDocument(result, {} as ClusterDocument).problems ?? [];
+    return clusterDocument(result, {} as ClusterDocument).problems;
   };
   const [lost, outage] = await problemsIn(degradedClusters["no quorum"]);
   assert.deepEqual(lost?.steps.map(({ nodes }) => nodes), [guideNodes.slice(1)]);
