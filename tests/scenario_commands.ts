@@ -279,6 +279,8 @@ function toMessage(words: Words, state: State): Message {
   const source = sourceOf(from);
   const errant = words.given.has("errant");
   const unapplied = number(words, "unapplied", 0);
+  // The candidate has checked its data against the leader of its marker.
+  const checked = [{ term, id: source.id, origin: from }];
   if (membership === null) throw new RangeError("Cannot speak without a member list");
   switch (words.name) {
     case "heartbeat": {
@@ -296,7 +298,7 @@ function toMessage(words: Words, state: State): Message {
       return { kind: "heartbeat", ...said, logEnd: null, transfer: null, ...pauseNotice(words) };
     }
     case "preVote": {
-      const said = { term, membership, position, unapplied, origin: from };
+      const said = { term, membership, position, unapplied, origin: from, checked };
       return { kind: "preVote", ...said, ...pauseNotice(words) };
     }
     case "vote": {
@@ -309,6 +311,7 @@ function toMessage(words: Words, state: State): Message {
         position,
         errant,
         lastLeader: null,
+        checked,
         source,
       };
     }
@@ -335,11 +338,9 @@ function pauseNotice(words: Words): { readonly pause?: PauseNotice } {
   return number && leftMs !== undefined ? { pause: { number, leftMs, reason: "" } } : {};
 }
 
-/** Without `minAcknowledgements`, the reply is that of version 0.7.0. */
 function reductionWords(words: Words) {
   return {
-    ...words.given.has("minAcknowledgements") &&
-      { minAcknowledgements: number(words, "minAcknowledgements", 1) },
+    minAcknowledgements: number(words, "minAcknowledgements", 1),
     ...words.given.has("reduced") && { reduced: true } as const,
     ...words.given.has("sourceUnreachable") && { sourceUnreachable: true },
     ...words.given.has("serverDown") && { serverDown: true },
@@ -469,9 +470,7 @@ function toAnswer(
     }
     case "heartbeatReply": {
       const epoch = number(words, "epoch", state.durable.membership?.epoch ?? 0);
-      const listTerm = words.given.has("older")
-        ? null
-        : number(words, "listTerm", state.durable.membership?.term ?? 0);
+      const listTerm = number(words, "listTerm", state.durable.membership?.term ?? 0);
       const sentAt = number(words, "sentAt", words.at);
       const errant = words.given.has("errant");
       const stored = { listTerm, epoch };
@@ -481,13 +480,11 @@ function toAnswer(
       const applying = { unapplied, unappliedMs, applyingMs: number(words, "applyingMs", 0) };
       const purged = positionOf(words, "purged");
       const more = { caughtUp, acknowledges, purged, ...ranking };
-      const access = words.given.has("readOnly") ? { readOnly: true } as const : {};
       return {
         kind: "heartbeatReply",
         ...told,
         ...applying,
         ...more,
-        ...access,
         ...reductionWords(words),
         ...optionalSet(words, "heard"),
         ...resignedWords(words),

@@ -56,7 +56,6 @@ const cases: Record<string, readonly [expected: string, ...commands: string[]]> 
     blocked(3700),
     witness(3790, "sentAt=3200"),
   ],
-  "an older witness": ["full", ...healthy(), blocked(3700), "heartbeatReply 3790 from=c silent"],
   "a planned stop": ["recorded", ...healthy(), "stopPlanned 3150 peer=b", witness(3200)],
   "a waiting commit of a membership change": [
     "recorded",

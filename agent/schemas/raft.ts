@@ -1,12 +1,12 @@
 /**
- * Schemas of the Raft messages and of the durable state. Fields that are optional or have a default
- * are missing from older agents and older state files. The schemas have the released names, which
- * this file translates to and from those of `raft/`.
+ * Schemas of the Raft messages and of the durable state. They have the released names, which this
+ * file translates to and from those of `raft/`.
  */
 import * as v from "valibot";
 import type { Envelope } from "../../raft/model/message.ts";
 import { STATE_CHARACTERS_MAX } from "./envelope.ts";
 import { count, id, idMax, membershipSchema, membersMax } from "./membership.ts";
+import { raftFields } from "./previous_release.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
 import type { Durable } from "../../raft/model/types.ts";
 import { isRecord } from "../../lib/json.ts";
@@ -62,22 +62,19 @@ const text = v.pipe(v.string(), v.maxLength(RPC_TEXT_CHARACTERS_MAX));
 const stored = v.pipe(v.string(), v.maxLength(STATE_CHARACTERS_MAX));
 const number = v.pipe(v.number(), v.finite());
 const reason = v.nullable(text);
-/** Older agents send only the message text. */
+/** Absent if there is no reason, or it has only a text. */
 const reasonName = v.exactOptional(id);
 
-const unapplied = v.optional(count, 0);
 const unappliedMs = v.exactOptional(count);
 const suspect = v.exactOptional(v.boolean());
 const reachable = v.exactOptional(v.boolean());
 const unrouted = v.exactOptional(v.boolean());
-const reducible = v.exactOptional(v.literal(true));
 const priority = v.exactOptional(count);
 const zone = v.exactOptional(text);
-const warning = v.optional(v.nullable(id), null);
+const warning = v.nullable(id);
 const sourceSchema = v.object({ id, host: id, port: count });
 const lastLeaderSchema = v.nullable(v.object({ term: count, id }));
-const leaderships = v.pipe(v.array(v.object({ term: count, id, origin: text })), v.readonly());
-const checked = v.exactOptional(leaderships);
+const checked = v.pipe(v.array(v.object({ term: count, id, origin: text })), v.readonly());
 const bootstrapSchema = v.object({
   cluster: id,
   founder: v.optional(id, "an unknown node"),
@@ -98,7 +95,7 @@ const storedDurableSchema = v.object({
   committed: v.exactOptional(stored),
   heard: v.exactOptional(stored),
   lastLeader: lastLeaderSchema,
-  checked: v.optional(leaderships, []),
+  checked: v.optional(checked, []),
   resigned: count,
   resumable: v.exactOptional(v.object({ term: count, attempts: count })),
   promotingTerm: v.exactOptional(count),
@@ -116,7 +113,6 @@ const storedDurableSchema = v.object({
   reverted: v.exactOptional(v.object({ transactions: stored, wasWritable: v.boolean() })),
   reused: v.exactOptional(stored),
   asynchronousTerm: v.exactOptional(count),
-  reducible,
   loweredTerm: v.exactOptional(count),
   founding: v.nullable(bootstrapSchema),
 });
@@ -157,14 +153,13 @@ const messageSchema = v.variant("kind", [
     source: sourceSchema,
     sentAt: number,
     base: v.object({ position: text, origin: text }),
-    loaded: v.optional(text, ""),
+    loaded: text,
     skip: v.exactOptional(text),
     committed: v.exactOptional(text),
     record: v.exactOptional(text),
     logEnd: reason,
     opened: v.boolean(),
     interim: v.exactOptional(v.boolean()),
-    reducible,
     first: v.exactOptional(v.array(id)),
     forHeld: v.exactOptional(
       v.object({ spare: v.boolean(), purged: text, counted: v.exactOptional(v.array(id)) }),
@@ -176,35 +171,33 @@ const messageSchema = v.variant("kind", [
     kind: v.literal("heartbeatReply"),
     term: count,
     sentAt: number,
-    listTerm: v.optional(v.nullable(count), null),
+    listTerm: count,
     epoch: count,
     unsettled: v.exactOptional(v.boolean()),
-    readOnly: v.exactOptional(v.boolean()),
     reduced: v.exactOptional(v.literal(true)),
-    minAcknowledgements: v.exactOptional(count),
+    minAcknowledgements: count,
     heard: v.exactOptional(text),
     resigned: v.exactOptional(v.object({ term: count, executed: v.exactOptional(text) })),
     refused: reason,
     refusedName: reasonName,
     held: text,
-    errant: v.optional(v.boolean(), false),
+    errant: v.boolean(),
     errantSet: v.exactOptional(text),
     emptied: v.exactOptional(v.boolean()),
     unfit: reason,
     unfitName: reasonName,
     receivingFrom: reason,
     inStep: v.boolean(),
-    unapplied,
+    unapplied: count,
     unappliedMs,
-    applyingMs: v.optional(number, 0),
+    applyingMs: number,
     serverDown: v.exactOptional(v.boolean()),
     sourceUnreachable: v.exactOptional(v.boolean()),
     repointing: v.exactOptional(v.boolean()),
     canTakeOver: v.exactOptional(v.boolean()),
     trouble: warning,
-    // An older agent acknowledges whenever it is a voter.
-    acknowledges: v.optional(v.boolean(), true),
-    purged: v.exactOptional(text),
+    acknowledges: v.boolean(),
+    purged: text,
     source: sourceSchema,
     priority,
     suspect,
@@ -221,7 +214,7 @@ const messageSchema = v.variant("kind", [
     held: text,
     errantSet: v.exactOptional(text),
     checked,
-    unapplied,
+    unapplied: count,
     priority,
     suspect,
     reachable,
@@ -235,7 +228,7 @@ const messageSchema = v.variant("kind", [
     refused: reason,
     refusedName: reasonName,
     termOfVoter: count,
-    membership: v.optional(v.nullable(membershipSchema), null),
+    membership: v.nullable(membershipSchema),
     committed: v.exactOptional(text),
     restarted: v.exactOptional(v.boolean()),
     heard: v.exactOptional(text),
@@ -247,10 +240,10 @@ const messageSchema = v.variant("kind", [
     suspect,
     unrouted,
     term: count,
-    consented: v.optional(v.boolean(), false),
+    consented: v.boolean(),
     membership: membershipSchema,
     held: text,
-    errant: v.optional(v.boolean(), false),
+    errant: v.boolean(),
     errantSet: v.exactOptional(text),
     lastLeader: lastLeaderSchema,
     checked,
@@ -267,7 +260,7 @@ const messageSchema = v.variant("kind", [
     kind: v.literal("resignReply"),
     term: count,
     held: text,
-    unapplied,
+    unapplied: count,
     unappliedMs,
     priority,
     suspect,
@@ -291,7 +284,7 @@ const messageSchema = v.variant("kind", [
   v.object({
     kind: v.literal("foundingStore"),
     membership: membershipSchema,
-    begun: v.optional(v.boolean(), false),
+    begun: v.boolean(),
   }),
   v.object({ kind: v.literal("foundingGo"), cluster: id, first: id }),
   v.object({ kind: v.literal("survey"), invitation: v.exactOptional(membershipSchema) }),
@@ -313,7 +306,7 @@ const messageSchema = v.variant("kind", [
     uncertain: v.boolean(),
     ready: v.boolean(),
     votes: v.boolean(),
-    reducible,
+    reducible: v.exactOptional(v.literal(true)),
     crashing: v.exactOptional(v.boolean()),
     blocked: v.exactOptional(v.boolean()),
     unfit: reason,
@@ -349,7 +342,8 @@ export type Decoded =
   | { readonly kind: "refused"; readonly reason: string };
 
 export function encodeEnvelope(envelope: Envelope): unknown {
-  return translate({ version: RAFT_VERSION, ...envelope }, toReleased);
+  const message = { ...envelope.message, ...raftFields[envelope.message.kind] };
+  return translate({ version: RAFT_VERSION, ...envelope, message }, toReleased);
 }
 
 export function decodeEnvelope(value: unknown): Decoded {

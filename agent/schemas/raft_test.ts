@@ -70,10 +70,12 @@ const messages: readonly Message[] = [
     unapplied: 0,
     applyingMs: 700,
     healthWarning: "applier_stopped",
+    minAcknowledgements: 1,
+    purged: position(""),
     acknowledges: true,
     source,
   },
-  { kind: "preVote", term: 2, membership, position: held, unapplied: 0 },
+  { kind: "preVote", term: 2, membership, position: held, unapplied: 0, checked: [] },
   {
     kind: "vote",
     term: 2,
@@ -82,6 +84,7 @@ const messages: readonly Message[] = [
     position: held,
     errant: false,
     lastLeader: null,
+    checked: [],
     source,
   },
   reply,
@@ -94,6 +97,7 @@ const messages: readonly Message[] = [
     leader: null,
     leaderSilentMs: 900,
     lastLeader: { id: a, term: 2 },
+    checked: [],
     position: held,
     promised: held,
     uncertain: false,
@@ -127,15 +131,13 @@ for (const message of messages) {
   });
 }
 
-Deno.test("a refusal has a reason name, unless it comes from an older agent", () => {
-  const no = { ...reply, granted: "no", refused: "my term is 5 already" } as const;
-  for (const message of [{ ...no, refusedName: "term_passed" }, no]) {
-    const opened = decodeEnvelope(
-      encodeEnvelope({ cluster: "c", from: a, member: "m", to: a, message }),
-    );
-    assert.ok(opened.kind === "decoded");
-    assert.deepEqual(opened.envelope.message, message);
-  }
+Deno.test("a refusal keeps its reason name", () => {
+  const message = { ...reply, refused: "my term is 5", refusedName: "term_passed" };
+  const opened = decodeEnvelope(
+    encodeEnvelope({ cluster: "c", from: a, member: "m", to: a, message }),
+  );
+  assert.ok(opened.kind === "decoded");
+  assert.deepEqual(opened.envelope.message, message);
 });
 
 Deno.test("an oversized GTID set is refused with its key, its length and the limit", () => {
@@ -145,4 +147,14 @@ Deno.test("an oversized GTID set is refused with its key, its length and the lim
   const decoded = decodeEnvelope(params);
   assert.ok(decoded.kind === "refused");
   assert.match(decoded.reason, /"message\.until" is 1048577, expected <=1048576/);
+});
+
+Deno.test("heartbeats and their replies carry the fields that the previous release needs", () => {
+  const sent = (kind: Message["kind"]) => {
+    const message = messages.find((one) => one.kind === kind)!;
+    const encoded = encodeEnvelope({ cluster: "c", from: a, member: "m", to: a, message });
+    return (encoded as { readonly message: Record<string, unknown> }).message;
+  };
+  assert.equal(sent("heartbeat").reducible, true);
+  assert.equal(sent("heartbeatReply").readOnly, true);
 });

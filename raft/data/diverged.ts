@@ -18,10 +18,8 @@ import { dataRefusal } from "../election/term_marker.ts";
 
 type PositionConfig = Pick<Config, "positions">;
 
-/**
- * A node's GTID set and the leaders it was checked against. Older releases do not send `checked`.
- */
-export interface ReplicaData extends Partial<Pick<Durable, "checked">> {
+/** A node's GTID set and the leaders it was checked against. */
+export interface ReplicaData extends Pick<Durable, "checked"> {
   readonly position: Position;
   readonly errantSet?: Position;
 }
@@ -51,8 +49,7 @@ export function isUnchecked(
   cluster: string,
   { position, checked }: ReplicaData,
 ): boolean {
-  return checked !== undefined &&
-    (checked.at(-1)?.term ?? 0) < positions.markerTerm(position, cluster);
+  return (checked.at(-1)?.term ?? 0) < positions.markerTerm(position, cluster);
 }
 
 /**
@@ -72,8 +69,8 @@ export function divergedPart(
   ) {
     return EMPTY_POSITION;
   }
-  const since = replica.checked?.at(-1)?.term ?? 0;
-  const former = [...replica.checked ?? [], ...reference.checked ?? []]
+  const since = replica.checked.at(-1)?.term ?? 0;
+  const former = [...replica.checked, ...reference.checked]
     .filter(({ term }) => term >= since && term < leader.term);
   const beyond = withoutOrigin(
     subtract(replica.position, reference.position),
@@ -129,5 +126,5 @@ export function markerLeader(
   { position, checked }: ReplicaData,
 ): Leadership | undefined {
   const marker = positions.markerTerm(position, cluster);
-  return checked?.find(({ term }) => term === marker);
+  return checked.find(({ term }) => term === marker);
 }

@@ -8,7 +8,7 @@ import type { Reason } from "../model/reason.ts";
 import type { Config, Millis, NodeId } from "../model/types.ts";
 import type { ServerView } from "../model/server_view.ts";
 
-/** The default, also assumed for older releases. */
+/** The default, which messages omit. */
 export const PRIORITY_MAX = 100;
 
 /** The limits of a small apply backlog. The count also works while the apply rate is unknown. */

@@ -14,7 +14,6 @@ import {
   canVote,
   coversReduction,
   isNewer,
-  lacksAccess,
   lacksReduction,
   type ListVersion,
   memberOf,
@@ -48,7 +47,7 @@ export function candidateRefusal(
   if (membership === null) return { name: "no_cluster" };
   const { list } = candidate;
   if (
-    isNewer(membership, list) || lacksAccess(list, membership) || lacksReduction(list, membership)
+    isNewer(membership, list) || lacksReduction(list, membership)
   ) {
     return { name: "candidate_list_outdated", epoch: membership.epoch };
   }

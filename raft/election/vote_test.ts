@@ -10,6 +10,7 @@ import {
   type NodeId,
   type Position,
 } from "../model/types.ts";
+import { supersedes } from "../model/quorum.ts";
 import type { Reason, ReasonName } from "../model/reason.ts";
 import { reasonMessage } from "../model/reason_messages.ts";
 import { checkedBy, divergedRefusal } from "../data/diverged.ts";
@@ -126,7 +127,7 @@ Deno.test("an uncertain voter votes fully only for the leader that it followed l
   const grant = (voter: Durable, name: string, lastLeader: Vote["lastLeader"]) =>
     grantOf({ positions: listPositions }, cluster, {
       voter,
-      candidate: { id: id(name), lastLeader, position: "" as Position },
+      candidate: { id: id(name), lastLeader, checked: [], position: "" as Position },
     });
   const followed = { term: 3, id: id("b") };
   const uncertain = durable({ uncertain: "relay_log_recovery is ON", lastLeader: followed });
@@ -164,7 +165,7 @@ Deno.test("a diverged replica gets no vote, and votes only if it acknowledged no
     [sound, divergent, null],
     [divergent, afterFailedElection, "candidate_stray"],
     [afterFailedElection, divergent, null],
-    // Its state file is from an earlier version.
+    // Its state file was migrated, and names no leader that it checked.
     [
       { ...divergent, checked: [] },
       { ...sound, checked: [...divergent.checked, ...sound.checked] },
@@ -188,11 +189,17 @@ Deno.test("a diverged replica gets no vote, and votes only if it acknowledged no
   }
 });
 
-Deno.test("a candidate whose agent dropped the read-only state gets no vote", () => {
-  const dropped = list({ a: "voter", b: "voter", c: "voter" });
-  const membership = { ...dropped, access: { version: "0.1", readOnly: true, reason: "" } };
+Deno.test("a list from which the record of a lower count was dropped wins no vote", () => {
+  const dropped = list({ a: "witness", b: "voter", c: "voter" });
+  const reduced = { leader: id("c"), term: 1, k: 0, servers: [id("b"), id("c")], since: 0 };
+  const membership = { ...dropped, reduced };
   const refusal = (list: Membership) =>
     candidateRefusal(durable({ membership }), { id: id("b"), member: "member-b", list });
+  const later = { ...dropped, epoch: 2 };
   assert.equal(refusal(dropped)?.name, "candidate_list_outdated");
+  assert.equal(refusal(later)?.name, "candidate_list_outdated");
+  assert.ok(!supersedes(later, membership));
   assert.equal(refusal(membership), null);
+  assert.equal(refusal({ ...later, reduced: null }), null);
+  assert.ok(supersedes({ ...later, reduced: null }, membership));
 });

@@ -66,7 +66,7 @@ export function changeMember(
 ): Step {
   const { change, request, at } = wanted;
   const membership = state.durable.membership;
-  const busy = pendingOperation(state, change) ?? outdated(state);
+  const busy = pendingOperation(state, change);
   if (busy !== null) {
     return [state, [{ kind: "answer", request, refused: busy, temporary: true }]];
   }
@@ -452,13 +452,6 @@ function pendingOperation(state: Leader, change: MemberChange): Reason | null {
   return state.transfer === null
     ? null
     : { name: "handover_pending", node: state.transfer.candidate };
-}
-
-/** Older agents report no list term, and do not know when a new voter may acknowledge. */
-function outdated({ durable: { membership }, replies }: Leader): Reason | null {
-  const nodes = (membership?.members ?? []).map(({ id }) => id)
-    .filter((id) => replies[id]?.listTerm === null);
-  return nodes.length === 0 ? null : { name: "agents_outdated", nodes };
 }
 
 function changeRefusal(config: Config, state: Leader, change: MemberChange): Reason | null {

@@ -29,6 +29,7 @@ function inventory(told: Readonly<Record<string, Partial<InventoryReply>>>, memb
       leader: null,
       leaderSilentMs: 9_000,
       lastLeader: { id: "a" as NodeId, term: 4 },
+      checked: [{ term: 5, id: "a" as NodeId, origin: "a" }],
       position: "m4,a1" as Position,
       promised: "" as Position,
       uncertain: false,

@@ -23,7 +23,7 @@ import {
 import { reasonMessage } from "../model/reason_messages.ts";
 import { awaitsCommit, hasMarker, type Leader } from "../model/state.ts";
 import type { Config, Membership, Millis, Reduction } from "../model/types.ts";
-import { failureOf, persisting, persistingInBackground, type Step } from "../roles/common.ts";
+import { failureOf, persisting, type Step } from "../roles/common.ts";
 import { heartbeats } from "../roles/leader_heartbeat.ts";
 import { hasStored } from "../roles/peer_status.ts";
 import { yieldsToCutOffReplica } from "../switchover/followable.ts";
@@ -41,21 +41,7 @@ export function reductionProgress(config: Config, state: Leader, at: Millis): St
   const { membership } = state.durable;
   // A record outlasts a witness that is being replaced.
   if (membership === null || !witnessOf(membership) && !membership.reduced) return [state, []];
-  const known = withSupport(config, observeReplicas(config, state, at), membership);
-  const written = known.durable === state.durable ? [] : [persistingInBackground(known.durable)];
-  const [next, effects] = nextStep(config, known, membership, at);
-  return [next, [...written, ...effects]];
-}
-
-/** Heartbeats pass the result on, because the next leader may never hear from some members. */
-function withSupport({ id: self }: Config, state: Leader, membership: Membership): Leader {
-  const { replies, durable: { reducible, ...durable } } = state;
-  const hasOlder = membership.members.some(({ id }) =>
-    replies[id] !== undefined && replies[id].minAcknowledgements === undefined
-  );
-  if (hasOlder) return reducible ? { ...state, durable } : state;
-  const isNew = !reducible && voters(membership).every(({ id }) => id === self || id in replies);
-  return isNew ? { ...state, durable: { ...durable, reducible: true } } : state;
+  return nextStep(config, observeReplicas(config, state, at), membership, at);
 }
 
 function nextStep(config: Config, state: Leader, membership: Membership, at: Millis): Step {
@@ -83,7 +69,7 @@ function nextStep(config: Config, state: Leader, membership: Membership, at: Mil
   return store(config, { ...state, change: null }, { ...membership, reduced: record }, at);
 }
 
-/** Agents up to 0.7.0 store the list without the record, so its version is not enough. */
+/** The version of a voter's list does not prove that it has the record; see `lacksReduction`. */
 function isConfirmed(config: Config, state: Leader, membership: Membership): boolean {
   const others = voters(membership).filter(({ id }) =>
     state.replies[id]?.reduced === true && hasStored(config, state, id, membership)

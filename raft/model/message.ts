@@ -1,7 +1,4 @@
-/**
- * Messages between nodes. A refusal carries a text and a reason name (see `reason.ts`); older
- * releases send only the text.
- */
+/** Messages between nodes. A refusal carries a text and a reason name (see `reason.ts`). */
 import type { ListVersion } from "./quorum.ts";
 import type { Bootstrap, Durable, Membership, Millis, NodeId, Position, Source } from "./types.ts";
 
@@ -53,13 +50,8 @@ export interface Heartbeat {
   readonly logEnd: string | null;
   /** The promotion is complete: marker acknowledged, and server writable if the cluster is. */
   readonly writable: boolean;
-  /**
-   * The marker is acknowledged and the server stays read-only (interim.ts). Older releases see a
-   * running promotion.
-   */
+  /** The marker is acknowledged and the server stays read-only (interim.ts). */
   readonly interim?: boolean;
-  /** See `Durable`. */
-  readonly reducible?: true;
   /** Nodes that should campaign first if this leader fails. Omitted if none is preferred. */
   readonly first?: readonly NodeId[];
   /**
@@ -69,7 +61,7 @@ export interface Heartbeat {
   readonly forHeld?: {
     readonly spare: boolean;
     readonly purged: Position;
-    /** The members that `spare` may rely on. Up to 0.5.0 it is not sent. */
+    /** The members that `spare` may rely on. Omitted if that is false. */
     readonly counted?: readonly NodeId[];
   };
   /** A switchover in progress, with the nodes that should already replicate from its target. */
@@ -94,17 +86,15 @@ export interface HeartbeatReply {
   readonly kind: "heartbeatReply";
   readonly term: number;
   readonly sentAt: Millis;
-  /** Term and number of the stored member list. Older releases send no term. */
-  readonly listTerm: number | null;
+  /** Term and number of the stored member list. */
+  readonly listTerm: number;
   readonly epoch: number;
-  /** True if the stored list is unsettled. Older releases omit it. */
+  /** True if the stored list is unsettled. */
   readonly unsettled?: boolean;
-  /** True if the stored list makes the cluster read-only. Older releases omit it. */
-  readonly readOnly?: boolean;
   /** The stored list has a `Reduction`. */
   readonly reduced?: true;
-  /** See `Config`. Versions up to 0.7.0 omit it, and do not support a `Reduction`. */
-  readonly minAcknowledgements?: number;
+  /** See `Config`. */
+  readonly minAcknowledgements: number;
   /**
    * The member's heard record, if that has commits of the leader that the heartbeat lacked; see
    * evidence.ts.
@@ -121,7 +111,7 @@ export interface HeartbeatReply {
    * leads.
    */
   readonly errant: boolean;
-  /** See `Errants`. Omitted if there are none, and by older releases. */
+  /** See `Errants`. Omitted if there are none. */
   readonly errantSet?: Position;
   readonly emptied?: boolean;
   /** Why this node cannot become the primary, or null. */
@@ -132,30 +122,27 @@ export interface HeartbeatReply {
   readonly caughtUp: boolean;
   /** Number of transactions received but not yet applied. */
   readonly unapplied: number;
-  /** Estimated time to apply them. Omitted by older releases. */
+  /** Estimated time to apply them. Omitted if there is no estimate. */
   readonly unappliedMs?: Millis;
   /** Time spent so far on the next of them; 0 if there is none. */
   readonly applyingMs: Millis;
-  /** Its server is dead or hung, so it cannot vote. Versions up to 0.4.0 omit these three fields. */
+  /** Its server is dead or hung, so it cannot vote. */
   readonly serverDown?: boolean;
   /** Its receiver has not tried to connect to the leader's server yet. */
   readonly repointing?: boolean;
-  /**
-   * A network fault keeps the member's receiver from connecting to the leader's server. Versions up
-   * to 0.8.0 omit this field.
-   */
+  /** A network fault keeps the member's receiver from connecting to the leader's server. */
   readonly sourceUnreachable?: boolean;
   /** During a promotion: it has executed everything that the leader was elected with. */
   readonly canTakeOver?: boolean;
   /** See `ServerView`. */
   readonly healthWarning: string | null;
-  /** Transactions that its binary log cannot send to a replica. Omitted by older releases. */
-  readonly purged?: Position;
+  /** Transactions that its binary log cannot send to a replica. */
+  readonly purged: Position;
   /** Its receiver is configured to acknowledge. */
   readonly acknowledges: boolean;
   /** The replication address of this node's MySQL. */
   readonly source: Source;
-  /** In all messages, omitted for the highest priority and by older releases. */
+  /** In all messages, omitted for the highest priority. */
   readonly priority?: number;
   readonly suspect?: boolean;
   readonly reachable?: boolean;
@@ -168,9 +155,9 @@ export interface HeartbeatReply {
  * Asks whether the node would vote for the sender. It stops no receiver and commits the voter to
  * nothing.
  */
-export interface PreVote extends Partial<Pick<Durable, "checked">> {
+export interface PreVote extends Pick<Durable, "checked"> {
   readonly kind: "preVote";
-  /** The server_uuid. Versions up to 0.8.0 omit it. */
+  /** The server_uuid. Without it, the voter gives no evidence; see evidence.ts. */
   readonly origin?: string;
   readonly term: number;
   readonly membership: Membership;
@@ -207,9 +194,9 @@ export interface PreVoteReply {
   readonly pause?: PauseNotice;
 }
 
-export interface Vote extends Partial<Pick<Durable, "checked">> {
+export interface Vote extends Pick<Durable, "checked"> {
   readonly kind: "vote";
-  /** Also set if clients cannot reach the candidate, so that older voters offer to take over. */
+  /** Also set if clients cannot reach the candidate. */
   readonly suspect?: boolean;
   readonly unrouted?: boolean;
   readonly term: number;
@@ -252,7 +239,7 @@ export interface Resign {
   readonly term: number;
   /** The sender's server went back in time, so a pause must not wait for it; see reverted.ts. */
   readonly reverted?: true;
-  /** The leader's transactions since its election; see resigned.ts. Versions up to 0.8.0 omit it. */
+  /** The leader's transactions since its election; see resigned.ts. */
   readonly executed?: Position;
 }
 
@@ -315,8 +302,7 @@ export interface Inventory {
   readonly invitation?: Membership;
 }
 
-export interface InventoryReply
-  extends Partial<Pick<Durable, "checked" | "committed" | "heard" | "bound">> {
+export interface InventoryReply extends Pick<Durable, "checked" | "committed" | "heard" | "bound"> {
   readonly kind: "inventoryReply";
   readonly term: number;
   readonly membership: Membership | null;

@@ -83,8 +83,8 @@ export function isSuspended({ membership }: Pick<Durable, "membership">): boolea
  * The wait count to which a leader with this minimum could go down, or null. Only with a witness and an
  * odd number of voters, counting a vacancy, can a quorum have too few servers.
  */
-export function reducedCount({ membership, reducible }: Durable, minimum: number): number | null {
-  if (!reducible || membership === null || membership.unsettled) return null;
+export function reducedCount({ membership }: Durable, minimum: number): number | null {
+  if (membership === null || membership.unsettled) return null;
   const { members, override, vacancy = false } = membership;
   const { n, k } = quorum(membership);
   const isChanging = !vacancy && members.some(({ kind }) => kind === "leaving") ||
@@ -211,15 +211,10 @@ export function isSame(one: ListVersion, other: ListVersion): boolean {
   return !isNewer(one, other) && !isNewer(other, one);
 }
 
-/** Whether `copy` is the same list without its read-only state, which versions up to 0.3.0 drop. */
-export function lacksAccess(
-  copy: ListVersion & Pick<Membership, "access">,
-  list: Membership,
-): boolean {
-  return list.access?.readOnly === true && copy.access === undefined && isSame(copy, list);
-}
-
-/** Whether `copy` may have had the record of `list`, which versions up to 0.7.0 drop. */
+/**
+ * Whether `copy` may have had the record of `list`. Agents up to 0.7.0 drop the field, and nothing
+ * else in their requests for votes identifies them. Electing one would lose acknowledged writes.
+ */
 export function lacksReduction(
   copy: ListVersion & Pick<Membership, "reduced">,
   list: Membership,
@@ -234,7 +229,7 @@ export function supersedes(theirs: Membership, mine: Membership | null): boolean
 
 /** The list version that a member reported as stored. */
 export function storedBy(
-  reply: { readonly listTerm: number | null; readonly epoch: number } | undefined,
+  reply: { readonly listTerm: number; readonly epoch: number } | undefined,
 ): ListVersion {
   return { term: reply?.listTerm ?? 0, epoch: reply?.epoch ?? 0 };
 }

@@ -15,7 +15,7 @@ export type Reason =
 export type ReasonName = Reason["name"];
 
 type WithCause = { readonly cause: Cause };
-/** A reason reported by another node. Older releases send only the message, so `reason` is null. */
+/** A reason reported by another node. `reason` is null if it sent only a message. */
 type Reported = { readonly cause: string; readonly reason: string | null };
 type Node = { readonly node: NodeId };
 type Term = { readonly term: number };
@@ -229,7 +229,6 @@ export interface Facts {
   change_waiting: Node & { readonly acknowledgements: number };
   change_failed: Node & WithCause;
   access_failed: WithCause;
-  agents_outdated: { readonly nodes: readonly NodeId[] };
   member_not_idle: { readonly kind: MemberKind };
   member_already: { readonly kind: MemberKind; readonly wanted: "learner" | "idle" };
   voters_missing: {

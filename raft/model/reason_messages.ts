@@ -35,7 +35,7 @@ export function peerReasonMessage(cause: Cause): string {
     reasonMessage(cause);
 }
 
-/** The wire form of a refusal. Older releases send and read only the message. */
+/** The wire form of a refusal. */
 export function reportedRefusal(
   refused: Reason | null,
 ): { readonly refused: string | null; readonly refusedName?: ReasonName } {
@@ -247,8 +247,6 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
   change_failed: ({ node, cause }) =>
     `the membership change for ${node} failed and will be retried: ${reasonMessage(cause)}`,
   access_failed: ({ cause }) => reasonMessage(cause),
-  agents_outdated: ({ nodes }) =>
-    `an earlier version of xenon still runs on ${nodes.join(", ")}: upgrade all agents first`,
   member_not_idle: ({ kind }) =>
     `the node is ${kindLabels[kind]}, not idle: remove it with "xenon cluster remove"`,
   member_already: ({ kind, wanted }) => {

@@ -105,10 +105,7 @@ export interface Membership {
   readonly ownAccounts?: true;
   /** Omitted until an operator first changes it. Every later list keeps it. */
   readonly access?: Access;
-  /**
-   * A leader writes null if there is no record, so that a copy from which an older agent has dropped the
-   * field can be recognized.
-   */
+  /** A leader writes null if there is no record; see `lacksReduction`. */
   readonly reduced?: Reduction | null;
 }
 
@@ -149,7 +146,7 @@ export interface Access {
   readonly verified?: {
     readonly result: "equal" | "different" | "incomplete";
     readonly endedAt: number;
-    /** No comparison ran: this is how a primary has left out changes. Agents up to 0.8.0 drop it. */
+    /** No comparison ran: this is how a primary has left out changes. */
     readonly skip?: string;
   };
 }
@@ -334,8 +331,6 @@ export interface Durable {
   readonly reused?: Position;
   /** The term in which this node's commits may not have waited for acknowledgements; see committed.ts. */
   readonly asynchronousTerm?: number;
-  /** The cluster has a witness, and the agents of all members support `Membership.reduced`. */
-  readonly reducible?: true;
   /** The term in which this node has lowered its wait count, until a commit verifies the full one. */
   readonly loweredTerm?: number;
   /** The bootstrap for which this new node is reserved. */

@@ -9,7 +9,6 @@ import {
   type Common,
   type Follower,
   gtidFault,
-  isReadOnly,
   type Unfollowable,
 } from "../model/state.ts";
 import {
@@ -39,14 +38,7 @@ import { lostOwn, markInvalid } from "../data/lost.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
 import { pauseField } from "../maintenance/pause.ts";
 import { applyingMsOf, policyField } from "../election/priority.ts";
-import {
-  isNewer,
-  isSame,
-  lacksAccess,
-  lacksReduction,
-  memberOf,
-  wasEvicted,
-} from "../model/quorum.ts";
+import { isNewer, isSame, lacksReduction, memberOf, wasEvicted } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { reportedIneligibility, reportedRefusal } from "../model/reason_messages.ts";
 import { checkedBy } from "../data/diverged.ts";
@@ -138,12 +130,8 @@ function adopt(durable: Durable, heartbeat: Heartbeat): Durable {
   const mine = next.membership;
   const settled = mine?.unsettled === true && !theirs.unsettled && isSame(theirs, mine);
   const incomplete = mine !== null &&
-    (lacksAccess(mine, theirs) || lacksReduction(mine, theirs) && isSame(mine, theirs));
+    lacksReduction(mine, theirs) && isSame(mine, theirs);
   if (isNewer(theirs, mine) || settled || incomplete) next = { ...next, membership: theirs };
-  if (next.reducible !== heartbeat.reducible) {
-    const { reducible: _, ...rest } = next;
-    next = heartbeat.reducible ? { ...rest, reducible: true } : rest;
-  }
   return next.bootstrap === null || next.membership === null ? next : { ...next, bootstrap: null };
 }
 
@@ -290,7 +278,7 @@ function followLeader(config: Config, state: Follower, heard: ReceivedHeartbeat)
   const to = { source: heartbeat.source, term: heartbeat.term, ...skipField(heartbeat.skip) };
   const [next, effects] = pointAt(config, state, to);
   const { lastLeader, checked } = state.durable;
-  // State files of older releases have `lastLeader` but no `checked`.
+  // A migrated state file can have `lastLeader`, but nothing in `checked`.
   if (lastLeader?.id === from && checked.length > 0) return [next, effects];
   const durable = withLeader(config, state, heard);
   return [{ ...next, durable }, [persisting(durable), ...effects]];
@@ -332,7 +320,6 @@ export function heartbeatReply(
       listTerm: durable.membership?.term ?? 0,
       epoch: durable.membership?.epoch ?? 0,
       ...durable.membership?.unsettled ? { unsettled: true } : {},
-      ...isReadOnly(durable) ? { readOnly: true } : {},
       ...durable.membership?.reduced && { reduced: true },
       minAcknowledgements: config.minAcknowledgements,
       ...evidenceForLeader(config, durable, heard.heartbeat),

@@ -41,7 +41,6 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
     writable: isLeading(state),
     ...state.stage === "interim" ? { interim: true } : {},
-    ...state.durable.reducible && { reducible: true },
     ...firstField(config, state, at),
     ...heldField(config, state, at),
     transfer: transfer === null || candidate === undefined

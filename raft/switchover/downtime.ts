@@ -184,7 +184,7 @@ function couldLead(
     (id === successor.id || ineligibleName !== "transactions_extra") &&
     ackers(membership).some((member) => member.id === id)
   );
-  const needed = reducedCount(durable, successor.minAcknowledgements ?? k) ?? k;
+  const needed = reducedCount(durable, successor.minAcknowledgements) ?? k;
   return elected && servers.includes(successor) && servers.length > needed;
 }
 

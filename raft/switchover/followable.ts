@@ -38,10 +38,9 @@ export function gapToOthers({ positions }: Config, state: Leader, id: NodeId): G
   // A replica with errant transactions has more than it reports.
   if (membership === null || replica === undefined || replica.errant) return null;
   for (const { id: source } of ackers(membership)) {
-    const { purged, ineligible, position } = state.replies[source] ?? {};
-    if (source === id || purged === undefined || position === undefined || ineligible !== null) {
-      continue;
-    }
+    const reply = state.replies[source];
+    if (source === id || reply?.ineligible !== null) continue;
+    const { purged, position } = reply;
     // Purged transactions outside `position` are errant, and no replica needs them.
     const needed = positions.subtract(purged, positions.subtract(purged, position));
     const missing = positions.subtract(needed, replica.position);
@@ -66,7 +65,7 @@ function otherCouldServe(config: Config, state: Leader, at: Millis): boolean {
   const able = others.filter(({ id }) => unreplicableSet(config, state, id) === EMPTY_POSITION);
   if (able.length >= k) return false;
   return able.some(({ id, ineligible, position, purged }) => {
-    if (ineligible !== null || purged === undefined || !contains(position, state.base.position)) {
+    if (ineligible !== null || !contains(position, state.base.position)) {
       return false;
     }
     const replicas = others.filter((other) => other.id !== id && contains(other.position, purged));

@@ -162,7 +162,6 @@ export function transferRefusal(
   if (membership === null || !isSame(storedBy(reply), membership)) {
     return { name: "successor_list_outdated", node };
   }
-  if (state.readOnly && reply.readOnly !== true) return { name: "agents_outdated", nodes: [node] };
   if (reply.ineligible !== null) {
     const { ineligible: message, ineligibleName: reason = null } = reply;
     return { name: "successor_unfit", node, cause: message, reason };

@@ -157,7 +157,3 @@ Deno.test("a primary that has forgotten its resignation stops, even with all los
     assert.equal(run(seed, profiles.revertedAfterResignation).violation, null, `seed ${seed}`);
   }
 });
-
-Deno.test("seed 47: a witness of version 0.7.0 cannot confirm a record", () => {
-  assert.equal(run(47, profiles.serversWithOlderAgent).violation, null);
-});

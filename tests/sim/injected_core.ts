@@ -45,7 +45,7 @@ export function withState(
 
 /**
  * After a restart a candidate waits an election timeout for silent voters, which hides some bugs in these short
- * runs. A candidate of version 0.2.0 does not wait, so the rule that such a bug breaks is still needed.
+ * runs. The wait is limited, so the rule that such a bug breaks is still needed.
  */
 export function withoutWaitAfterRestart(core: Core): Core {
   return {
@@ -100,7 +100,7 @@ export function withoutFields(...keys: readonly string[]): Core {
   return withEvents((event) => withoutKeys(event, keys));
 }
 
-/** The heard record would prevent the loss that many other bugs cause. Agents up to 0.8.0 have none. */
+/** The heard record would prevent the loss that many other bugs cause. */
 export function withoutHeardRecord(core: Core): Core {
   return {
     ...core,

@@ -41,7 +41,8 @@ export const divergenceBugs: readonly InjectedBug[] = [{
     ...withStray,
     core: withEvents((event) => {
       if (event.kind !== "received" || !("checked" in event.envelope.message)) return event;
-      const { checked: _, ...message } = event.envelope.message;
+      const latest = { term: Infinity, id: event.envelope.from, origin: "" };
+      const message = { ...event.envelope.message, checked: [latest] };
       return { ...event, envelope: { ...event.envelope, message } };
     }),
   },

@@ -69,7 +69,7 @@ export const linkBugs: readonly InjectedBug[] = [
     ...needless,
   },
   {
-    name: "an older agent is assumed to have a link",
+    name: "a member that reports no link is assumed to have one",
     options: { ...linkProfiles.linksUnknown, core: allHaveLinks },
     ...needless,
   },

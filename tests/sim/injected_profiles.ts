@@ -160,7 +160,10 @@ const bugs: readonly ProfileBug[] = [
   {
     name: "a primary with purged logs does not yield to a member that has them",
     profile: "purgedPrimary",
-    core: onMessage("heartbeatReply", ({ purged: _, ...reply }) => reply),
+    core: onMessage(
+      "heartbeatReply",
+      (reply) => ({ ...reply, purged: compactPositions.union(reply.purged, reply.position) }),
+    ),
     foundBy: ["liveness"],
   },
   {

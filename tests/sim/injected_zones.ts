@@ -5,8 +5,8 @@ import type { Reduction } from "../../raft/model/types.ts";
 import { type Core, realCore } from "./core.ts";
 import type { SimCluster } from "./forced_quorum.ts";
 import type { InjectedBug } from "./injected.ts";
-import { onMessage, withEvents, withoutFields, withState } from "./injected_core.ts";
-import { healthyZones, within, withOlderAgent, zoneFaults, zoneProfiles } from "./zone_profiles.ts";
+import { withoutFields, withState } from "./injected_core.ts";
+import { healthyZones, within, zoneFaults, zoneProfiles } from "./zone_profiles.ts";
 
 const witness = 2;
 
@@ -119,28 +119,6 @@ export const zoneBugs: readonly InjectedBug[] = [
   {
     name: "the record is dropped before a commit has verified the full count",
     options: { ...healthyZones(1, replicaFallsBehind), core: dropsUnverified },
-    ...losesWrite,
-  },
-  {
-    name: "an older agent confirms a record that it has dropped",
-    options: {
-      ...withOlderAgent(1),
-      core: onMessage("heartbeatReply", (reply) => ({ ...reply, reduced: true })),
-    },
-    ...losesWrite,
-  },
-  {
-    name: "a candidate is elected with a list from which the record was dropped",
-    options: {
-      ...withOlderAgent(1),
-      core: withEvents((event) => {
-        if (event.kind !== "received") return event;
-        const { envelope, envelope: { message } } = event;
-        if (message.kind !== "vote" && message.kind !== "preVote") return event;
-        const membership = { reduced: null, ...message.membership };
-        return { ...event, envelope: { ...envelope, message: { ...message, membership } } };
-      }),
-    },
     ...losesWrite,
   },
   {

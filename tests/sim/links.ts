@@ -208,7 +208,7 @@ export const linkProfiles = {
     servers.forEach(restore);
     links.demandElectionsMax(5 * servers.length);
   }),
-  /** Older agents report nothing about their links. */
+  /** The replicas report nothing about their links. */
   linksUnknown: scripted((links) => {
     for (const server of links.replicas) server.reach = {};
     links.cut(links.primary);

@@ -57,6 +57,7 @@ Deno.test("a member without its state file supplies only the transactions of the
     fetchable(config, own, {
       ...reply,
       id: "c" as NodeId,
+      checked: [],
       position: position as Position,
       ineligibleName: "state_file_new",
     }) !== EMPTY_POSITION;

@@ -12,7 +12,6 @@ import { followAdvice, gather, predictionRun, writesAfterSettling } from "./pred
 import { run } from "./world.ts";
 import { healthyZones } from "./zone_profiles.ts";
 import { zoneOf } from "./zones.ts";
-import { failureTolerance } from "../../agent/diagnosis/cluster/prediction.ts";
 
 const seeds = Number(Deno.env.get("PREDICTION_SEEDS") ?? 2);
 
@@ -125,15 +124,4 @@ Deno.test("1+1+witness: blocked writes advise a replacement or a lower minimum, 
     ]);
     Object.assign(leader.config, { minAcknowledgements: 0 });
     assert.ok(writesAfterSettling(cluster));
-  }));
-
-Deno.test("the failure tolerance names an older agent that prevents a lower wait count", () =>
-  inZones(2, ({ agents }, { config, state }) => {
-    assert.ok(state?.role === "leader");
-    const { id } = agents.at(-1)!.config;
-    const { minAcknowledgements: _, ...reply } = state.replies[id]!;
-    const { reducible: __, ...durable } = state.durable;
-    const older = { ...state, durable, replies: { ...state.replies, [id]: reply } };
-    const expected = RegExp(`writes wait while 2 servers are down .* upgraded on ${id}`);
-    assert.match(failureTolerance({ config, state: older }).message, expected);
   }));

@@ -4,8 +4,6 @@ import {
   ackers,
   coversReduction,
   isNewer,
-  isSame,
-  lacksReduction,
   memberOf,
   quorum,
   reducedCount,
@@ -76,7 +74,7 @@ function refusesItsReplicas(
 function canContinue(list: Membership, agents: readonly SimAgent[]): boolean {
   const certain = agents.filter(({ disk }) => disk.uncertain === null);
   const servers = agents.filter(({ config }) => ackers(list).some(({ id }) => id === config.id));
-  const confirms = agents.filter((agent) => !dropsRecord(agent, agents)).length > quorum(list).k;
+  const confirms = agents.length > quorum(list).k;
   const canLead = ({ config, disk }: SimAgent) => {
     const lowered = reducedCount({ ...disk, membership: list }, config.minAcknowledgements);
     const k = confirms && lowered !== null ? lowered : quorum(list).k;
@@ -84,16 +82,6 @@ function canContinue(list: Membership, agents: readonly SimAgent[]): boolean {
   };
   return certain.length >= votesNeeded(list) && servers.some(canLead) &&
     coversReduction(list.reduced, certain.map(({ config }) => config.id));
-}
-
-/** Whether the agent has stored another agent's list without its record, as versions up to 0.7.0 do. */
-function dropsRecord(
-  { disk: { membership: copy } }: SimAgent,
-  agents: readonly SimAgent[],
-): boolean {
-  return agents.some(({ disk: { membership: list } }) =>
-    copy !== null && list !== null && isSame(copy, list) && lacksReduction(copy, list)
-  );
 }
 
 /** Whether a voter knows of a lost transaction that no other voter has. Only a forced failover gives it up. */

@@ -179,24 +179,6 @@ function loneWithoutStateRun(): RunOptions {
   };
 }
 
-/** One agent drops the record from every list, as 0.7.0 does, and no leader knows that. */
-export function withOlderAgent(serversPerZone: number): RunOptions {
-  return {
-    ...zoneFaults(serversPerZone),
-    extend({ cluster, random }) {
-      const agent = random.pick(cluster.agents);
-      const receive = agent.receive.bind(agent);
-      Object.assign(agent.config, { minAcknowledgements: serversPerZone });
-      agent.receive = (envelope, answer) => {
-        const { message } = envelope;
-        if (!("membership" in message) || !message.membership) return receive(envelope, answer);
-        const { reduced: _, ...membership } = message.membership;
-        receive({ ...envelope, message: { ...message, membership } }, answer);
-      };
-    },
-  };
-}
-
 /** A receiver notices its lost source before blocked commits alone lower the count. */
 const slowElections = { electionMs: 1200, leaseMs: 950 };
 
@@ -216,6 +198,4 @@ export const zoneProfiles = {
     ...{ rewinds: true, timing: slowElections },
   },
   loneWithoutState: loneWithoutStateRun(),
-  serversWithOlderAgent: withOlderAgent(1),
-  zonesWithOlderAgent: withOlderAgent(2),
 } satisfies Record<string, RunOptions>;

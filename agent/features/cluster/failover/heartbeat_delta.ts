@@ -3,7 +3,7 @@
  *
  * Every heartbeat carries the GTID set with which the leader's term began, the baseline. Once a
  * follower has confirmed the baseline's digest, both sides send GTID sets as their difference from
- * it. Versions up to 0.2.0 ignore the digest and never confirm it, so they get complete sets.
+ * it.
  */
 import type { Position } from "../../../../raft/model/types.ts";
 import { gtidPositions } from "../../../schemas/positions.ts";

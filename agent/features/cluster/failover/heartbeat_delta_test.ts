@@ -24,10 +24,10 @@ Deno.test("any set is restored exactly from its difference", () => {
 Deno.test("heartbeats are small after the first, also after a restart of the follower", async () => {
   const position = history(5_000);
   const sent: string[] = [];
-  let follower: BaselineCache | "0.2.0" = new BaselineCache();
+  let follower = new BaselineCache();
   const call = (_to: string, { params }: { readonly params: unknown }) => {
     sent.push(JSON.stringify(params).length < 500 ? "small" : "full");
-    const baseline = follower === "0.2.0" ? null : follower.of(params);
+    const baseline = follower.of(params);
     if (!JSON.stringify(expand(params, baseline)).includes(position)) {
       return Promise.resolve({ failed: { kind: "rpc", name: "invalidParams", message: "" } });
     }
@@ -48,6 +48,4 @@ Deno.test("heartbeats are small after the first, also after a restart of the fol
   assert.deepEqual(await twoHeartbeats(), ["full", "small"]);
   follower = new BaselineCache();
   assert.deepEqual(await twoHeartbeats(), ["small", "full", "small"]);
-  follower = "0.2.0";
-  assert.deepEqual(await twoHeartbeats(), ["small", "full", "full"]);
 });

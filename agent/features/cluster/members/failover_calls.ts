@@ -311,10 +311,6 @@ function refuseUnclear(answers: ReadonlyMap<NodeId, MemberReply>): void {
       ? [{ node, cause: answer.reason, reason: answer.name }]
       : []
   );
-  const outdated = errors.filter(({ reason }) => reason === "invalidParams");
-  if (outdated.length > 0) {
-    throw refusal({ name: "agents_outdated", nodes: outdated.map(({ node }) => node) });
-  }
   const [first] = errors;
   if (first !== undefined) throw refusal({ name: "survivor_unready", ...first });
 }

@@ -29,9 +29,6 @@ const membership = {
 } as unknown as Membership;
 
 const silent: CallResult = { failed: { kind: "timeout", message: "no answer" } };
-const outdated = {
-  failed: { kind: "rpc", name: "invalidParams", message: 'Cannot read the message as "kind" ...' },
-} as CallResult;
 
 function inventory(changes: Partial<InventoryReply> = {}): InventoryReply {
   return {
@@ -41,6 +38,7 @@ function inventory(changes: Partial<InventoryReply> = {}): InventoryReply {
     leader: null,
     leaderSilentMs: 60_000,
     lastLeader: { term: 5, id: a as NodeId },
+    checked: [],
     position: `${origin}:1-9` as Position,
     promised: "" as Position,
     uncertain: false,
@@ -143,14 +141,6 @@ Deno.test("an agent that answers with an error is not evicted", async () => {
   await assert.rejects(
     named.call("cluster.survey"),
     /d:1 is reachable but cannot take part: too many calls/,
-  );
-});
-
-Deno.test("an agent of an earlier version must be upgraded first", async () => {
-  const named = new Named({ [d]: outdated });
-  await assert.rejects(
-    named.call("cluster.survey"),
-    /an earlier version of xenon still runs on d:1: upgrade all agents first/,
   );
 });
 

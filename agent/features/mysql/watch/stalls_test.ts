@@ -139,7 +139,7 @@ Deno.test("a primary is not blocked for a minute while its replicas are logging 
 Deno.test("a leader with a witness first gets the time to lower its wait count", async () => {
   const stage = new Stage();
   const members = ["voter", "voter", "witness"].map((kind, id) => ({ id, kind }));
-  Object.assign(stage.state.durable, { membership: { members }, reducible: true });
+  Object.assign(stage.state.durable, { membership: { members } });
   stage.leads = true;
   stage.timing.raft = { electionMs: 10_000, minAcknowledgements: 0 };
   const semiSyncSource = { ...followerFacts.semiSyncSource, waitSessions: 1 };
