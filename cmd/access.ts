@@ -184,7 +184,7 @@ export const uiCommand = command({
       params: { user, viewer },
       deadlineMs: context.timeoutMs ?? linkDeadlineMs,
       action: "create a login link",
-      next: "upgrade the agent if it is older than this command",
+      next: "check xenon cluster status",
     });
     return {
       ...success(`${url}\n`),

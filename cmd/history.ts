@@ -87,12 +87,10 @@ async function showHistory(
     ...missing.map(({ id }) =>
       `${names.of(id)} is unreachable, so its disturbances are not listed`
     ),
-    ...history.unreachable.map((id) =>
-      `${names.of(id)} returned no history: it runs an older version or is busy`
-    ),
+    ...history.unreachable.map((id) => `${names.of(id)} did not return its history`),
   ];
   const complete = missing.length === 0;
-  // Scripts select TSV columns by the name that they had in version 0.2.0.
+  // Scripts select TSV columns by name, and the documented one is Writes_Away.
   const header = output.table.header.map((name) =>
     name === "Write_Downtime" ? "Writes_Away" : name
   );

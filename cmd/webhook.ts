@@ -119,7 +119,7 @@ function testOf(result: NodeResult<Result<"node.tryWebhooks">>): WebhookTest {
   const { id } = result;
   if ("failed" in result) {
     const action = `test the webhooks of "${id}"`;
-    const next = "upgrade that agent if it runs an older version";
+    const next = "read that agent's log";
     return { id, tried: [], failed: callError(id, result.failed, { action, next }) };
   }
   const { tried } = result.ok;

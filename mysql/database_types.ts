@@ -131,8 +131,6 @@ export interface Following {
   readonly replica: ReplicaName;
   /** The nodes whose accounts a promotion of this server would need. */
   readonly replicas?: readonly ReplicaName[];
-  /** The cluster may date from version 0.1.0, whose members shared one account. */
-  readonly mayShareAccount?: boolean;
   /** See `FollowGoal`. */
   readonly mayForget?: boolean;
   readonly mayResume?: boolean;

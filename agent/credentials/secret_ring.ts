@@ -3,8 +3,7 @@
  *
  * A rotation has three steps, and every node completes one before any node starts the next: accept
  * the new secret, sign with it, drop all others. So each node always accepts what the others sign
- * with, even if the rotation is interrupted. The first line of the file is the signing secret, which
- * is all that versions up to 0.2.0 read.
+ * with, even if the rotation is interrupted. The first line of the file is the signing secret.
  */
 import { Secret } from "../config/secret.ts";
 

@@ -14,22 +14,19 @@ export interface Won extends RecordBase {
   /** The last leader that it knew; null at bootstrap. */
   readonly before: { readonly id: string; readonly term: number } | null;
   readonly stood: CampaignCause;
-  /** The first election after `cluster failover`. Not a value of `stood`, which older agents would drop. */
+  /** The first election after `cluster failover`. Absent means false. */
   readonly forced?: boolean;
   /** Time from that leader's last heartbeat to the election; null if it never heard one. */
   readonly unreachableMs: number | null;
-  /** Upper bound of the time from the last commit of any primary to the election. Since 0.5.0. */
+  /** Upper bound of the time from the last commit of any primary to the election. Absent if unknown. */
   readonly downMs?: number;
   readonly votes: readonly GivenVote[];
   readonly steps: readonly HistoryStep[];
   /** Time from its first step until its server was writable, or null. */
   readonly openMs: number | null;
-  /**
-   * Present if clients could not reach the virtual IP at that time: how much later they could, or null.
-   * Since 0.7.0.
-   */
+  /** Present if clients could not reach the virtual IP at that time: how much later they could, or null. */
   readonly reachedMs?: number | null;
-  /** Present if the virtual IP was first announced after that time: how much later. Since 0.9.0. */
+  /** Present if the virtual IP was first announced after that time: how much later. */
   readonly announcedMs?: number;
 }
 
@@ -47,7 +44,7 @@ export interface Lost extends RecordBase {
   readonly givenUp: string;
   /** What asked for a switchover: leave, disable, or the name of a health warning. */
   readonly pendingRequest: string | null;
-  /** It ended its term to evict members, and a quorum of the voters remained. Since 0.8.0. */
+  /** It ended its term to evict members, and a quorum of the voters remained. Absent means false. */
   readonly keptQuorum?: boolean;
 }
 
@@ -236,7 +233,7 @@ const disturbanceSchema = v.object({
 
 export type Disturbance = Readonly<v.InferOutput<typeof disturbanceSchema>>;
 
-/** Versions up to 0.3.0 have no such list. */
+/** A missing or unreadable list is empty. */
 export const disturbancesSchema = v.fallback(v.pipe(v.array(disturbanceSchema), v.readonly()), []);
 
 /** A change other than that of the primary, such as a manual change that the agent reverted. */

@@ -54,7 +54,7 @@ export const jobPageSchema = v.object({
   /** Number of the first line in `lines`, counted from 0 over the whole job. */
   from: count,
   lines: v.pipe(v.array(text), v.maxLength(jobLinesMax)),
-  /** The numbers of the lines that only `xenon jobs follow` prints. Agents up to 0.8.0 mark none. */
+  /** The numbers of the lines that only `xenon jobs follow` prints. Absent if none. */
   details: v.exactOptional(v.pipe(v.array(count), v.maxLength(jobLinesMax))),
 });
 

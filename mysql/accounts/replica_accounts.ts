@@ -1,5 +1,5 @@
 /**
- * Manages replication accounts on one server: creates them on the primary, and selects one on a
+ * Manages replication accounts on one server: creates them on the primary, and tests them on a
  * replica.
  */
 
@@ -11,8 +11,6 @@ import type { ReplicationAccount } from "../plans/plan_promote.ts";
 import {
   accountRows,
   accountsQuery,
-  allAccountsQuery,
-  chooseAccount,
   createAccounts,
   givePassword,
   isUsable,
@@ -196,16 +194,6 @@ export class ReplicaAccounts {
   knows(replicas: readonly ReplicaName[]): boolean {
     return this.#parts.now() < this.#makeAt ||
       replicas.every((replica) => this.#known.has(this.nameOf(replica)));
-  }
-
-  /** Selects the account to replicate with, based on this server's own mysql.user. */
-  async login(replica: ReplicaName, facts: ServerFacts): Promise<string> {
-    const own = this.nameOf(replica);
-    const { sessions, statementMs, replication: { user: shared } } = this.#parts;
-    const deadlineMs = statementMs();
-    const work = await sessions.get("work");
-    const rows = accountRows(await work.query(allAccountsQuery(shared), { deadlineMs }));
-    return chooseAccount({ own, shared }, { rows, receiver: facts.replication });
   }
 
   /** On a primary that is being adopted: all accounts, with the configured password, in the binary log. */

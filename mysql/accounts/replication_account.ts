@@ -15,7 +15,6 @@ import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
 import type { Version } from "../version.ts";
 import { disableBinaryLog } from "../plans/statements.ts";
 import { exemptFromPolicy } from "./passwords.ts";
-import { receiverErrors } from "../replication/receiver_errors.ts";
 import { createOwnAccounts, type CreationOptions } from "./own_accounts.ts";
 
 /** One membership of a node; see `Replica` in raft/. */
@@ -117,30 +116,6 @@ export function usableRow(rows: readonly AccountRow[], user: string): AccountRow
   return rows.find((row) =>
     row.user === user && row.host === anyHost && !row.locked && row.replicates
   );
-}
-
-/**
- * Selects the account to replicate with. In a cluster from xenon 0.1.0 all members share one, until
- * an upgraded primary has created the others and they have been replicated here. A lagging replica
- * may find the shared account already locked, which means that its own exists on the source.
- */
-export function chooseAccount(
-  between: { readonly own: string; readonly shared: string },
-  facts: {
-    /** From the local server. */
-    readonly rows: readonly AccountRow[];
-    readonly receiver: { readonly user: string; readonly receiverErrorNumber: number } | null;
-  },
-): string {
-  const { own, shared } = between;
-  const { rows, receiver } = facts;
-  const hasOwnAccounts = rows.some(({ user }) =>
-    user !== shared && isReplicationAccount(shared, user)
-  );
-  if (isUsable(rows, own) || hasOwnAccounts || !isUsable(rows, shared)) return own;
-  const refused = receiver?.user === shared &&
-    receiver.receiverErrorNumber === receiverErrors.accountLocked;
-  return refused ? own : shared;
 }
 
 /** Creates accounts, or unlocks existing ones and sets the current password. */

@@ -3,7 +3,6 @@ import { exemptFromPolicy } from "./passwords.ts";
 import {
   accountRows,
   accountsQuery,
-  chooseAccount,
   createAccounts,
   givePassword,
   isOutdated,
@@ -108,28 +107,6 @@ Deno.test("lockAccounts() locks every host of an account, and nothing twice", ()
   assert.deepEqual(lockAccounts(rows.slice(2, 3)), []);
   const usable = ["repl_a", "repl", "repl_c", "repl_d"].filter((user) => isUsable(rows, user));
   assert.deepEqual(usable, ["repl_a"]);
-});
-
-Deno.test("chooseAccount() uses the shared account only if it is unlocked and the own one is missing", () => {
-  const names = { own: "repl_a", shared: "repl" };
-  const row = (user: string, locked = false) => ({
-    user,
-    host: "%",
-    locked,
-    replicates: true,
-    hasPassword: true,
-    native: false,
-  });
-  const on = (receiverErrorNumber: number) => ({ user: "repl", receiverErrorNumber });
-  const choose = (rows: readonly ReturnType<typeof row>[], error: number | null = null) =>
-    chooseAccount(names, { rows, receiver: error === null ? null : on(error) });
-  assert.equal(choose([]), "repl_a");
-  assert.equal(choose([row("repl")]), "repl");
-  assert.equal(choose([row("repl")], 2003), "repl");
-  assert.equal(choose([row("repl"), row("repl_a")]), "repl_a");
-  assert.equal(choose([row("repl", true)]), "repl_a");
-  // The replica lags, and the primary has locked the account that it still uses.
-  assert.equal(choose([row("repl")], 3118), "repl_a");
 });
 
 Deno.test("whyNoPassword() counts bytes, as MySQL does", () => {

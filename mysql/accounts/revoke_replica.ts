@@ -55,8 +55,8 @@ const graceMs = 100;
 const loginMs = 500;
 
 /**
- * Locks a replica's account, and the shared account of xenon 0.1.0, and waits until no session uses
- * them. Idempotent.
+ * Locks a replica's account, and waits until no session uses it. The same applies to a shared account
+ * from before an adoption, which a removed server may still have in its settings. Idempotent.
  *
  * @throws {Error} if a session does not end in time, or too few replicas use their own accounts.
  */
@@ -79,8 +79,8 @@ export async function revokeReplica(
 
 /**
  * Whether a member may replicate with the account that has the configured name. An adopted server
- * often has an operator's account of that name, on which other replicas and programs depend. An agent
- * selects the account only if it exists for any host, and logs in with the replication password.
+ * often has an operator's account of that name, on which other replicas and programs depend. It counts
+ * as shared only if it exists for any host and has the replication password.
  */
 export async function isShared(
   { user, hasOtherPassword }: Pick<RevokeParts, "user" | "hasOtherPassword">,
@@ -94,8 +94,8 @@ export async function isShared(
 }
 
 /**
- * Why the shared account cannot be locked yet: that would also lock out replicas whose agents are
- * older or have not switched accounts.
+ * Why the shared account cannot be locked yet: that would also lock out replicas that have not
+ * switched to their own.
  */
 export function stillShared(facts: {
   readonly rows: readonly AccountRow[];
@@ -111,7 +111,7 @@ export function stillShared(facts: {
   if (own >= k) return null;
   const needed = plural(k, "acknowledgement");
   return `writes need ${needed}, but only ${own} of the remaining voters use their own ` +
-    `replication account, and the others use "${user}": upgrade xenon on all of them`;
+    `replication account, and the others use "${user}": check that their agents run`;
 }
 
 async function endSessions(parts: RevokeParts, accounts: readonly string[]): Promise<void> {

@@ -22,7 +22,7 @@ Deno.test("stillShared() keeps the shared account while too few replicas use the
   };
   const seen = { rows: [shared], user: "repl", stay: ["repl_b", "repl_c"], k: 1 };
   const on = (...sessions: readonly ReplicaSession[]) => stillShared({ ...seen, sessions });
-  assert.match(on(session(1, "repl"), session(2, "repl")) ?? "", /only 0 .* upgrade xenon/);
+  assert.match(on(session(1, "repl"), session(2, "repl")) ?? "", /only 0 .* "repl"/);
   assert.match(on(session(1, "repl_b", false), session(2, "repl_a")) ?? "", /only 0/);
   assert.equal(on(session(1, "repl_b"), session(2, "repl")), null);
   const locked = { ...seen, rows: [{ ...shared, locked: true }] };

@@ -151,7 +151,7 @@ export class TemporaryAccounts {
     const names = rows.map(({ user }) => user).filter((name) =>
       isReplicationAccount(shared, name) && isUsable(rows, name)
     );
-    // Prefer a member's account to the shared account of xenon 0.1.0.
+    // Prefer a member's account to one with the configured name, which may be the operator's.
     return names.find((name) => name !== shared) ?? names[0] ?? null;
   }
 

@@ -121,7 +121,7 @@ const passwordBytesMax = 256;
 
 /**
  * Parses a list such as `SELECT, insert,` into distinct upper-case privileges. `ALL` becomes
- * the privileges that it stands for in `scope`, which older agents accept too.
+ * the privileges that it stands for in `scope`.
  *
  * @throws {SyntaxError} naming what is not in the list.
  */

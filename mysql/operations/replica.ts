@@ -97,9 +97,9 @@ export class ReplicaReconciler {
     const { followerSysvars } = this.#settings;
     const sysvarsDue = request.source !== null && this.#appliedSysvars !== sqlOf(followerSysvars);
     const fresh = this.#executor.isFresh(facts);
-    const own = this.#accounts.nameOf(request.replica);
-    const isOwn = request.source === null || facts.replication?.user === own;
-    const isDone = () => this.#channel.plan(request, facts, own).kind === "done";
+    const user = this.#accounts.nameOf(request.replica);
+    const isOwn = request.source === null || facts.replication?.user === user;
+    const isDone = () => this.#channel.plan(request, facts, user).kind === "done";
     if (!sysvarsDue && fresh && isOwn && isDone()) {
       this.#settled = request.source === null ? null : facts;
       if (request.source !== null) await this.#accounts.tryLogins(request.replicas ?? [], facts);
@@ -114,9 +114,6 @@ export class ReplicaReconciler {
     const warn = (message: string) => void warnings.push(message);
     return await this.#executor.change("configure replication", { warn }, async (runner) => {
       const current = fresh ? facts : await this.#executor.readFacts("work");
-      const user = isOwn || request.mayShareAccount !== true
-        ? own
-        : await this.#accounts.login(request.replica, current);
       const plan = this.#channel.plan(request, current, user);
       if (plan.kind === "refuse") return { settled: false, reason: plan.reason };
       if (sysvarsDue) {

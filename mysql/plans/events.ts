@@ -49,7 +49,7 @@ export interface EventNote {
   readonly off: readonly EventKey[];
   /** The one-time events that a primary may have left unfinished. Absent if there are none. */
   readonly overdue?: readonly EventKey[];
-  /** Absent while all events are disabled, and in the notes of older agents. */
+  /** Absent if the primary recorded no value, as while all events are disabled. */
   readonly scheduler?: SchedulerNote;
 }
 
@@ -57,7 +57,7 @@ export interface SchedulerNote {
   readonly value: "ON" | "OFF";
   /** The mysqld process that had this value. Any other value there is an operator's change. */
   readonly run: string;
-  /** When this value was first recorded, in Unix seconds. Absent in the notes of older agents. */
+  /** When this value was first recorded, in Unix seconds. Notes of 0.7.0 have no time. */
   readonly since?: number;
   /** The other value, if that server would get it at its next start. */
   readonly next?: "ON" | "OFF";

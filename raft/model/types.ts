@@ -99,8 +99,8 @@ export interface Membership {
   /** The node whose running primary was adopted, see `adoption.ts`. Every later list keeps it. */
   readonly adoptedPrimary?: NodeId;
   /**
-   * The members never shared one replication account, as those of version 0.1.0 did, so an account
-   * with the configured name belongs to the operator. Every later list keeps it.
+   * Read only by 0.9.0, whose replicas may otherwise log in with an operator's account that has the
+   * configured name. Every later list keeps it.
    */
   readonly ownAccounts?: true;
   /** Omitted until an operator first changes it. Every later list keeps it. */

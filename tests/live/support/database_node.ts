@@ -82,7 +82,6 @@ export class DatabaseNode implements AsyncDisposable {
       source: source.address,
       acknowledge,
       replica: this.replica,
-      mayShareAccount: true,
     };
     const settled = async () => (await this.database.follow(request, await this.facts())).settled;
     await waitFor(settled, "replication was not reconciled");

@@ -190,16 +190,7 @@ export class Reconciler {
     const { membership } = state.durable;
     const all = membership === null ? [] : replicas(membership);
     const may = { mayForget: mayDiscardRelayLog(state), mayResume: this.#mayResume(facts) };
-    const mayShareAccount = membership?.ownAccounts !== true;
-    const request = {
-      source,
-      acknowledge,
-      replica,
-      replicas: all,
-      replaceRelayLog,
-      mayShareAccount,
-      ...may,
-    };
+    const request = { source, acknowledge, replica, replicas: all, replaceRelayLog, ...may };
     const { settled, reason, corrected } = await database.follow(request, facts);
     this.#reportRepair(corrected);
     if (settled && source !== null && !acknowledge) this.#held.runsQuietly(view, facts);
@@ -213,7 +204,7 @@ export class Reconciler {
       replica: { id: "", since: 0 },
       replicas: [],
     };
-    const request = { ...noSource, mayShareAccount: false, mayForget: false, mayResume: false };
+    const request = { ...noSource, mayForget: false, mayResume: false };
     return (await this.#options.database.follow(request, facts)).reason;
   }
 

@@ -64,7 +64,7 @@ export class HistorySync {
     });
   }
 
-  /** Ignores members that are unreachable or too old to have a history. */
+  /** Ignores members that do not respond. */
   async #ask(): Promise<void> {
     const { peers, add, addEvents, self } = this.#options;
     const others = this.#membership?.members.filter(({ id }) => id !== self) ?? [];

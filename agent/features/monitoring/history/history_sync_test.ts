@@ -26,7 +26,7 @@ const won: LeadershipRecord = {
 
 /** A follower of "b" in this term. */
 function following(term: number, writable: boolean, access?: { version: string }): State {
-  const members = ["a", "b", "old"].map((id) => ({ id }));
+  const members = ["a", "b", "busy"].map((id) => ({ id }));
   const leader = { id: "b", term, writable };
   return {
     role: "follower",
@@ -42,10 +42,13 @@ Deno.test("the other members' history is fetched after each change, and then per
   const event = { at: won.at, node: "b", kind: "read_only", message: "cutover" };
   const answers: Record<string, CallResult> = {
     b: {
-      ok: { parts: [encodeLeadershipRecord(won), { kind: "of a later version" }], events: [event] },
+      ok: {
+        parts: [encodeLeadershipRecord(won), { kind: "of a later version" }],
+        disturbances: [],
+        events: [event],
+      },
     },
-    // An agent of an earlier version.
-    old: { failed: { kind: "rpc", name: "refused", message: "Node old knows no method" } },
+    busy: { failed: { kind: "rpc", name: "busy", message: "Too many calls" } },
   };
   const rounds = new HistorySync({
     self: "a",
@@ -65,7 +68,7 @@ Deno.test("the other members' history is fetched after each change, and then per
   rounds.changed(following(5, true));
   rounds.changed(following(5, true));
   await clock.advance(500);
-  assert.deepEqual(asked, ["b", "old"]);
+  assert.deepEqual(asked, ["b", "busy"]);
   assert.deepEqual(taken, [won, event]);
   await clock.advance(30_000);
   assert.equal(asked.length, 6);

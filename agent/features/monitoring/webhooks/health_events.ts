@@ -109,7 +109,7 @@ export function watchHealth(
 
 type SentEvent = Omit<HealthEvent, "type"> & Pick<WebhookEvent, "type">;
 
-/** From this node's history, because an older agent rejects a `HealthRecord` with these types. */
+/** These events come from this node's history, and are not part of its `HealthRecord`. */
 export function redundancyEvents(
   self: string,
   events: readonly HistoryEvent[],

@@ -41,7 +41,7 @@ export type JobRecord = Readonly<v.InferOutput<typeof recordSchema>>;
 
 type Names = ReadonlyMap<string, string>;
 
-/** The files keep the keys of 0.1.0, so that every release resumes the jobs of the others. */
+/** The keys that have another name in the files. */
 const toStored: Names = new Map([
   ["request", "wish"],
   ["checkpoint", "memo"],
