@@ -8,7 +8,7 @@ import { secretText, withAgents, writeSecret } from "./fakes/agents.ts";
 import { FrozenTime, until } from "./fakes/frozen_time.ts";
 
 /** The commands under test use no other program. */
-const services = { openCluster } as Services;
+const services = { openCluster: (found) => openCluster(found, env.version) } as Services;
 const env = { ...createEnvironment("1.0.0"), color: false, columns: null, env: () => undefined };
 
 async function xenon(words: readonly string[], workingDirectory = "/") {
@@ -32,8 +32,8 @@ Deno.test("xenon cluster status does not hang on a host that accepts and never a
     using time = new FrozenTime();
     const words = ["cluster", "status", "--config", config, "--timeout", "0.5"];
     const answered = new Set<string>();
-    const observed: typeof openCluster = async (found) => {
-      const cluster = await openCluster(found);
+    const observed: Services["openCluster"] = async (found) => {
+      const cluster = await services.openCluster(found);
       return {
         ...cluster,
         call: (id, ...call) => cluster.call(id, ...call).finally(() => answered.add(id)),

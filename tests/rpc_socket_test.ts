@@ -218,7 +218,7 @@ async function withNode(
   const server = await serve({ host, port: 0 });
   const { port } = server.endpoint;
   const at = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-  const peers = createPeers({ self: "127.0.0.1:1", secret });
+  const peers = createPeers({ self: "127.0.0.1:1", secret, version: "0.10.0" });
   try {
     await test({ at, peers, server, restart: () => serve({ host, port }) });
   } finally {
@@ -233,6 +233,7 @@ function serve({ host, port }: { readonly host: string; readonly port: number })
   };
   let self = `${host}:${port}`;
   const handler = createHandler({
+    version: "0.10.0",
     self,
     bootId: crypto.randomUUID(),
     secret,

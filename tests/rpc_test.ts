@@ -29,6 +29,41 @@ Deno.test("a signed call reaches its method, after one challenge for the first c
   assert.deepEqual(world.statuses, [401, 200, 200, 200, 200]);
 });
 
+Deno.test("between two releases, only the methods for an upgrade run", async () => {
+  let runs = 0;
+  const method = () => Promise.resolve(++runs);
+  const world = createWorld({ methods: { "node.status": method, "cluster.add": method } });
+  const agent = { self: "10.0.0.1:8801" };
+  for (
+    const [caller, mayAdd] of [
+      [{ ...agent, version: "0.10.0-dev+1a2b3c4d" }, true],
+      [{ ...agent, version: "0.11.0" }, false],
+      [{ self: null, user: "root@db1", version: "0.10.1" }, false],
+      // An agent and a command of 0.9.0, and a program that uses the library.
+      [agent, false],
+      [{ self: null, user: "root@db1" }, false],
+      [{ self: null }, true],
+    ] as const
+  ) {
+    runs = 0;
+    const peers = world.peersWith(secret, caller);
+    const call = (method: string) => peers.call(endpoint, { method, params: {} }, options);
+    assert.deepEqual(await call("node.status"), { ok: 1 });
+    const added = await call("cluster.add");
+    assert.equal(runs, mayAdd ? 2 : 1, JSON.stringify(caller));
+    if (!mayAdd) assert.match(failureOf(added, "rpc"), /10.0.0.2:8801 .* finish the upgrade$/);
+  }
+});
+
+Deno.test("the previous release can read only the calls that it may serve", async () => {
+  const world = createWorld();
+  for (const [method, envelope] of [["raft.message", 1], ["cluster.add", 2]] as const) {
+    await world.peers.call(endpoint, { method, params: {} }, options);
+    const body = world.sent.at(-1)?.body as Uint8Array<ArrayBuffer>;
+    assert.equal(JSON.parse(new TextDecoder().decode(body)).xenon, envelope);
+  }
+});
+
 Deno.test("confidential params reach their method and are unreadable on the network", async () => {
   const world = createWorld();
   const question = { method: "echo", params: { password: "geheim" }, confidential: true };
@@ -363,7 +398,10 @@ interface World {
   passTime(): void;
   restart(bootId: string): void;
   deliver(init: TransportInit): Promise<Response>;
-  peersWith(secret: Secret | null): PeerConnections;
+  peersWith(
+    secret: Secret | null,
+    caller?: Pick<PeersOptions, "self" | "user" | "version">,
+  ): PeerConnections;
 }
 
 function createWorld(given: Partial<HandlerOptions> = {}): World {
@@ -381,6 +419,7 @@ function createWorld(given: Partial<HandlerOptions> = {}): World {
   const handlerOf = (bootId: string) =>
     createHandler({
       self: endpoint,
+      version: "0.10.0",
       bootId,
       secret,
       nowMs: () => world.receiverMs,
@@ -403,8 +442,9 @@ function createWorld(given: Partial<HandlerOptions> = {}): World {
     world.statuses.push(response.status);
     return await world.forge(response);
   }
-  const peersWith = (own: Secret | null) =>
-    createPeers({ self: "10.0.0.1:8801", secret: own, clusterId: () => "c", transport });
+  const agent = { self: "10.0.0.1:8801", version: "0.10.0" };
+  const peersWith: World["peersWith"] = (own, caller = agent) =>
+    createPeers({ ...caller, secret: own, clusterId: () => "c", transport });
   const world: World = {
     peers: peersWith(secret),
     handler: (request) => handler(request),

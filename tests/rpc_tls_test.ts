@@ -165,6 +165,7 @@ Deno.test("an RSA certificate from OpenSSL works, with an intermediate CA", asyn
 async function serve(credentials: ServerCredentials | null) {
   const onFault = (error: unknown) => assert.fail(error as Error);
   const handler = createHandler({
+    version: "0.10.0",
     self: "127.0.0.1:1",
     bootId: "boot",
     secret,

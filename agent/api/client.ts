@@ -7,6 +7,7 @@ import {
   createHttpTransport,
   type HttpTransport,
 } from "../transport/http/transport.ts";
+import { mayCall, versionRefusal, worksBetweenVersions } from "../schemas/mixed_versions.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import {
   type CallDeadline,
@@ -145,13 +146,41 @@ export function createApiClient({ agent, token, ca }: ApiClientOptions): ApiClie
   };
 }
 
-/** Calls an RPC method of `node` through the client's agent, which gets `relayMs` more than the deadline. */
+interface RelayedCall extends RpcRequest, CallDeadline {
+  /** The client's agent gets this much more than the deadline. */
+  readonly relayMs: number;
+  /** The caller's version of xenon. */
+  readonly version: string;
+}
+
+/** The clients that have seen a member of the caller's version. Their agent refuses any other. */
+const sameVersion = new WeakSet<ApiClient>();
+
+/** Calls an RPC method of `node` through the client's agent. */
 export async function relayCall(
   client: ApiClient,
   node: string,
-  { method, params, deadlineMs, relayMs }: RpcRequest & CallDeadline & { readonly relayMs: number },
+  call: RelayedCall,
 ): Promise<CallResult> {
-  const call = { node, method, params: isRecord(params) ? params : {}, deadlineMs };
+  // An agent of the previous release would ignore the caller's version.
+  if (!worksBetweenVersions(call.method) && !sameVersion.has(client)) {
+    const status = await sendRelayed(client, node, { ...call, method: "node.status", params: {} });
+    if ("failed" in status) return status;
+    const version = isRecord(status.ok) ? String(status.ok.agentVersion) : "";
+    if (!mayCall(call.method, call.version, version)) {
+      return errorResult("version", versionRefusal(node));
+    }
+    sameVersion.add(client);
+  }
+  return await sendRelayed(client, node, call);
+}
+
+async function sendRelayed(
+  client: ApiClient,
+  node: string,
+  { method, params, deadlineMs, relayMs, version }: RelayedCall,
+): Promise<CallResult> {
+  const call = { node, method, params: isRecord(params) ? params : {}, deadlineMs, version };
   const signal = AbortSignal.timeout(Math.ceil(deadlineMs) + relayMs);
   try {
     return decodeRelayed(await client.rpc(call, { signal }));

@@ -11,11 +11,13 @@ import { limitReporter } from "../transport/http/limits.ts";
 import { type Listener, serveHttp } from "../transport/http/server.ts";
 import { createHandler } from "../transport/rpc/handler.ts";
 import type { Endpoints } from "../transport/rpc/open_endpoints.ts";
+import { repositorySettings } from "../config/config_shape.ts";
+import { withWaitingBackup } from "../schemas/previous_release.ts";
 import { InvariantError } from "../../raft/model/invariant.ts";
 import type { Context } from "../features/context.ts";
 import type { JoinService } from "../features/cluster/join/service.ts";
 
-interface Listening extends Pick<Context, "config" | "clock" | "peers"> {
+interface Listening extends Pick<Context, "config" | "clock" | "peers" | "version"> {
   readonly security: Security;
   readonly logger: Logger;
   readonly node: Node;
@@ -38,6 +40,7 @@ export async function listen(
   const onLimit = limitReporter((message) => logger.write("warning", message, {}), clock.now);
   const handler = createHandler({
     self: config.server.id,
+    version: parts.version,
     bootId: crypto.randomUUID(),
     get secret() {
       return security.secret;
@@ -47,7 +50,10 @@ export async function listen(
     nowMs: clock.now,
     after: clock.after,
     clusterId: () => node.state.durable.membership?.cluster ?? null,
-    methods: api.methods,
+    methods: withWaitingBackup(api.methods, {
+      startedAt: new Date().toISOString(),
+      hasRepository: () => repositorySettings(config) !== null,
+    }),
     routes: [...api.routes, join.route(api.audit)],
     ...api.hooks,
     pages: new Map([...pages, ...join.pages()]),

@@ -45,7 +45,7 @@ export function compareObjects(
   }));
 }
 
-/** An older agent has no finding here, because its version is reported elsewhere. */
+/** A member of another version has no finding here, because its version is reported elsewhere. */
 export function findingsOfMembers(reports: MemberReports): readonly (Finding & { node: string })[] {
   if (
     reports.length > 1 && reports.every((report) => "ok" in report && report.ok.primary === null)
@@ -55,7 +55,7 @@ export function findingsOfMembers(reports: MemberReports): readonly (Finding & {
   return reports.flatMap((report) => {
     const node = report.id;
     if ("ok" in report) return objectFindings(node, report.ok).map((one) => ({ ...one, node }));
-    if (isError(report.failed, "methodNotFound")) return [];
+    if (isError(report.failed, "version")) return [];
     return [{ ...notCompared(report.failed.message), node }];
   });
 }
@@ -137,10 +137,7 @@ export async function runCopies(
   return failures;
 }
 
-/**
- * CREATE USER must not stop an applier. The primary checks the account's plugin on each member, unless
- * its agent is older than 0.8.0. Then the members of this version cannot compare their objects with it.
- */
+/** CREATE USER must not stop an applier. The primary also checks the account's plugin on each member. */
 async function accountObstacle(peers: Peers, members: readonly string[]): Promise<string | null> {
   const unlike = (await compareObjects(peers, members, copyMs)).find((report) =>
     "failed" in report || !report.ok.sameSeries ||

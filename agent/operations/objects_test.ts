@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { type Difference, differenceStates } from "../../mysql/objects/compare.ts";
-import { kinds } from "../../mysql/objects/kinds.ts";
+import { type Kind, kinds } from "../../mysql/objects/kinds.ts";
 import { errorResult } from "../transport/rpc/calls.ts";
 import { extraObjects, objectWarnings, successorWarnings } from "../diagnosis/checks/objects.ts";
 import { findingsOfMembers, type MemberReports, planCopies } from "./objects.ts";
 
 function report(
   id: string,
-  kind: string,
+  kind: Kind,
   state: Difference["state"] | null,
   { failure = null as string | null, sameSeries = true } = {},
 ) {
@@ -67,9 +67,9 @@ Deno.test("each difference has advice, which is never a rebuild", () => {
   }
 });
 
-Deno.test("older and newer agents cause no warning", () => {
-  const older = { id: "a", ...errorResult("methodNotFound", "") };
-  const findings = findingsOfMembers([older, report("b", "future_kind", "missing")]);
+Deno.test("a member of another version causes no warning", () => {
+  const older = { id: "a", ...errorResult("version", "") };
+  const findings = findingsOfMembers([older, report("b", "view", null)]);
   assert.deepEqual(findings.map(({ severity }) => severity), ["good"]);
 });
 

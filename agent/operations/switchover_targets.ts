@@ -92,12 +92,12 @@ async function ownRefusal(peers: Peers, id: string): Promise<Successor["refused"
     const reasons = [{ name: "successor_silent", node: id, before: false }];
     return { message: `the agent on ${id} does not respond: ${message}`, reasons };
   }
-  // An older agent lacks this method, and makes its checks when the switchover begins.
+  // A busy member repeats its checks when the switchover begins.
   if (!isError(answer.failed, "refused")) return null;
   return { message, reasons: [{ name: "successor_declined", node: id }] };
 }
 
-/** What doctor finds on a candidate's host now. An older agent does not check its host. */
+/** What doctor finds on a candidate's host now. */
 async function hostWarnings(
   peers: Peers,
   { id, unapplied }: Successor,

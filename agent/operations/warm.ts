@@ -1,5 +1,5 @@
 /** Warms the target of a switchover, and describes cold buffer pools. No failure here prevents a switchover. */
-import { callPeer, isError } from "../transport/rpc/calls.ts";
+import { callPeer } from "../transport/rpc/calls.ts";
 import type { Measurement, Progress } from "../schemas/warm.ts";
 import type { Cluster } from "../transport/rpc/agents.ts";
 import { type Gathered, statusesOf } from "../diagnosis/cluster/gather.ts";
@@ -61,8 +61,7 @@ async function ask(
 ): Promise<Progress> {
   const answer = await callPeer(cluster, to, { ...call, method });
   if ("ok" in answer) return answer.ok;
-  const reason = isError(answer.failed, "methodNotFound") ? null : answer.failed.message;
-  return { running: false, measurement: null, loadedBytes: 0, reason };
+  return { running: false, measurement: null, loadedBytes: 0, reason: answer.failed.message };
 }
 
 /** Null if nothing was needed. */

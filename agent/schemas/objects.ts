@@ -5,8 +5,6 @@ import { differenceStates } from "../../mysql/objects/compare.ts";
 import { kinds } from "../../mysql/objects/kinds.ts";
 import { bucketCount } from "../../mysql/objects/source.ts";
 
-/** Raise it when the checksum of an object changes. Agents of different formats do not compare. */
-export const OBJECTS_FORMAT = 3;
 /** The most objects that one call copies. */
 export const copiedMax = 40;
 /** The time limit for reading one kind, during which other replicas may be reading too. */
@@ -18,12 +16,11 @@ const state = v.picklist(differenceStates);
 const natural = v.pipe(v.number(), v.integer(), v.minValue(0));
 
 export const identitySchema = v.object({
-  format: natural,
   version: v.string(),
   /** The accounts that the agent uses, as `user@host`. */
   accounts: v.array(v.string()),
   /** The authentication plugins that are loaded. */
-  plugins: v.exactOptional(v.array(v.string())),
+  plugins: v.array(v.string()),
 });
 
 export type Identity = DeepReadonly<v.InferOutput<typeof identitySchema>>;
@@ -62,8 +59,7 @@ export const reportSchema = v.object({
   running: v.boolean(),
   sameSeries: v.boolean(),
   results: v.array(v.object({
-    /** A newer agent may know more kinds. */
-    kind: v.string(),
+    kind,
     differences: v.array(v.object({
       key,
       state,
@@ -77,7 +73,7 @@ export const reportSchema = v.object({
   })),
   /** What differed before the primary or the server changed, in kinds not compared since. */
   earlier: v.exactOptional(
-    v.array(v.object({ primary: v.string(), kind: v.string(), state, objects: v.string() })),
+    v.array(v.object({ primary: v.string(), kind, state, objects: v.string() })),
   ),
 });
 

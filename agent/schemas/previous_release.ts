@@ -1,7 +1,8 @@
 /**
  * What agents and commands of the previous release must receive while a cluster is upgraded.
- * Nothing in this release reads it. Replace the contents after each release.
+ * Replace the contents after each release.
  */
+import type { RpcCall, RpcMethods } from "./rpc.ts";
 
 /** The oldest release from which a cluster upgrades host by host. */
 export const previousRelease = "0.9.0";
@@ -17,3 +18,50 @@ export const raftFields: Readonly<Record<string, object>> = {
   heartbeat: { reducible: true },
   heartbeatReply: { readOnly: true },
 };
+
+/** The only envelope version that it accepts. With a later one, it refuses the call unread. */
+export const commonEnvelope = 1;
+
+/** It sends no version. Its agents differ from other programs by `from`, and its commands by `user`. */
+export function impliedVersion({ from, user }: Pick<RpcCall, "from" | "user">): string | undefined {
+  return from === null && user === undefined ? undefined : previousRelease;
+}
+
+/** The same for a call that the API relays, in which it always sends a deadline. */
+export function impliedRelayVersion(
+  call: { readonly deadlineMs?: number | undefined },
+): string | undefined {
+  return call.deadlineMs === undefined ? undefined : previousRelease;
+}
+
+/**
+ * Its leader reports a refused backup as a failure, but waits without an alert while a member lists
+ * one as running.
+ */
+export function withWaitingBackup(
+  methods: RpcMethods,
+  { startedAt, hasRepository }: {
+    readonly startedAt: string;
+    readonly hasRepository: () => boolean;
+  },
+): RpcMethods {
+  const waiting = {
+    number: 999_999,
+    kind: "repository-backup",
+    state: "running",
+    step: "waiting",
+    word: "NONE",
+    startedAt,
+    endedAt: null,
+    sentence: "Backups wait until all members run the same version of xenon",
+    progress: null,
+  };
+  return {
+    ...methods,
+    async "jobs.list"(params, context) {
+      const { jobs } = await methods["jobs.list"]?.(params, context) as { jobs: unknown[] };
+      const isOldAgent = context.from !== null && context.version === previousRelease;
+      return { jobs: isOldAgent && hasRepository() ? [waiting, ...jobs] : jobs };
+    },
+  };
+}

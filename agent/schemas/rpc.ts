@@ -1,13 +1,14 @@
 /**
  * The envelope of every RPC call: JSON-RPC 2.0 (https://www.jsonrpc.org/specification) with extra members.
- * `xenon` is the envelope version, `from` the calling node, `cluster` its cluster id, `user` the account that
- * ran the command, `sealed` marks encrypted params, and `deadlineMs` is how long the caller waits.
+ * `xenon` is the envelope version, `version` the caller's version of xenon, `from` the calling node,
+ * `cluster` its cluster id, `user` the account that ran the command, `sealed` marks encrypted params,
+ * and `deadlineMs` is how long the caller waits.
  * The schemas of `params` and `result` are in methods.ts.
  */
 import { isRecord, parseJson } from "../../lib/json.ts";
 
 /** A node refuses calls with a later envelope version. */
-export const RPC_VERSION = 1;
+export const RPC_VERSION = 2;
 
 /** The longest GTID set or message. A set with 20,000 intervals takes half of this. */
 export const RPC_TEXT_CHARACTERS_MAX = 1024 * 1024;
@@ -48,7 +49,7 @@ export const RPC_ERROR_CODES = {
   busy: -32002,
   /** The method did not finish in time. */
   timeout: -32003,
-  /** The envelope is of a later version. */
+  /** The caller runs another version of xenon; see mixed_versions.ts. */
   version: -32004,
 } as const;
 
@@ -81,16 +82,20 @@ export interface RpcCall {
   /** Node id of the caller; null for the command line. Authenticated only with a secret. */
   readonly from: string | null;
   readonly cluster: string | null;
-  /** "account@host" as the command reports it, for the audit log. Absent from agents and older commands. */
+  /** "account@host" as the command reports it, for the audit log. Absent from agents. */
   readonly user?: string | undefined;
-  /** Sent only if it exceeds `usualCallMs`. Older agents ignore it. */
+  /** Sent only if it exceeds `usualCallMs`. */
   readonly deadlineMs?: number;
+  /** Absent from other programs, which may call an agent of any version. */
+  readonly version?: string | undefined;
 }
 
 /** What a method learns about its caller besides the params. */
 export interface RpcContext {
   readonly from: string | null;
   readonly cluster: string | null;
+  /** See `RpcCall`. */
+  readonly version?: string | undefined;
   /** Address of the connection, without a port. */
   readonly remote: string;
   /** Common name of the verified client certificate. */
@@ -120,17 +125,18 @@ export type DecodedAnswer =
     readonly kind: "error";
     readonly name: RpcErrorName;
     readonly message: string;
-    /** Absent if there is only one, and from older agents. */
+    /** Absent if there is only one. */
     readonly reasons?: readonly string[];
   }
   | { readonly kind: "undecodable"; readonly message: string };
 
-export function encodeCall(call: RpcCall): string {
-  const { id, method, params, from, cluster, user, deadlineMs = 0 } = call;
+export function encodeCall(call: RpcCall, envelope = RPC_VERSION): string {
+  const { id, method, params, from, cluster, user, version, deadlineMs = 0 } = call;
   const sealed = call.sealed ? { sealed: true } : {};
   return JSON.stringify({
     jsonrpc: "2.0",
-    xenon: RPC_VERSION,
+    xenon: envelope,
+    version,
     id,
     method,
     ...sealed,
@@ -156,7 +162,7 @@ export function decodeCall(text: string): DecodedCall {
       `The caller uses RPC version ${xenon}, but this node supports only version ${RPC_VERSION}: upgrade it`;
     return invalid("version", reason, id);
   }
-  if (document.jsonrpc !== "2.0" || xenon !== RPC_VERSION) {
+  if (document.jsonrpc !== "2.0" || typeof xenon !== "number" || xenon < 1) {
     return invalid("invalidRequest", "Body is not a call of a known version", id);
   }
   if (id === null) return invalid("invalidRequest", "Call has no number", null);
@@ -167,7 +173,8 @@ export function decodeCall(text: string): DecodedCall {
   const sealed = document.sealed === true;
   const user = isShortText(document.user) ? { user: document.user } : {};
   const deadline = typeof deadlineMs === "number" ? { deadlineMs } : {};
-  const call = { id, method, params, sealed, from, cluster, ...user, ...deadline };
+  const version = isShortText(document.version) ? { version: document.version } : {};
+  const call = { id, method, params, sealed, from, cluster, ...user, ...deadline, ...version };
   return { kind: "call", call };
 }
 

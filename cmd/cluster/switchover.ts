@@ -274,6 +274,6 @@ function scheduleCall(leader: string, context: CommandContext) {
     node: leader,
     deadlineMs: changeDeadlineMs(context),
     action: `change the switchover schedule on ${leader}`,
-    next: "fix the reported problem, or upgrade that agent if it runs an older version",
+    next: "fix the reported problem",
   };
 }

@@ -98,7 +98,9 @@ async function switchover(words: string, place: Place = {}) {
         return Promise.resolve({ ok: { successors: outdated.shift() } });
       }
       if (question.method.startsWith("warm.") && !place.warming) {
-        return Promise.resolve(errorResult("methodNotFound", "unknown method"));
+        return Promise.resolve({
+          ok: { running: false, measurement: null, loadedBytes: 0, reason: null },
+        });
       }
       return fake.call(endpoint, question, deadline);
     },

@@ -18,7 +18,7 @@ import { adviseForHost } from "./environment.ts";
 import { decodeState } from "../../agent/state/codec.ts";
 
 /** Reads only the config and the cluster secret. Commands do not need the MySQL passwords. */
-export async function openCluster(found: FoundConfig): Promise<Cluster> {
+export async function openCluster(found: FoundConfig, version: string): Promise<Cluster> {
   const config = readConfig(found);
   adviseForHost(found.path, config);
   const { secretFile } = config.rpc;
@@ -31,6 +31,7 @@ export async function openCluster(found: FoundConfig): Promise<Cluster> {
   const secrets = { secret: ring?.current ?? null, otherSecrets: () => ring?.others ?? [] };
   const peers = createPeers({
     self: null,
+    version,
     user: invokingUser(),
     ...secrets,
     tls: () => tls,

@@ -28,7 +28,7 @@ Deno.test("openCluster() calls the configured endpoint and fails in time if noth
   const { port } = listener.addr as Deno.NetAddr;
   listener.close();
   const text = `[server]\nendpoint = "127.0.0.1:${port}"\n`;
-  const cluster = await openCluster({ path: "/x.toml", text });
+  const cluster = await openCluster({ path: "/x.toml", text }, "0.10.0");
   assert.equal(cluster.local, `127.0.0.1:${port}`);
   const question = { method: "node.ping", params: {}, deadlineMs: 2000 } as const;
   const answer = await callPeer(cluster, cluster.local, question);
@@ -38,7 +38,7 @@ Deno.test("openCluster() calls the configured endpoint and fails in time if noth
 Deno.test("on a machine without an agent the config names whom to ask", async () => {
   const text = '[server]\nendpoint = "a:8801"\n[rpc]\nagents = "b, c:1"\n' +
     '[raft]\nmeta-datadir = "/nonexistent"\n';
-  const known = await (await openCluster({ path: "/x.toml", text })).members?.();
+  const known = await (await openCluster({ path: "/x.toml", text }, "0.10.0")).members?.();
   assert.deepEqual(known?.members, ["a:8801", "b:8801", "c:1"]);
 });
 

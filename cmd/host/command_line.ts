@@ -30,8 +30,8 @@ export async function runCommandLine(args: readonly string[], version: string): 
   const outcome = await run(args, {
     env,
     services: {
-      openCluster,
-      openRemote,
+      openCluster: (found) => openCluster(found, version),
+      openRemote: (access) => openRemote(access, version),
       runAgent: async (found, env) => await (await import("./agent.ts")).runAgent(found, env),
       takeStacks: async (found) => (await import("./stacks.ts")).takeServerStacks(found),
       fenceWithoutAgent: async (found, pid, leftMs) =>

@@ -11,7 +11,7 @@ const connectMs = 5_000;
 /** Added to a call's deadline for the way to the relaying member and back. */
 const relayMs = 3_000;
 
-export async function openRemote(access: RemoteAccess): Promise<Cluster> {
+export async function openRemote(access: RemoteAccess, version: string): Promise<Cluster> {
   const failures: string[] = [];
   for (const client of await createClients(access)) {
     try {
@@ -25,6 +25,7 @@ export async function openRemote(access: RemoteAccess): Promise<Cluster> {
             params: confidential ? {} : params,
             deadlineMs,
             relayMs,
+            version,
           }),
       };
     } catch (error) {

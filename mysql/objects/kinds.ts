@@ -86,10 +86,6 @@ export type Kind = keyof typeof sources;
 
 export const kinds = Object.keys(sources) as readonly Kind[];
 
-export function isKind(name: string): name is Kind {
-  return Object.hasOwn(sources, name);
-}
-
 export function sourcesOf(kind: Kind): readonly Source[] {
   return sources[kind];
 }

@@ -63,6 +63,7 @@ async function serveAgent(members: string[], secret: string): Promise<Listener> 
   }
   let self = "127.0.0.1:1";
   const handler = createHandler({
+    version: "0.10.0",
     get self() {
       return self;
     },

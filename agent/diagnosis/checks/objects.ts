@@ -6,7 +6,7 @@ import { truncate } from "../../../lib/text.ts";
 import { grantStatement } from "../../../mysql/objects/account_sources.ts";
 import type { Difference } from "../../../mysql/objects/compare.ts";
 import { canCopy } from "../../../mysql/objects/definitions.ts";
-import { classicHashing, isKind, isReplicated, type Kind } from "../../../mysql/objects/kinds.ts";
+import { classicHashing, isReplicated, type Kind } from "../../../mysql/objects/kinds.ts";
 import { quoteAccount } from "../../../mysql/sql/quote.ts";
 import { type Finding, passed, remedyOf } from "../registry/finding.ts";
 import type { ObjectReport } from "../../schemas/objects.ts";
@@ -37,7 +37,6 @@ export function differenceGroups(
   { results, sameSeries }: Pick<ObjectReport, "results" | "sameSeries">,
 ): readonly DifferenceGroup[] {
   return results.flatMap(({ kind, differences, partial }) => {
-    if (!isKind(kind)) return [];
     // What is built into one series is a plugin or a component in another.
     const mayDiffer = kind === "password" || !sameSeries && ["plugin", "component"].includes(kind);
     const bySeverity = Map.groupBy(differences, ({ setOnPrimary }) => mayDiffer && !setOnPrimary);
@@ -88,7 +87,7 @@ export function extraObjects(
   const lacked = (ofPrimary?.earlier ?? []).filter(({ primary, kind, state }) =>
     primary === member && state === "missing" && !isCompared(kind)
   );
-  const replicated = [...extra, ...lacked].filter(({ kind }) => isKind(kind) && isReplicated(kind));
+  const replicated = [...extra, ...lacked].filter(({ kind }) => isReplicated(kind));
   return [...new Set(replicated.map(({ objects }) => objects))];
 }
 

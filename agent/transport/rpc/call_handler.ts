@@ -1,5 +1,7 @@
 /** Serves POST /rpc: authenticates the caller, runs the method within limits, and signs the answer. */
 import { readMs } from "../../schemas/objects.ts";
+import { mayCall, versionRefusal } from "../../schemas/mixed_versions.ts";
+import { impliedVersion } from "../../schemas/previous_release.ts";
 import { messageOf } from "../../../lib/text.ts";
 import { InvariantError } from "../../../raft/model/invariant.ts";
 import type { Secret } from "../../config/secret.ts";
@@ -34,6 +36,8 @@ export interface RpcOptions extends AuthenticationOptions {
   readonly after: (afterMs: number, then: () => void) => () => void;
   /** Null while this node is in no cluster. */
   readonly clusterId: () => string | null;
+  /** This agent's version of xenon. */
+  readonly version: string;
   readonly methods: RpcMethods;
   /** Receives program errors. An InvariantError must end the process. */
   readonly onFault: (error: unknown) => void;
@@ -101,7 +105,7 @@ async function serveBody(rpc: Rpc, text: string, received: Received): Promise<An
   if (decoded.kind === "error") {
     return errorAnswer(new RpcError(decoded.name, decoded.reason), decoded.id);
   }
-  let { call } = decoded;
+  let call = { ...decoded.call, version: decoded.call.version ?? impliedVersion(decoded.call) };
   let failure: RpcError | null = null;
   try {
     if (call.sealed) call = { ...call, params: unsealParams(rpc, call, received) };
@@ -144,12 +148,15 @@ function unsealParams(rpc: Rpc, { params, method }: RpcCall, received: Received)
 }
 
 async function dispatch(rpc: Rpc, call: RpcCall, request: HttpRequest): Promise<unknown> {
-  const { self, clusterId, methods } = rpc.options;
+  const { self, clusterId, methods, version } = rpc.options;
   const ours = clusterId();
   if (call.cluster !== null && ours !== null && call.cluster !== ours) {
     const reason = `Caller ${call.from ?? "without a name"} is in cluster ${call.cluster}, ` +
       `node ${self} in ${ours}`;
     throw new RpcError("wrongCluster", reason);
+  }
+  if (call.version !== undefined && !mayCall(call.method, call.version, version)) {
+    throw new RpcError("version", versionRefusal(self));
   }
   if (!Object.hasOwn(methods, call.method)) {
     const reason = `Node ${self} knows no method ${JSON.stringify(call.method)}`;
@@ -174,6 +181,7 @@ async function runWithTimeout(rpc: Rpc, call: RpcCall, request: HttpRequest): Pr
   const context = {
     from: call.from,
     cluster: call.cluster,
+    version: call.version,
     remote: request.remote,
     peerName: request.peerName,
     timeScale,

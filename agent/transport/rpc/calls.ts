@@ -93,7 +93,7 @@ export function withTimeScale(peers: Peers, timeScale: number): Peers {
   };
 }
 
-/** Unknown keys are dropped, so an older caller can read the result of a newer agent. */
+/** Unknown keys are dropped, so a later release may add some. */
 export function decodeResult<M extends MethodName>(
   method: M,
   value: unknown,

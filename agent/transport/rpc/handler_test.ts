@@ -10,6 +10,7 @@ const page = (status: number) => () => ({
 });
 const options: HandlerOptions = {
   self: "10.0.0.1:8801",
+  version: "0.10.0",
   bootId: "boot-1",
   secret: null,
   nowMs: () => 0,

@@ -25,7 +25,10 @@ import {
   encodeCall,
   RPC_ANSWER_BYTES_MAX,
   RPC_CALL_BYTES_MAX,
+  RPC_VERSION,
 } from "../../schemas/rpc.ts";
+import { versionRefusal, worksBetweenVersions } from "../../schemas/mixed_versions.ts";
+import { commonEnvelope } from "../../schemas/previous_release.ts";
 import {
   type Answer,
   type ClientTls,
@@ -37,7 +40,14 @@ import {
 import { seal, SEAL_NONCE_BYTES } from "./sealing.ts";
 import { after } from "../../../lib/real_clock.ts";
 import { messageOf } from "../../../lib/text.ts";
-import type { CallDeadline, CallFailure, CallResult, Peers, RpcRequest } from "./calls.ts";
+import {
+  type CallDeadline,
+  type CallFailure,
+  type CallResult,
+  errorResult,
+  type Peers,
+  type RpcRequest,
+} from "./calls.ts";
 import { isRecord, parseJson } from "../../../lib/json.ts";
 
 export interface PeerConnections extends Peers {
@@ -55,6 +65,8 @@ export interface PeersOptions {
   readonly tls?: ClientTls;
   /** The operator's name, for the audit log of the receiver. */
   readonly user?: string;
+  /** The caller's version of xenon. Without it, agents of any version serve the calls. */
+  readonly version?: string;
   /** The caller's cluster, sent with every call. */
   readonly clusterId?: () => string | null;
   readonly nowMs?: () => number;
@@ -147,7 +159,7 @@ async function ask(
   if (url === null) {
     return failed("unreachable", `Node ${JSON.stringify(endpoint)} is not host:port`);
   }
-  const { self, clusterId, secret, user } = caller.options;
+  const { self, clusterId, secret, user, version } = caller.options;
   if (request.confidential === true && secret === null && leavesHost(endpoint, self)) {
     const reason = `A password is not sent to ${endpoint} without rpc.secret-file to encrypt it`;
     return failed("denied", reason);
@@ -155,9 +167,10 @@ async function ask(
   const id = caller.nextId++;
   const sent = sendable(request, secret);
   const call = { id, method, ...sent, from: self, cluster: clusterId?.() ?? null, deadlineMs };
-  const body = new TextEncoder().encode(
-    encodeCall({ ...call, ...user === undefined ? {} : { user } }),
-  );
+  const envelope = version === undefined || worksBetweenVersions(method)
+    ? commonEnvelope
+    : RPC_VERSION;
+  const body = new TextEncoder().encode(encodeCall({ ...call, user, version }, envelope));
   if (body.length > RPC_CALL_BYTES_MAX) {
     const reason =
       `The call of ${method} has ${body.length} bytes; the limit is ${RPC_CALL_BYTES_MAX}`;
@@ -258,7 +271,11 @@ function resultOf({ endpoint, id }: Attempt, received: Received): CallResult {
   if (status === 401 || status === 403) return failed("denied", reasonIn(text, endpoint, status));
   const decoded = decodeAnswer(text, id);
   if (decoded.kind === "result") return { ok: decoded.result };
-  if (decoded.kind === "error") return { failed: { ...decoded, kind: "rpc" } };
+  if (decoded.kind === "error") {
+    // A node that cannot read the envelope has only its version numbers to report.
+    if (decoded.name === "version") return errorResult("version", versionRefusal(endpoint));
+    return { failed: { ...decoded, kind: "rpc" } };
+  }
   const reason = status === 200 ? decoded.message : reasonIn(text, endpoint, status);
   return failed("decode", `Cannot read the answer of node ${endpoint}: ${reason}`);
 }

@@ -56,7 +56,7 @@ export function signRequest(secret: Secret, request: SignedRequest): string {
   return mac(secret, ["xenon request 1", method, path, nonce, boot, timeMs, sha256(body)]);
 }
 
-/** Proves the secret before a large body is read. Versions up to 0.2.0 neither send nor check it. */
+/** Proves the secret before a large body is read. */
 export function signLength(secret: Secret, { nonce, boot, timeMs }: Stamp, bytes: number): string {
   return mac(secret, ["xenon length 1", nonce, boot, timeMs, bytes]);
 }

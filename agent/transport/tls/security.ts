@@ -24,6 +24,8 @@ const refreshMs = 10_000;
 
 export interface SecurityOptions {
   readonly config: Config;
+  /** The xenon version. */
+  readonly version: string;
   readonly clock: Clock;
   readonly log: Log;
   /** The configuration file. */
@@ -101,6 +103,7 @@ export class Security implements Disposable {
     const rotation = this.#rotation;
     return createPeers({
       self: this.#options.config.server.id,
+      version: this.#options.version,
       tls: this.tls.files,
       via: ownAgentRoute(this.#options.config),
       ...options,

@@ -1,5 +1,6 @@
 /** Nodes that `cluster add` refuses: each gives a clear error, and changes nothing. */
 import assert from "node:assert/strict";
+import manifest from "../../../package.json" with { type: "json" };
 import { type Listener, serveHttp } from "../../../agent/transport/http/server.ts";
 import { readSecretFile } from "../../../agent/credentials/secrets.ts";
 import { createHandler } from "../../../agent/transport/rpc/handler.ts";
@@ -261,6 +262,7 @@ async function startUnwilling(directory: string): Promise<Listener> {
     throw error;
   };
   const handler = createHandler({
+    version: manifest.version,
     get self() {
       return self;
     },

@@ -1,5 +1,6 @@
 /** Two clusters of one: tokens without TLS, late calls, many purged GTIDs and a restored upstream. */
 import assert from "node:assert/strict";
+import manifest from "../../../package.json" with { type: "json" };
 import { sitePeers } from "../../../agent/features/cluster/sites/site_peers.ts";
 import { call } from "../../../agent/features/cluster/sites/source.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
@@ -45,7 +46,10 @@ async function keepToken({ west, follow }: Setup): Promise<void> {
 async function demoteLate({ east, follow: args }: Setup): Promise<void> {
   const old = await east.waitForPrimary();
   const [token, ca] = [-3, -1].map((at) => Deno.readTextFileSync(args.at(at) ?? "").trim());
-  using peers = sitePeers({ config: { tls: { mode: "require" } } }, JSON.stringify({ token, ca }));
+  using peers = sitePeers(
+    { version: manifest.version, config: { tls: { mode: "require" } } },
+    JSON.stringify({ token, ca }),
+  );
   const { ticket } = await call(peers, old.id, {
     method: "site.prepare",
     params: { cluster: "west" },

@@ -1,5 +1,6 @@
 /** Two clusters of three under writes: failures on both sides, site switches and forced promotions. */
 import assert from "node:assert/strict";
+import manifest from "../../../package.json" with { type: "json" };
 import { sitePeers } from "../../../agent/features/cluster/sites/site_peers.ts";
 import { call } from "../../../agent/features/cluster/sites/source.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
@@ -164,7 +165,10 @@ async function demoteOnly(upstream: Cluster, standby: Cluster): Promise<void> {
       token: (await node.xenonOk("token", "create", crypto.randomUUID(), "--role", "site")).trim(),
       ca: Deno.readTextFileSync(`${tlsDirectory(node)}/ca.pem`),
     });
-  using peers = sitePeers({ config: { tls: { mode: "require" } } }, await accessTo(old));
+  using peers = sitePeers(
+    { version: manifest.version, config: { tls: { mode: "require" } } },
+    await accessTo(old),
+  );
   const follow = {
     ...standbyAccount,
     addresses: standby.nodes.map(({ id }) => id),

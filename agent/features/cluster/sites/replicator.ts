@@ -49,6 +49,7 @@ export interface ReplicatorOptions extends
     | "log"
     | "database"
     | "peers"
+    | "version"
     | "state"
     | "config"
     | "store"

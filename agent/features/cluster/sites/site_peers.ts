@@ -32,14 +32,22 @@ export function siteClient({ token, ca }: SiteAccess, agent: string): ApiClient 
 }
 
 /** `site` is a `SiteAccess` as JSON. Each agent is called directly. */
-export function sitePeers(context: TlsContext, site: string | undefined): Peers & Disposable {
+export function sitePeers(
+  context: TlsContext & Pick<AgentContext, "version">,
+  site: string | undefined,
+): Peers & Disposable {
   const access = decodeSiteAccess(context, site);
   const clients = new Map<string, ApiClient>();
   return {
     call(id, request, deadline) {
       const client = clients.get(id) ?? siteClient(access, id);
       clients.set(id, client);
-      return relayCall(client, id, { ...request, ...deadline, relayMs: 0 });
+      return relayCall(client, id, {
+        ...request,
+        ...deadline,
+        relayMs: 0,
+        version: context.version,
+      });
     },
     [Symbol.dispose]: () => clients.forEach((client) => client[Symbol.dispose]()),
   };

@@ -16,9 +16,9 @@ import { isReplicated } from "../../../../mysql/objects/kinds.ts";
 import { isSameSeries, type Scope } from "../../../../mysql/objects/source.ts";
 import type { ObjectWriter } from "../../../../mysql/objects/writer.ts";
 import { requireVersion } from "../../../../mysql/version.ts";
-import { callEach, callPeer, isError } from "../../../transport/rpc/calls.ts";
+import { callEach } from "../../../transport/rpc/calls.ts";
 import type { Params } from "../../../schemas/methods.ts";
-import { type Identity, OBJECTS_FORMAT, readMs } from "../../../schemas/objects.ts";
+import { type Identity, readMs } from "../../../schemas/objects.ts";
 import { findExtraObjects } from "../../../operations/objects.ts";
 import { listed } from "../../../diagnosis/cluster/text.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
@@ -91,7 +91,7 @@ function replicaOf({ self, node }: AgentContext): Replica | null {
 async function identify({ config, query }: AgentContext): Promise<Identity> {
   const { version, account, plugins } = await readIdentity(query);
   const accounts = [account, `${config.mysql.admin}@localhost`, `${config.replication.user}@%`];
-  return { format: OBJECTS_FORMAT, version, accounts, plugins };
+  return { version, accounts, plugins };
 }
 
 function scopeOf(primary: Identity, replica: Identity): Scope {
@@ -108,14 +108,8 @@ async function openPair(
   const { peers, query } = context;
   const errorPrefix = `cannot read ${id}: `;
   const call = { method: "objects.identify", params: {}, deadlineMs: readMs } as const;
-  const answer = await callPeer(peers, id, call);
-  if ("failed" in answer && !isError(answer.failed, "methodNotFound")) {
-    throw new Error(errorPrefix + answer.failed.message);
-  }
-  if ("failed" in answer || answer.ok.format !== OBJECTS_FORMAT) {
-    throw new Error(`${id} runs another version of xenon`);
-  }
-  const identities = { primary: answer.ok, replica: await identify(context) };
+  const primary = await callOrThrow(peers, id, { ...call, errorPrefix });
+  const identities = { primary, replica: await identify(context) };
   const scope = scopeOf(identities.primary, identities.replica);
   const { applier, delaySeconds } = context.node()?.facts?.replication ?? {};
   return {
@@ -162,7 +156,7 @@ async function requirePlugin(context: AgentContext, plugin: string): Promise<voi
   const ids = membersOf(context).filter((id) => id !== witness);
   const call = { method: "objects.identify", params: {}, deadlineMs: callMs } as const;
   const lacking = (await callEach(context.peers, ids, call))
-    .filter((answer) => !("ok" in answer && answer.ok.plugins?.includes(plugin)))
+    .filter((answer) => !("ok" in answer && answer.ok.plugins.includes(plugin)))
     .map(({ id }) => id);
   if (lacking.length > 0) {
     throw new Error(

@@ -27,7 +27,10 @@ import { reads } from "./reads.ts";
 import { apiPrefix, type RouteParams } from "../../../api/routes.ts";
 import { withoutRowValues } from "../../../diagnosis/cluster/redaction.ts";
 import type { Context } from "../../context.ts";
-import type { CallResult } from "../../../transport/rpc/calls.ts";
+import { type CallResult, errorResult } from "../../../transport/rpc/calls.ts";
+import { mayCall, versionRefusal } from "../../../schemas/mixed_versions.ts";
+import { impliedRelayVersion } from "../../../schemas/previous_release.ts";
+import { usualCallMs } from "../../../schemas/rpc.ts";
 import { encodeRelayed } from "../../../api/schemas.ts";
 import { type Match, matchRoute, readInput } from "./routing.ts";
 import { streamEvents } from "./events.ts";
@@ -35,7 +38,7 @@ import * as v from "valibot";
 import { isRecord } from "../../../../lib/json.ts";
 import { submitParams } from "../../../schemas/jobs.ts";
 
-export interface ApiOptions extends Pick<Context, "clock" | "date"> {
+export interface ApiOptions extends Pick<Context, "clock" | "date" | "version"> {
   readonly cluster: Cluster;
   readonly feed: Pick<Feed, "current" | "invalidate" | "subscribe">;
   readonly authenticate: Authenticate;
@@ -150,9 +153,14 @@ function eventsReply({ options: { feed, authenticate }, request, principal }: Ca
 
 async function relay(
   call: Call,
-  { node, method, params, deadlineMs }: RouteParams<"rpc">,
+  request: RouteParams<"rpc">,
 ): Promise<CallResult> {
-  const { options: { cluster, createLink }, principal } = call;
+  const { options: { cluster, createLink, version }, principal } = call;
+  const { node, method, params, deadlineMs = usualCallMs } = request;
+  const caller = request.version ?? impliedRelayVersion(request);
+  if (caller !== undefined && !mayCall(method, caller, version)) {
+    return errorResult("version", versionRefusal(cluster.local));
+  }
   // A token gets a link with at most its own role. A session gets none, or it could renew itself.
   if (method === "dashboard.link" && !principal.session) {
     const role = params.viewer !== true && hasRole(principal, "operator") ? "operator" : "viewer";

@@ -25,6 +25,7 @@ function scene({ quorum = true } = {}) {
   const audited: AuditEvent[] = [];
   const common = { cluster, clock, date: clock.now };
   const api = createApi({
+    version: "0.10.0",
     ...common,
     feed: new Feed({ ...common, tls: () => false, vip: "", onFault() {} }),
     authenticate({ headers }) {
@@ -88,6 +89,17 @@ Deno.test("a viewer can relay no change, and an operator only those on this list
     "warm.measure",
     "warm.start",
   ]);
+});
+
+Deno.test("a command of another version can relay only the methods for an upgrade", async () => {
+  const { send, calls } = scene();
+  // The previous release sends a deadline and no version.
+  for (const caller of [{ version: "0.11.0" }, { deadlineMs: 1_000 }]) {
+    const relay = (method: string) => send("operator", "POST /rpc", { node, method, ...caller });
+    assert.match((await relay("node.reload")).because, /finish the upgrade/);
+    assert.equal((await relay("node.status")).kind, "answered");
+  }
+  assert.deepEqual(calls.map(({ method }) => method), ["node.status", "node.status"]);
 });
 
 Deno.test("a token cannot make the agent call a host outside the cluster", async () => {
