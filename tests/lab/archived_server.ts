@@ -4,6 +4,7 @@ import { backupName } from "../../backup/local/directory.ts";
 import type { RestoreHost } from "../../backup/restore/run_restore.ts";
 import { uploadBackup } from "../../backup/repository/backups.ts";
 import { type Damage, noDamage } from "../../backup/repository/catalog.ts";
+import type { BackupRecord } from "../../backup/repository/records.ts";
 import type { Repository } from "../../backup/repository/repository.ts";
 import { type ObservedSettings, observeSettings } from "../../backup/temporary/server_settings.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
@@ -111,7 +112,12 @@ export class ArchivedServer implements AsyncDisposable {
   }
 
   /** Copies the stopped server, which works with every MySQL series. Returns the name of the backup. */
-  async backUp(repository: Repository, history = 1): Promise<string> {
+  async backUp(
+    repository: Repository,
+    history = 1,
+    given: Partial<Pick<BackupRecord, "name" | "source" | "serverUuid">> = {},
+  ): Promise<string> {
+    const { source = "lab", serverUuid } = given;
     const { directory, dataDirectory, server, version } = this.sandbox;
     const gtids = await this.executed();
     const { settings } = await this.#observe();
@@ -124,11 +130,11 @@ export class ArchivedServer implements AsyncDisposable {
       if (/^binlog\.|-relay-bin\.|auto\.cnf$/.test(name)) await Deno.remove(`${path}/data/${name}`);
     }
     const now = new Date().toISOString();
-    const origin = { method: "clone", serverVersion: version.text, source: "lab" } as const;
+    const origin = { method: "clone", serverVersion: version.text, source } as const;
     const facts = { format: 1, ...origin, gtids, startedAt: now, endedAt: now } as const;
     ArchivedServer.#lastBackupAt = Math.max(Date.now(), ArchivedServer.#lastBackupAt + 1_000);
-    const name = backupName(new Date(ArchivedServer.#lastBackupAt));
-    const upload = { path, facts, name, history, server: settings, onPart: () => {} };
+    const name = given.name ?? backupName(new Date(ArchivedServer.#lastBackupAt));
+    const upload = { path, facts, name, history, serverUuid, server: settings, onPart: () => {} };
     const control = { signal: new AbortController().signal, report() {}, progress() {} };
     await uploadBackup(repository, upload, control);
     await Deno.remove(path, { recursive: true });

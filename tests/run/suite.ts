@@ -57,6 +57,7 @@ export const integration: readonly string[] = [
   "rebuild/rebuild",
   "recovery/differential_restore",
   "recovery/recovery",
+  "recovery/stored_restore",
   "recovery/undo_command",
   "rejoin/errant_adopted",
   "rejoin/rewind",
