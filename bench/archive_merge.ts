@@ -1,5 +1,5 @@
 /**
- * Merges an archive in the layout of xenon 0.3.0, with an upload every 5 s, while archiving continues. The store is
+ * Merges an archive that was never merged, with an upload every 5 s, while archiving continues. The store is
  * in memory, outside the JavaScript heap. The benchmark has the executable's heap limit.
  *
  * Options: [--days 3,30]

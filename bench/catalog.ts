@@ -6,8 +6,8 @@
  *
  * Options: [--factors 1,10] [--unindexed 1] [--round-trip-ms 30]
  *
- * `--unindexed` names the factors that are also measured before maintenance has written the index,
- * which is how xenon 0.7.0 leaves a repository. Each record then takes one request. The agent's worker
+ * `--unindexed` names the factors that are also measured before maintenance has written the index.
+ * Each record then takes one request. The agent's worker
  * then runs its first maintenance, while `backup list` is repeated. XENON_PROGRAM selects a built executable.
  */
 import assert from "node:assert/strict";

@@ -27,8 +27,7 @@ export const overviewSchema = v.object({
     name: v.string(),
     history: v.number(),
     takenAt: time,
-    /** Absent up to xenon 0.6.0, whose backups are all full. */
-    kind: v.optional(v.picklist(["full", "differential"])),
+    kind: v.picklist(["full", "differential"]),
     /** The full backup that a differential one needs. */
     base: v.optional(v.string()),
     /** Why it is not a differential backup. */
@@ -115,9 +114,7 @@ export const backupStatusSchema = v.object({
   committed: v.nullable(v.string()),
   /** Why this node cannot use the repository. The leader names the members that have none configured. */
   accessError: v.nullable(v.string()),
-  /** The newest repository format that this agent reads. Absent for format 1. */
-  format: v.optional(v.number()),
-  /** This member's own settings. Absent up to xenon 0.7.0. */
+  /** This member's own settings. Only the response to `backup.status` has them. */
   retention: v.optional(
     v.object({ keepCount: v.number(), keepDays: v.number(), keepMonths: v.number() }),
   ),

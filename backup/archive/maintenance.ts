@@ -4,8 +4,8 @@ import { type Catalog, type Damage, isReadable, withDamage } from "../repository
 import { hasIndex } from "../repository/catalog_index.ts";
 import { CatalogReader, findDamage, storeDirectoryOf } from "../repository/catalog_reader.ts";
 import { markMonthly, removeItems, removeLeftovers, renew } from "../repository/expire.ts";
-import { leaseOf, ownHistories } from "../repository/ownership.ts";
-import { DamagedObject, formats, formatVersion } from "../repository/records.ts";
+import { ownHistories } from "../repository/ownership.ts";
+import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { reservedBackups } from "../repository/reservations.ts";
 import { expiryOf, noExpiry, replacedIn, type RetentionPolicy } from "../repository/retention.ts";
@@ -22,8 +22,6 @@ export interface MaintenanceOptions {
   readonly now: number;
   /** The same moment by the clock of the storage, if that is known. */
   readonly storeNow?: number | undefined;
-  /** The newest format that all members are known to read. The default is that of this version. */
-  readonly membersFormat?: number;
 }
 
 export interface Maintained {
@@ -83,7 +81,7 @@ class Maintenance {
   async #expireAndMerge(): Promise<Pick<Maintained, "damage" | "expired">> {
     const repository = this.#repository;
     const options = this.#options;
-    const { now, storeNow, membersFormat = formatVersion } = options;
+    const { now, storeNow } = options;
     const { catalog, damage } = await this.#inspect();
     const history = catalog.histories.find(({ number }) => number === options.history);
     const own = history === undefined ? new Set<number>() : ownHistories(catalog, history, now);
@@ -104,15 +102,9 @@ class Maintenance {
       });
       if (!isMarked) await markMonthly(repository, monthly);
     });
-    // A cluster without a lease runs 0.3.0, and a newer format would lock it out.
-    const upgradable = catalog.histories.every(({ number, cluster }) =>
-      own.has(number) || leaseOf(catalog, cluster)
-    );
-    if (upgradable) {
-      await this.#step("upgrade the format", () => repository.upgradeFormat(membersFormat));
-    }
+    await this.#step("upgrade the format", () => repository.upgradeFormat());
     // Without deletions, merging would only add objects.
-    if (deleted && repository.format >= formats.merging) {
+    if (deleted) {
       const segments = catalog.segments.filter((segment) =>
         isOwn(segment) && !obsolete.has(segment)
       );

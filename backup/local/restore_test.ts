@@ -170,7 +170,7 @@ Deno.test("resuming a restore on a cluster member changes nothing", async () => 
   const first = task(fixture);
   await restoreLocalBackup(fixture.options, first.job);
   fixture.done.length = 0;
-  // The journal of an older agent, or of one that could not write the final checkpoint.
+  // The journal of an agent that could not write the final checkpoint.
   const checkpoint = { ...(first.checkpoints.at(-1) as object), phase: "placing" };
   fixture.cluster = { member: true };
   const next = task(fixture, { resumed: true, checkpoint });

@@ -328,7 +328,7 @@ async function verify(
     settings,
     signal,
   });
-  // The donor's tables may have changed since the preflight, and older agents do not report them.
+  // The donor's tables may have changed since the preflight.
   const storesKeys = options.storesKeys === true && started.hasKeys === true;
   const problems = copyProblems({ ...options, storesKeys }, started.inventory, {
     method,

@@ -103,7 +103,6 @@ async function chooseKind(
   const { name, full, facts: { source } } = upload;
   const { recipients } = repository;
   const random = crypto.randomUUID().slice(0, 8);
-  // Earlier versions do not regard this name as that of an abandoned upload.
   const directory = `${name}.diff-${random}`;
   const base = full
     ? "it was requested"

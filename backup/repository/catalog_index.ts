@@ -20,7 +20,7 @@ export interface IndexFile {
 /** Another layout of the rows needs another suffix. */
 const suffix = ".summaries";
 const ownFile = /^index\/[0-9a-f-]{36}\.summaries$/;
-/** xenon 0.7.0 and earlier copied whole records, which do not fit in memory. They work without these files. */
+/** An index of xenon 0.7.0 and earlier has whole records, which do not fit in memory. */
 const earlierFile = /^index\/[0-9a-f-]{36}\.json\.zst$/;
 
 const rewriteMs = 300_000;

@@ -329,7 +329,7 @@ export async function* verifyObjects(
       try {
         const content = await readWithRetry(repository, key, part);
         if (marked) warning = await setMark(store, key, false);
-        // After a change of the key file, xenon 0.3.0 used keys that the catalog does not name.
+        // Format 1 does not name the keys of data that was written after a change of the key file.
         if (key.endsWith(".000000") && isReadable(item, repository.recipients)) {
           await repository.assertDecrypts(key, content);
         }

@@ -4,7 +4,7 @@ import { type Backup, baseOf, type Catalog, isFull, isUnreadable } from "./catal
 import { CatalogReader, isSampleIntact, missingObjectsOf } from "./catalog_reader.ts";
 import { changedShare, type Copy } from "./changed_share.ts";
 import { withPlausibleTimes } from "./clock_jumps.ts";
-import { type BackupRecord, backupSchema, formats, keys } from "./records.ts";
+import { type BackupRecord, backupSchema, keys } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import type { Chunks } from "./streams.ts";
 
@@ -31,10 +31,8 @@ export async function reserveBase(
   repository: Repository,
   backup: NewBackup & Copy & Pick<BackupRecord, "directory">,
 ): Promise<Base | FullReason> {
-  if (repository.format < formats.differential) {
-    return repository.wantsDifferentials
-      ? "differential backups start once every member has reported a version that supports them"
-      : 'differential backups are off; "xenon backup differential on" enables them';
+  if (!repository.wantsDifferentials) {
+    return 'differential backups are off; "xenon backup differential on" enables them';
   }
   const reader = new CatalogReader(repository);
   const read = async () => {

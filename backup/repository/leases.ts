@@ -2,9 +2,6 @@
  * Writes and reads the lease of a cluster. A versioned bucket may limit the versions of an object,
  * so the record in the catalog is rewritten only every ten minutes. The renewals in between go to
  * numbered keys, which are reused after each rewrite.
- *
- * xenon 0.7.0 and earlier read only the record, so it lasts until its next rewrite. If they write
- * it, it has no `renewals`, and the earlier ones no longer count.
  */
 import { DamagedObject, keys, type Lease, leaseSchema } from "./records.ts";
 import type { Repository } from "./repository.ts";
@@ -23,8 +20,7 @@ export async function renewLease(
   let renewals = stored?.renewals;
   if (!renewals || !isWithin(recordMs, renewals.since) || termsOf(stored!) !== termsOf(lease)) {
     renewals = { since: renewedAt, count: 0 };
-    const record: Lease = { ...lease, durationMs: recordMs + durationMs, renewals };
-    await repository.write(keys.lease(cluster), record);
+    await repository.write(keys.lease(cluster), { ...lease, renewals });
   } else if (renewals.count > 0 && isWithin(durationMs / 4, stored!.renewedAt)) {
     return stored!;
   }

@@ -5,7 +5,6 @@ import {
   DamagedObject,
   decodeRecord,
   encodeRecord,
-  formats,
   formatVersion,
   historySchema,
   leaseSchema,
@@ -63,10 +62,14 @@ export async function readMarker(
   }
 }
 
-/** Other members may still run an earlier version. Maintenance upgrades the format once none does. */
+/** The format that this version writes. The previous release takes differential backups in any format 3. */
+export function formatFor(differential: boolean): number {
+  return differential ? formatVersion : 2;
+}
+
 export async function createMarker(store: Store, recipient: string | null): Promise<void> {
   const marker: Marker = {
-    format: formats.first,
+    format: formatVersion,
     id: crypto.randomUUID(),
     recipient,
     differential: true,
@@ -76,7 +79,7 @@ export async function createMarker(store: Store, recipient: string | null): Prom
 
 /**
  * Every process derives the same ID, so an interrupted restore can continue. `ownKeys` returns the
- * public keys of the key file, which are needed only if no record names any, as with xenon 0.3.0.
+ * public keys of the key file, which are needed only if no record names any, as in format 1.
  */
 export async function deriveMarker(
   store: Store,
@@ -88,7 +91,7 @@ export async function deriveMarker(
   // A full backup has block hashes only if differential backups were on.
   const newestFull = await firstRecord(store, "backups", backupSchema, { descending: true });
   const differential = newestFull?.hashes !== undefined;
-  const common = { format: formats.first, id, differential };
+  const common = { format: formatFor(differential), id, differential };
   if (isEncrypted === false) return { ...common, recipient: null };
   const record = await firstRecord(store, "backups", backupSchema) ??
     await firstRecord(store, "leases", leaseSchema);

@@ -124,7 +124,7 @@ export function ownHistories(catalog: Catalog, history: History, now: number): R
   return new Set(own.map(({ number }) => number));
 }
 
-/** By that cluster's clock. An agent of 0.3.0 has no lease, and is seen only by its uploads. */
+/** By that cluster's clock. Format 1 has no leases, so there only the uploads count. */
 export function lastSeen(catalog: Catalog, cluster: string, now = -Infinity): number {
   const renewedAt = leaseOf(catalog, cluster)?.renewedAt;
   const known = Math.max(presentOf(catalog, now), renewedAt ?? now);

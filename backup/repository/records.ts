@@ -25,17 +25,11 @@ import { serverSettingsSchema } from "../temporary/server_settings.ts";
 import { PartList, partsSchema } from "./part_list.ts";
 import type { Bytes } from "./store.ts";
 
-/** All formats have the same layout. Each locks out the versions that would damage its content. */
-export const formats = {
-  first: 1,
-  /** xenon 0.3.0 knows no owner, key rotation or merging. */
-  merging: 2,
-  /** xenon 0.6.0 does not see differential backups, so its retention would not keep their bases. */
-  differential: 3,
-} as const;
-
-/** The newest format that this version reads. */
-export const formatVersion = formats.differential;
+/**
+ * The newest format that this version reads. All formats have the same layout: 2 added owners, key
+ * rotation and merged segments, and 3 differential backups.
+ */
+export const formatVersion = 3;
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const time = v.pipe(v.number(), v.finite());
@@ -49,8 +43,8 @@ export const markerSchema = v.object({
   id: v.string(),
   /** The public keys at the creation, one per line; null without encryption. */
   recipient: v.nullable(v.string()),
-  /** Differential backups are wanted. They start once the format allows them. */
-  differential: v.optional(v.boolean()),
+  /** Differential backups are on. */
+  differential: v.optional(v.boolean(), false),
 });
 
 export const historyReasons = ["first", "restore", "forced_failover", "lost_transactions"] as const;

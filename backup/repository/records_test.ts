@@ -23,13 +23,13 @@ const record = {
   hashes: [],
 };
 
-/** As xenon 0.7.0 encodes and checks it. */
+/** The stored form: plain JSON, and the checksum of that text. */
 function released(fields: object, indent = 0): Buffer {
   const checksum = sha256Of(JSON.stringify(fields));
   return Buffer.from(`${JSON.stringify({ ...fields, checksum }, null, indent)}\n`);
 }
 
-Deno.test("a list of parts is written and read with the bytes of earlier versions", () => {
+Deno.test("a list of parts is written and read with the bytes of plain JSON", () => {
   const list = new PartList();
   for (const part of parts) list.push(part);
   const written = encodeRecord({ ...record, base: undefined, parts: list });

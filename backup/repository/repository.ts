@@ -12,7 +12,6 @@ import {
   DamagedObject,
   decodeRecord,
   encodeRecord,
-  formats,
   keys,
   type Marker,
   padded,
@@ -23,6 +22,7 @@ import {
   createMarker,
   deriveMarker,
   firstRecord,
+  formatFor,
   LostMarker,
   NoRepository,
   readMarker,
@@ -156,28 +156,24 @@ export class Repository {
   }
 
   get wantsDifferentials(): boolean {
-    return this.#marker.differential === true;
+    return this.#marker.differential;
   }
 
-  /** `readable` is the newest format that all members read. */
-  async upgradeFormat(readable: number): Promise<void> {
-    const target = () =>
-      Math.min(readable, this.wantsDifferentials ? formats.differential : formats.merging);
-    if (this.format >= target()) return;
+  /** Changes only repository.json. */
+  async upgradeFormat(): Promise<void> {
+    if (this.format >= formatFor(this.wantsDifferentials)) return;
     // An operator may have changed the marker since the opening.
     await this.assertPresent();
-    if (this.format < target()) await this.#changeMarker({ format: target() });
+    await this.#writeMarker(this.wantsDifferentials);
   }
 
-  /** Turning them on locks out xenon 0.6.0 and earlier, and turning them off admits 0.4.0 to 0.6.0 again. */
   async setDifferentials(differential: boolean): Promise<void> {
     await this.assertPresent();
-    const format = differential ? formats.differential : Math.min(this.format, formats.merging);
-    await this.#changeMarker({ format, differential });
+    await this.#writeMarker(differential);
   }
 
-  async #changeMarker(change: Partial<Marker>): Promise<void> {
-    const marker = { ...this.#marker, ...change };
+  async #writeMarker(differential: boolean): Promise<void> {
+    const marker = { ...this.#marker, format: formatFor(differential), differential };
     await this.write(markerKey, marker);
     this.#marker = marker;
   }

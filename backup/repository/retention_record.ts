@@ -23,7 +23,7 @@ export type RetentionRecord = Readonly<v.InferOutput<typeof recordSchema>>;
 
 export interface StoredRetention {
   readonly record: RetentionRecord | null;
-  /** From the lease, which is all that a primary with xenon 0.7.0 or earlier leaves. */
+  /** From the lease, which can be newer than the record, or exist without one. */
   readonly leased: Policy | null;
   /** The cluster's newest history; null if it has none. */
   readonly history: number | null;

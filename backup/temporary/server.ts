@@ -272,9 +272,7 @@ export async function stopServerIn(directory: string): Promise<void> {
 
 /** Also finds a server that an earlier agent left running. */
 export async function killServerIn(directory: string): Promise<void> {
-  // Up to 0.3.0, the server that received a clone had an option file.
-  const own = [pidOption(directory), `--defaults-file=${directory}/scratch.cnf`];
-  const are = (args: readonly string[]) => args.some((arg) => own.includes(arg));
+  const are = (args: readonly string[]) => args.includes(pidOption(directory));
   await killOrphans({ are, doing: `use ${directory}`, endMs: killedMs });
   const elsewhere = await Deno.readLink(`${directory}/socket`).catch(() => null);
   if (elsewhere !== null && /\/xenon-socket-\w+$/.test(elsewhere)) {

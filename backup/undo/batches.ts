@@ -5,7 +5,7 @@ import { writeMs } from "../table_import/session.ts";
 import { whenCaughtUp } from "./backlog.ts";
 import { sizeOf, tableOf } from "./changes.ts";
 import { inspect } from "./inspect.ts";
-import { markerStatements } from "./markers.ts";
+import { setMarker } from "./markers.ts";
 import { halves } from "./order.ts";
 import type { Plan } from "./plan.ts";
 import { UndoRefusal } from "./refusal.ts";
@@ -117,7 +117,7 @@ async function commitChanges(plan: Plan, changes: readonly number[], waits: bool
     throw new UndoRefusal("ddl", `DDL has changed ${tableLabel(table)} during the undo`);
   }
   const recomputed = await writeRows(plan, findings, waits);
-  for (const sql of markerStatements(plan, [...findings.keys()])) await primary.query(sql);
+  if (findings.size > 0) await primary.query(setMarker(plan.gtid));
   await primary.query("COMMIT", writeMs);
   for (const change of findings.keys()) states.set(change, "restored");
   for (const [table, column] of recomputed) table.recomputed.add(column);

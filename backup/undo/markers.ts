@@ -4,42 +4,11 @@
  */
 import { type GtidSet, parse } from "../../mysql/gtid.ts";
 
-export interface NumberRange {
-  readonly first: number;
-  readonly last: number;
-}
-
-const rangesPerMarker = 100;
-
-/** Joins consecutive numbers. */
-export function rangesOf(numbers: readonly number[]): readonly NumberRange[] {
-  const ranges: { first: number; last: number }[] = [];
-  for (const number of Uint32Array.from(numbers).sort()) {
-    const range = ranges.at(-1);
-    if (range?.last === number - 1) range.last = number;
-    else ranges.push({ first: number, last: number });
-  }
-  return ranges;
-}
-
 export function setMarker(gtid: string): string {
   return `SAVEPOINT \`xenon_undo_set:${gtid}\``;
 }
 
-/** For one whole transaction, they also list the changes, by which xenon 0.7.0 continues an undo. */
-export function* markerStatements(
-  { gtid, isOneTransaction }: { readonly gtid: string; readonly isOneTransaction: boolean },
-  changes: readonly number[],
-): Generator<string> {
-  if (changes.length === 0) return;
-  if (!isOneTransaction) return yield setMarker(gtid);
-  const ranges = rangesOf(changes).map(({ first, last }) => `${first}-${last}`);
-  while (ranges.length > 0) {
-    yield `SAVEPOINT \`xenon_undo:${gtid}:${ranges.splice(0, rangesPerMarker)}\``;
-  }
-}
-
-/** Null unless the logged statement is a marker. */
+/** Null unless the logged statement is a marker. Up to 0.9.0, some also list the numbers of rows. */
 export function markedGtids(sql: string): GtidSet | null {
   const found = /^SAVEPOINT [`"]xenon_undo(?::(.+):[\d,-]+|_set:(.+))[`"]$/.exec(sql);
   try {

@@ -27,7 +27,6 @@ export interface Plan extends Changes {
   readonly primary: TableReader;
   /** The GTID set for the markers. */
   readonly gtid: string;
-  readonly isOneTransaction: boolean;
   /** Reads the primary's new transactions, and returns their size. Above `bytesMax`, it throws instead. */
   readonly readLaterWork: (bytesMax?: number) => Promise<number>;
   /** The statement that has set the time zone and SQL mode of the session on the primary. */

@@ -182,7 +182,7 @@ export class RowTracker {
 
   /**
    * The records with a lasting change: rows that existed by their first change, then inserted rows by
-   * their last. Markers refer to this order, so every release must keep it.
+   * their last.
    */
   records(): NumberList {
     const records = new NumberList(this.#pages);

@@ -128,10 +128,10 @@ const cases: Readonly<Record<string, readonly (readonly [string, ...string[]])[]
     ["1a<1b pending", "*1a>1b", "1b>", "2!>1b"],
     ["1a<1b changed", "*1a>1b", "1b>1c", "1c>1b", "1b>1d", "4!1d>1b"],
   ],
-  "a stranger that xenon 0.7.0 has changed is reported": [
+  "a stranger that an undo in the log has changed is reported": [
     ["1a<1b missing", "*1a>1b", "1b>", ">1b", "1!1b>1a"],
   ],
-  "records have the order of released markers": [
+  "records keep a fixed order": [
     ["2a<2b pending, 1a< pending, <8a pending, <7b pending", "*>7a >8a 2a> 1a> 7a>7b >2b"],
   ],
 };

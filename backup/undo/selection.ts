@@ -4,7 +4,6 @@ import { GtidCollector, holds } from "../../mysql/binary_log/log_file.ts";
 import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
 import {
   contains,
-  count,
   emptySet,
   formatLine,
   fromInterval,
@@ -79,11 +78,6 @@ export interface Undone {
   readonly isWithinSelection: boolean;
   /** It includes a batch that had undone the selection, directly or through further undos. */
   readonly includesUndo: boolean;
-}
-
-export function isOneTransaction({ range, tables, verbs, columns }: Selection): boolean {
-  return !("from" in range) && count(range) === 1n &&
-    [...tables, ...verbs, ...columns].length === 0;
 }
 
 export function selectsVerb({ verbs, columns }: Filters, verb: RowVerb): boolean {

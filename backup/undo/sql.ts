@@ -5,7 +5,6 @@
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { jsonTypes } from "../table_import/json.ts";
 import { importedValue } from "../table_import/sql.ts";
-import { rangesOf } from "./markers.ts";
 import type { ChangeKind } from "./rows.ts";
 import type { Column, Definition, Reference } from "./tables.ts";
 
@@ -83,8 +82,10 @@ export function stagedRows(
 }
 
 export function hasNumber(alias: string, numbers: readonly number[]): string {
-  const [range, ...more] = rangesOf(numbers);
+  const sorted = Uint32Array.from(numbers).sort();
   const column = `${alias}.${numberColumn}`;
-  if (range === undefined || more.length > 0) return `${column} IN (${numbers})`;
-  return `${column} BETWEEN ${range.first} AND ${range.last}`;
+  const isRange = sorted.length > 0 && sorted.every((number, at) => number === sorted[0]! + at);
+  return isRange
+    ? `${column} BETWEEN ${sorted[0]} AND ${sorted.at(-1)}`
+    : `${column} IN (${numbers})`;
 }

@@ -16,7 +16,6 @@ import {
   writeConflicts,
 } from "./report.ts";
 import type { Extent } from "./scan.ts";
-import { isOneTransaction } from "./selection.ts";
 import type { Warning } from "./surroundings.ts";
 
 export class Undo implements AsyncDisposable {
@@ -36,8 +35,7 @@ export class Undo implements AsyncDisposable {
     try {
       return await preparation.reporting(async () => {
         const { extent, ...changes } = await preparation.readChanges();
-        const marked = { gtid: extent.gtid, isOneTransaction: isOneTransaction(options.selection) };
-        const plan = await createPlan({ ...changes, ...marked }, options);
+        const plan = await createPlan({ ...changes, gtid: extent.gtid }, options);
         for (const { changes, percent } of pendingBatches(plan)) {
           options.progress(`Looking for conflicts: ${percent}%`);
           await previewBatch(plan, changes);

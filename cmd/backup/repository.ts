@@ -308,7 +308,7 @@ export function listOutput({ location, catalog, damage, cold, now, status }: Lis
         formatBytes(backup.bytes),
         formatBytes(backup.storedBytes),
         stateOf(backup, cold),
-        backup.monthly ? "monthly" : backup.kind ?? "full",
+        backup.monthly ? "monthly" : backup.kind,
         backup.base ?? "",
       ]),
     },

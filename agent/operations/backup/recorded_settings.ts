@@ -15,8 +15,7 @@ const readers: Readonly<Record<string, (config: Recorded) => Value>> = {
   "repository.time-zone": ({ repository }) => repository.timeZone,
   "repository.keep-count": ({ repository }) => repository.keepCount,
   "repository.keep-days": ({ repository }) => repository.keepDays,
-  // Left empty when unused, so that a recovered cluster gets no key that xenon 0.6.0 rejects.
-  "repository.keep-months": ({ repository }) => repository.keepMonths || "",
+  "repository.keep-months": ({ repository }) => repository.keepMonths,
   "repository.archive-interval": ({ repository }) => repository.archiveIntervalMs,
   "repository.hold-limit-mb": ({ repository }) => repository.holdMegabytes,
   "repository.bandwidth-mb": ({ repository }) => repository.bandwidthMegabytes,

@@ -1,8 +1,7 @@
-/** Differential backups in a repository: the choice of the kind, damage, retention and earlier releases. */
+/** Differential backups in a repository: the choice of the kind, damage and retention. */
 import assert from "node:assert/strict";
 import { backupWarnings } from "../../../agent/features/data/backup/warnings.ts";
 import { overviewOf } from "../../../agent/operations/backup/overview.ts";
-import type { maintain } from "../../../backup/archive/maintenance.ts";
 import { hashedBytes } from "../../../backup/repository/block_hashes.ts";
 import { totalBytes } from "../../../backup/repository/catalog.ts";
 import { readCatalog, verifyObjects } from "../../../backup/repository/catalog_reader.ts";
@@ -15,7 +14,6 @@ import { run } from "../../../lib/process.ts";
 import { program } from "../../lab/checkout.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { releasedProgram, unpackRelease, whyReleaseMissing } from "../support/releases.ts";
 import { naming } from "../support/reports.ts";
 import { latest, plan, requestFor } from "./recovery_lab.ts";
 import { patienceMs, shell } from "./repository_steps.ts";
@@ -26,9 +24,8 @@ import { beforeChanges, keepOne, SyntheticBackups } from "./synthetic_backups.ts
 function test(
   name: string,
   body: (scene: SyntheticBackups, base: BackupRecord) => Promise<void>,
-  missing: string | null = null,
 ): void {
-  Deno.test(skippable(name, missing ?? whyMissing("age") ?? whyMissing("zstd")), async () => {
+  Deno.test(skippable(name, whyMissing("age") ?? whyMissing("zstd")), async () => {
     using scene = await SyntheticBackups.start();
     await body(scene, await scene.backUp());
   });
@@ -66,11 +63,10 @@ async function warningsIn(scene: SyntheticBackups): Promise<string> {
 
 async function backupCommand(
   { directory }: SyntheticBackups,
-  xenon: readonly string[],
   ...args: readonly string[]
 ): Promise<string> {
   const access = ["--repository", `${directory}/repository`, "--key-file", `${directory}/key`];
-  const result = await run([...xenon, "backup", ...args, ...access], { deadlineMs: patienceMs });
+  const result = await run([...program, "backup", ...args, ...access], { deadlineMs: patienceMs });
   return result.stdoutTail + result.stderrTail;
 }
 
@@ -195,7 +191,7 @@ for (const loss of ["corrupt data", "lost record"]) {
 }
 
 test("the advice for a damaged base ends its warning", async (scene, base) => {
-  const verify = () => backupCommand(scene, program, "verify");
+  const verify = () => backupCommand(scene, "verify");
   await scene.backUp();
   await corrupt(await scene.open(), keys.backupData(base));
   assert.match(await verify(), /next: .*xenon backup now/);
@@ -319,56 +315,19 @@ test("differential backups stay off when repository.json is written again", asyn
   assert.equal((await Repository.open(scene.settings, { create: true })).wantsDifferentials, false);
 });
 
-test("the format waits for all members, and follows the operator's choice", async (scene) => {
-  await (await scene.open()).store.remove(markerKey);
-  const repository = await Repository.open(scene.settings, { create: true });
-  await maintainAt(repository, 0, { membersFormat: 2 });
-  assert.match((await scene.backUp()).fullReason!, /once every member/);
-  await (await scene.open()).setDifferentials(false);
-  await maintainAt(repository, 0);
-  assert.match((await scene.backUp()).fullReason!, /xenon backup differential on/);
-  await repository.setDifferentials(true);
-  // deno-lint-ignore xenon/no-prose-pattern -- the reasons for a full backup have no names
-  assert.match((await scene.backUp()).fullReason!, /has no block hashes/);
-  assert.ok((await scene.backUp()).base);
-});
-
 test(
-  "earlier releases refuse the repository until differential backups are off",
+  "backup differential changes the kind of later backups, and needs no agent",
   async (scene, base) => {
-    const backup = await scene.backUp();
-    for (const version of ["0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const) {
-      assert.match(
-        await backupCommand(scene, await releasedProgram(version), "verify"),
-        /has format 3 .* upgrade xenon/,
-      );
-    }
-    assert.match(
-      await backupCommand(scene, program, "list"),
-      new RegExp(`differential +\\| ${base.name}`),
-    );
-    assert.match(await backupCommand(scene, program, "differential", "off"), /are off/);
-    for (const version of ["0.4.0", "0.5.0", "0.6.0"] as const) {
-      const old = await releasedProgram(version);
-      assert.match(await backupCommand(scene, old, "verify"), /all intact/);
-      assert.deepEqual((await backupCommand(scene, old, "list")).match(/(?<=^\| )\d\S+/gm), [
-        base.name,
-      ]);
-    }
-
-    const sources = `${scene.directory}/old`;
-    await unpackRelease("0.6.0", sources);
-    const old: { Repository: typeof Repository; maintain: typeof maintain } = {
-      ...await import(`${sources}/backup/repository/repository.ts`),
-      ...await import(`${sources}/backup/archive/maintenance.ts`),
-    };
-    const options = { history: 1, policy: keepOne, now: Date.now() + 30 * dayMs };
-    const { error, damage } = await old.maintain(
-      await old.Repository.open(scene.settings),
-      options,
-    );
-    assert.deepEqual([error, damage.objects], [null, []]);
-    await scene.assertRestores(backup.name);
+    const { name } = await scene.backUp();
+    assert.match(await backupCommand(scene, "list"), new RegExp(`differential +\\| ${base.name}`));
+    assert.match(await backupCommand(scene, "differential", "off"), /are off/);
+    await maintainAt(await scene.open(), 0);
+    assert.equal((await scene.open()).format, 2);
+    assert.match((await scene.backUp()).fullReason!, /xenon backup differential on/);
+    await scene.assertRestores(name);
+    assert.match(await backupCommand(scene, "differential", "on"), /are on/);
+    // deno-lint-ignore xenon/no-prose-pattern -- the reasons for a full backup have no names
+    assert.match((await scene.backUp()).fullReason!, /has no block hashes/);
+    assert.ok((await scene.backUp()).base);
   },
-  await whyReleaseMissing("0.6.0"),
 );

@@ -1,15 +1,11 @@
-/** Differential backups on a cluster, with DDL, a failover, a rebuild and a rollback between them. */
+/** Differential backups on a cluster, with DDL, a failover and a rebuild between them. */
 import assert from "node:assert/strict";
 import { formatTime } from "../../../backup/restore/target.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
-import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { tableChecksums } from "../../../sandbox/safety.ts";
-import { program } from "../../lab/checkout.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { skippable } from "../../programs.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
 import { switchOverTo } from "../support/switchover.ts";
 import { createTable, inserts } from "./recovery_lab.ts";
 import {
@@ -26,7 +22,6 @@ Deno.test("differential backups continue through DDL, a failover and a rebuild",
   await using cluster = await startCluster({ edit });
   const first = await cluster.waitHealthy();
   await untilBackups(first, 1);
-  await untilRepository(first, ({ overview }) => overview?.format === 3);
   await first.sql(
     ...createTable,
     `INSERT INTO shop.orders (note) SELECT HEX(RANDOM_BYTES(1000)) FROM ${sequence(4)}`,
@@ -78,14 +73,6 @@ Deno.test("differential backups continue through DDL, a failover and a rebuild",
     }
     assert.match(await first.xenonOk("backup", "verify"), /all intact/);
   });
-
-  await t.step({
-    ...skippable(
-      "a member with 0.6.0 is reported, and archives after the advice",
-      await whyReleaseMissing("0.6.0"),
-    ),
-    fn: () => rollBack(cluster, source),
-  });
 });
 
 /** Writes a few rows first. */
@@ -100,24 +87,4 @@ async function backUp(cluster: Cluster, expected: RegExp, ...options: readonly s
     ({ overview }) => overview?.backups.at(-1)?.name === name,
   );
   return { ...overview!.backups.at(-1)!, checksums: await tableChecksums(primary) };
-}
-
-async function rollBack(cluster: Cluster, node: ClusterNode): Promise<void> {
-  const replaceAgent = async (next: readonly string[]) => {
-    await node.stopAgent("SIGTERM");
-    await node.startAgent(next);
-    return await cluster.waitHealthy();
-  };
-  const primary = await replaceAgent(await releasedProgram("0.6.0"));
-  await primary.waitForStatus(({ troubles }) =>
-    JSON.stringify(troubles).includes("run: xenon backup differential off")
-  );
-  await primary.xenonOk("backup", "differential", "off");
-  assert.match((await primary.xenon(["backup", "differential", "on"])).stderrTail, /too old/);
-  await switchOverTo(cluster, node);
-  await writeArchived(node, ...inserts(2));
-  await switchOverTo(cluster, primary);
-  await writeArchived(await replaceAgent(program), ...inserts(2));
-  await primary.xenonOk("backup", "differential", "on");
-  await backUp(cluster, /Differential backup/);
 }

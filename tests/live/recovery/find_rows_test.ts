@@ -151,7 +151,7 @@ async function filterByRows(site: Site): Promise<void> {
     return { gtids: found.matches.map(({ gtid }) => gtid), limited: found.limited, hasRead };
   };
   for (const hasCounts of [true, false]) {
-    // The indexes of xenon 0.6.0.
+    // Stored indexes may lack the row counts.
     for (const key of hasCounts ? [] : segments.map(keys.segment)) {
       const record = await repository.require(segmentSchema, key);
       const statements = [...indexedStatements(repository, record)!];
@@ -215,7 +215,7 @@ async function countRows(t: Deno.TestContext, mysqld: string): Promise<void> {
     "every column type is counted in every format": countEveryType,
     "a transaction with unknown counts passes the filter": showUnknownCounts,
     "a table is found after 1,000 other statements": findLateStatement,
-    "the filter skips segments by their index, and reads those of 0.6.0": filterByRows,
+    "the filter skips segments by their index, and reads those without row counts": filterByRows,
     "the server's log adds what the archive lacks or cannot read": findUnarchived,
   };
   for (const [name, step] of Object.entries(steps)) {

@@ -40,6 +40,7 @@ export class RecoveryLab implements AsyncDisposable {
     });
   }
 
+  /** Its backups are full ones, unless the test turns differential backups on. */
   async repository(): Promise<Repository> {
     const path = await Deno.makeTempDir({ dir: this.directory });
     const settings = {
@@ -47,7 +48,9 @@ export class RecoveryLab implements AsyncDisposable {
       keyFile: null,
       bytesPerSecond: 0,
     } as const;
-    return await Repository.open(settings, { create: true });
+    const repository = await Repository.open(settings, { create: true });
+    await repository.setDifferentials(false);
+    return repository;
   }
 
   /** A directory whose temporary server is removed at the end at the latest. */

@@ -1,14 +1,9 @@
-/** How often the objects of a repository are rewritten, and leases beside xenon 0.7.0. */
+/** How often the objects of a repository are rewritten, and when a lease ends. */
 import assert from "node:assert/strict";
-import { noDamage } from "../../../backup/repository/catalog.ts";
 import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { admissionOf, leaseMsMin, leaseOf } from "../../../backup/repository/ownership.ts";
 import { keys, leaseSchema } from "../../../backup/repository/records.ts";
-import type { Repository } from "../../../backup/repository/repository.ts";
-import { settingsOf } from "../../../backup/repository/settings.ts";
 import { WallClock } from "../../fakes/wall_clock.ts";
-import { skippable } from "../../programs.ts";
-import { unpackRelease, whyReleaseMissing } from "../support/releases.ts";
 import { dayMs, maintainAt, SyntheticArchive } from "./synthetic_archive.ts";
 
 const round = { leaseMs: leaseMsMin };
@@ -74,37 +69,4 @@ Deno.test("a lease ends 30 s after its last renewal, also after jumps of the clo
   await primary.archive(repository, { ...round, settings });
   const record = await repository.require(leaseSchema, keys.lease("production"));
   assert.deepEqual(record.settings, settings);
-});
-
-Deno.test({
-  ...skippable("0.7.0 and this version see each other's lease", await whyReleaseMissing("0.7.0")),
-  async fn() {
-    using clock = new WallClock();
-    await using archive = new SyntheticArchive();
-    const { primary, s3 } = archive;
-    await unpackRelease("0.7.0", `${primary.directory}/old`);
-    const load = (path: string) => import(`${primary.directory}/old/backup/${path}.ts`);
-    const old = {
-      ...await load("repository/repository"),
-      ...await load("repository/catalog_reader"),
-      ...await load("repository/ownership"),
-      ...await load("archive/archiver"),
-    };
-    const repository = await archive.open();
-    const opened: Repository = await old.Repository.open(settingsOf(s3.options()));
-    const log = { paths: [], executed: "", purged: "" };
-    const idle = { ...round, cluster: "production", forcedTerm: 0, committed: "", log };
-    for (const version of ["new", "old", "new"]) {
-      for (let done = 0; done < (version === "new" ? 45 : 2); done++) {
-        const archiver = version === "old" ? new old.Archiver(opened) : null;
-        clock.now += 20_000;
-        await (archiver?.round({ ...idle, damage: noDamage, refresh: true }) ??
-          primary.archive(repository, { ...round, refresh: done === 0 }));
-        assert.equal(leaseOf(await readCatalog(repository), "production")?.renewedAt, clock.now);
-        const seen = await old.readCatalog(opened);
-        assert.deepEqual(seen.unreadable, []);
-        assert.equal(old.admissionOf(seen, "copy", clock.now + 29_000).kind, "waiting");
-      }
-    }
-  },
 });

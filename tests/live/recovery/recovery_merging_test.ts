@@ -38,11 +38,10 @@ Deno.test("merging changes no plan and no search result, and needs fewer objects
   });
   const before = await observe();
   assert.deepEqual(before.found.map(({ matches }) => matches.length), [1, 1, 65]);
-  await maintainAt(repository, 0, { membersFormat: 1 });
-  assert.deepEqual([repository.format, archive.keys("binlog/").length], [1, 65]);
+  assert.equal(archive.keys("binlog/").length, 65);
   await archive.assertRestores(repository, () => mergeAll(repository));
   // One piece for each of the two files, and that of the open segment.
-  assert.deepEqual([repository.format, archive.keys("binlog/").length], [3, 3]);
+  assert.equal(archive.keys("binlog/").length, 3);
   assert.deepEqual(await observe(), before);
   s3.requests = 0;
   await find(repository, { table: "absent" });
@@ -210,9 +209,11 @@ Deno.test("older segments that the catalog joins into runs are restored, searche
   assert.deepEqual(await drops(), [gtid, afterBackup]);
   assert.equal((await plan(repository, { kind: "before", gtid })).firstLeftOut?.gtid, gtid);
   const policy = { keepCount: 1, keepDays: 0 };
-  // All objects are then older than an abandoned upload.
-  assert.equal((await maintainAt(repository, 2, { policy, membersFormat: 1 })).error, null);
-  assert.deepEqual([await drops(), archive.keys("binlog/").length], [[afterBackup], 1_700]);
-  await archive.assertRestores(repository, () => mergeAll(repository, 2));
+  await archive.assertRestores(repository, async () => {
+    // All objects are then older than an abandoned upload.
+    assert.equal((await maintainAt(repository, 2, { policy })).error, null);
+    await mergeAll(repository, 2);
+  });
+  assert.deepEqual(await drops(), [afterBackup]);
   assert.ok(archive.keys("binlog/").length <= 17);
 });

@@ -5,7 +5,6 @@ import { noDamage } from "../../../backup/repository/catalog.ts";
 import { Repository } from "../../../backup/repository/repository.ts";
 import { settingsOf } from "../../../backup/repository/settings.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
-import { waitFor } from "../../../sandbox/wait.ts";
 import { s3Error, type S3Mock } from "../../lab/s3_mock.ts";
 import { naming } from "../support/reports.ts";
 import { shell, untilArchived, untilRepository } from "./repository_steps.ts";
@@ -22,7 +21,6 @@ export async function maintainRepository(cluster: Cluster, s3: S3Mock, url: stri
   }
   const { overview } = await untilArchived(primary);
   assert.equal(overview?.backups.length, 1);
-  await waitFor(async () => (await open(keyFile)).format === 3, "The format was not upgraded");
 
   const copy = new Archiver(await open(keyFile));
   const log = { paths: [], executed: overview!.covered, purged: "" };

@@ -1,7 +1,6 @@
 /** The leader's part of archiving for one term: it drives the worker, measures the lag and applies retention. */
 import type { LocalLog } from "../../../../backup/archive/archiver.ts";
 import { leaseMsMin } from "../../../../backup/repository/ownership.ts";
-import { formats } from "../../../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../../../backup/repository/settings.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { contains, formatLine, intersect, isEmpty, parse, union } from "../../../../mysql/gtid.ts";
@@ -131,13 +130,6 @@ export class LeaderArchive implements AsyncDisposable {
     });
     if (missing !== null && !newest.damaged) this.retention.runSoon(0);
     return missing;
-  }
-
-  /** The newest format that every member is known to read. */
-  setMembersFormat(format: number): void {
-    const known = Math.max(this.retention.membersFormat, this.overview?.format ?? formats.first);
-    if (format > known) this.retention.runSoon(0);
-    this.retention.membersFormat = format;
   }
 
   /** True if the next round should start soon. */

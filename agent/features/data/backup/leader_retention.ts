@@ -1,6 +1,5 @@
 /** Runs retention and merging for one term. It needs no successful write, so it can free a full repository. */
 import { type Damage, noDamage } from "../../../../backup/repository/catalog.ts";
-import { formats } from "../../../../backup/repository/records.ts";
 import type { Policy, StoredRetention } from "../../../../backup/repository/retention_record.ts";
 import type { RepositorySettings } from "../../../../backup/repository/settings.ts";
 import { formatTime } from "../../../../backup/restore/target.ts";
@@ -52,8 +51,6 @@ export class LeaderRetention {
   #dueAt = 0;
   #recorded = { at: -Infinity, settings: "" };
   #isClockSteady = true;
-  /** The newest format that every member is known to read. */
-  membersFormat: number = formats.first;
   damage: Damage = noDamage;
   outcome: RepositoryStatus["maintenance"];
   running: Promise<void> | null = null;
@@ -101,7 +98,7 @@ export class LeaderRetention {
   runIfDue(target: Target): void {
     const { settings, log, signal, onChanged } = this.#options;
     if (signal.aborted || this.running !== null || performance.now() < this.#dueAt) return;
-    const params = { ...target, ...this.#begin(), membersFormat: this.membersFormat };
+    const params = { ...target, ...this.#begin() };
     const startedAt = performance.now();
     this.#dueAt = startedAt + everyMs;
     this.running = runInWorker(settings, { task: "maintain", params }, { signal, silenceMs })

@@ -1,5 +1,4 @@
 /** The leader's part of point-in-time recovery during one term: the archive and the schedule. */
-import { formats } from "../../../../backup/repository/records.ts";
 import type { RepositorySettings } from "../../../../backup/repository/settings.ts";
 import { callEach, isError } from "../../../transport/rpc/calls.ts";
 import { LeaderArchive, type LeaderArchiveOptions, type LeaderPosition } from "./leader_archive.ts";
@@ -83,7 +82,7 @@ export class Leadership {
     }
   }
 
-  /** Finds members without [repository], which cannot report that themselves, with an older format or another retention. */
+  /** Finds members without [repository], which cannot report that themselves, or with another retention. */
   async #checkMembers(members: readonly DonorCandidate[]): Promise<void> {
     const { clock, peers } = this.#options;
     this.#memberCheck.nextAt = clock.now() + checkMembersEveryMs;
@@ -94,13 +93,11 @@ export class Leadership {
       "ok" in answer
         ? {
           id,
-          format: answer.ok.format ?? formats.first,
           unconfigured: answer.ok.repository === null,
           retention: answer.ok.repository === null ? null : answer.ok.retention ?? null,
         }
         : {
           id,
-          format: null,
           retention: null,
           unconfigured: isError(answer.failed, "methodNotFound"),
         }
@@ -109,25 +106,11 @@ export class Leadership {
       this.archive.retention.setMembers(
         new Map(states.map(({ id, retention }) => [id, retention])),
       );
-      this.archive.setMembersFormat(
-        Math.min(...states.map(({ format }) => format ?? formats.first)),
-      );
     }
-    const hasDifferentials = this.archive.overview?.format === formats.differential;
-    const outdated = states.filter(({ format }) => hasDifferentials && format === formats.merging);
-    const unconfigured = states.filter(({ unconfigured }) => unconfigured);
-    this.#memberCheck.error = failoverRisk(
-      unconfigured,
-      "add the [repository] section there and run xenon config reload",
-    ) ??
-      failoverRisk(
-        outdated,
-        "upgrade xenon there, or on the primary run: xenon backup differential off",
-      );
+    const nodes = states.filter(({ unconfigured }) => unconfigured).map(({ id }) => id).join(", ");
+    this.#memberCheck.error = nodes === ""
+      ? null
+      : `archiving would stop after a failover to ${nodes}: ` +
+        "add the [repository] section there and run xenon config reload";
   }
-}
-
-function failoverRisk(members: readonly { readonly id: string }[], fix: string): string | null {
-  const nodes = members.map(({ id }) => id).join(", ");
-  return nodes === "" ? null : `archiving would stop after a failover to ${nodes}: ${fix}`;
 }

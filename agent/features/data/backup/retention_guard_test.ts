@@ -36,7 +36,7 @@ Deno.test("changes of primary shorten no setting, even if the first primary is d
   }
 });
 
-Deno.test("the settings of a primary with an earlier version come from its lease", () => {
+Deno.test("settings that the record lacks come from the lease", () => {
   for (const record of [null, recordOf("b", usual)]) {
     const guard = new RetentionGuard("b", { record, leased: monthly });
     assert.deepEqual(guard.policy(usual, members({ a: null, b: usual })), monthly);

@@ -57,6 +57,7 @@ class Cluster {
       id: "id",
       history: { number: 1, reason: "first", createdAt: 0 },
       backups: this.names.map((name) => ({
+        kind: "full",
         ...backup,
         name,
         serverVersion: this.backupVersion,

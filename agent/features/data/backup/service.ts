@@ -3,7 +3,6 @@
  * Without a repository it does nothing.
  */
 import type { ArchiveHold } from "../../../../backup/archive/purge_hold.ts";
-import { formatVersion } from "../../../../backup/repository/records.ts";
 import {
   describeLocation,
   type RepositorySettings,
@@ -151,7 +150,6 @@ export class BackupService implements AsyncDisposable {
           missingObject: await this.#leadership?.archive.checkNewestBackup() ?? null,
         },
         ...this.status(),
-        format: formatVersion,
         retention: policyOf(this.#options.config.repository),
       }),
       "backup.test": (params, { timeScale = 1 }) =>
