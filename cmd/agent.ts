@@ -1,6 +1,8 @@
 /** Commands that run agents or identify them: `agent`, `demo`, `version` and `ping`. */
 import { integerBetween, outputOption } from "./arguments.ts";
 import { openCluster, readDeadlineMs } from "./calls/connect.ts";
+import { agentVersionOf, isTooOld } from "../agent/diagnosis/cluster/gather.ts";
+import { joinLines, statusMessage } from "../agent/diagnosis/cluster/text.ts";
 import { gather } from "../procedures/gather.ts";
 import { callLocal } from "./calls/request.ts";
 import { tableOf, versionColumns } from "./cluster/node_tables.ts";
@@ -46,11 +48,12 @@ export const versionCommand = command({
     const { nodes } = await gather(cluster, readDeadlineMs(context));
     const versions = nodes.map((node) => ({
       id: node.id,
-      xenon: "ok" in node ? node.ok.agentVersion : null,
+      xenon: agentVersionOf(node),
       mysql: "ok" in node ? node.ok.mysql.version : null,
     }));
     return {
       table: tableOf(versionColumns, nodes, { wide: false }),
+      below: joinLines(nodes.filter(isTooOld).map(statusMessage)),
       value: { program: env.version, versions },
       complete: nodes.every((node) => "ok" in node),
     };

@@ -9,8 +9,10 @@ import {
   type ClusterView,
   gatherCluster,
   type Gathered,
+  isTooOld,
   type MissingNode,
   newestOf,
+  refuseTooOld,
   roundDeadlineMs,
 } from "../agent/diagnosis/cluster/gather.ts";
 import { callError } from "./calls.ts";
@@ -38,6 +40,7 @@ export async function gather(cluster: Cluster, deadlineMs: number): Promise<Gath
 
 function requireResponse(cluster: Cluster, gathered: ClusterView): Gathered {
   if (gathered.view !== null) return gathered;
+  refuseTooOld(gathered);
   throw missingLocal(cluster.local, gathered.nodes[0]);
 }
 
@@ -45,6 +48,7 @@ function requireResponse(cluster: Cluster, gathered: ClusterView): Gathered {
 export async function gatherAnywhere(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
   const gathered = await gatherOnBusyHost(cluster, deadlineMs);
   if (gathered.view !== null) return gathered;
+  if (gathered.nodes.some(isTooOld)) return gathered;
   const [local] = gathered.nodes;
   // With the wrong secret every member refuses, and that is the error to report.
   if ((local && !isUnreachable(local.failed)) || gathered.members.length < 2) {
@@ -58,8 +62,10 @@ export async function gatherAnywhere(cluster: Cluster, deadlineMs: number): Prom
  * be overloaded, so the members get the change's own deadline.
  */
 export async function gatherForChange(cluster: Cluster, deadlineMs: number): Promise<ClusterView> {
-  const gathered = await gatherCluster(cluster, roundDeadlineMs);
-  return gathered.view === null ? await gatherAnywhere(cluster, deadlineMs) : gathered;
+  const first = await gatherCluster(cluster, roundDeadlineMs);
+  const gathered = first.view === null ? await gatherAnywhere(cluster, deadlineMs) : first;
+  refuseTooOld(gathered);
+  return gathered;
 }
 
 /** For a change that is refused without the leader: a late leader gets the change's deadline too. */
@@ -87,6 +93,7 @@ export async function nodesOf(
 export async function askLocal(cluster: Cluster, deadlineMs: number): Promise<NodeStatus> {
   const local = await askStatus(cluster, cluster.local, deadlineMs);
   if ("ok" in local) return local.ok;
+  refuseTooOld({ nodes: [local] });
   throw missingLocal(cluster.local, local);
 }
 

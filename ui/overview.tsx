@@ -37,11 +37,12 @@ export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument })
 function Figures({ cluster }: { readonly cluster: ClusterDocument }) {
   const { primary, term, tolerance } = cluster;
   const failures = tolerance?.failures ?? 0;
+  const noPrimary = cluster.verdict.name === "member_too_old" ? "Unknown" : "None";
   return (
     <dl class="facts">
       <Fact
         label="Primary"
-        value={primary === null ? "None" : hostName(primary) ?? <NodeName id={primary} />}
+        value={primary === null ? noPrimary : hostName(primary) ?? <NodeName id={primary} />}
         note={primary && hostName(primary) ? `${primary}, term ${term}` : `Election term ${term}`}
       />
       <Fact

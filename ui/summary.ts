@@ -24,6 +24,7 @@ const verdicts: Readonly<Record<ClusterDocument["verdict"]["name"], readonly [To
   majority_silent: ["bad", "No quorum"],
   leader_missing: ["bad", "No primary"],
   nobody_answers: ["bad", "No member responds"],
+  member_too_old: ["warn", "A member must be upgraded"],
 };
 
 export function isServing({ verdict: { name } }: ClusterDocument): boolean {

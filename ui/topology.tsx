@@ -33,7 +33,7 @@ export function Topology({ cluster }: { readonly cluster: ClusterDocument }) {
         </>
       )}
       {primary === undefined
-        ? <State tone="bad">No primary</State>
+        ? <NoPrimary verdict={cluster.verdict} />
         : <MemberCard cluster={cluster} member={primary} />}
       {primary !== undefined && members.length + readers.length > 1 && <div class="trunk" />}
       <ul class="branches">
@@ -103,6 +103,12 @@ function Standby({ cluster, seenAt }: { readonly cluster: string; readonly seenA
   );
 }
 
+function NoPrimary({ verdict }: Pick<ClusterDocument, "verdict">) {
+  return verdict.name === "member_too_old"
+    ? <State tone="warn">Primary unknown</State>
+    : <State tone="bad">No primary</State>;
+}
+
 function Edge({ link: { tone, text, broken } }: { readonly link: Link }) {
   return (
     <div class={`edge ${tone} ${broken ? "broken" : ""}`}>
@@ -119,8 +125,9 @@ function MemberCard(
   const seenAt = cluster.members.flatMap((other) => other.status?.lastSeen[id] ?? []).sort().at(
     -1,
   );
+  const isTooOld = cluster.warnings.some(({ node, name }) => node === id && name === "agent_older");
   const notes = [
-    status === null && seenAt && `Last seen ${dateTime(seenAt)}`,
+    status === null && !isTooOld && seenAt && `Last seen ${dateTime(seenAt)}`,
     status?.mysql.version && `MySQL ${status.mysql.version}`,
     status?.zone && `zone ${status.zone}`,
   ];

@@ -206,6 +206,7 @@ export class Node implements RunningNode {
       },
       lastSeen: this.#parts.contacts.lastSeen,
       clients: this.#parts.reach.status(),
+      tooOld: this.#parts.contacts.tooOld,
       pendingSettings: this.#services.pendingSettings?.() ?? [],
       agentVersion: this.#services.version,
       settings: shownSettings(config),

@@ -15,6 +15,8 @@ export const verdictNames = [
   // Enough voters are reachable, but none is elected.
   "leader_missing",
   "nobody_answers",
+  // No primary is known, but a member whose version is too old may be one, or know one.
+  "member_too_old",
 ] as const;
 
 /** These names appear in the HTTP API. "neutral" is neither healthy nor a problem. */

@@ -11,6 +11,8 @@ import { summarySchema, suspicionSchema } from "./verify.ts";
 import { type DeepReadonly } from "../../lib/json.ts";
 import { upstreamStatusSchema } from "./standby.ts";
 import { measurementSchema } from "./warm.ts";
+import { compareReleases } from "../../lib/release_version.ts";
+import { previousRelease } from "./previous_release.ts";
 import { type Decoded, decodeKeys } from "./released_keys.ts";
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
@@ -365,6 +367,19 @@ type ParsedStatus = DeepReadonly<v.InferOutput<typeof nodeStatusSchema>>;
 export type ReleasedStatus = ParsedStatus;
 export type NodeStatus = Decoded<ReleasedStatus>;
 
+/** The one key that the status of every release has in this form. */
+const versionedSchema = v.object({ agentVersion: v.pipe(name, v.regex(/^\d+\.\d+\.[\w.+-]+$/)) });
+
+/** The version of an agent that is too old to work with this one, from its raw status; else null. */
+export function tooOldVersionIn(value: unknown): string | null {
+  if (!v.is(versionedSchema, value)) return null;
+  return compareReleases(value.agentVersion, previousRelease) < 0 ? value.agentVersion : null;
+}
+
+export function describeTooOld(node: string, version: string): string {
+  return `${node} runs xenon ${version}: install ${previousRelease} on it first`;
+}
+
 export type DecodedStatus =
   | { readonly kind: "decoded"; readonly status: NodeStatus }
   | { readonly kind: "refused"; readonly reason: string };
@@ -374,6 +389,8 @@ export type DecodedStatus =
  * is 1.
  */
 export function decodeNodeStatus(value: unknown): DecodedStatus {
+  const tooOld = tooOldVersionIn(value);
+  if (tooOld !== null) return { kind: "refused", reason: describeTooOld("The agent", tooOld) };
   const result = v.safeParse(nodeStatusSchema, value);
   if (result.success) return { kind: "decoded", status: decodeKeys(result.output) };
   const issue = result.issues[0];

@@ -83,6 +83,16 @@ Deno.test("decodeNodeStatus() drops keys that a newer agent added", () => {
   assert.deepEqual(decoded, { kind: "decoded", status });
 });
 
+Deno.test("decodeNodeStatus() checks the agent's version first, by number", () => {
+  assert.deepEqual(decodeNodeStatus({ agentVersion: "0.8.0+1a2b3c4d" }), {
+    kind: "refused",
+    reason: "The agent runs xenon 0.8.0+1a2b3c4d: install 0.9.0 on it first",
+  });
+  for (const agentVersion of ["0.9.0", "0.10.0-dev+1a2b3c4d.modified", "1.0.0"]) {
+    assert.equal(decodeNodeStatus({ ...released, agentVersion }).kind, "decoded", agentVersion);
+  }
+});
+
 Deno.test("decodeNodeStatus() names the invalid key and the expected type", () => {
   const wrong = { ...released, mysql: { ...status.mysql, option: "MAYBE" } };
   const decoded = decodeNodeStatus(wrong);

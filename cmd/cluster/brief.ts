@@ -1,9 +1,15 @@
 /** `xenon status`, and `cluster status` on a narrow terminal. */
 import { assessMember } from "../../agent/diagnosis/cluster/assessment.ts";
-import { electionOf, hasWarning } from "../../agent/diagnosis/cluster/conditions.ts";
 import {
+  electionOf,
+  hasWarning,
+  isStateUnknown,
+} from "../../agent/diagnosis/cluster/conditions.ts";
+import {
+  agentVersionOf,
   type ClusterView,
   type Gathered,
+  isTooOld,
   statusesOf,
   type StatusResult,
   withFormerMembers,
@@ -93,9 +99,12 @@ export function overviewLines(
 function addressLines({ nodes, view }: ClusterView, names: MemberNames) {
   if (!view?.cluster) return [];
   const statuses = statusesOf(nodes);
-  const reported = statuses.map(({ leader }) => leader)
-    .find((id) => nodes.some((node) => node.id === id && "failed" in node));
-  const absent = reported === undefined ? "none known" : `${names.of(reported)}, unreachable`;
+  const reported = nodes.find((node) =>
+    "failed" in node && statuses.some(({ leader }) => leader === node.id)
+  );
+  const absent = reported === undefined
+    ? "none known"
+    : `${names.of(reported.id)}, ${missingState(reported)}`;
   const primary = view.role === "LEADER"
     ? `${names.of(view.id)}, MySQL at ${view.mysql.endpoint}`
     : absent;
@@ -117,7 +126,8 @@ function readAddressLines({ nodes, view }: ClusterView, names: MemberNames): rea
   const holders = found.holders.map((id) =>
     names.of(id) + (id === view?.leader ? " (the primary)" : "")
   );
-  const unheld = nodes.every((node) => "ok" in node) ? "ON NO HOST" : "on no host that responds";
+  const unseen = nodes.some(isTooOld) ? "host unknown" : "on no host that responds";
+  const unheld = nodes.every((node) => "ok" in node) ? "ON NO HOST" : unseen;
   return [
     `Read IP:    ${found.address}, ${holders.length > 0 ? `on ${listed(holders, "and")}` : unheld}`,
     ...found.obstacles.map(({ id, message }) => `            not on ${names.of(id)}: ${message}`),
@@ -155,13 +165,20 @@ function isLeader(node: StatusResult): boolean {
   return "ok" in node && node.ok.role === "LEADER";
 }
 
+function missingState(node: StatusResult): string {
+  return isTooOld(node) ? `runs xenon ${agentVersionOf(node)}` : "unreachable";
+}
+
 /** The role and a short state. */
 function labelsOf(
   node: StatusResult,
   gathered: ClusterView,
 ): { readonly role: string; readonly state: string } {
   if ("failed" in node) {
-    return { role: "UNKNOWN", state: ["unreachable", ...lastSeenNotes(node, gathered)].join(", ") };
+    return {
+      role: "UNKNOWN",
+      state: [missingState(node), ...lastSeenNotes(node, gathered)].join(", "),
+    };
   }
   const { role, cluster, mysql, leader, ageMs, backup } = node.ok;
   const state = () => {
@@ -173,6 +190,7 @@ function labelsOf(
     if (cluster === null) return mysql.option === "READWRITE" ? "writable" : "read-only";
     if (node.ok.readOnlyPrimary) return "read-only";
     if (role === "LEADER") return mysql.option === "READWRITE" ? "writable" : "still read-only";
+    if (isStateUnknown(gathered)) return "lag unknown";
     if (leader === "") return "waiting for a primary";
     if (!mysql.receiverRunning || !mysql.applierRunning) return "not replicating";
     if (hasWarning(node.ok, "diverged")) return "diverged";

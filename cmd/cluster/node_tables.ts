@@ -7,7 +7,11 @@ import { listReaders } from "../../lib/reader_list.ts";
 import { readerName } from "../../agent/schemas/readers.ts";
 import { applierRuns, receiverRuns } from "../../agent/diagnosis/cluster/conditions.ts";
 import { statusMessage } from "../../agent/diagnosis/cluster/text.ts";
-import { statusesOf, type StatusResult } from "../../agent/diagnosis/cluster/gather.ts";
+import {
+  agentVersionOf,
+  statusesOf,
+  type StatusResult,
+} from "../../agent/diagnosis/cluster/gather.ts";
 import type { Table } from "../output/table.ts";
 import { encodeKeys } from "../../agent/schemas/released_keys.ts";
 
@@ -22,9 +26,13 @@ interface Column {
   readonly of: (status: NodeStatus) => string;
   /** The cell of an unreachable node, if not UNKNOW. */
   readonly unreachable?: string;
+  /** The cell is the agent's version, which is also known for one that is too old. */
+  readonly isVersion?: true;
   /** Only shown by `-o wide` and `-o tsv`. */
   readonly wide?: true;
 }
+
+const agentVersion = { of: (status: NodeStatus) => status.agentVersion, isVersion: true } as const;
 
 /** `cluster status`. */
 export const statusColumns: readonly Column[] = [
@@ -37,7 +45,7 @@ export const statusColumns: readonly Column[] = [
   { title: "MyLeader", of: ({ leader }) => leader },
   { title: "Seconds_Behind", of: secondsBehind, wide: true },
   { title: "Version", of: ({ mysql }) => mysql.version, wide: true },
-  { title: "Xenon", of: ({ agentVersion }) => agentVersion, wide: true },
+  { title: "Xenon", ...agentVersion, wide: true },
   { title: "Sentence", of: ({ message }) => message, wide: true },
 ];
 
@@ -90,12 +98,12 @@ export const xenonColumns: readonly Column[] = [
   { title: "Status", of: ({ role }) => role },
   { title: "Config", of: settingsCell },
   { title: "Uptimes", of: ({ uptimeSeconds }) => String(Math.floor(uptimeSeconds)) },
-  { title: "Version", of: ({ agentVersion }) => agentVersion, wide: true },
+  { title: "Version", ...agentVersion, wide: true },
 ];
 
 /** `version --all`. */
 export const versionColumns: readonly Column[] = [
-  { title: "Xenon", of: ({ agentVersion }) => agentVersion },
+  { title: "Xenon", ...agentVersion },
   { title: "Mysql", of: ({ mysql }) => mysql.version },
 ];
 
@@ -110,7 +118,9 @@ export function tableOf(
     header: ["ID", ...shown.map(({ title }) => title)],
     rows: nodes.map((node) => [
       node.id,
-      ...shown.map(({ of, unreachable = unknown }) => "ok" in node ? of(node.ok) : unreachable),
+      ...shown.map(({ of, isVersion, unreachable = unknown }) =>
+        "ok" in node ? of(node.ok) : isVersion && agentVersionOf(node) || unreachable
+      ),
     ]),
   };
 }

@@ -1,5 +1,5 @@
 /** The cluster part of `xenon doctor`: each member's host checks, and the checks between members. */
-import { callEach, callPeer, isError } from "../../agent/transport/rpc/calls.ts";
+import { callEach, type CallFailure, callPeer, isError } from "../../agent/transport/rpc/calls.ts";
 import type { NodeStatus } from "../../agent/schemas/status.ts";
 import type { Diagnostics } from "../../agent/schemas/checks.ts";
 import { failedCheck, type Finding, passed } from "../../agent/diagnosis/registry/finding.ts";
@@ -11,12 +11,15 @@ import { skippedGrantTables } from "../../agent/diagnosis/checks/remedies.ts";
 import { assessMember, assessWithAdvice } from "../../agent/diagnosis/cluster/assessment.ts";
 import {
   type ClusterView,
+  failureName,
+  isTooOld,
   statusesOf,
   type StatusResult,
   withLocalNode,
 } from "../../agent/diagnosis/cluster/gather.ts";
 import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import { compareObjects, findingsOfMembers } from "../../agent/operations/objects.ts";
+import { haveSameVersion } from "../../agent/operations/versions.ts";
 import { repositoryLines } from "../../agent/diagnosis/cluster/text.ts";
 import { assessCluster } from "../../agent/diagnosis/cluster/verdict.ts";
 import { MemberNames } from "../../lib/member_names.ts";
@@ -34,7 +37,7 @@ interface LocalHost extends CommandContext {
 
 export interface ClusterFindings {
   readonly findings: readonly NodeFinding[];
-  /** One finding for each member that did not respond, after the outage that they cause. */
+  /** One finding for each member without a status, after the outage that they cause. */
   readonly unreachable: readonly NodeFinding[];
   /** The cluster has a primary, so it can restart its members. */
   readonly isManaged: boolean;
@@ -97,8 +100,7 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
         const member = { id, diagnostics, aheadMs: diagnostics.date - readAt };
         return { id, member, findings: diagnostics.findings.map(fromReleased) };
       }
-      const message = `its agent did not check its host: ${answer.failed.message}`;
-      return { id, member: [], findings: [failedCheck("agent_older", message)] };
+      return { id, member: [], findings: uncheckedHost(answer.failed) };
     }),
   );
   const members: readonly Member[] = [
@@ -107,14 +109,18 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
       : [{ id: cluster.local, diagnostics: local.diagnostics, aheadMs: 0 }],
     ...remote.flatMap(({ member }) => member),
   ];
-  const [preflight, ssh, caKey, objects, newestBackup] = await Promise.all([
-    runPreflight(cluster, nodes, deadlineMs),
-    checkSsh(cluster, members, deadlineMs),
-    checkCaKey(cluster, answering, deadlineMs),
-    compareObjects(cluster, answering, deadlineMs),
-    checkNewestBackup(cluster, view, deadlineMs),
-  ]);
-  const covered = (id: string) => [
+  // Agents of different versions refuse the calls for these checks.
+  const isMixed = hasMixedVersions(nodes, local.env.version);
+  const [preflight, ssh, caKey, objects, newestBackup] = isMixed
+    ? [[], [], [], [], []]
+    : await Promise.all([
+      runPreflight(cluster, nodes, deadlineMs),
+      checkSsh(cluster, members, deadlineMs),
+      checkCaKey(cluster, answering, deadlineMs),
+      compareObjects(cluster, answering, deadlineMs),
+      checkNewestBackup(cluster, view, deadlineMs),
+    ]);
+  const covered = (id: string): readonly string[] => [
     ...(members.find((member) => member.id === id)?.diagnostics.findings ?? [])
       .filter(({ severity }) => severity !== "good")
       .map(({ name, severity, about }) =>
@@ -145,6 +151,24 @@ export async function checkCluster(cluster: Cluster, local: LocalHost): Promise<
   };
 }
 
+/** Includes the version of this program, whose calls are refused in the same way. */
+export function hasMixedVersions(nodes: readonly StatusResult[], own: string): boolean {
+  return nodes.some(isTooOld) ||
+    !haveSameVersion([{ id: "", agentVersion: own }, ...statusesOf(nodes)]);
+}
+
+function uncheckedHost(failure: CallFailure): readonly Finding<string>[] {
+  // The mixed versions have one finding for all members.
+  if (isError(failure, "version")) return [];
+  const how = failureName(failure);
+  return [{
+    name: how === "refused" ? "agent_refuses" : `agent_${how}`,
+    severity: "note",
+    message: `its agent did not check its host: ${failure.message}`,
+    fix: "run xenon doctor there",
+  }];
+}
+
 function on(node: string, findings: Iterable<Finding<string>>) {
   return [...findings].map((finding) => ({ ...finding, node }));
 }
@@ -152,7 +176,7 @@ function on(node: string, findings: Iterable<Finding<string>>) {
 function unreachableIn(gathered: ClusterView): readonly NodeFinding[] {
   const findings = gathered.nodes.flatMap((node) =>
     "ok" in node ? [] : assessMember(gathered, node).advice.map(({ name, message: fix }) => {
-      return { node: node.id, name, message: node.failed.message, fix };
+      return { node: node.id, name, message: node.failed.message, ...!isTooOld(node) && { fix } };
     })
   );
   return findings.length === 0
@@ -162,7 +186,10 @@ function unreachableIn(gathered: ClusterView): readonly NodeFinding[] {
 
 function outageOf(gathered: ClusterView): readonly NodeFinding[] {
   const { name, message } = assessCluster(gathered);
-  return name === "writes_open" || name === "read_only" ? [] : [{ node: "", name, message }];
+  // A member that is too old has its own finding.
+  return ["writes_open", "read_only", "member_too_old"].includes(name)
+    ? []
+    : [{ node: "", name, message }];
 }
 
 /** The advice for the members that responded, and for one that has the only copy of some writes. */
@@ -199,10 +226,14 @@ function checkVersions(nodes: readonly StatusResult[], own: string): readonly Fi
   const others = statusesOf(nodes).filter(({ agentVersion }) => agentVersion !== own)
     .map(({ id, agentVersion }) => `${id} runs ${agentVersion}`);
   if (others.length === 0) return [];
-  return [failedCheck("agent_versions_differ", `this is xenon ${own}, but ${others.join(", ")}`)];
+  const skipped = hasMixedVersions(nodes, own)
+    ? "; most checks between the members were skipped"
+    : "";
+  const message = `this is xenon ${own}, but ${others.join(", ")}${skipped}`;
+  return [failedCheck("agent_versions_differ", message)];
 }
 
-/** Empty if it could not run, for example on an older agent. */
+/** Empty if it could not run. */
 async function runPreflight(
   cluster: Cluster,
   nodes: readonly StatusResult[],
@@ -327,9 +358,7 @@ async function checkNewestBackup(
     return [{ name, severity: "note", message, fix: "xenon restore --latest --dry-run" }];
   }
   const { missingObject } = answer.ok;
-  // An older agent does not check.
-  if (missingObject === undefined) return [];
-  if (missingObject === null) return [{ name, ...passed("the newest backup has all its objects") }];
+  if (!missingObject) return [{ name, ...passed("the newest backup has all its objects") }];
   const message =
     `the newest backup cannot be restored, because ${missingObject} is missing or damaged`;
   return [{ name, message, fix: "take a new backup: xenon backup now" }];

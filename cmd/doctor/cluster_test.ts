@@ -87,9 +87,11 @@ Deno.test("xenon doctor asks all members, and passes a healthy cluster", async (
 
 Deno.test("xenon doctor notes an unfinished upgrade of the agents", async () => {
   const older = up(second, { status: { agentVersion: "0.10.0" } });
-  const { code, stdout } = await doctor({ [second]: older });
+  const { code, stdout, calls } = await doctor({ [second]: older });
   assert.equal(code, 0);
-  assert.match(stdout, new RegExp(`, but ${second} runs 0.10.0"`));
+  assert.match(stdout, new RegExp(`, but ${second} runs 0.10.0;.*finish the upgrade`));
+  const methods = new Set(calls.map(({ method }) => method));
+  assert.deepEqual([...methods], ["node.status", "node.checkup", "node.configure"]);
 });
 
 Deno.test("xenon doctor --here calls no other member", async () => {
@@ -173,14 +175,14 @@ Deno.test("an unreachable member gives exit code 3 if nothing else is wrong", as
   assert.equal((await doctor(both)).code, 1);
 });
 
-Deno.test("an older agent is a note, and its health warnings are used instead", async () => {
+Deno.test("an agent that does not check its host is a note, and its health warnings are used instead", async () => {
   const warnings = [{ name: "server_id_twice", message: "two have one" }];
   const answers = { "objects.compare": noObjects };
   const old = { kind: "up", status: statusOf(first, { warnings }), answers } as const;
   const nodes = { [first]: old, [second]: { ...old, status: statusOf(second) } };
   assert.deepEqual(await found(nodes), [
     `${first} error server_id_twice`,
-    `${second} note agent_older`,
+    `${second} note agent_refuses`,
   ]);
 });
 

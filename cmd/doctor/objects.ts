@@ -6,6 +6,7 @@ import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { compareObjects, planCopies, runCopies } from "../../agent/operations/objects.ts";
 import { oneLine } from "../../agent/diagnosis/cluster/text.ts";
 import { readDeadlineMs } from "../calls/connect.ts";
+import { hasMixedVersions } from "./cluster.ts";
 import { requireConfirmation } from "../confirm.ts";
 import type { CommandContext, FoundConfig } from "../ports.ts";
 import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
@@ -22,6 +23,7 @@ export async function fixObjects(
   const reached = await reachCluster(found, context);
   if (reached === null) return;
   const { cluster, nodes, names } = reached;
+  if (hasMixedVersions(nodes, env.version)) return;
   const answering = statusesOf(nodes).map(({ id }) => id);
   const copies = planCopies(
     await compareObjects(cluster, answering, context.timeoutMs ?? compareMs),

@@ -3,7 +3,11 @@ import { agentControl } from "../../agent/config/agent_control.ts";
 import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
 import type { Cluster } from "../../agent/transport/rpc/agents.ts";
 import { mayAcceptWrites } from "../../agent/diagnosis/cluster/conditions.ts";
-import { type ClusterView, roundDeadlineMs } from "../../agent/diagnosis/cluster/gather.ts";
+import {
+  type ClusterView,
+  refuseTooOld,
+  roundDeadlineMs,
+} from "../../agent/diagnosis/cluster/gather.ts";
 import { isFailingPromotion } from "../../agent/diagnosis/cluster/outage_advice.ts";
 import { callOrRefuse } from "../calls.ts";
 import { gatherAnywhere } from "../gather.ts";
@@ -27,6 +31,7 @@ export async function prepareFailover(
   const { to, dryRun } = goal;
   const { cluster, notify } = ports;
   const before = await afterFailingPromotion(to, ports);
+  refuseTooOld(before);
   const obstacle = leaderObstacle(before, to);
   if (obstacle !== null) return { obstacle };
   const ask = () => inventoryFrom(cluster, to, before.view !== null && !mayAcceptWrites(before));

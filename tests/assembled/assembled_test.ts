@@ -23,6 +23,7 @@ import "./state_disk_cases.ts";
 import "./switchover_cases.ts";
 import "./thread_cases.ts";
 import "./variable_cases.ts";
+import "./version_cases.ts";
 import "./witness_cases.ts";
 import "./zone_cases.ts";
 

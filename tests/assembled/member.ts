@@ -31,6 +31,8 @@ export class Member extends AgentClient {
   readonly configPath: string;
   readonly stateDirectory: string;
   agent!: FakeProcess;
+  /** What the programs that start from now on report. They run the same code. */
+  version = manifest.version;
 
   constructor(network: FakeNetwork, readonly number: number) {
     const host = new FakeHost(network, `db${number}`, `192.0.2.${number}`);
@@ -38,7 +40,7 @@ export class Member extends AgentClient {
     host.programs.xenon = (args, process) =>
       args[0] === "__backup-worker"
         ? backupWorker(args, process)
-        : runCommandLine(args, manifest.version);
+        : runCommandLine(args, this.version);
     this.host = host;
     this.mysql = new FakeInstallation(host, number);
     this.mysql.storage.accounts.apply(`ALTER USER 'root'@'localhost' IDENTIFIED BY '${password}'`);
@@ -130,8 +132,12 @@ export class Member extends AgentClient {
 
   /** The agent starts MySQL if necessary. */
   async startAgent({ waitsForServer = !this.isWitness } = {}): Promise<void> {
-    this.agent = this.#spawn("agent");
+    this.spawnAgent();
     await this.waitForStatus(({ mysql }) => !waitsForServer || mysql.state === "ALIVE");
+  }
+
+  spawnAgent(): void {
+    this.agent = this.#spawn("agent");
   }
 
   async stopAgent(signal: Deno.Signal = "SIGTERM"): Promise<void> {

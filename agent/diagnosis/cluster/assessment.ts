@@ -5,7 +5,13 @@
 import type { UpstreamStatus } from "../../schemas/standby.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import { type Advice, remedy } from "./advice.ts";
-import { hasReplicaAhead, hasServingPrimary, hasWarning, isDelayed } from "./conditions.ts";
+import {
+  hasReplicaAhead,
+  hasServingPrimary,
+  hasWarning,
+  isDelayed,
+  isStateUnknown,
+} from "./conditions.ts";
 import { type ClusterView, statusesOf, type StatusResult } from "./gather.ts";
 import { lagWarningSeconds, type Problem, problemsOf } from "./member_problems.ts";
 import { outageAdvice, replacementAdvice } from "./outage_advice.ts";
@@ -146,8 +152,9 @@ function failedSwitchover({ view }: ClusterView): readonly Advice[] {
 }
 
 /** Rates a replica's connection to the primary. With "ok" and "warn", both threads run. */
-export function rateReplication({ view }: ClusterView, node: StatusResult): Rating {
-  if ("failed" in node) return rating("neutral", "Replication unknown");
+export function rateReplication(gathered: ClusterView, node: StatusResult): Rating {
+  const { view } = gathered;
+  if ("failed" in node || isStateUnknown(gathered)) return rating("neutral", "Replication unknown");
   if (node.ok.role === "WITNESS") return rating("neutral", "Votes only");
   const { state, receiverRunning, applierRunning, secondsBehind, semiSync } = node.ok.mysql;
   if (state !== "ALIVE" || view?.role !== "LEADER") return rating("bad", "Not replicating");

@@ -3,9 +3,11 @@ import type { NodeStatus } from "../../schemas/status.ts";
 import {
   type ClusterView,
   type Gathered,
+  isTooOld,
   leaderOf,
   statusesOf,
   type StatusResult,
+  tooOldMessage,
 } from "./gather.ts";
 import { downOrStarting, oneLine } from "./text.ts";
 import { gtidPositions, position } from "../../schemas/positions.ts";
@@ -32,8 +34,10 @@ export function servesClients({ role, mysql, readOnlyPrimary }: NodeStatus): boo
 
 export function primaryServesClients(gathered: Gathered): string | null {
   const leader = leaderOf(gathered.nodes);
-  if (leader === undefined) return noPrimary;
-  if (hasLostQuorum(leader)) return `${leader.id} has no contact with a quorum`;
+  if (leader === undefined) return tooOldMessage(gathered) ?? noPrimary;
+  if (hasLostQuorum(leader)) {
+    return tooOldMessage(gathered) ?? `${leader.id} has no contact with a quorum`;
+  }
   const { mysql, promotion } = leader;
   if (mysql.state === "ALIVE" && servesClients(leader) && promotion === "") return null;
   if (leader.mysqld.inaccessible) return `MySQL on ${leader.id} is ${downOrStarting(leader)}`;
@@ -63,6 +67,11 @@ export function hasServingPrimary(
 ): cluster is Gathered & { view: { role: "LEADER" } } {
   return cluster.view !== null && cluster.view.role === "LEADER" &&
     primaryServesClients(cluster) === null;
+}
+
+/** Whether writes may depend on a member that is too old to report its state. */
+export function isStateUnknown(cluster: ClusterView): boolean {
+  return cluster.nodes.some(isTooOld) && !hasServingPrimary(cluster);
 }
 
 /** Such a leader keeps its role for a grace period, although another may have been elected. */
@@ -123,7 +132,7 @@ export function canUnblockCopy(cluster: Gathered): boolean {
 
 /** Whether the leader could copy its data and change the member list. */
 export function canReplaceMembers(cluster: ClusterView): cluster is Gathered {
-  if (cluster.view === null) return false;
+  if (cluster.view === null || cluster.nodes.some(isTooOld)) return false;
   if (cluster.view.role !== "LEADER" || hasLostQuorum(cluster.view)) return false;
   if (lacksAcknowledgers(cluster)) return canUnblockCopy(cluster);
   return primaryServesClients(cluster) === null && !commitsWait(cluster.view) &&
@@ -139,7 +148,8 @@ export function lacksServers({ nodes, view }: Gathered, k = fullCount(view)): bo
 /** The primary is writable, every member replicates from it, and every voter could help in a failover. */
 export function clusterIsHealthy(gathered: Gathered): string | null {
   const ids = gathered.nodes.map(({ id }) => id);
-  return clientsReachPrimary(gathered) ?? replicate(ids, gathered) ?? fullTolerance(gathered) ??
+  return tooOldMessage(gathered) ?? clientsReachPrimary(gathered) ?? replicate(ids, gathered) ??
+    fullTolerance(gathered) ??
     acknowledge(ids, gathered) ?? lagging(gathered) ?? readLockOf(gathered.view);
 }
 
@@ -310,7 +320,10 @@ function replicate(ids: readonly string[], { nodes, view }: Gathered): string | 
 
 /** Why a member is not healthy under the leader that `view` names; null if it is. */
 export function unhealthy(node: StatusResult, view: NodeStatus): string | null {
-  if ("failed" in node) return `${node.id} is unreachable (${oneLine(node.failed.message)})`;
+  if ("failed" in node) {
+    const message = oneLine(node.failed.message);
+    return isTooOld(node) ? message : `${node.id} is unreachable (${message})`;
+  }
   const { id, ok: status } = node;
   const healthy: readonly NodeStatus["role"][] = ["LEADER", "FOLLOWER", "WITNESS"];
   const idle = status.role === "IDLE" && view.idle.includes(id);

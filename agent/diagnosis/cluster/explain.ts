@@ -6,8 +6,14 @@ import { plural } from "../../../lib/text.ts";
 import type { Change } from "./changes.ts";
 import { type Advice, adviceJson } from "./advice.ts";
 import { assessMember, assessWithAdvice, rateReplication } from "./assessment.ts";
-import { electionOf, isUnreachableOnlyFromHere } from "./conditions.ts";
-import { type ClusterView, failureName, statusesOf, type StatusResult } from "./gather.ts";
+import { electionOf, isStateUnknown, isUnreachableOnlyFromHere } from "./conditions.ts";
+import {
+  type ClusterView,
+  failureName,
+  isTooOld,
+  statusesOf,
+  type StatusResult,
+} from "./gather.ts";
 import { statusWithConditions } from "./member_problems.ts";
 import { replacementAdvice } from "./outage_advice.ts";
 import {
@@ -73,7 +79,7 @@ export function explainCluster(gathered: ClusterView, last: Change | null): Expl
     nodes: nodes.map(nodeJson),
     lastChange: last,
   };
-  if (view === null || view.cluster === null) {
+  if (view === null || view.cluster === null || nodes.some(isTooOld)) {
     const value = toReleased({ ...common, next: null, losses: [] });
     return { verdict, sections: [statuses, changed, remedies], value };
   }
@@ -212,7 +218,10 @@ export function explainNode(gathered: ClusterView, node: StatusResult): Explaine
   const own = losses.filter((loss) => loss.node === node.id);
   const whole = assessCluster(gathered);
   const remedies = advice.length === 0
-    ? [{ node: "", message: "Nothing: it is healthy" }]
+    ? [{
+      node: "",
+      message: isStateUnknown(gathered) ? "Nothing on this host" : "Nothing: it is healthy",
+    }]
     : [...advice, ...replacementAdvice(gathered, node)];
   return {
     verdict,
@@ -237,9 +246,16 @@ export function explainNode(gathered: ClusterView, node: StatusResult): Explaine
 
 function assessNode(gathered: ClusterView, node: StatusResult): NodeVerdict {
   const { id } = node;
+  if (isTooOld(node)) return { name: "node_unwell", message: statusMessage(node) };
   if ("failed" in node || gathered.view === null) {
     const reason = "failed" in node ? oneLine(node.failed.message) : "";
     return { name: "node_silent", message: `${id} is unreachable: ${reason}` };
+  }
+  if (isStateUnknown(gathered)) {
+    return {
+      name: "node_unwell",
+      message: `${id} cannot be assessed until the other members are upgraded`,
+    };
   }
   const { view } = gathered;
   if (id === view.id && view.role === "LEADER") {

@@ -3,7 +3,7 @@
  * delays the result by that deadline at most.
  */
 import type { NodeStatus } from "../../schemas/status.ts";
-import type { Cluster, KnownMembers } from "../../transport/rpc/agents.ts";
+import { type Cluster, type KnownMembers, Refusal } from "../../transport/rpc/agents.ts";
 import {
   type CallFailure,
   callPeer,
@@ -83,6 +83,32 @@ export function withFormerMembers(cluster: ClusterView): ClusterView {
 
 export function statusesOf(nodes: readonly StatusResult[]): readonly NodeStatus[] {
   return nodes.flatMap((node) => "ok" in node ? [node.ok] : []);
+}
+
+/** Null if the member did not respond. */
+export function agentVersionOf(node: StatusResult): string | null {
+  if ("ok" in node) return node.ok.agentVersion;
+  return node.failed.kind === "decode" ? node.failed.tooOld ?? null : null;
+}
+
+/** Such a member has no status, but it runs, and may be the primary. */
+export function isTooOld(node: StatusResult): boolean {
+  return "failed" in node && agentVersionOf(node) !== null;
+}
+
+/** What to do about each member that is too old; null if there is none. */
+export function tooOldMessage({ nodes }: Pick<ClusterView, "nodes">): string | null {
+  const messages = nodes.flatMap((node) =>
+    "failed" in node && isTooOld(node) ? node.failed.message : []
+  );
+  return messages.length === 0 ? null : messages.join("; ");
+}
+
+/** A change would take such a member for one that is down. */
+export function refuseTooOld(gathered: Pick<ClusterView, "nodes">): void {
+  const message = tooOldMessage(gathered);
+  if (message === null) return;
+  throw new Refusal(message, { next: "restart that agent after the installation, then try again" });
 }
 
 /** A partitioned former leader may still report itself as the leader; the later term counts. */

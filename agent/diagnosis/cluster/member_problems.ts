@@ -11,6 +11,7 @@ import {
   hasWarning,
   isDelayed,
   isIntended,
+  isStateUnknown,
   isStoppedByJob,
   isUnreachableOnlyFromHere,
   lacksData,
@@ -23,6 +24,7 @@ import {
   type ClusterView,
   failureName,
   type Gathered,
+  isTooOld,
   statusesOf,
   type StatusResult,
 } from "./gather.ts";
@@ -197,6 +199,13 @@ function leaveOtherCluster(id: string, member: string): Remedy {
 /** Empty for a healthy member. */
 export function problemsOf(node: StatusResult, cluster: ClusterView): readonly Problem[] {
   if ("failed" in node) {
+    if (isTooOld(node)) {
+      return [{
+        name: "agent_older",
+        message: node.failed.message,
+        state: ["bad", "Agent too old"],
+      }];
+    }
     const how = failureName(node.failed);
     const state = ["bad", "Agent unreachable"] as const;
     if (how === "refused") {
@@ -209,11 +218,14 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
   const view = cluster.view ?? status;
   // The other problems are those of the data that the job replaces.
   if (isStoppedByJob(status)) {
-    return [view.leader === "" && view.voters.includes(status.id) ? awaitVote : waitForJob];
+    const isOutage = view.leader === "" && !isStateUnknown(cluster);
+    return [isOutage && view.voters.includes(status.id) ? awaitVote : waitForJob];
   }
   const warnings = warningsOf(status, { ...cluster, view });
-  const reasons = reasonsOf(status, { ...cluster, view });
-  const symptom = serverProblem(status) ?? roleProblem(status, view);
+  // The reasons and the role would be judged as in a cluster without a primary.
+  const isKnown = !isStateUnknown(cluster);
+  const reasons = isKnown ? reasonsOf(status, { ...cluster, view }) : [];
+  const symptom = serverProblem(status) ?? (isKnown ? roleProblem(status, view) : null);
   // A cause has the better remedy, but a health warning may be unrelated.
   const cause = reasons[0] ??
     warnings.find((warning) =>
@@ -224,7 +236,7 @@ export function problemsOf(node: StatusResult, cluster: ClusterView): readonly P
       problem === cause ? { ...problem, ...symptom && { state: symptom.state } } : problem
     );
   const explained = problems.some(({ name }) => severityOf(name) === "error");
-  const other = explained ? null : failoverProblem(status, view);
+  const other = explained || !isKnown ? null : failoverProblem(status, view);
   if (other && !problems.some(({ name }) => name === other.name)) problems.push(other);
   return problems.map((problem) => whenPossible(problem, status, { nodes: cluster.nodes, view }));
 }

@@ -26,7 +26,13 @@ import {
   reachesQuorum,
   votingPosition,
 } from "./conditions.ts";
-import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
+import {
+  type ClusterView,
+  type Gathered,
+  isTooOld,
+  statusesOf,
+  type StatusResult,
+} from "./gather.ts";
 import { endPause, problemsOf } from "./member_problems.ts";
 import { bringBack, losesDataOf, statelessAdvice } from "./stateless_servers.ts";
 import { nextLeader } from "./prediction.ts";
@@ -44,13 +50,14 @@ export const evictionDowntime = "writes stop for one election, usually about 5 s
 /** The cost of an eviction by a primary that has a quorum. */
 export const evictionCost = `No acknowledged write is lost, but ${evictionDowntime}`;
 
-/** Empty while a primary can commit, or is about to be elected. */
+/** Empty while a primary can commit or is about to be elected, and if a member is too old to tell. */
 export function outageAdvice(
   known: ClusterView,
   { name }: Pick<Verdict, "name">,
 ): readonly Advice[] {
   const { view } = known;
   if (view === null || view.cluster === null || name === "leader_silent") return [];
+  if (known.nodes.some(isTooOld)) return [];
   const cluster = { view, nodes: known.nodes.filter(({ id }) => view.members.includes(id)) };
   if (view.role === "LEADER" && !isFailingPromotion(view)) return unblockCommits(cluster);
   const statuses = statusesOf(cluster.nodes);

@@ -54,6 +54,7 @@ import {
 import {
   type ClusterView,
   type Gathered,
+  isTooOld,
   leaderOf,
   roundDeadlineMs,
   statusesOf,
@@ -238,9 +239,9 @@ export interface Loss {
   readonly dependsOn?: readonly string[];
 }
 
-/** Empty if writes are down already. */
+/** Empty if writes are down already, or a member is too old to tell. */
 export function nextLosses(gathered: Gathered): readonly Loss[] {
-  if (gathered.view.readOnly?.suspended) return [];
+  if (gathered.view.readOnly?.suspended || gathered.nodes.some(isTooOld)) return [];
   if (!hasServingPrimary(gathered) || gathered.view.clients.reachable === false) return [];
   return statusesOf(gathered.nodes).filter(({ id }) => gathered.view.voters.includes(id))
     .map(({ id }) => ({ node: id, ...effectOfLosing(gathered, [id]) }));
@@ -312,9 +313,10 @@ export interface ZoneLoss extends Omit<Loss, "node"> {
 /** The reasons for which a commit may be confirmed before a member has received it. */
 export const isUnprotected = named("semi_sync_loose", "outsider_acknowledges");
 
-/** Empty without zones, and if writes are down already. */
+/** Empty without zones, if writes are down already, or a member is too old to tell. */
 export function zoneLosses(gathered: ClusterView): readonly ZoneLoss[] {
   if (!hasServingPrimary(gathered) || gathered.view.clients.reachable === false) return [];
+  if (gathered.nodes.some(isTooOld)) return [];
   const { view } = gathered;
   const voters = statusesOf(gathered.nodes).filter(({ id, zone }) =>
     view.voters.includes(id) && zone !== ""
@@ -349,11 +351,13 @@ interface ToleranceContext {
   readonly loose?: string | null;
   /** This node's health warnings. */
   readonly warnings?: readonly Pick<Finding, "name">[];
+  /** The members that run, but whose version is too old to work with this one. */
+  readonly tooOld?: readonly string[];
 }
 
 /** How many more voters can fail with a lossless failover still possible. Only the leader knows. */
 export function failureTolerance(
-  { config, state, clients, loose, warnings }: ToleranceContext,
+  { config, state, clients, loose, warnings, tooOld = [] }: ToleranceContext,
 ): Tolerance {
   const { membership } = state.durable;
   if (membership === null) return none("no cluster yet");
@@ -374,7 +378,8 @@ export function failureTolerance(
     const name = voter.id === config.id
       ? failureOfPrimary(state, warnings)
       : unableBy(config, state, { voter, answers: present.includes(voter.id) });
-    return name === null ? [] : [{ name, node: voter.id }];
+    if (name === null) return [];
+    return [{ name: tooOld.includes(voter.id) ? "agent_older" : name, node: voter.id }];
   });
   // A suspect voter still votes and acknowledges, but may lack rows as the primary.
   const suspect = others

@@ -10,7 +10,7 @@ import {
   servesClients,
 } from "./conditions.ts";
 import { candidateOf } from "./donor_candidate.ts";
-import { type Gathered, statusesOf } from "./gather.ts";
+import { type Gathered, isTooOld, statusesOf } from "./gather.ts";
 import { isLastAcknowledger } from "./prediction.ts";
 import { fullCount, hasVacancy } from "./redundancy.ts";
 
@@ -22,6 +22,7 @@ export function unmetCondition(
   status: NodeStatus,
   cluster: Gathered,
 ): string | null {
+  if (cluster.nodes.some(isTooOld)) return "once the other members are upgraded";
   if (needs.kind === "rebuild") return beforeRebuild(needs, status, cluster);
   // Every kind needs a primary, which is also assumed for that of a newer agent.
   if (cluster.view.leader === "") return "once there is a primary";

@@ -1,7 +1,7 @@
 /** Text helpers for the cluster view, shared by the commands and the HTTP API. */
 import { PRIORITY_MAX } from "../../../raft/election/priority.ts";
 import { type Change, seconds } from "./changes.ts";
-import type { StatusResult } from "./gather.ts";
+import { isTooOld, type StatusResult } from "./gather.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import { formatDuration } from "../../../raft/model/reason_messages.ts";
 import type { UpstreamStatus } from "../../schemas/standby.ts";
@@ -46,7 +46,7 @@ export function timeOf(iso: string): string {
 
 /** A node's status message, or why there is none. */
 export function statusMessage(node: StatusResult): string {
-  if ("failed" in node) return `no status: ${oneLine(node.failed.message)}`;
+  if ("failed" in node) return (isTooOld(node) ? "" : "no status: ") + oneLine(node.failed.message);
   return oneLine(node.ok.message) || "no status message";
 }
 

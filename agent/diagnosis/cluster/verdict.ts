@@ -9,13 +9,21 @@ import {
   hasLostState,
   hasWarning,
   isReverted,
+  isStateUnknown,
   lacksServers,
   lostEverywhere,
   overdueElectionMs,
   primaryServesClients,
   readLockOf,
 } from "./conditions.ts";
-import { type ClusterView, type Gathered, statusesOf, type StatusResult } from "./gather.ts";
+import {
+  type ClusterView,
+  type Gathered,
+  isTooOld,
+  statusesOf,
+  type StatusResult,
+  tooOldMessage,
+} from "./gather.ts";
 import { nextLeader } from "./prediction.ts";
 import { describeUpstream, listed, oneLine, timeOf } from "./text.ts";
 import { withTrait } from "../registry/checks.ts";
@@ -82,6 +90,10 @@ interface Writes {
 
 export function assessWrites(gathered: ClusterView): Writes {
   const { view } = gathered;
+  if (isStateUnknown(gathered)) {
+    const summary = `The state of the primary is unknown, because ${tooOldMessage(gathered)}`;
+    return { name: "member_too_old", summary };
+  }
   if (view === null) {
     const summary = "No agent is reachable, so the state of the primary is unknown";
     return { name: "nobody_answers", summary, outlook: `Check ${listed(gathered.voters, "and")}` };
@@ -136,7 +148,8 @@ export function assessWrites(gathered: ClusterView): Writes {
     ? ", but WRITES ARE BLOCKED until more replicas acknowledge them"
     : ` and writable${limitOfWrites(view)}`;
   const onlyFromHere = gathered.nodes.some((node) =>
-    "failed" in node && view.voters.includes(node.id) && view.tolerance.losses > 0 &&
+    "failed" in node && !isTooOld(node) && view.voters.includes(node.id) &&
+    view.tolerance.losses > 0 &&
     !view.tolerance.reasons.some((reason) => reason.node === node.id)
   );
   return {

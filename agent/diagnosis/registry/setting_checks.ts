@@ -1,4 +1,5 @@
 /** Checks of the settings and versions of xenon and MySQL, also between members. */
+import { previousRelease } from "../../schemas/previous_release.ts";
 import { commands } from "./commands.ts";
 import type { Check } from "./declaration.ts";
 
@@ -120,15 +121,16 @@ export const settingChecks = {
     remedy: "upgrade the other replicas",
   },
   agent_older: {
-    severity: "note",
-    title: "A member's agent is too old to check its host",
+    severity: "error",
+    title: `A member runs a release of xenon before ${previousRelease}`,
     election: "unreported",
-    remedy: "upgrade the agent, or run xenon doctor there",
+    remedy: `install ${previousRelease} on it first`,
   },
   agent_versions_differ: {
     severity: "note",
     title: "The agents and this program are not all of one version",
     election: "unreported",
-    remedy: "install the same version on every host, and restart the agents that still run another",
+    remedy:
+      "finish the upgrade: install the same version on every host, and restart the agents that still run another",
   },
 } satisfies Record<string, Check>;

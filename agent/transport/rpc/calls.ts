@@ -8,6 +8,7 @@ import {
   type Result,
 } from "../../schemas/methods.ts";
 import type { RpcErrorName } from "../../schemas/rpc.ts";
+import { describeTooOld, tooOldVersionIn } from "../../schemas/status.ts";
 
 export type CallResult<T = unknown> = { readonly ok: T } | { readonly failed: CallFailure };
 
@@ -37,7 +38,8 @@ export type CallFailure =
     readonly message: string;
     readonly reasons?: readonly string[];
   }
-  | { readonly kind: "decode"; readonly message: string }
+  /** `tooOld` is the version of an agent whose status is not read because of its age. */
+  | { readonly kind: "decode"; readonly message: string; readonly tooOld?: string }
   | { readonly kind: "canceled"; readonly message: string };
 
 export interface RpcRequest {
@@ -68,7 +70,10 @@ export async function callPeer<M extends MethodName>(
 ): Promise<CallResult<Result<M>>> {
   const request = { method, params, ...accessOf(method).confidential && { confidential: true } };
   const result = await peers.call(id, request, { deadlineMs, ...signal && { signal } });
-  return "failed" in result ? result : decodeResult(method, result.ok);
+  if ("failed" in result) return result;
+  const tooOld = method === "node.status" ? tooOldVersionIn(result.ok) : null;
+  if (tooOld === null) return decodeResult(method, result.ok);
+  return { failed: { kind: "decode", message: describeTooOld(id, tooOld), tooOld } };
 }
 
 /** Makes the same call to several agents in parallel. */

@@ -6,20 +6,17 @@ import { tableChecksums } from "../../../sandbox/safety.ts";
 import { withKeyringComponent } from "../backup/keyring_component.ts";
 import { shell } from "../recovery/repository_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { releasedProgram } from "../support/releases.ts";
 import { testWithSeries } from "../support/series.ts";
 import { naming, waitForEvent } from "../support/reports.ts";
 import {
   breakApplier,
   doctor,
   repaired,
-  restartAgent,
   restartServer,
   runCommand,
   runSteps,
   type Scene,
   type Steps,
-  stopsAgent,
 } from "./steps.ts";
 
 const forced = ({ id }: ClusterNode) => `xenon cluster failover --to ${id} --allow-data-loss`;
@@ -89,19 +86,6 @@ const steps: Steps = {
     await follow(other, "left_out");
     await readmit(scene, [primary]);
   },
-  async "agents of 0.4.0"(scene) {
-    const { primary, replica, other, write } = scene;
-    const program = await releasedProgram("0.4.0");
-    await restartAgent(other, program);
-    replica.agentProgram = program;
-    await strandLastWrite(scene);
-    await scene.advised(replica, "forced_failover");
-    await runCommand(other, await refusal(replica, stopsAgent));
-    await runCommand(replica, forced(replica));
-    await write();
-    await restartAgent(replica, replica.agentProgram = primary.agentProgram);
-    await readmit(scene, [primary, other]);
-  },
   /** Only the servers of this cluster have their own plugin directory. */
   async semi_sync_missing({ cluster, replica }) {
     const move = (files: string) => shell(`cd ${replica.sandbox.directory}; mv ${files}`, "");
@@ -133,7 +117,7 @@ Deno.test("the advice ends an outage", async (test) => {
 });
 
 await testWithSeries(
-  "with FILE repositories and a source of 0.4.0",
+  "with FILE repositories",
   { series: ["5.7"] },
   async (test, [mysqld = ""]) => {
     const serverLines = ["master_info_repository = FILE", "relay_log_info_repository = FILE"];
@@ -148,11 +132,6 @@ await testWithSeries(
     };
     await runSteps(test, cluster, {
       "FILE repositories": (scene) => forceWithoutFetch(scene).then(() => replace(scene)),
-      async "a source of 0.4.0"(scene) {
-        await restartAgent(scene.other, await releasedProgram("0.4.0"));
-        await forceWithoutFetch(scene);
-        await replace(scene);
-      },
     });
   },
 );

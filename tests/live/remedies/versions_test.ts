@@ -1,30 +1,18 @@
-/** The remedies for old agents, servers and certificates, on two members. */
+/** The remedies for old servers and certificates, on two members. */
 import assert from "node:assert/strict";
-import { findMysqld, program } from "../../lab/checkout.ts";
+import { findMysqld } from "../../lab/checkout.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
 import { withNameResolution } from "../../../sandbox/sandbox_options.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { configureTls, tlsDirectory } from "../../lab/tls.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
-import { releasedProgram } from "../support/releases.ts";
 import { testWithSeries } from "../support/series.ts";
-import { advised, editConfig, repaired, restartAgent, restartServer, runCommand } from "./steps.ts";
+import { advised, editConfig, repaired, restartServer, runCommand } from "./steps.ts";
 
 type Step = (cluster: Cluster, primary: ClusterNode, replica: ClusterNode) => Promise<unknown>;
 
 const steps: Readonly<Record<string, Step>> = {
-  async "agents of 0.1.0"(cluster, primary, replica) {
-    await repaired(primary, {
-      agent_older: /upgrade the agent/,
-      agent_versions_differ: /runs 0.1.0.*same version/,
-    }, async () => {
-      for (const node of [replica, primary]) {
-        await restartAgent(node, node.agentProgram = program);
-        await cluster.waitHealthy();
-      }
-    });
-  },
   async older_than_leader(cluster, primary, replica) {
     const line = `mysqld = "${await findMysqld()}"`;
     const upgrade = (node: ClusterNode) =>
@@ -66,14 +54,12 @@ await testWithSeries(
   "the advice completes upgrades",
   { series: ["8.4"] },
   async (test, [mysqld = ""]) => {
-    const old = await releasedProgram("0.1.0");
     await using cluster = await startCluster({
       mysqld,
       size: 2,
       timing: "guide",
       edit: (config) => config.replace(/^socket = .*\n/m, ""),
       editServer: withNameResolution,
-      prepare: (node) => Promise.resolve(node.agentProgram = old),
     });
     for (const [index, [name, step]] of Object.entries(steps).entries()) {
       await test.step(name, async () => {

@@ -18,6 +18,8 @@ const storedAfterMs = 60_000;
 export class MemberContacts {
   /** The evicted hosts whose agent responds. Only the leader asks them. */
   runningEvicted: readonly string[] = [];
+  /** The members whose version is too old to work with this one. */
+  tooOld: readonly string[] = [];
   readonly #options: Options;
   #lastSeen: Readonly<Record<string, string>>;
 

@@ -13,6 +13,9 @@ import type { Store } from "../../../state/store.ts";
 import { purgedOnPrimary } from "../../../diagnosis/checks/data.ts";
 import { Durations } from "../../../diagnosis/checks/durations.ts";
 import { checkReachable } from "../../../diagnosis/checks/logins.ts";
+import { isTooOld, statusesOf, type StatusResult } from "../../../diagnosis/cluster/gather.ts";
+import { statusMessage } from "../../../diagnosis/cluster/text.ts";
+import { callEach } from "../../../transport/rpc/calls.ts";
 import { statusOrNull } from "../../peer_calls.ts";
 import {
   checkAcknowledgers,
@@ -23,7 +26,7 @@ import { membersMax, type NodeStatus } from "../../../schemas/status.ts";
 import type { MemberContacts } from "./member_contacts.ts";
 
 export interface MemberProbesOptions
-  extends Pick<Context, "protocol" | "clock" | "peers" | "state"> {
+  extends Pick<Context, "protocol" | "clock" | "peers" | "state" | "log"> {
   readonly nodeInfo: () => NodeInfo;
   readonly administration: Pick<Administration, "acknowledgers" | "readers">;
   readonly store: Pick<Store, "current" | "remember">;
@@ -34,6 +37,8 @@ export interface MemberProbesOptions
 
 /** Only the readers of a primary can receive transactions that are later rewound. */
 const replicaReadersMs = 15_000;
+
+const statusCall = { method: "node.status", params: {}, deadlineMs: 2_000 } as const;
 
 /**
  * Fetches the node info of the other members and compares it with the local one. Also records which
@@ -47,6 +52,7 @@ export class MemberProbes {
   #lacking = 0;
   readonly #readers = new ReaderTracker();
   #readersAt = -Infinity;
+  readonly #logged = new Set<string>();
 
   constructor(options: MemberProbesOptions) {
     this.#options = options;
@@ -59,9 +65,12 @@ export class MemberProbes {
     // Most evicted hosts never respond, so the other checks do not wait for them.
     void this.#probeEvicted(membership);
     const request = { self: protocol.id, nodeInfo, peers, deadlineMs: 2_000 };
-    const answers = await Promise.all(
-      membership.members.map(({ id }) => fetchNodeInfo(request, id)),
-    );
+    const ids = membership.members.map(({ id }) => id);
+    const [answers, statuses] = await Promise.all([
+      Promise.all(ids.map((id) => fetchNodeInfo(request, id))),
+      callEach(peers, ids.filter((id) => id !== protocol.id), statusCall),
+    ]);
+    const tooOld = this.#reportTooOld(statuses);
     const nodes = answers.map((answer) => "node" in answer ? answer.node : null);
     const others = nodes.filter((node) => node !== null).filter(({ id }) => id !== protocol.id);
     const uuids = nodes.filter((_, index) => membership.members[index]?.kind !== "witness")
@@ -69,8 +78,7 @@ export class MemberProbes {
     const waitsForAcks = state().role === "leader" && quorum(membership).k > 0;
     // A server that does not respond is reported elsewhere.
     const sessions = waitsForAcks ? await administration.acknowledgers().catch(() => []) : [];
-    const statuses = await Promise.all(others.map(({ id }) => statusOrNull(peers, id, 2_000)));
-    const responded = statuses.filter((status) => status !== null);
+    const responded = statusesOf(statuses.filter(({ id }) => others.some((one) => one.id === id)));
     this.#options.onStatuses?.(responded);
     const self = nodeInfo();
     const primary = leaderOf(protocol, state());
@@ -85,9 +93,22 @@ export class MemberProbes {
     await this.#trackReaders(uuids);
     await this.#options.contacts?.record(membership.members.map(({ id }, index) => ({
       id,
-      responded: nodes[index] !== null,
+      responded: nodes[index] !== null || tooOld.includes(id),
       hostName: nodes[index]?.config?.hostName,
     })));
+  }
+
+  /** Logs each member once, and returns the ids. */
+  #reportTooOld(statuses: readonly StatusResult[]): readonly string[] {
+    const { log, contacts } = this.#options;
+    const tooOld = statuses.filter(isTooOld);
+    for (const message of tooOld.map(statusMessage)) {
+      if (!this.#logged.has(message)) log.write("warning", message, {});
+      this.#logged.add(message);
+    }
+    const ids = tooOld.map(({ id }) => id);
+    if (contacts) contacts.tooOld = ids;
+    return ids;
   }
 
   async #probeEvicted(membership: Membership): Promise<void> {

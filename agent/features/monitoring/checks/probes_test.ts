@@ -111,6 +111,7 @@ Deno.test("a replica reports transactions that the primary purged, until it has 
     durable: { membership: { cluster: "c", epoch: 1, members } },
   } as unknown as State;
   const probes = new MemberProbes({
+    log: { write: () => assert.fail("no member is too old") },
     protocol: { id: "b:1" as NodeId, positions: gtidPositions } as Config,
     clock,
     peers: {
@@ -160,6 +161,7 @@ Deno.test("the leader reports an unmanaged semi-sync replica while it is connect
   };
   let sessions = [session(1, "uuid of b:1"), session(2, "uuid of nobody")];
   const probes = new MemberProbes({
+    log: { write: () => assert.fail("no member is too old") },
     protocol: { id: "a:1" as NodeId, positions: gtidPositions } as Config,
     clock,
     peers: { call: (id: string) => Promise.resolve({ ok: of(id) }) } as Peers,

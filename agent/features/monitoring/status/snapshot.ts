@@ -84,6 +84,8 @@ export interface SnapshotContext {
   readonly names: NodeStatus["names"];
   readonly lastSeen: NodeStatus["lastSeen"];
   readonly clients: NodeStatus["clients"];
+  /** The members whose version is too old to work with this one. */
+  readonly tooOld?: readonly string[];
   readonly settings: NodeStatus["settings"];
   readonly downtime: PredictedDowntime | null;
   readonly cooldown: Cooldown | null;

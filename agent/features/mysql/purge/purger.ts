@@ -10,6 +10,7 @@
  * Files within the minimum retention stay for readers outside the cluster, unless the disk is short
  * of space.
  */
+import { isTooOld } from "../../../diagnosis/cluster/gather.ts";
 import { type ArchiveHold, releasable } from "../../../../backup/archive/purge_hold.ts";
 import { messageOf, plural } from "../../../../lib/text.ts";
 import {
@@ -333,7 +334,9 @@ export class BinlogPurger {
       params: {},
       deadlineMs: statusMs,
     });
-    if ("failed" in answer) return unknown(answer.failed.message);
+    if ("failed" in answer) {
+      return { ...unknown(answer.failed.message), absent: !isTooOld({ id, ...answer }) };
+    }
     const { mysql, backup, role } = answer.ok;
     const copying = backup.state !== "NONE" && backup.state !== "";
     if (mysql.state !== "ALIVE") return { ...unknown("its MySQL does not answer"), copying };

@@ -4,6 +4,7 @@ import type { BackupStatus, RepositoryJobKind } from "../../../schemas/backup.ts
 import {
   type ClusterView,
   gatherCluster,
+  refuseTooOld,
   roundDeadlineMs,
 } from "../../../diagnosis/cluster/gather.ts";
 import { endPause, pauseLines, startPause } from "../../../operations/pause.ts";
@@ -32,12 +33,9 @@ async function act(
   run: (gathered: ClusterView) => Promise<Outcome>,
 ): Promise<ActionResult> {
   try {
-    return {
-      ok: true,
-      dryRun,
-      job: null,
-      ...await run(await gatherCluster(cluster, roundDeadlineMs)),
-    };
+    const gathered = await gatherCluster(cluster, roundDeadlineMs);
+    refuseTooOld(gathered);
+    return { ok: true, dryRun, job: null, ...await run(gathered) };
   } catch (error) {
     if (!dryRun || !(error instanceof Refusal)) throw error;
     return {

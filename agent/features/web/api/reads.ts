@@ -16,7 +16,6 @@ import {
   callPeer,
   type CallResult,
   isError,
-  isUnreachable,
   type NodeResult,
 } from "../../../transport/rpc/calls.ts";
 import { callOrNull, statusOrNull } from "../../peer_calls.ts";
@@ -88,7 +87,7 @@ export const reads = {
   async job({ feed, cluster }, { node, ...params }) {
     requireMember((await feed.current()).gathered, node);
     const answer = await callPeer(cluster, node, { method: "jobs.read", params, deadlineMs });
-    if ("failed" in answer && !isUnreachable(answer.failed) && !isError(answer.failed, "busy")) {
+    if ("failed" in answer && isError(answer.failed, "refused")) {
       throw new HttpError(404, answer.failed.message);
     }
     const { job, from, lines } = resultOf(node, answer);
@@ -185,10 +184,22 @@ async function nodeDetails(
     },
     settings: compareSettings(settings.values, primarySettings?.values ?? new Map()),
     log: lines.slice(Math.max(0, lines.length - logLines)).map(({ line }) => line),
-    errors: Object.entries(parts).flatMap(([part, answer]) =>
-      answer === null || "ok" in answer ? [] : `${part}: ${answer.failed.message}`
-    ),
+    errors: errorsIn(parts),
   };
+}
+
+/** The parts that are refused between different versions share one line. */
+function errorsIn(parts: Readonly<Record<string, CallResult<unknown> | null>>): readonly string[] {
+  const failures = Object.entries(parts).flatMap(([part, answer]) =>
+    answer === null || "ok" in answer ? [] : [{ part, failed: answer.failed }]
+  );
+  const groups = Map.groupBy(
+    failures,
+    ({ part, failed }) => isError(failed, "version") ? "" : part,
+  );
+  return [...groups.values()].map((group) =>
+    `${group.map(({ part }) => part).join(", ")}: ${group[0]!.failed.message}`
+  );
 }
 
 function valueOf<T>(answer: CallResult<T> | null): T | null {
