@@ -41,3 +41,21 @@ clusterTest("agent_older", async ({ primary, replica }) => {
   assert.equal(primary.log().split(advice).length, 2, "it is logged once");
   await primary.repair("agent_older", advice, undo);
 });
+
+clusterTest("agent_older: a primary that is too old is not replaced by force", async (cluster) => {
+  const { primary, replica, other } = cluster;
+  await primary.xenon("cluster pause");
+  const undos = [await install(other, "0.8.0"), await install(primary, "0.8.0")];
+  const { verdict, advice } = await replica.json("why");
+  assert.equal(verdict.name, "member_too_old");
+  assert.deepEqual(advice.map(({ name }: { name: string }) => name), [
+    "agent_older",
+    "agent_older",
+  ]);
+  assert.doesNotMatch(await replica.refusal("status"), /unreachable|no primary|no quorum/i);
+  const id = (await replica.status())?.cluster;
+  const forced = `cluster failover --to ${replica.id} --allow-data-loss --cluster ${id}`;
+  assert.match(await replica.refusal(forced), /install 0\.9\.0 on it first/);
+  for (const undo of undos) await undo();
+  await replica.xenon("cluster resume");
+});

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { Leader } from "../../../raft/model/state.ts";
 import type { Config } from "../../../raft/model/types.ts";
+import { gtidPositions } from "../../schemas/positions.ts";
 import { failureTolerance } from "./prediction.ts";
 
 /** A member's heartbeat reply; null if it is unreachable. */
@@ -18,12 +19,18 @@ type Answer = {
   epoch?: number;
 } | null;
 
-const config = { id: "a", source: { host: "a", port: 3306 }, heartbeatMs: 50, leaseMs: 700 };
+const config = {
+  id: "a",
+  source: { host: "a", port: 3306 },
+  heartbeatMs: 50,
+  leaseMs: 700,
+  positions: gtidPositions,
+};
 
 /** The failure tolerance of leader `a` with these other members. */
 function toleranceWith(
   others: Readonly<Record<string, Answer>>,
-  { unsettled = false, unmanaged = false } = {},
+  { unsettled = false, unmanaged = false, tooOld = [] as string[] } = {},
 ) {
   const members = ["a", ...Object.keys(others)].map((id) => {
     return { id, member: id, kind: others[id]?.witness ? "witness" : "voter" };
@@ -36,6 +43,9 @@ function toleranceWith(
       ineligibleName: answer?.ineligibleName,
       healthWarning: answer?.healthWarning ?? null,
       suspect: answer?.suspect,
+      position: "",
+      purged: "",
+      minAcknowledgements: 1,
       receivingFrom,
       acknowledges,
       unsettled: answer?.unsettled,
@@ -47,7 +57,7 @@ function toleranceWith(
     stage: "leading",
     why: null,
     durable: { term: 1, pause: null, membership: { cluster: "c", epoch: 1, members, unsettled } },
-    server: { health: "alive" },
+    server: { health: "alive", purged: "" },
     heartbeatAt: 5_050,
     acks: Object.fromEntries(
       Object.entries(others).map(([id, answer]) => {
@@ -58,7 +68,7 @@ function toleranceWith(
     replies: Object.fromEntries(replies),
   } as unknown as Leader;
   const warnings = unmanaged ? [{ name: "outsider_acknowledges" } as const] : [];
-  return failureTolerance({ config: config as unknown as Config, state, warnings });
+  return failureTolerance({ config: config as unknown as Config, state, warnings, tooOld });
 }
 
 const dead = { ineligible: "the server is not running", from: null };
@@ -166,6 +176,9 @@ Deno.test("the failure tolerance names each voter that it does not count, and wh
     { name: "server_unfit", node: "b" },
     { name: "silent", node: "c" },
     { name: "applier_stopped", node: "d" },
+  ]);
+  assert.deepEqual(toleranceWith({ b: {}, c: null }, { tooOld: ["c"] }).reasons, [
+    { name: "agent_older", node: "c" },
   ]);
   assert.deepEqual(toleranceWith({ b: {} }).reasons, [{ name: "asynchronous", node: null }]);
   assert.deepEqual(toleranceWith({}).reasons, [{ name: "one_voter", node: null }]);
