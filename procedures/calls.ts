@@ -4,6 +4,7 @@ import {
   type AgentCall,
   type CallFailure,
   callPeer,
+  isError,
   isUnreachable,
   type NodeResult,
 } from "../agent/transport/rpc/calls.ts";
@@ -64,6 +65,15 @@ export function failuresIn(results: readonly NodeResult<unknown>[]): readonly st
   );
 }
 
+/** For a command that would otherwise treat an agent of another version like one that is down. */
+export function refuseOtherVersions(results: readonly NodeResult<unknown>[]): void {
+  const refused = results.filter((one) => "failed" in one && isError(one.failed, "version"));
+  if (refused.length === 0) return;
+  throw new Refusal(`Another version of xenon runs on ${refused.map(({ id }) => id).join(", ")}`, {
+    next: "finish the upgrade",
+  });
+}
+
 export function valuesIn<T>(
   results: readonly NodeResult<T>[],
 ): readonly (T & { readonly id: string })[] {
@@ -91,7 +101,7 @@ export async function callEachMember<M extends MethodName>(
     answers.push({ id, ...answer });
     if ("ok" in answer) continue;
     throw new Refusal(`${failure} on ${id}: ${answer.failed.message}`, {
-      next: `the cluster keeps working; every agent must be running and up to date. ` +
+      next: `the cluster keeps working; every agent must be running. ` +
         `Correct the cause, then run ${retry} again`,
     });
   }

@@ -49,6 +49,6 @@ export function requireAll<T>(
   if (details.length === 0) return valuesIn(results);
   throw new Refusal("No configuration was changed, for the reasons above", {
     details,
-    next: `correct them, and repeat ${retry}; every agent must be running and up to date`,
+    next: `correct them, and repeat ${retry}; every agent must be running`,
   });
 }

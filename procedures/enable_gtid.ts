@@ -6,7 +6,7 @@ import { pollUntil } from "../lib/clock.ts";
 import { formatAddress } from "../lib/text.ts";
 import type { LogPosition } from "../mysql/facts/facts.ts";
 import { type GtidStep, gtidSteps } from "../mysql/plans/plan_gtid_mode.ts";
-import { callPeer } from "../agent/transport/rpc/calls.ts";
+import { callEach, callPeer } from "../agent/transport/rpc/calls.ts";
 import type { MethodCall, MethodName, Result } from "../agent/schemas/methods.ts";
 import type { ChangeReport } from "../agent/schemas/release.ts";
 import { type Cluster, Refusal } from "../agent/transport/rpc/agents.ts";
@@ -18,6 +18,7 @@ import {
 } from "../agent/diagnosis/cluster/topology.ts";
 import { channelSummary } from "../agent/diagnosis/cluster/topology_text.ts";
 import type { Observer, ProcedureClock } from "./ports.ts";
+import { refuseOtherVersions } from "./calls.ts";
 
 export interface EnableGtidRequest {
   /** The servers beside the local one. */
@@ -80,6 +81,9 @@ export class GtidProcedure {
   async #advance(): Promise<GtidResult["kind"]> {
     const { nodes, dryRun } = this.#request;
     const ids = [...new Set([this.#ports.cluster.local, ...nodes])];
+    const { deadlineMs } = this.#request;
+    const probe = { method: "gtid.anonymous", params: {}, deadlineMs } as const;
+    refuseOtherVersions(await callEach(this.#ports.cluster, ids, probe));
     const topology = await collectTopology(ids, (id) => this.#read(id));
     const { servers } = topology;
     const pending = servers.filter(({ server }) => server.gtidMode !== "ON");

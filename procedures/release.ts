@@ -15,7 +15,7 @@ import type {
   StepParams,
 } from "../agent/schemas/release.ts";
 import { type Cluster, Refusal } from "../agent/transport/rpc/agents.ts";
-import { failuresIn, valuesIn } from "./calls.ts";
+import { failuresIn, refuseOtherVersions, valuesIn } from "./calls.ts";
 import { askLocal } from "./gather.ts";
 import type { ProcedureClock } from "./ports.ts";
 import { pauseMsMax } from "../agent/schemas/cluster.ts";
@@ -73,7 +73,6 @@ type MemberInspection = Inspection & { readonly id: string };
 
 /** An interrupted release stays paused until an operator finishes it. */
 const pauseMs = 365 * 86_400_000;
-/** Commands up to 0.6.0 recognize the pause by this text, so it must not change. */
 const pauseReason = 'a release has begun; repeat "xenon cluster release"';
 /** MySQL's limit for a user name, less the suffix. */
 const userCharactersMax = 26;
@@ -98,15 +97,16 @@ class ReleaseRun {
   async run(): Promise<ReleaseResult> {
     const { local } = this.#ports.cluster;
     const { pause } = await askLocal(this.#ports.cluster, this.#request.deadlineMs);
-    const [own] = required(await this.#inspect([local]), "restart it with this version of xenon");
+    const [own] = required(await this.#inspect([local]), "correct that, and repeat the command");
     const members = own?.member?.members ?? own?.released?.plan.members;
     if (members === undefined) return { kind: "no_cluster", node: local };
     const replies = await this.#inspect(members);
+    refuseOtherVersions(replies);
     const inspections = valuesIn(replies);
     const begun = begunPlan(inspections, own?.member?.cluster ?? own?.released?.plan.cluster);
     if (begun === null || !this.#request.force) {
       const lost = begun === null ? "xenon cluster remove" : "--force";
-      required(replies, `start or upgrade that agent; if its host is lost, use ${lost}`);
+      required(replies, `start that agent; if its host is lost, use ${lost}`);
     }
     const ids = inspections.map(({ id }) => id);
     if (inspections.every(({ released }) => released?.finished)) {

@@ -1,9 +1,11 @@
 /** Changes the TLS mode of a running cluster, and distributes its CA. */
+import { statusesOf } from "../agent/diagnosis/cluster/gather.ts";
+import { requireSameVersion } from "../agent/operations/versions.ts";
 import type { Input } from "../agent/schemas/methods.ts";
 import type { TlsMode } from "../agent/schemas/tls.ts";
 import type { Cluster } from "../agent/transport/rpc/agents.ts";
 import { callEach } from "../agent/transport/rpc/calls.ts";
-import { callEachMember } from "./calls.ts";
+import { callEachMember, refuseOtherVersions } from "./calls.ts";
 import { gather } from "./gather.ts";
 import type { Observer } from "./ports.ts";
 
@@ -26,9 +28,12 @@ export async function setTlsMode(
 ): Promise<void> {
   const steps = [["prefer", false], ["prefer", true], [target, false], [target, true]] as const;
   const status = { method: "tls.status", params: {}, deadlineMs } as const;
+  const answers = await callEach(await connect(), ids, status);
+  refuseOtherVersions(answers);
   // Turning TLS off on one node needs all others in "prefer" or "off", which the skipped nodes are.
-  const pending = (await callEach(await connect(), ids, status))
-    .filter((answer) => "failed" in answer || answer.ok.mode !== target).map(({ id }) => id);
+  const pending = answers.filter((answer) => "failed" in answer || answer.ok.mode !== target).map((
+    { id },
+  ) => id);
   for (const [mode, write] of steps) {
     await callEachMember(await connect(), pending, {
       call: { method: "tls.setMode", params: { mode, write }, deadlineMs },
@@ -46,6 +51,7 @@ export async function distributeCa(
   deadlineMs: number,
 ): Promise<{ readonly reached: readonly string[]; readonly missed: readonly string[] }> {
   const { nodes } = await gather(cluster, deadlineMs);
+  requireSameVersion(statusesOf(nodes));
   const reached = nodes.filter((node) => "ok" in node).map(({ id }) => id);
   const step = {
     call: { method: "tls.storeCa", params: ca, deadlineMs },

@@ -6,10 +6,9 @@ import { statusesOf } from "../agent/diagnosis/cluster/gather.ts";
 import { memberNamesOf } from "../agent/diagnosis/cluster/names.ts";
 import { mergeVariables, variableRefusal, type Variables } from "../mysql/sql/cluster_variables.ts";
 import { type Cluster, Refusal } from "../agent/transport/rpc/agents.ts";
-import type { Observer, ProcedureClock } from "./ports.ts";
+import type { ProcedureClock } from "./ports.ts";
 
-/** The event means that some agents neither test nor undo a value. */
-export interface VariablePorts extends Observer<"untested"> {
+export interface VariablePorts {
   readonly cluster: Cluster;
   readonly clock: ProcedureClock;
   /** The deadline of a status call. */
@@ -45,12 +44,12 @@ export async function readClusterVariables(ports: VariablePorts, variables: stri
   }
   throw new Refusal("Cannot read the cluster's variables", {
     details: absent,
-    next: "run the command with the cluster secret, and upgrade older agents",
+    next: "run the command with the cluster secret, after correcting the problems above",
   });
 }
 
 export async function setVariables(
-  { clock, deadlineMs, notify }: VariablePorts,
+  { clock, deadlineMs }: VariablePorts,
   current: ClusterVariables,
   { set, reset = [], dryRun }: {
     readonly set: Variables;
@@ -62,7 +61,7 @@ export async function setVariables(
   const ids = current.members.map(({ id }) => id);
   if (view.cluster === null) refuse(["this host is in no cluster"]);
   if (view.voters.filter((id) => ids.includes(id)).length < view.quorum.q) {
-    refuse(["a majority of the voters must be reachable and up to date", ...current.absent]);
+    refuse(["a majority of the voters must be reachable", ...current.absent]);
   }
   if (reset.length === 0 && !current.primary?.running) {
     refuse(["no primary can validate the values"]);
@@ -88,7 +87,6 @@ export async function setVariables(
   const params = { variables, revision, previous: list.revision, named };
   const call = { method: "variables.write", params, deadlineMs } as const;
   const tried = await tryOnOne(current, call);
-  if (current.members.some(({ hasTrial }) => !hasTrial)) notify("untested");
   const others = await callEachMember(cluster, ids.filter((id) => id !== tried[0]?.id), {
     call,
     failure: "Cannot set the variables",
@@ -138,7 +136,7 @@ async function undoRejected(
   });
 }
 
-/** On a replica if there is one. Returns no member if no running server has an agent that can. */
+/** On a replica if there is one. Returns no member if no server is running. */
 async function tryOnOne(
   { cluster, members, primary, replicating }: ClusterVariables,
   call: AgentCall<"variables.write">,
@@ -147,7 +145,7 @@ async function tryOnOne(
     if (id === primary?.id) return 2;
     return replicating.includes(id) ? 0 : 1;
   };
-  const [first] = members.filter(({ running, hasTrial }) => running !== null && hasTrial)
+  const [first] = members.filter(({ running }) => running !== null)
     .sort((one, other) => rank(one) - rank(other));
   if (first === undefined) return [];
   const params = { ...call.params, trial: true };

@@ -380,7 +380,6 @@ export const impureFiles: readonly string[] = [
   "mysql/client/sessions.ts",
   "mysql/database.ts",
   "mysql/errant/errant_server.ts",
-  "mysql/errant/table_checksums.ts",
   "mysql/facts/client_keys.ts",
   "mysql/facts/inventory.ts",
   "mysql/facts/read_facts.ts",

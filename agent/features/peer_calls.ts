@@ -1,5 +1,8 @@
 /** Calls to another agent, for callers that do not need to know the kind of a failure. */
 import { type AgentCall, callPeer, type Peers } from "../transport/rpc/calls.ts";
+import { createCluster } from "../transport/rpc/agents.ts";
+import { gatherCluster, roundDeadlineMs, statusesOf } from "../diagnosis/cluster/gather.ts";
+import { haveSameVersion } from "../operations/versions.ts";
 import type { MethodName, Result } from "../schemas/methods.ts";
 
 /** Null after any failure. */
@@ -25,6 +28,12 @@ export async function callOrThrow<M extends MethodName>(
 
 export function statusOrNull(peers: Peers, id: string, deadlineMs: number) {
   return callOrNull(peers, id, { method: "node.status", params: {}, deadlineMs });
+}
+
+/** Whether the members that respond run different versions, so that automatic jobs must wait. */
+export async function hasMixedVersions({ peers, self }: { peers: Peers; self: string }) {
+  const { nodes } = await gatherCluster(createCluster(peers, self), roundDeadlineMs);
+  return !haveSameVersion(statusesOf(nodes));
 }
 
 /** Starts a switchover to `id`. Returns why it failed, or null once that node leads. */

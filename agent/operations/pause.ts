@@ -8,7 +8,7 @@ import { hasServingPrimary } from "../diagnosis/cluster/conditions.ts";
 import { type ClusterView, roundDeadlineMs, statusesOf } from "../diagnosis/cluster/gather.ts";
 import { listed, timeOf } from "../diagnosis/cluster/text.ts";
 import { assessCluster, pauseOf } from "../diagnosis/cluster/verdict.ts";
-import { callPeer } from "../transport/rpc/calls.ts";
+import { callPeer, isError } from "../transport/rpc/calls.ts";
 
 export interface PauseOptions {
   /** Milliseconds since 1970. */
@@ -94,6 +94,9 @@ async function refuseDuringRelease(cluster: Cluster, { nodes }: ClusterView): Pr
   const outside = statusesOf(nodes).filter((status) => status.cluster === null);
   await Promise.all(outside.map(async ({ id }) => {
     const answer = await callPeer(cluster, id, call);
+    if ("failed" in answer && isError(answer.failed, "version")) {
+      throw new Refusal(`Cannot resume failovers: ${answer.failed.message}`, { next: repeat });
+    }
     const released = "ok" in answer ? answer.ok.released : null;
     if (released?.finished !== false || released.plan.primary !== id) return;
     throw new Refusal(`Cannot resume failovers: the primary ${id} has left the cluster`, {

@@ -1,7 +1,7 @@
 /** Decides which members a cluster restart includes, in which order, and whether it is safe. */
 import { agentControl } from "../config/agent_control.ts";
 import { isNeverWritable } from "../../raft/election/priority.ts";
-import { callEach, isError } from "../transport/rpc/calls.ts";
+import { callEach } from "../transport/rpc/calls.ts";
 import type {
   ClusterRestartRequest,
   RestartInspection,
@@ -11,7 +11,6 @@ import type { NodeStatus } from "../schemas/status.ts";
 import { type Cluster, Refusal } from "../transport/rpc/agents.ts";
 import {
   canAcknowledge,
-  hasWarning,
   isAcknowledging,
   primaryServesClients,
   receiverRuns,
@@ -23,6 +22,7 @@ import { listed, oneLine } from "../diagnosis/cluster/text.ts";
 import { readRemovals } from "./upgrade_checks.ts";
 import { assessCluster } from "../diagnosis/cluster/verdict.ts";
 import { commands } from "../diagnosis/registry/commands.ts";
+import { requireSameVersion } from "./versions.ts";
 import { continueAloneHint } from "./wait_count.ts";
 
 /** The keys appear in JSON output. */
@@ -58,6 +58,7 @@ export async function planRestart(
     const message = `Cannot restart the cluster without a primary. ${verdict}`;
     throw new Refusal(message, { next: "run xenon why, or xenon mysql restart for one server" });
   }
+  requireSameVersion(statusesOf(gathered.nodes));
   const { members, witness, id: primary } = gathered.view;
   const unknown = request.skip.find((id) => !members.includes(id));
   if (unknown !== undefined) {
@@ -79,7 +80,9 @@ export async function planRestart(
   const warnings = ordered.flatMap(({ id }) => writeOutage(gathered, id, selected) ?? []);
   const nodes = gathered.nodes.filter(({ id }) => included.includes(id));
   refuseIf([
-    ...statusesOf(nodes).filter(mayHaveDiverged).map((one) => describeDivergence(one, unfinished)),
+    ...statusesOf(nodes).filter((one) => one.mayHaveDiverged).map((one) =>
+      describeDivergence(one, unfinished)
+    ),
     ...selected.flatMap((id) =>
       inspections.get(id)?.problems.map((problem) => `${id}: ${problem}`) ?? []
     ),
@@ -113,9 +116,7 @@ async function inspect(
   const answers = await callEach(cluster, ids, call);
   refuseIf(answers.flatMap(({ id, ...answer }) => {
     if ("ok" in answer) return [];
-    return isError(answer.failed, "methodNotFound")
-      ? `${id}: its agent is of an older release: upgrade xenon there first`
-      : `${id}: ${oneLine(answer.failed.message)}; to continue without it, pass --skip ${id}`;
+    return `${id}: ${oneLine(answer.failed.message)}; to continue without it, pass --skip ${id}`;
   }));
   return new Map(answers.flatMap((answer) => "ok" in answer ? [[answer.id, answer.ok]] : []));
 }
@@ -130,11 +131,6 @@ function unfinishedRun(
     .sort((one, other) => other.savedAt - one.savedAt);
   if (last === undefined || last.finished || last.upgrade !== upgrade) return null;
   return date - last.savedAt < continueMs ? last : null;
-}
-
-/** An agent up to 0.7.0 has only the warning, which follows the classification. */
-export function mayHaveDiverged(status: NodeStatus): boolean {
-  return status.mayHaveDiverged ?? hasWarning(status, "diverged");
 }
 
 /** `run` is the restart that has found it. */

@@ -75,7 +75,7 @@ export async function askCandidates(cluster: Cluster, gathered: ClusterView): Pr
   throw new Refusal(`Cannot ask ${leader} for switchover candidates: ${answer.failed.message}`, {
     next: isUnreachable(answer.failed)
       ? "run xenon why, then try again"
-      : "upgrade its agent, or run xenon raft trytoleader on the node to promote",
+      : "run xenon raft trytoleader on the node to promote",
   });
 }
 

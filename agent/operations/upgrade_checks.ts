@@ -1,6 +1,6 @@
 /** Whether applications would still work with an upgraded member as the primary. */
 import { classicHashing } from "../../mysql/objects/kinds.ts";
-import { type CallFailure, callPeer, isError, type Peers } from "../transport/rpc/calls.ts";
+import { callPeer, type Peers } from "../transport/rpc/calls.ts";
 import { describe } from "../diagnosis/registry/finding.ts";
 import { differenceGroups, findingOf } from "../diagnosis/checks/objects.ts";
 import { compareObjects, type MemberReports } from "./objects.ts";
@@ -15,7 +15,7 @@ export async function readRemovals(peers: Peers, primary: string) {
   const call = { method: "restart.removals", params: {}, deadlineMs: removalsMs } as const;
   const answer = await callPeer(peers, primary, call);
   if ("ok" in answer) return answer.ok;
-  const cause = causeOf(answer.failed);
+  const cause = oneLine(answer.failed.message);
   const message = `Cannot check ${primary} for features that later MySQL releases lack: ${cause}`;
   return [{ name: "unknown", message }];
 }
@@ -58,17 +58,11 @@ export async function clientObstacles(
 }
 
 function whyNotCompared(answer: MemberReports[number]): string | null {
-  if ("failed" in answer) return causeOf(answer.failed);
+  if ("failed" in answer) return oneLine(answer.failed.message);
   for (const needed of ["unusable_account", "component"]) {
     const result = answer.ok.results.find(({ kind }) => kind === needed);
-    if (result === undefined) return "its agent has no result yet, or is of an older release";
+    if (result === undefined) return "its agent has no result yet";
     if (result.failure !== null) return oneLine(result.failure);
   }
   return null;
-}
-
-function causeOf(failure: CallFailure): string {
-  return isError(failure, "methodNotFound")
-    ? "its agent is of an older release"
-    : oneLine(failure.message);
 }

@@ -31,7 +31,7 @@ export const pauseParams = v.object({
 
 export const successorsSchema = v.object({
   /** What a client is doing on the primary that would delay a switchover; null if nothing. */
-  busy: v.optional(v.nullable(v.string()), null),
+  busy: v.nullable(v.string()),
   /** The scheduled events that are running on the primary. */
   events: v.exactOptional(v.array(v.object({ session: v.number(), name: v.string() }))),
   /** The best candidate first. */
@@ -41,9 +41,9 @@ export const successorsSchema = v.object({
       /** Transactions that the replica must apply first. */
       unapplied: v.number(),
       /** The time that takes; 0 until its apply rate is known. */
-      unappliedMs: v.optional(v.number(), 0),
-      priority: v.optional(v.number(), 100),
-      zone: v.optional(v.string(), ""),
+      unappliedMs: v.number(),
+      priority: v.number(),
+      zone: v.string(),
       /** Why a switchover to it would fail; null if nothing blocks it. */
       refused: refusal,
     })),
@@ -138,7 +138,7 @@ export const changeParams = v.variant("kind", [
 
 export const changedSchema = v.object({ sentences: lines });
 
-/** What a node reports about itself. The optional fields are missing from older agents. */
+/** What a node reports about itself. */
 export const introductionSchema = v.object({
   id: v.string(),
   member: v.string(),
@@ -146,45 +146,46 @@ export const introductionSchema = v.object({
   /** The member IDs, without a leaving one; empty outside a cluster. */
   members: v.array(v.string()),
   /** The idle members among them. */
-  idle: v.optional(v.array(v.string()), []),
+  idle: v.array(v.string()),
   /** It is configured never to vote. */
-  superIdle: v.optional(v.boolean(), false),
+  superIdle: v.boolean(),
   /** It is configured never to accept writes. */
-  takesNoWrites: v.optional(v.boolean(), false),
+  takesNoWrites: v.boolean(),
   /** It has an incomplete bootstrap. */
   founding: v.boolean(),
   witness: v.boolean(),
   held: v.string(),
   /** Its gtid_purged. */
-  purged: v.optional(v.string(), ""),
+  purged: v.string(),
   /** Why its MySQL cannot be a member. */
   problems: v.array(v.string()),
   /**
    * The problems that a running primary may keep during an adoption, until a switchover and
    * restart.
    */
-  needRestart: v.optional(v.array(v.string())),
-  /** Its [raft] priority. Agents up to 0.2.0 omit it, and do not support adoption either. */
-  priority: v.optional(v.number()),
+  needRestart: v.array(v.string()),
+  /** Its [raft] priority. */
+  priority: v.number(),
   /** From its member list. */
   adoptedPrimary: v.optional(v.string()),
   /** Its agent has not polled MySQL yet. */
-  starting: v.optional(v.boolean(), false),
-  config: v.optional(v.object({
+  starting: v.boolean(),
+  config: v.object({
     /** "10.0.0.100/24"; empty without a virtual IP. */
     vip: v.string(),
     heartbeatMs: v.number(),
     electionMs: v.number(),
-    /** Omitted without a virtual IP, and by versions up to 0.3.0. */
+    /** Omitted without a virtual IP. */
     vipLeaseMs: v.optional(v.number()),
-    /** Empty for none. Omitted without a virtual IP, and by versions up to 0.7.0. */
+    /** Empty for none. Omitted without a virtual IP. */
     readAddress: v.optional(v.string()),
     /** The agent's listen address if that is on loopback; otherwise empty. */
     listensLocally: v.string(),
     /** The configuration file has changes that the agent does not use yet. */
     outdated: v.boolean(),
-    hostName: v.optional(v.pipe(v.string(), v.maxLength(255))),
-  })),
+    hostName: v.pipe(v.string(), v.maxLength(255)),
+  }),
+  /** Absent on a witness, and while MySQL does not respond. */
   server: v.optional(v.object({
     uuid: v.string(),
     serverId: v.number(),
@@ -196,9 +197,9 @@ export const introductionSchema = v.object({
 
 export type NodeInfo = DeepReadonly<v.InferOutput<typeof introductionSchema>>;
 
-export type ConfigFingerprint = NonNullable<NodeInfo["config"]>;
+export type ConfigFingerprint = NodeInfo["config"];
 
-export const admitParams = v.object({ existing: v.optional(v.boolean(), false) });
+export const admitParams = v.object({ existing: v.boolean() });
 
 /** The released key of the listen address is `door`. */
 export const admissionSchema = v.pipe(
@@ -267,7 +268,7 @@ export const visitSchema = v.object({
 
 // The properties that nodes report for the compatibility checks in agent/diagnosis/checks/members.ts.
 
-/** Older agents omit the optional parts. */
+/** The parts that are absent are not compared. */
 export interface Fingerprint {
   readonly id: string;
   readonly witness?: boolean | undefined;

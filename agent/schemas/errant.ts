@@ -43,9 +43,3 @@ export const clearParams = v.object({ gtids, forced: v.boolean() });
 /** `errant.tables`, called on the primary and the replica. */
 export const tablesParams = v.object({ names: v.array(v.string()), all: v.boolean() });
 export const tablesSchema = v.array(table);
-
-/** `errant.checksum`, called on both. It returns null while it runs, and is polled with the same `id`. */
-export const checksumParams = v.object({ id: v.string(), table, after: gtids, lock: v.boolean() });
-export const checksumSchema = v.nullable(
-  v.object({ checksum: v.string(), definition: v.string(), executed: gtids, tookMs: v.number() }),
-);

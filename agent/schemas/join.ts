@@ -34,7 +34,7 @@ export const grantSchema = v.object({
   ca: v.nullable(v.object({ cert: v.string(), key: v.nullable(v.string()) })),
   members: v.array(v.string()),
   /** The issuer's clock, in milliseconds since 1970. */
-  date: v.optional(v.number()),
+  date: v.number(),
 });
 
 export type Grant = v.InferOutput<typeof grantSchema>;

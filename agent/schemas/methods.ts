@@ -150,7 +150,6 @@ export const methods = {
 
   "cluster.examine": read(none, proofSchema),
   "cluster.survey": read(none, renamed(cluster.failoverInventorySchema)),
-  // Not a parameter of cluster.add, because an older agent would ignore it and make the change.
   "cluster.planAdd": internal(cluster.addParams, renamed(cluster.addPlanSchema)),
   "cluster.add": admin(cluster.addParams, report),
   "cluster.addIdle": admin(cluster.nodesParams, report),
@@ -203,8 +202,6 @@ export const methods = {
 
   "errant.report": read(errant.reportParams, errant.reportSchema),
   "errant.tables": read(errant.tablesParams, errant.tablesSchema),
-  "errant.checksum": inspect(errant.checksumParams, errant.checksumSchema),
-  "errant.unlock": inspect(none, none),
   "errant.commit": change(errant.commitParams, errant.commitSchema),
   "errant.clear": change(errant.clearParams, errant.reportSchema),
 
@@ -303,13 +300,11 @@ export function accessOf(name: string): MethodAccess {
   return isMethod(name) ? methods[name] : { role: "admin", changes: true, confidential: true };
 }
 
-/** A checksum with a lock changes no data, but blocks writes to the table. */
 export function isChange(method: string, params: unknown): boolean {
   // Every run of doctor may ask whether the configuration could be edited.
   if (method === "node.configure" && isRecord(params) && params.write === false) {
     return !isRecord(params.files) || Object.keys(params.files).length > 0;
   }
   if (method === "mysql.prestop" && isRecord(params)) return params.pid !== mysql.noProcess;
-  return accessOf(method).changes ||
-    (method === "errant.checksum" && isRecord(params) && params.lock === true);
+  return accessOf(method).changes;
 }

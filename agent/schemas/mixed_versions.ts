@@ -45,6 +45,12 @@ const betweenVersions: ReadonlySet<string> = new Set<MethodName>([
   "jobs.list",
   "standby.position",
   "token.sync",
+  // A forced promotion of a standby, and the end of the old site's writes after it.
+  "site.promote",
+  "site.saved",
+  "site.demote",
+  // `cluster follow` makes this call to the other site after its first change.
+  "copy.offer",
   // Health checks.
   "node.checkup",
   "node.probeLinks",

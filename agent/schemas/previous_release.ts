@@ -65,3 +65,6 @@ export function withWaitingBackup(
     },
   };
 }
+
+/** Its `cluster follow` cannot decode the `copy.offer` of another site without these. */
+export const offerFields = { dataBytes: 0 };

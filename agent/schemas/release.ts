@@ -25,7 +25,7 @@ export const releaseRecordSchema = v.object({
   /** `Durable.member` of the state that the release wrote. The record is ignored if the state differs. */
   member: v.string(),
   finished: v.boolean(),
-  /** The voters when this node left. Version 0.3.0 does not record them. */
+  /** The voters when this node left. A record that 0.3.0 stored lacks them. */
   voters: v.exactOptional(v.array(v.string())),
   /** This node had the read address when it left, and keeps it. */
   keepsReadAddress: v.exactOptional(v.boolean()),

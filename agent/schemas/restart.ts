@@ -46,8 +46,6 @@ export const progressSchema = v.object({
   upgrade: v.boolean(),
   remaining: ids,
   restarted: ids,
-  /** The members that had not diverged when this job stopped their servers. Agents of 0.8.0 read it. */
-  consistent: v.exactOptional(ids),
   /** Another member restarts in its own job, and the coordinator's server within this one. */
   current: v.nullable(v.union([
     v.object({ node: v.string(), job: v.number() }),

@@ -48,7 +48,7 @@ export const sentSchema = v.variant("state", [
     waitsFor: v.exactOptional(message),
     blocks: v.exactOptional(message),
   }),
-  v.object({ state: v.literal("done"), bytes: count, checksums: v.exactOptional(v.string()) }),
+  v.object({ state: v.literal("done"), bytes: count, checksums: v.string() }),
   v.object({
     state: v.literal("failed"),
     because: message,

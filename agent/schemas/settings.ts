@@ -27,7 +27,7 @@ const revision = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
 export const readParams = v.object({
   refresh: v.optional(v.boolean(), false),
-  /** A refresh also reports the values of these. Since 0.6.0. */
+  /** A refresh also reports the values of these. */
   names: v.optional(v.array(v.string())),
 });
 
@@ -56,8 +56,6 @@ export const memberVariablesSchema = v.object({
   problems: variables,
   /** Those of them whose value the server has undone, and does not try again. */
   undone: v.exactOptional(v.array(v.string())),
-  /** Absent from an agent that ignores `trial`. */
-  hasTrial: v.exactOptional(v.boolean()),
 });
 
 export type MemberVariables = v.InferOutput<typeof memberVariablesSchema>;

@@ -207,6 +207,7 @@ export const recordParams = v.object({
 
 export const upstreamResultParams = v.object({
   ...summarySchema.entries,
+  /** Absent if the job continues an old checkpoint. */
   startedAt: v.exactOptional(count),
 });
 

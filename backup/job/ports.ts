@@ -54,8 +54,10 @@ export interface ClusterState {
   /** The voters and the votes that an election needs; 0 outside a cluster. */
   readonly voters: readonly string[];
   readonly quorum: number;
-  /** The lowest wait count with which the primary continues. Agents up to 0.7.0 do not lower it. */
+  /** The lowest wait count with which the primary continues. Absent without a primary. */
   readonly lowestCount?: number | undefined;
+  /** The agents that respond run different versions. */
+  readonly hasMixedVersions?: boolean;
   /** Commits wait for this node, and `Host.suspendWrites` would end that. */
   readonly suspendable?: boolean;
 }
@@ -101,12 +103,11 @@ export interface Host {
   cluster(from: string | null): Promise<ClusterState>;
   /** Size of a donor's data files; null if it does not report it. */
   dataBytes(donor: string, control: CopyControl): Promise<number | null>;
-  /** Null if the donor does not report them. */
+  /** Null for the empty donor of `cluster follow --erase`, like `inventory`. */
   fixedSettings(donor: string): Promise<FixedSettings | null>;
-  /** Null if the donor's agent is too old to report it. */
   inventory(donor: string, control: CopyControl): Promise<Inventory | null>;
-  /** The donor's packed `TableList`; null if its agent is too old to report it. */
-  donorTables(donor: string, control: CopyControl): Promise<string | null>;
+  /** The donor's packed `TableList`. */
+  donorTables(donor: string, control: CopyControl): Promise<string>;
   /** Throws `DamagedPages` if a page checksum is wrong. Tells the result to the member that it is about. */
   checkPages(files: CheckedFiles, control: CopyControl): Promise<void>;
   /** Inspects the local server after it has started on the new data. */

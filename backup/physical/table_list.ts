@@ -77,11 +77,11 @@ export function unpackTableList(packed: string): TableList {
 
 export interface Comparison {
   readonly donor: string;
-  /** The donor's packed list from before the copy; null if its agent is too old to report it. */
+  /** The donor's packed list from before the copy; null if a resumed job has not stored it. */
   readonly before: string | null;
   readonly copy: TableList;
   /** Reads the donor's packed list again. */
-  readonly readAgain: () => Promise<string | null>;
+  readonly readAgain: () => Promise<string>;
   readonly report: (message: string) => void;
 }
 
@@ -89,7 +89,7 @@ export interface Comparison {
 export async function compareTables(comparison: Comparison): Promise<void> {
   const { donor, copy, readAgain, report } = comparison;
   if (comparison.before === null) {
-    return report(`warning: the tables were not compared with ${donor}: upgrade xenon there`);
+    return report(`warning: the tables were not compared with ${donor}: its list was not stored`);
   }
   let before = unpackTableList(comparison.before);
   const isCut = (list: TableList) =>
@@ -100,8 +100,7 @@ export async function compareTables(comparison: Comparison): Promise<void> {
   }
   let missing = without(before, copy);
   if (missing.length > 0) {
-    const again = await readAgain();
-    if (again !== null) missing = unchanged(missing, without(before, unpackTableList(again)));
+    missing = unchanged(missing, without(before, unpackTableList(await readAgain())));
   }
   if (missing.length > 0) {
     throw new Error(

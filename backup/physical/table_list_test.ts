@@ -12,7 +12,7 @@ async function compare(before: TableList | null, copy: TableList, after = before
     donor: "b:1",
     before: before && packTableList(before),
     copy,
-    readAgain: () => Promise.resolve(after && packTableList(after)),
+    readAgain: () => Promise.resolve(packTableList(after ?? [])),
     report: (line) => void lines.push(line),
   });
   return lines.join("\n");
@@ -40,7 +40,7 @@ Deno.test("DDL on one table does not excuse another", async () => {
   await assert.rejects(compare(shop, schema("shop"), after), /lacks table shop\.a of/);
 });
 
-Deno.test("an older donor, and one with too many tables, cause a warning", async () => {
+Deno.test("a lost list, and a donor with too many tables, cause a warning", async () => {
   assert.match(await compare(null, shop), /^warning: the tables were not compared/);
   const many = Array.from({ length: 100_000 }, (_, n) => `["table", "shop", "t${n}"]`);
   assert.match(await compare([...schema("shop"), ...many], shop), /^warning: only the schemas/);

@@ -16,6 +16,10 @@ export function clusterProblems(
 ): readonly string[] {
   const problems: string[] = [];
   const { members, voters, quorum } = cluster;
+  // Another donor or a new primary would refuse its calls after this server has stopped.
+  if (cluster.hasMixedVersions) {
+    problems.push("The members run different versions of xenon: finish the upgrade");
+  }
   if (local.role === "LEADER" || cluster.leader?.id === host.self) {
     problems.push(
       `This node is the primary: run "xenon cluster switchover" first`,

@@ -27,7 +27,17 @@ Deno.test("neither --force nor an automatic rebuild copies a MyISAM table by clo
   }
 });
 
-Deno.test("data from a donor with an older agent is checked after the copy and rolled back", async () => {
+Deno.test("not even --force stops the server while the members run different versions", async () => {
+  const node = new FakeNode();
+  node.cluster = { ...node.cluster, hasMixedVersions: true };
+  await assert.rejects(
+    rebuildServer(optionsOf(node), taskOf().task, { ...rebuildRequest, force: true }),
+    /nothing was changed: .*finish the upgrade/,
+  );
+  assert.ok(!node.calls.includes("stopServer"));
+});
+
+Deno.test("tables that changed after the preflight are checked in the copy, and rolled back", async () => {
   for (
     const [inspection, said] of [
       [{ inventory: myisam, unreadable: [] }, /shop\.a`b \(MyISAM\)/],
@@ -36,7 +46,6 @@ Deno.test("data from a donor with an older agent is checked after the copy and r
     ] as const
   ) {
     const node = new FakeNode();
-    node.donorInventory = null;
     node.inspection = inspection;
     await assert.rejects(rebuildServer(optionsOf(node), taskOf().task, rebuildRequest), said);
     assert.deepEqual(Object.fromEntries(node.disk.files), oldFiles);

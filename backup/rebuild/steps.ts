@@ -57,7 +57,7 @@ export async function replace(
   checkpoint: RebuildCheckpoint,
   { method, tables, onStopped }: {
     readonly method: CopyMethod;
-    readonly tables: string | null;
+    readonly tables: string;
     readonly onStopped: () => Promise<void> | undefined;
   },
 ): Promise<string> {
@@ -103,10 +103,10 @@ export async function replace(
 async function makeWork(
   { options: { directories } }: Run,
   at: RebuildCheckpoint,
-  tables: string | null,
+  tables: string,
 ): Promise<void> {
   await directories.make(workOf(at), at.owner);
-  if (tables !== null) await directories.write(tablesFile(at), tables, at.owner);
+  await directories.write(tablesFile(at), tables, at.owner);
 }
 
 function tablesFile(checkpoint: RebuildCheckpoint): string {
@@ -407,7 +407,7 @@ async function listAgain({ options: { host, ticker }, task }: Run, donor: string
   }
 }
 
-/** The donor's tables may have changed since the preflight, and older agents do not report them. */
+/** The donor's tables may have changed since the preflight. */
 async function refuseIncomplete(host: Host, { method, donor }: RebuildCheckpoint): Promise<void> {
   const { inventory, unreadable } = await host.inspect();
   const unreadableNames = abbreviateNames(unreadable);

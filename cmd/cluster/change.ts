@@ -145,11 +145,7 @@ async function runChange(
     if (stopped !== null) return stopped;
   }
   const request = { ...options, deadlineMs: changeDeadlineMs(context) };
-  // An older agent would silently ignore --primary, but it rejects the dry run, so ask that first.
-  if (dryRun || options.primary !== undefined) {
-    const plan = await showAddPlan(cluster, { ...request, params: paramsOf(request) });
-    if (dryRun) return plan;
-  }
+  if (dryRun) return await showAddPlan(cluster, { ...request, params: paramsOf(request) });
   if (kind === "remove" && !options.yes) await confirmRemoval(cluster, nodes, context);
   const change = { ...options, verb: kind, limitMs: waitMs(context) };
   const wasMember = kind === "add" && await isInStartedCluster(cluster);
@@ -311,7 +307,7 @@ async function showAddPlan(
     params,
     deadlineMs,
     action: "plan the change",
-    next: "use the same xenon version as the local agent",
+    next: checkStatus,
   });
   const { report, obstacles } = answer;
   const printed = joinLines(report.map(withoutControls)) +

@@ -57,12 +57,12 @@ interface Place {
   readonly slow?: boolean;
   /** The survivor has priority 0, and another node may or may not take over from it. */
   readonly handsOn?: "soon" | "never";
-  /** The survivor runs an older version. */
-  readonly outdated?: boolean;
+  /** The survivor refuses the survey. */
+  readonly refuses?: boolean;
 }
 
 async function failover(words: string, place: Place = {}) {
-  const { inventory, typed = null, leads = false, outdated = false, stopped = false } = place;
+  const { inventory, typed = null, leads = false, refuses = false, stopped = false } = place;
   const { slow = false, handsOn } = place;
   const node: FakeNode = {
     kind: "up",
@@ -105,8 +105,8 @@ async function failover(words: string, place: Place = {}) {
         return Promise.resolve({ ok: encodeKeys(result) });
       }
       if (question.method !== "cluster.survey") return fake.call(endpoint, question, deadline);
-      if (outdated) {
-        return Promise.resolve(errorResult("refused", "no method cluster.survey"));
+      if (refuses) {
+        return Promise.resolve(errorResult("refused", "it is in no cluster"));
       }
       if (!stopped || started()) return fake.call(endpoint, question, deadline);
       return Promise.resolve({ ok: { ...lost, refused: dead } });
@@ -248,8 +248,8 @@ Deno.test("each rejection of cluster failover names the next command", async () 
       /is the primary; next: switch over without data loss: xenon cluster switchover --to/,
     ],
     [
-      { outdated: true },
-      /Cannot get a failover plan .*: no method cluster.survey; next: .* this version of xenon/,
+      { refuses: true },
+      /Cannot get a failover plan .*: it is in no cluster; next: check that it is a member/,
     ],
     [
       { inventory: { refused: ahead } },

@@ -54,8 +54,6 @@ export async function variablePorts(context: CommandContext): Promise<VariablePo
     clock: env,
     queryMs: queryDeadlineMs(context),
     deadlineMs: changeDeadlineMs(context),
-    notify: () =>
-      env.report("Warning: agents up to 0.5.0 neither test nor undo a value that breaks logins"),
   };
 }
 

@@ -81,14 +81,18 @@ Deno.test("a dry run asks for the current values, and shows a member that differ
   assert.match(stdout, new RegExp(`${second}, ${leader} [ |]*1 `));
 });
 
-Deno.test("join --yes takes the primary's variables unless an older member would change", async () => {
+Deno.test("join --yes takes the primary's variables unless an existing member would change", async () => {
   const zone = (time_zone: string) => ({ running: { time_zone } });
   for (
-    const [yes, older, writes] of [[true, "UTC", 3], [false, "UTC", 0], [true, "CET", 0]] as const
+    const [yes, existing, writes] of [[true, "UTC", 3], [false, "UTC", 0], [
+      true,
+      "CET",
+      0,
+    ]] as const
   ) {
     const { context, sent } = clusterOf({
       [first]: zone("SYSTEM"),
-      [second]: zone(older),
+      [second]: zone(existing),
       [leader]: zone("UTC"),
     });
     assert.equal(await offerVariables(context, { joined: [first], yes }), writes > 0);

@@ -4,6 +4,8 @@ import { parseEndpoint } from "../../agent/config/endpoint.ts";
 import { tokenPattern } from "../../agent/schemas/auth.ts";
 import { askJobs, callOrRefuse } from "../../procedures/calls.ts";
 import { gatherWithLeader } from "../../procedures/gather.ts";
+import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
+import { requireSameVersion } from "../../agent/operations/versions.ts";
 import { assessCluster } from "../../agent/diagnosis/cluster/verdict.ts";
 import { whyNoPassword } from "../../mysql/accounts/replication_account.ts";
 import { sslModes, verifiesServer } from "../../mysql/client/transport.ts";
@@ -37,7 +39,9 @@ export const followCommand = command({
     const address = tokenFile === undefined ? serverAddress(source) : parseNode(source);
     const transport = transportOf(options);
     const site = await readSiteAccess(context.env, options);
-    const primary = await openPrimary(context);
+    const { primary, statuses } = await openPrimary(context);
+    // The job may have to rebuild the replicas, after it has replaced the primary's data.
+    requireSameVersion(statuses);
     const password = await context.env.readSecret(
       path === undefined ? { kind: "prompt" } : { kind: "file", path },
       "--password-file",
@@ -169,7 +173,7 @@ export const promoteCommand = command({
       )
       .addOption(outputOption()),
   async run(context, { force, dryRun, forgetOldSite }) {
-    const primary = await openPrimary(context);
+    const { primary } = await openPrimary(context);
     if (forgetOldSite) {
       await callOrRefuse(primary, {
         method: "site.forget",
@@ -233,10 +237,10 @@ async function promote(
   }
 }
 
-/** The cluster, with its primary as the agent to call. */
+/** The cluster, with its primary as the agent to call, and the statuses of the members. */
 async function openPrimary(
   context: CommandContext,
-): Promise<Cluster> {
+) {
   const cluster = await openCluster(context);
   const gathered = await gatherWithLeader(cluster, changeDeadlineMs(context));
   if (gathered.view?.role !== "LEADER") {
@@ -245,5 +249,6 @@ async function openPrimary(
       { next: "run xenon why" },
     );
   }
-  return { ...cluster, local: gathered.view.id };
+  const primary: Cluster = { ...cluster, local: gathered.view.id };
+  return { primary, statuses: statusesOf(gathered.nodes) };
 }

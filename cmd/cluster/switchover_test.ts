@@ -12,10 +12,12 @@ import type { Cluster, Services } from "../ports.ts";
 import { run } from "../program.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
-const able = (id: string) => ({ id, unapplied: 0, refused: null });
+const policy = { unappliedMs: 0, priority: 100, zone: "" };
+const able = (id: string) => ({ id, unapplied: 0, ...policy, refused: null });
 const behind = {
   id: second,
   unapplied: 30_000,
+  ...policy,
   refused: {
     sentence: `${second} has 30000 transactions to apply`,
     reasons: [{ name: "successor_behind" }],
@@ -63,13 +65,10 @@ async function switchover(words: string, place: Place = {}) {
     answers: {
       "raft.orderSwitchover": { date: Date.UTC(2026, 6, 31, 15, 58), order: null },
       "raft.cancelSwitchover": { cancelled: null },
-      "raft.successors": { successors },
+      "raft.successors": { busy: null, successors },
       "node.checkup": {
         date: 0,
-        findings: (place.findings ?? []).map((finding) => ({
-          restart: false,
-          ...finding as object,
-        })),
+        findings: (place.findings ?? []).map((one) => ({ restart: false, ...one as object })),
         variables: {},
         destination: null,
         canClone: true,
@@ -95,7 +94,7 @@ async function switchover(words: string, place: Place = {}) {
         return Promise.resolve({ failed: { kind: "unreachable", message: "connection reset" } });
       }
       if (question.method === "raft.successors" && outdated.length > 0) {
-        return Promise.resolve({ ok: { successors: outdated.shift() } });
+        return Promise.resolve({ ok: { busy: null, successors: outdated.shift() } });
       }
       if (question.method.startsWith("warm.") && !place.warming) {
         return Promise.resolve({

@@ -5,7 +5,8 @@ import type { VerifyReport, VerifySummary } from "../../agent/schemas/verify.ts"
 import { askJobs, valuesIn } from "../../procedures/calls.ts";
 import { gather } from "../../procedures/gather.ts";
 import { createCluster } from "../../agent/transport/rpc/agents.ts";
-import type { Gathered } from "../../agent/diagnosis/cluster/gather.ts";
+import { type Gathered, statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
+import { requireSameVersion } from "../../agent/operations/versions.ts";
 import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 import { primaryOf } from "../../agent/operations/verify/members.ts";
 import { onlyCopyAdvice } from "../../agent/operations/verify/only_copy.ts";
@@ -129,6 +130,7 @@ async function chooseJob(
   const action = (["resume", "last", "cancel"] as const).find((flag) => options[flag]) ?? "start";
   const last = await lastJob(cluster, gathered);
   const submit = async (node: string, resume: number | null) => {
+    requireSameVersion(statusesOf(gathered.nodes));
     const request = { tables, nodes, maxLagMs, resume, ...upstream && { upstream } };
     const agent = createCluster(cluster, node);
     return { node, number: await startJob(agent, { kind: "verify", request }, context) };

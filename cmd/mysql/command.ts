@@ -80,7 +80,7 @@ export async function mysqlStatus(cluster: Cluster, deadlineMs: number): Promise
   return { table: { header: ["Fact", "Value"], rows }, value, exact };
 }
 
-const next = "run the same xenon version on all hosts";
+const next = "check xenon cluster status";
 
 /** Newest first. */
 export async function showRewound(cluster: Cluster, deadlineMs: number): Promise<Output> {

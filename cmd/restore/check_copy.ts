@@ -41,8 +41,7 @@ export async function checkCopy(
     checkTargets(request, answer.ok);
     return warnings;
   }
-  const reason = isError(answer.failed, "methodNotFound")
-    ? "it runs an older xenon"
-    : answer.failed.message;
+  if (isError(answer.failed, "version")) throw new Error(answer.failed.message);
+  const reason = answer.failed.message;
   return [...warnings, `the names on ${primary.id} are checked only after the restore: ${reason}`];
 }

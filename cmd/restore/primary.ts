@@ -14,7 +14,7 @@ import { newPassword } from "../../mysql/accounts/new_password.ts";
 import { Connection } from "../../mysql/client/client.ts";
 import { quoteAccount } from "../../mysql/sql/quote.ts";
 import { findConfig, readConfig } from "../lookup.ts";
-import { hasWarning, isDelayed } from "../../agent/diagnosis/cluster/conditions.ts";
+import { hasWarning } from "../../agent/diagnosis/cluster/conditions.ts";
 import { changeDeadlineMs, queryDeadlineMs } from "../calls/connect.ts";
 import { CommandError } from "../exit.ts";
 import type { Cluster, CommandContext, Screen } from "../ports.ts";
@@ -150,9 +150,8 @@ export const whileAllVotersLag: LagRule = (replicas) => {
   return voting.every(lags) ? voting : [];
 };
 
-/** Agents up to 0.6.0 report a delay only if nothing else prevents a promotion. */
 export const whileAnyLags: LagRule = (replicas) =>
-  replicas.filter((replica) => lags(replica) && !replica.mysql.delaySeconds && !isDelayed(replica));
+  replicas.filter((replica) => lags(replica) && !replica.mysql.delaySeconds);
 
 /** Returns a function that shows a line of progress, and waits for lagging replicas. */
 export function throttled(

@@ -25,7 +25,6 @@ Deno.test("an undo waits for a lagging replica, unless that is delayed or stoppe
   const mysql = { ...statusOf(replica).mysql, applierRunning: true, secondsBehind: "60" };
   await assert.rejects(pace({ mysql }), /it waits/);
   await pace({ mysql: { ...mysql, applierRunning: false } });
-  await pace({ mysql, ineligible: { message: "", reasons: [{ name: "replica_delayed" }] } });
   const disabled = { message: "", reasons: [{ name: "disabled" }] };
   await assert.rejects(pace({ mysql, ineligible: disabled }), /it waits/);
   await pace({ mysql: { ...mysql, delaySeconds: 3_600 }, ineligible: disabled });

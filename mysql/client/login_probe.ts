@@ -33,11 +33,11 @@ export type LoginProbeResult =
     readonly reason: DatabaseErrorKind;
     /** The MySQL error number, or 0. */
     readonly errorNumber: number;
-    /** Such as ENOTFOUND. Older agents do not report it. */
+    /** Such as ENOTFOUND. */
     readonly code?: string | undefined;
     /** Where and why, with MySQL's text and no password. */
     readonly because: string;
-    /** Only the why. Older agents do not report it. */
+    /** Only the why, if the error is from MySQL or the connection. */
     readonly detail?: string | undefined;
     /** The TCP connection was accepted. */
     readonly connected: boolean;

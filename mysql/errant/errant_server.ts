@@ -14,7 +14,8 @@ import { StatementRunner } from "../operations/statement_runner.ts";
 import { findLocalCommits, type LocalCommits } from "./local_commits.ts";
 import { type FoundTransaction, type LogSearch, searchLog } from "./log_search.ts";
 import type { LogPosition } from "../facts/facts.ts";
-import { TableChecksums } from "./table_checksums.ts";
+import { affectedTables } from "./affected_tables.ts";
+import type { TableName } from "../verify/table.ts";
 import { ownedOf } from "../facts/poll.ts";
 import type { Statement } from "../plans/plan.ts";
 
@@ -34,12 +35,18 @@ const bulkSessions = 8;
 const batchStatements = 300;
 
 export class ErrantServer {
-  readonly checksums: TableChecksums;
   readonly #parts: ErrantServerParts;
 
   constructor(parts: ErrantServerParts) {
     this.#parts = parts;
-    this.checksums = new TableChecksums(parts.sessions);
+  }
+
+  /** See `affectedTables`. */
+  tables(names: readonly string[], all: boolean): Promise<readonly TableName[]> {
+    return this.#parts.sessions.withFresh((connection) => {
+      const query = (sql: string) => connection.query(sql, { deadlineMs: readMs });
+      return affectedTables(query, names, all);
+    });
   }
 
   /**

@@ -17,7 +17,7 @@ export async function equalSmallTables(
   // This only waits for lagging replicas.
   await startSnapshots(comparison, ({ executed }) => executed);
   const servers = [comparison.primary, ...comparison.replicas.map(({ server }) => server)];
-  // An older agent lacks the method. Other errors repeat in `compareTable`, which names the table.
+  // An error repeats in `compareTable`, which names the table.
   const results = await Promise.all(
     servers.map((server) => server.digests({ tables }).catch(() => [])),
   );

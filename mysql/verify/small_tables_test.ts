@@ -21,7 +21,7 @@ const faults: Record<string, (server: FakeComparedServer) => unknown> = {
   "has another value": ({ rows }) => rows.set(1, -1),
   "has another definition": (server) => server.table = altered({ full: "2" }),
   "lacks it": (server) => server.table = null,
-  "fails": (server) => server.digests = () => Promise.reject(new Error("unknown method")),
+  "fails": (server) => server.digests = () => Promise.reject(new Error("the query timed out")),
 };
 for (const [fault, inject] of Object.entries(faults)) {
   Deno.test(`a small table is not proven equal if one server ${fault}`, async () => {

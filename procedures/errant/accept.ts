@@ -4,6 +4,7 @@ import { minus } from "../../agent/schemas/errant_record.ts";
 import type { NodeStatus } from "../../agent/schemas/status.ts";
 import { differenceLabels } from "../../agent/operations/verify/report.ts";
 import { remoteServer } from "../../agent/operations/verify/remote_server.ts";
+import { requireSameVersion } from "../../agent/operations/versions.ts";
 import { plural } from "../../lib/text.ts";
 import { countIn } from "../../mysql/gtid.ts";
 import { compareTable, type Comparison } from "../../mysql/verify/compare_table.ts";
@@ -35,6 +36,7 @@ const stalledMs = 10_000;
 /** Returns what was done, and throws unless the replica is eligible afterwards. Safe to repeat. */
 export async function accept(request: Acceptance): Promise<readonly string[]> {
   const { cluster, replica: { id }, primary, force } = request;
+  requireSameVersion([request.replica, ...primary ? [primary] : []]);
   const report = await askReport(cluster, id);
   if (report.classes.length === 0) return [`${id} has no errant transactions`];
   const pair = primary === null || primary.id === id ? null : { ...request, primary };
@@ -100,8 +102,7 @@ async function verify(pair: Pair, report: ErrantReport, done: readonly string[])
     throw new Refusal(`${id} stays ineligible: ${reason}`, { details: done, next: others });
   }
   const tables = await tablesOf(pair, report);
-  const upgraded = pair.primary.suspect !== undefined && pair.replica.suspect !== undefined;
-  const differing = await (upgraded ? compare : compareWithOlder)(pair, tables);
+  const differing = await compare(pair, tables);
   if (differing.length === 0) {
     const names = report.scope === "all" ? "" : `: ${tables.map(tableLabel).join(", ")}`;
     return `Checksums match the primary's for ${plural(tables.length, "table")}${names}`;
@@ -147,30 +148,6 @@ async function compare(pair: Pair, tables: readonly TableName[]): Promise<string
       lines.push(`${tableLabel(table)}: ${differenceLabels[found.kind]}`);
       break;
     }
-  }
-  return lines;
-}
-
-/** During an upgrade. An older agent can only read whole tables, so a write counts as a difference. */
-async function compareWithOlder(pair: Pair, tables: readonly TableName[]): Promise<string[]> {
-  const { cluster, clock, primary, replica } = pair;
-  const checksum = async (node: string, table: TableName, after: string) => {
-    const params = { table, after, lock: false, id: JSON.stringify([table, clock.date()]) };
-    const action = `read the checksum of ${tableLabel(table)}`;
-    for (;;) {
-      const result = await ask(cluster, node, { method: "errant.checksum", params, action });
-      if (result !== null) return result;
-    }
-  };
-  const lines: string[] = [];
-  for (const table of tables) {
-    const theirs = await checksum(primary.id, table, "");
-    const ours = await checksum(replica.id, table, theirs.executed);
-    // Different MySQL versions print the same definition differently.
-    const redefined = primary.mysql.version === replica.mysql.version &&
-      theirs.definition !== ours.definition;
-    if (theirs.checksum === ours.checksum && !redefined) continue;
-    lines.push(`${tableLabel(table)}: it differs, or is being written to (upgrade both agents)`);
   }
   return lines;
 }

@@ -7,14 +7,13 @@ import type { Cluster } from "../../agent/transport/rpc/agents.ts";
 /** An agent answers every call within 30 s. */
 const deadlineMs = 35_000;
 
-/** Throws if the agent is unreachable, rejects the call, or is too old to know the method. */
+/** Throws if the agent is unreachable or rejects the call. */
 export async function ask<M extends MethodName>(
   cluster: Cluster,
   node: string,
   { action, ...call }: MethodCall<M> & { readonly action: string },
 ): Promise<Result<M>> {
-  const next =
-    "check with xenon cluster status that it is healthy and runs this version, then retry";
+  const next = "check with xenon cluster status that it is healthy, then retry";
   return await callOrRefuse(cluster, {
     ...call,
     node,

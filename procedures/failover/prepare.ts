@@ -85,8 +85,7 @@ async function inventoryFrom(
     params: {},
     deadlineMs: inventoryMs,
     action: `get a failover plan from ${to}`,
-    next:
-      "check that it is a member and runs this version of xenon, then retry. If the error names " +
+    next: "check that it is a member, then retry. If the error names " +
       `another member, correct that one${isOutage ? giveUp : ""}`,
   });
 }

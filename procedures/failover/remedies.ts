@@ -2,7 +2,7 @@
 import { agentControl } from "../../agent/config/agent_control.ts";
 import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
 import { assessMember } from "../../agent/diagnosis/cluster/assessment.ts";
-import { canStand, isCrashing, mayAcceptWrites } from "../../agent/diagnosis/cluster/conditions.ts";
+import { canStand, mayAcceptWrites } from "../../agent/diagnosis/cluster/conditions.ts";
 import {
   type ClusterView,
   type Gathered,
@@ -68,19 +68,16 @@ export function failoverRemedy(
   if (name === "cluster_led") return remedyWithLeader(cluster, node, to);
   if (mayAcceptWrites(cluster)) return primaryMayRun;
   if (node === to) {
-    // An agent up to 0.4.0 names no alternative.
-    const other = alternative ??
-      others.find((status) => canStand(status) && !isCrashing(status))?.id;
-    if (other === undefined && (reason === "gtids_reset" || reason === "binlog_closed")) {
+    if (alternative === undefined && (reason === "gtids_reset" || reason === "binlog_closed")) {
       return "bring back another member. Only if all are permanently lost and powered off, give up " +
         `their later writes and start a new cluster on ${to}: ${agentControl().stop} && ` +
         `xenon cluster leave --force && ${agentControl().startAndWait} && xenon cluster add ${to} --alone`;
     }
     const own = statusesOf(cluster.nodes).find(({ id }) => id === to);
-    if (other === undefined && own?.mysqld.awaitsLeader) return startForPlan(to);
-    return other === undefined
+    if (alternative === undefined && own?.mysqld.awaitsLeader) return startForPlan(to);
+    return alternative === undefined
       ? `${repair(cluster, to, reason)}; then retry`
-      : `promote another node: xenon cluster failover --to ${other}`;
+      : `promote another node: xenon cluster failover --to ${alternative}`;
   }
   const stands = others.every((status) => status.id !== node || canStand(status));
   const lossless = name === "survivor_ahead" && stands

@@ -14,8 +14,6 @@ interface Layout {
 }
 
 const name = "min-acknowledgements";
-/** Agents up to 0.7.0 lack the setting, and behave like this. */
-const defaultMinimum = 1;
 
 /** Returns whether the setting has changed. */
 export async function chooseMinimum(joining: Joining, { ids, isPair }: Layout): Promise<boolean> {
@@ -61,7 +59,7 @@ async function setMinimum(joining: Joining, all: readonly string[], minimum: num
 async function hostsWithout({ cluster, limits }: Joining, ids: readonly string[], minimum: number) {
   const call = { method: "node.settings", params: {}, deadlineMs: limits.probeMs } as const;
   const matching = valuesIn(await callEach(cluster, ids, call)).filter(({ settings }) =>
-    (settings.find(({ key }) => key === name)?.value ?? defaultMinimum) === minimum
+    settings.find(({ key }) => key === name)?.value === minimum
   );
   return ids.filter((id) => !matching.some((host) => host.id === id));
 }

@@ -88,7 +88,7 @@ export async function redeem(
     const next = redemptionAdvice(cause, token, clock);
     throw new Refusal(`Cannot join through ${token.issuer}`, { cause, next });
   });
-  const { ca, date: theirs = date() } = grant;
+  const { ca, date: theirs } = grant;
   if (ca === null || Math.abs(theirs - date()) < clockDifferenceMsMax) return grant;
   throw new Refusal(
     `The time on ${token.issuer} is ${new Date(theirs).toISOString()}, far from ${clock}`,

@@ -8,8 +8,9 @@ import { waitUntil } from "../gather.ts";
 import { memberNamed } from "../members.ts";
 import { useClusterLogin } from "./configure.ts";
 import { copyData, isEmptyServer, needsCopy, readServers } from "./data.ts";
+import { callEach } from "../../agent/transport/rpc/calls.ts";
+import { refuseOtherVersions } from "../calls.ts";
 import { enableAgent, prepareHost } from "./host.ts";
-import { requireSameVersion } from "../../agent/operations/versions.ts";
 import {
   enterCluster,
   formCluster,
@@ -122,7 +123,9 @@ async function needsPreparation(joining: Joining, { view }: Gathered): Promise<b
 /** Everything that must be settled before the agent starts. */
 async function prepare(joining: Joining, { nodes, view }: Gathered): Promise<void> {
   const { request: { discardData }, progress, settings: { values }, clock } = joining;
-  requireSameVersion(statusesOf(nodes));
+  const probe = { method: "join.status", params: {}, deadlineMs: joining.limits.probeMs } as const;
+  const responding = statusesOf(nodes).map(({ id }) => id);
+  refuseOtherVersions(await callEach(joining.cluster, responding, probe));
   const own = await joining.system.readReplication();
   const ids = view.cluster === null ? [view.id] : statusesOf(nodes).map(({ id }) => id);
   const others = await readServers(joining, ids.filter((id) => id !== own.id));

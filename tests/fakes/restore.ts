@@ -1,6 +1,7 @@
 /** A backup and an empty host in temporary directories, for restore tests. */
 import { createHash } from "node:crypto";
 import { type Inspection, plainInventory } from "../../backup/physical/inventory.ts";
+import { packTableList } from "../../backup/physical/table_list.ts";
 import { encodeManifest, type Manifest } from "../../backup/local/manifest.ts";
 import type { ClusterState, Host, JobTask, LocalNode } from "../../backup/job/ports.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
@@ -105,7 +106,7 @@ export class RestoreFixture implements Disposable {
       checkPages: () => this.checkPages(),
       fixedSettings: () => Promise.resolve(null),
       inventory: () => Promise.resolve(null),
-      donorTables: () => Promise.resolve(null),
+      donorTables: () => Promise.resolve(packTableList([])),
       tables: () => Promise.resolve([]),
       forgetShutdown: () => Promise.resolve(void (this.isShutDown = false)),
       inspect: () => Promise.resolve(this.inspection),

@@ -27,5 +27,4 @@ Deno.test("a clone leaves TLS to the server unless it is required or disabled", 
 Deno.test("a donor needs a max_allowed_packet of 2 MB", () => {
   assert.match(packetProblems("db2", { packetBytes: 2 ** 20 }).join(), /1048576 on the donor db2/);
   assert.deepEqual(packetProblems("db2", { packetBytes: 2 ** 21 }), []);
-  assert.deepEqual(packetProblems("db2", {}), []);
 });

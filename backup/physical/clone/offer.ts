@@ -10,15 +10,13 @@ export const offerSchema = v.object({
   pageSize: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   dataFilePath: name,
   characterSet: name,
-  /** character_set_filesystem; null if an older agent does not report it. */
-  fileNameCharacterSet: v.optional(v.nullable(name), null),
+  /** character_set_filesystem. */
+  fileNameCharacterSet: name,
   collation: name,
-  /** max_allowed_packet. Agents up to 0.7.0 do not report it. */
-  packetBytes: v.exactOptional(v.number()),
+  /** max_allowed_packet. */
+  packetBytes: v.number(),
   /** The libraries of all active plugins. The recipient needs each of them. */
   libraries: v.pipe(v.array(name), v.maxLength(100)),
-  /** Always 0. Agents up to 0.4.0 require the key, but do not use it. */
-  dataBytes: v.pipe(v.number(), v.minValue(0)),
 });
 
 export type CloneOffer = Readonly<v.InferOutput<typeof offerSchema>>;
@@ -56,11 +54,10 @@ export function readOffer(
     pageSize: integer(settings, "page_size"),
     dataFilePath: text(settings, "data_file_path"),
     characterSet: text(settings, "character_set"),
-    fileNameCharacterSet: text(settings, "file_name_character_set", "") || null,
+    fileNameCharacterSet: text(settings, "file_name_character_set"),
     collation: text(settings, "collation"),
     packetBytes: integer(settings, "packet_bytes"),
     libraries: rowsOf(rows.libraries).map((row) => text(row, "file_name")),
-    dataBytes: 0,
   };
 }
 
@@ -95,7 +92,7 @@ export function packetProblems(
   donor: string,
   { packetBytes }: Pick<CloneOffer, "packetBytes">,
 ): readonly string[] {
-  if (packetBytes === undefined || packetBytes >= packetBytesMin) return [];
+  if (packetBytes >= packetBytesMin) return [];
   return [
     `max_allowed_packet is ${packetBytes} on the donor ${donor}, and a clone needs ${packetBytesMin}: ` +
     "run SET PERSIST max_allowed_packet = 67108864 there",

@@ -78,7 +78,6 @@ export async function startScratchServer(scratch: ScratchOptions): Promise<Tempo
 
 /** The server's own data is discarded, so durability is turned off. */
 export function recipientOptions(offer: CloneOffer, donor: string): readonly string[] {
-  const { fileNameCharacterSet } = offer;
   // Loading a plugin twice is an error.
   const libraries = [...new Set(["mysql_clone.so", ...offer.libraries])];
   return [
@@ -87,7 +86,7 @@ export function recipientOptions(offer: CloneOffer, donor: string): readonly str
     `--innodb-page-size=${offer.pageSize}`,
     `--innodb-data-file-path=${withoutDirectories(offer.dataFilePath)}`,
     `--character-set-server=${offer.characterSet}`,
-    ...fileNameCharacterSet === null ? [] : [`--character-set-filesystem=${fileNameCharacterSet}`],
+    `--character-set-filesystem=${offer.fileNameCharacterSet}`,
     `--collation-server=${offer.collation}`,
     "--innodb-doublewrite=OFF",
     "--innodb-flush-log-at-trx-commit=0",

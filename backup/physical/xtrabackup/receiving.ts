@@ -7,7 +7,6 @@ import { freeBytes } from "../../../mysql/server/server_directories.ts";
 import type { Copied, CopyControl, CopyRequest } from "../copy_method.ts";
 import { chownTree, sizeOf } from "../../files/trees.ts";
 import { killOrphans } from "../../temporary/orphan_processes.ts";
-import { isMyisamFile } from "../table_files.ts";
 import { tableFilesIn, unverifiedFiles } from "./table_checksums.ts";
 import { toolVersionIn } from "./sending.ts";
 import {
@@ -60,11 +59,10 @@ export class Receiving {
     }
     const position = readPosition(await read(positionFileName));
     const info = await read(infoFileNames[1]);
-    // An agent up to 0.5.0 passes on the options of its host, and does not list its tables.
     if (/^partial = Y$/m.test(info)) {
       throw new Error(
-        "The copy is a partial backup: upgrade xenon on the donor, and check that [backup] " +
-          "xtrabackup-bindir has no script that adds options",
+        "The copy is a partial backup: check that [backup] xtrabackup-bindir on the donor " +
+          "has no script that adds options",
       );
     }
     const recorded = readInfo(info).gtidSet;
@@ -78,17 +76,10 @@ export class Receiving {
 
   async compare(
     target: string,
-    checksums: string | undefined,
+    checksums: string,
     { report, signal }: CopyControl,
   ): Promise<readonly string[]> {
     const files = await tableFilesIn(target);
-    if (checksums === undefined) {
-      if (files.length > 0) {
-        report("warning: the tables outside InnoDB were not compared: upgrade xenon on the donor");
-      }
-      // With a MyISAM table, which every 5.7 server has, the tool has locked all tables.
-      return files.some(isMyisamFile) ? [] : files;
-    }
     const unverified = await unverifiedFiles(target, checksums, signal);
     if (files.length > 0 && unverified.length === 0) {
       report("Verified: the copied tables outside InnoDB have the donor's rows");

@@ -42,7 +42,7 @@ class Files implements Disposable {
     }
   }
 
-  async unverified(checksums?: string): Promise<string> {
+  async unverified(checksums: string): Promise<string> {
     const control = { signal, report() {}, progress() {} };
     const paths = await new Receiving("").compare(`${this.#root}/copy`, checksums, control);
     return paths.join(" ").replaceAll("db/", "");
@@ -79,14 +79,6 @@ Deno.test("a written table is verified under a lock that completes its file", as
     files.append("donor", "a.ARZ", "m.MYD", "m.MYI");
     assert.equal(await files.unverified(await files.checksums.afterCopy()), expected);
   }
-});
-
-Deno.test("a donor that sends no checksums is accepted only if its tool has locked", async () => {
-  using files = new Files();
-  files.append("copy", "a.ARZ");
-  assert.equal(await files.unverified(), "a.ARZ");
-  files.append("copy", "m.MYD");
-  assert.equal(await files.unverified(), "");
 });
 
 Deno.test("a file is related to its table despite encoding and partitions", () => {

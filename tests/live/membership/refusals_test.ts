@@ -4,10 +4,12 @@ import manifest from "../../../package.json" with { type: "json" };
 import { type Listener, serveHttp } from "../../../agent/transport/http/server.ts";
 import { readSecretFile } from "../../../agent/credentials/secrets.ts";
 import { createHandler } from "../../../agent/transport/rpc/handler.ts";
+import type { NodeInfo } from "../../../agent/schemas/cluster.ts";
 import { RpcError } from "../../../agent/schemas/rpc.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { describeResult } from "../../../lib/process.ts";
+import { nodeInfoOf, replicationOf } from "../../fakes/node_info.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { naming } from "../support/reports.ts";
 
@@ -195,7 +197,7 @@ async function wrongPassword(cluster: Cluster, founder: ClusterNode): Promise<vo
 
 async function unwillingNode(cluster: Cluster, { founder, fresh }: Asked): Promise<void> {
   const before = [founder.state(), fresh.state()].map(bootstrapOf);
-  const unwilling = await startUnwilling(cluster.directory);
+  const unwilling = await startUnwilling(cluster.directory, founder);
   const id = `127.0.0.1:${unwilling.endpoint.port}`;
   try {
     const result = await founder.xenon(["cluster", "add", `${fresh.id},${id}`]);
@@ -255,9 +257,11 @@ function bootstrapOf(state: string): unknown {
   return [durable.founding, durable.membership];
 }
 
-/** An agent that presents itself as a witness and then refuses every protocol step. */
-async function startUnwilling(directory: string): Promise<Listener> {
+/** An agent that passes the checks, and then refuses every protocol step. */
+async function startUnwilling(directory: string, founder: ClusterNode): Promise<Listener> {
   let self = "127.0.0.1:1";
+  const { config } = await founder.call("node.introduce") as NodeInfo;
+  const introduce = () => nodeInfoOf(self, { member: crypto.randomUUID(), config });
   const onFault = (error: unknown): never => {
     throw error;
   };
@@ -275,7 +279,11 @@ async function startUnwilling(directory: string): Promise<Listener> {
     },
     clusterId: () => null,
     methods: {
-      "node.introduce": () => Promise.resolve(introductionOf(self)),
+      "node.introduce": () => Promise.resolve(introduce()),
+      "node.replication": () => Promise.resolve(replicationOf(introduce())),
+      "node.ping": () => Promise.resolve({}),
+      "node.admit": () => Promise.resolve({ host: "127.0.0.1", port: 1, user: null, door: null }),
+      "node.visit": () => Promise.resolve({ sights: [] }),
       "raft.message": () => Promise.reject(new RpcError("refused", "not today")),
     },
     onFault,
@@ -284,19 +292,4 @@ async function startUnwilling(directory: string): Promise<Listener> {
   const server = await serveHttp({ host: "127.0.0.1", port: 0, handler, onFault });
   self = `127.0.0.1:${server.endpoint.port}`;
   return server;
-}
-
-function introductionOf(id: string) {
-  return {
-    id,
-    member: crypto.randomUUID(),
-    cluster: null,
-    members: [],
-    founding: false,
-    // Two witnesses would be refused before the bootstrap begins, so it claims to have a server.
-    witness: false,
-    held: "",
-    purged: "",
-    problems: [],
-  };
 }

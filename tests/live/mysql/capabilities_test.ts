@@ -23,10 +23,10 @@ const offer = {
   pageSize: 16_384,
   dataFilePath: "ibdata1:12M:autoextend",
   characterSet: "utf8mb4",
-  fileNameCharacterSet: null,
+  fileNameCharacterSet: "binary",
   collation: "utf8mb4_0900_ai_ci",
   libraries: [],
-  dataBytes: 0,
+  packetBytes: 2 ** 26,
 };
 
 Deno.test({

@@ -8,8 +8,6 @@ import { assertSameData } from "../../../sandbox/safety.ts";
 import { succeeded } from "../../../lib/process.ts";
 import { program } from "../../lab/checkout.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
-import { skippable } from "../../programs.ts";
-import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
 
 const dataDirectories: Readonly<Record<string, (node: ClusterNode) => Promise<void>>> = {
   empty: (node) => node.erase(),
@@ -63,33 +61,25 @@ Deno.test("rebuildme on a new host works, or prints the command that does", asyn
       await test.step(name, () => addHost(cluster, state, isAddedFirst));
     }
   }
-  const keeps = "a member of 0.7.0 keeps the state in a relative directory";
-  await test.step({
-    ...skippable(keeps, await whyReleaseMissing("0.7.0")),
-    fn: () => moveStart(cluster),
-  });
+  await test.step("a member keeps the state in a relative directory", () => moveStart(cluster));
 });
 
 async function moveStart(cluster: Cluster): Promise<void> {
   const { replica: node } = await cluster.roles();
   const [earlier, other] = ["earlier", "other"].map((name) => `${cluster.directory}/${name}`);
   const relative = basename(node.stateDirectory);
-  const start = (directory = "", xenon = program) =>
-    node.startAgent(["env", "-C", directory, ...xenon]);
+  const start = (directory = "") => node.startAgent(["env", "-C", directory, ...program]);
   const isMember = async () => {
     await node.waitForStatus(({ role, mysql }) => role === "FOLLOWER" && mysql.receiverRunning);
     await cluster.waitHealthy();
     assert.ok(!existsSync(`${other}/${relative}/state.json`));
     await node.stopAgent("SIGTERM");
   };
-  const released = await releasedProgram("0.7.0");
   await node.stopAgent("SIGTERM");
   for (const directory of [earlier, other]) Deno.mkdirSync(directory!);
   Deno.renameSync(node.stateDirectory, `${earlier}/${relative}`);
   const config = Deno.readTextFileSync(node.configPath);
   Deno.writeTextFileSync(node.configPath, config.replace(node.stateDirectory, relative));
-  await start(earlier, released);
-  await isMember();
 
   // Nothing on the host leads to that directory yet.
   await start(other);

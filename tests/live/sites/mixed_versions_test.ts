@@ -1,8 +1,7 @@
-/** A site of xenon 0.4.0 with a backup repository, beside a site of this version. */
+/** A site of the previous release beside a site of this version. */
 import assert from "node:assert/strict";
-import { program } from "../../lab/checkout.ts";
+import { previousRelease } from "../../../agent/schemas/previous_release.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
-import { tableChecksums } from "../../../sandbox/safety.ts";
 import {
   assertSitesAgree,
   followArguments,
@@ -14,97 +13,64 @@ import {
 import { startCluster } from "../../lab/start_cluster.ts";
 import { requireTls } from "../../lab/tls.ts";
 import { skippable } from "../../programs.ts";
-import {
-  repositorySection,
-  restoreOn,
-  untilArchived,
-  untilBackups,
-} from "../recovery/repository_steps.ts";
-import { TemporaryDirectory } from "../support/lab.ts";
 import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
 import { expectCommand, runSteps, waitForWriteOn } from "./steps.ts";
 
 interface Sites {
-  /** Its commands stay those of 0.4.0 after its agent is upgraded. */
-  readonly old: Cluster;
-  readonly current: Cluster;
-  readonly repository: string;
+  readonly upstream: Cluster;
+  readonly standby: Cluster;
 }
 
-Deno.test({
-  ...skippable("standbys and repositories work with 0.4.0", await whyReleaseMissing("0.4.0")),
-  async fn(test) {
-    using repository = new TemporaryDirectory();
-    await using old = await startCluster({
-      size: 1,
-      program: await releasedProgram("0.4.0"),
-      prepare: requireTls("prefer"),
-      edit: (config) => config + repositorySection(repository.path),
-    });
-    await using current = await startEmptySite({ size: 1, prepare: requireTls() });
-    const primary = await old.waitForPrimary();
-    await untilBackups(primary, 1);
-    assert.equal(formatOf(repository.path), 2);
-    await primary.sql(...standbyAccountSql);
-    await runSteps(test, { old, current, repository: repository.path }, {
-      "this version follows 0.4.0": underWrites(old, () => follow(current, old)),
-      "this version takes over": underWrites(current, () => promote(current)),
-      "0.4.0 follows this version": underWrites(current, () => follow(old, current)),
-      "0.4.0 takes over": underWrites(old, () => promote(old)),
-      "0.4.0 becomes a standby again": underWrites(current, () => promote(current)),
-      "that standby is upgraded and keeps following": underWrites(current, () => upgrade(old)),
-      "this version restores the old backup with the archive of both": restoreOldBackup,
-      "0.4.0 restores a new backup": restoreNewBackup,
-    });
-  },
-});
-
-/** Afterwards, `writable` must take the writes, and both sites must have all of them. */
-function underWrites(writable: Cluster, action: () => Promise<unknown>) {
-  return async ({ old, current }: Sites) => {
-    const nodes = [...old.nodes, ...current.nodes];
-    writeEverywhere(old, nodes);
-    await action();
-    await waitForWriteOn(writable, old);
-    await assertSitesAgree(old, writable, nodes);
-  };
-}
-
-async function follow(standby: Cluster, upstream: Cluster): Promise<void> {
-  await expectCommand(standby, await followArguments(standby, upstream), {
-    output: /read-only standby of/,
+for (const old of ["upstream", "standby"] as const) {
+  const name = `sites work together while the ${old} runs ${previousRelease}`;
+  Deno.test({
+    ...skippable(name, await whyReleaseMissing(previousRelease)),
+    async fn(test) {
+      const program = await releasedProgram(previousRelease);
+      const optionsOf = (site: typeof old) => ({
+        size: 1,
+        prepare: requireTls(),
+        ...site === old && { program },
+      });
+      await using upstream = await startCluster(optionsOf("upstream"));
+      await using standby = await startEmptySite(optionsOf("standby"));
+      await (await upstream.waitForPrimary()).sql(...standbyAccountSql);
+      await runSteps(test, { upstream, standby }, {
+        "the standby follows, and reports its lag": follow,
+        "a planned promotion is refused, and changes nothing": refusePromotion,
+        "a forced promotion stops the writes of the old site": promoteByForce,
+      });
+    },
   });
 }
 
-async function promote(standby: Cluster): Promise<void> {
-  await expectCommand(standby, ["cluster", "promote"], { output: /has every transaction/ });
+async function follow({ upstream, standby }: Sites): Promise<void> {
+  const nodes = [...upstream.nodes, ...standby.nodes];
+  writeEverywhere(upstream, nodes);
+  await waitForWriteOn(upstream, upstream);
+  await expectCommand(standby, await followArguments(standby, upstream), {
+    output: /read-only standby of/,
+  });
+  await (await waitForLeader(standby)).waitForStatus(({ upstream }) =>
+    upstream?.channel?.state === "replicating" && upstream.channel.lagSeconds !== null
+  );
+  await assertSitesAgree(upstream, upstream, nodes);
 }
 
-async function upgrade(site: Cluster): Promise<void> {
-  const node = await waitForLeader(site);
-  await untilArchived(node);
-  await node.stopAgent("SIGTERM");
-  await node.startAgent(program);
-  await waitForLeader(site);
+async function refusePromotion({ upstream, standby }: Sites): Promise<void> {
+  const nodes = [...upstream.nodes, ...standby.nodes];
+  writeEverywhere(upstream, nodes);
+  await expectCommand(standby, ["cluster", "promote"], { code: 1, output: /finish the upgrade/ });
+  await waitForWriteOn(upstream, upstream);
+  await assertSitesAgree(upstream, upstream, nodes);
 }
 
-async function restoreOldBackup({ old, current, repository }: Sites): Promise<void> {
-  const { overview } = await untilArchived(await waitForLeader(old));
-  assert.equal(overview?.backups.length, 1);
-  const primary = await current.waitForPrimary();
-  const { checksums } = await restoreOn(primary, "--latest", "--repository", repository);
-  assert.deepEqual(checksums, await tableChecksums(primary));
-}
-
-async function restoreNewBackup({ old, repository }: Sites): Promise<void> {
-  const node = await waitForLeader(old);
-  await node.xenonOk("backup", "now");
-  await untilBackups(node, 2);
-  await untilArchived(node);
-  assert.equal(formatOf(repository), 2);
-  assert.deepEqual((await restoreOn(node, "--latest")).checksums, await tableChecksums(node));
-}
-
-function formatOf(repository: string): number {
-  return JSON.parse(Deno.readTextFileSync(`${repository}/repository.json`)).format;
+async function promoteByForce({ upstream, standby }: Sites): Promise<void> {
+  const former = await waitForLeader(upstream);
+  await former.stopAgent("SIGKILL");
+  await expectCommand(standby, ["cluster", "promote", "--force"], { output: /Promoted by force/ });
+  await (await standby.waitForPrimary()).sql("CREATE DATABASE promoted");
+  await former.startAgent();
+  await former.waitForStatus(({ readOnly }) => readOnly?.replacedBy);
+  await assert.rejects(former.sql("CREATE DATABASE lost"), /read-only/);
 }

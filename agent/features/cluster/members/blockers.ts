@@ -10,7 +10,7 @@ export const rebuildFirst = 'rebuild it first with "xenon mysql rebuildme"';
 
 /** Also names the nodes whose operators may have corrected the configuration without a reload. */
 export function refusal(nodes: readonly NodeInfo[], reason: readonly string[]): AddResult {
-  const outdated = nodes.filter(({ config }) => config?.outdated).map(({ id }) =>
+  const outdated = nodes.filter(({ config }) => config.outdated).map(({ id }) =>
     `${id} has configuration changes that are not in effect: run xenon config reload there`
   );
   return { kind: "refused", reason: [...reason, ...outdated] };
@@ -40,7 +40,7 @@ export function* bootstrapBlockers(self: string, nodes: readonly NodeInfo[]): It
   yield* serverProblems(nodes.map((node) => {
     return {
       ...node,
-      problems: node.problems.filter((problem) => !node.needRestart?.includes(problem)),
+      problems: node.problems.filter((problem) => !node.needRestart.includes(problem)),
     };
   }));
 }

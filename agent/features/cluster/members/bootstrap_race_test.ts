@@ -7,6 +7,7 @@ import { start, step } from "../../../../raft/step.ts";
 import { freshDurable, type NodeId } from "../../../../raft/model/types.ts";
 import { addMembers } from "./formation.ts";
 import type { AddOptions, AddResult } from "./add_request.ts";
+import { nodeInfoOf, replicationOf } from "../../../../tests/fakes/node_info.ts";
 import type { NodeInfo } from "../../../schemas/cluster.ts";
 import { decodeEnvelope, encodeEnvelope } from "../../../schemas/raft.ts";
 
@@ -68,6 +69,8 @@ class Nodes {
           await Promise.resolve();
           if (id === this.away && method !== "node.introduce") return silent;
           if (method === "node.introduce") return { ok: this.#introduce(id) };
+          if (method === "node.replication") return { ok: replicationOf(this.#introduce(id)) };
+          if (method === "adoption.step") return { ok: {} };
           const decoded = decodeEnvelope(params);
           assert.ok(decoded.kind === "decoded");
           const message = this.hears(id, decoded.envelope);
@@ -119,21 +122,11 @@ class Nodes {
 
   #introduce(id: string): NodeInfo {
     const { membership, bootstrap: founding } = this.state(id).durable;
-    return {
-      id,
-      member: id,
+    return nodeInfoOf(id, {
       cluster: membership?.cluster ?? null,
       members: membership?.members.map((member) => member.id) ?? [],
-      idle: [],
-      superIdle: false,
-      takesNoWrites: false,
       founding: founding !== null,
-      witness: false,
-      held: "",
-      purged: "",
-      problems: [],
-      starting: false,
-    };
+    });
   }
 }
 

@@ -72,7 +72,7 @@ export async function reserveAndStore(
     epoch: 1,
     members: nodes.map(memberOf),
     ...adoptedPrimary === undefined ? {} : { adoptedPrimary },
-    ...nodes.every(({ priority }) => priority !== undefined) ? { ownAccounts: true } : {},
+    ownAccounts: true,
   };
   const store = { kind: "bootstrapStore", membership, begun: begun !== undefined } as const;
   const stored = await sendLocalFirst(options, ids, store);

@@ -229,7 +229,6 @@ export class FailoverCalls {
     const message = { kind: "override", membership: list, before: { term, epoch } } as const;
     // If this node refuses the list, no other node stores it.
     await this.#store([protocol.id], message);
-    // An older agent refuses this, and learns of its eviction from a heartbeat.
     await this.#askEach(excluded, message);
     try {
       await this.#store(idsOf(list).filter((id) => id !== protocol.id), message);

@@ -4,27 +4,9 @@ import { addMembers } from "./formation.ts";
 import { joinIdle } from "./admission.ts";
 import type { AddOptions } from "./add_request.ts";
 import type { NodeInfo } from "../../../schemas/cluster.ts";
+import { nodeInfoOf, replicationOf } from "../../../../tests/fakes/node_info.ts";
 
 const uuid = "aaaaaaaa-0000-4000-8000-000000000001";
-
-function introduction(id: string, change: Partial<NodeInfo> = {}): NodeInfo {
-  return {
-    id,
-    member: id,
-    cluster: null,
-    members: [],
-    idle: [],
-    superIdle: false,
-    takesNoWrites: false,
-    founding: false,
-    witness: false,
-    held: "",
-    purged: "",
-    problems: [],
-    starting: false,
-    ...change,
-  };
-}
 
 /** The first node is the local one; the others answer with their node info. */
 function options(
@@ -37,7 +19,12 @@ function options(
     leader: () => leader?.id ?? "",
     nodeInfo: () => self,
     peers: {
-      call: (id) => Promise.resolve({ ok: others.find((node) => node.id === id) }),
+      call(id, { method }) {
+        const node = [self, ...others].find((node) => node.id === id);
+        return Promise.resolve({
+          ok: node && method === "node.replication" ? replicationOf(node) : node,
+        });
+      },
     },
     deliverLocally: () => Promise.reject(new Error("no bootstrap is expected")),
     checkNodes: () => Promise.resolve([]),
@@ -47,38 +34,36 @@ function options(
   };
 }
 
-const lacks = new RegExp(
-  `b:1 lacks ${uuid}:1-5, which a:1 has purged: .*"xenon mysql rebuildme"`,
-);
+const lacks = new RegExp(`b:1 lacks ${uuid}:1-5, which .*a:1 .*"xenon mysql rebuildme`);
 
 Deno.test("a node that lacks purged transactions is refused before it joins", async () => {
   const member = { cluster: "c", members: ["a:1"], held: `${uuid}:1-9`, purged: `${uuid}:1-5` };
-  const self = introduction("a:1", member);
-  const formed = await addMembers(options([self, introduction("b:1")]), ["b:1"]);
+  const self = nodeInfoOf("a:1", member);
+  const formed = await addMembers(options([self, nodeInfoOf("b:1")]), ["b:1"]);
   assert.ok(formed.kind === "refused");
   assert.match(formed.reason.join(), lacks);
-  const copied = introduction("b:1", { held: `${uuid}:1-7`, purged: `${uuid}:1-7` });
+  const copied = nodeInfoOf("b:1", { held: `${uuid}:1-7`, purged: `${uuid}:1-7` });
   assert.equal((await addMembers(options([self, copied]), ["b:1"])).kind, "join");
 });
 
 Deno.test("a copy is not called errant while the primary's server is down", async () => {
-  const self = introduction("a:1", { cluster: "c", members: ["a:1"] });
-  const copied = introduction("b:1", { held: `${uuid}:1-7` });
+  const self = nodeInfoOf("a:1", { cluster: "c", members: ["a:1"] });
+  const copied = nodeInfoOf("b:1", { held: `${uuid}:1-7` });
   const formed = await addMembers(options([self, copied]), ["b:1"]);
   assert.ok(formed.kind === "refused");
   assert.match(formed.reason.join(), /no running primary/);
 });
 
 Deno.test("a removed member is added again, even if the local list still has it", async () => {
-  const self = introduction("a:1", { cluster: "c", members: ["a:1", "b:1", "l:1"] });
-  const leader = introduction("l:1", { cluster: "c", members: ["a:1", "l:1"] });
-  const removed = introduction("b:1", { cluster: "c" });
+  const self = nodeInfoOf("a:1", { cluster: "c", members: ["a:1", "b:1", "l:1"] });
+  const leader = nodeInfoOf("l:1", { cluster: "c", members: ["a:1", "l:1"] });
+  const removed = nodeInfoOf("b:1", { cluster: "c" });
   const formed = await addMembers(options([self, removed, leader], leader), ["b:1"]);
   assert.deepEqual(formed, { kind: "join", newNodes: [removed] });
   assert.equal((await addMembers(options([self, removed]), ["b:1"])).kind, "done");
 });
 
-const witness = (id: string) => introduction(id, { witness: true });
+const witness = (id: string) => nodeInfoOf(id, { witness: true });
 
 Deno.test("a witness can join two servers, or together with the second, but not one", async () => {
   const joins = async (members: readonly NodeInfo[], ...others: readonly NodeInfo[]) => {
@@ -93,8 +78,8 @@ Deno.test("a witness can join two servers, or together with the second, but not 
     );
     return formed.kind === "refused" ? formed.reason.join() : formed.kind;
   };
-  const a = introduction("a:1");
-  const b = introduction("b:1");
+  const a = nodeInfoOf("a:1");
+  const b = nodeInfoOf("b:1");
   const w = witness("w:1");
   assert.equal(await joins([a, b], w), "join");
   assert.equal(await joins([a], b, w), "join");
@@ -105,23 +90,23 @@ Deno.test("a witness can join two servers, or together with the second, but not 
 });
 
 Deno.test("a witness is refused as an idle node", async () => {
-  const self = introduction("a:1", { cluster: "c", members: ["a:1", "b:1"] });
-  const formed = await joinIdle(options([self, introduction("b:1"), witness("w:1")]), ["w:1"]);
+  const self = nodeInfoOf("a:1", { cluster: "c", members: ["a:1", "b:1"] });
+  const formed = await joinIdle(options([self, nodeInfoOf("b:1"), witness("w:1")]), ["w:1"]);
   assert.ok(formed.kind === "refused");
   assert.match(formed.reason.join(), /no MySQL that could replicate/);
 });
 
 Deno.test("a bootstrap is refused if one node could never catch up", async () => {
-  const self = introduction("a:1", { held: `${uuid}:1-9`, purged: `${uuid}:1-5` });
-  const formed = await addMembers(options([self, introduction("b:1")]), ["b:1"]);
+  const self = nodeInfoOf("a:1", { held: `${uuid}:1-9`, purged: `${uuid}:1-5` });
+  const formed = await addMembers(options([self, nodeInfoOf("b:1")]), ["b:1"]);
   assert.ok(formed.kind === "refused");
   assert.match(formed.reason.join(), lacks);
 });
 
 Deno.test("a node whose agent has just started is asked again until it has polled MySQL", async () => {
-  const self = introduction("a:1", { cluster: "c", members: ["a:1"] });
+  const self = nodeInfoOf("a:1", { cluster: "c", members: ["a:1"] });
   const unseen = { starting: true, problems: ["its MySQL is unknown"] };
-  const answers = [introduction("b:1", unseen), introduction("b:1", unseen), introduction("b:1")];
+  const answers = [nodeInfoOf("b:1", unseen), nodeInfoOf("b:1", unseen), nodeInfoOf("b:1")];
   const waits: number[] = [];
   const asked: AddOptions = {
     ...options([self]),
@@ -140,8 +125,8 @@ Deno.test("a node whose agent has just started is asked again until it has polle
 });
 
 Deno.test("a node that cannot poll MySQL is refused with its reason", async () => {
-  const self = introduction("a:1", { cluster: "c", members: ["a:1"] });
-  const unseen = introduction("b:1", { starting: true, problems: ["its MySQL is unknown"] });
+  const self = nodeInfoOf("a:1", { cluster: "c", members: ["a:1"] });
+  const unseen = nodeInfoOf("b:1", { starting: true, problems: ["its MySQL is unknown"] });
   const asked: AddOptions = {
     ...options([self, unseen]),
     clock: {
@@ -161,10 +146,10 @@ Deno.test("a node that cannot poll MySQL is refused with its reason", async () =
 });
 
 Deno.test("a single-node cluster needs --alone", async () => {
-  const slip = await addMembers(options([introduction("a:1")]), ["a:1"]);
+  const slip = await addMembers(options([nodeInfoOf("a:1")]), ["a:1"]);
   assert.ok(slip.kind === "refused");
   assert.match(slip.reason.join(), /a:1 is this node.*name one of its members.*--alone/);
-  const both = await addMembers(options([introduction("a:1"), introduction("b:1")]), ["b:1"], {
+  const both = await addMembers(options([nodeInfoOf("a:1"), nodeInfoOf("b:1")]), ["b:1"], {
     alone: true,
   });
   assert.ok(both.kind === "refused");
@@ -173,9 +158,9 @@ Deno.test("a single-node cluster needs --alone", async () => {
 
 Deno.test("cluster add of a member, run on a new node, joins the cluster of that member", async () => {
   const calls: unknown[] = [];
-  const member = introduction("b:1", { cluster: "c", members: ["b:1"] });
+  const member = nodeInfoOf("b:1", { cluster: "c", members: ["b:1"] });
   const asked: AddOptions = {
-    ...options([introduction("a:1"), member]),
+    ...options([nodeInfoOf("a:1"), member]),
     peers: {
       call: (id, { method, params }) => {
         if (method === "node.introduce") return Promise.resolve({ ok: member });
@@ -194,11 +179,11 @@ Deno.test("cluster add of a member, run on a new node, joins the cluster of that
 });
 
 Deno.test("a failed preflight blocks a bootstrap or join, and names nodes that need a reload", async () => {
-  const config = { vip: "", heartbeatMs: 1, electionMs: 2, listensLocally: "", outdated: true };
-  const corrected = introduction("b:1", { config });
+  const config = { ...nodeInfoOf("b:1").config, outdated: true };
+  const corrected = nodeInfoOf("b:1", { config });
   const checkNodes = () => Promise.resolve(["b:1 cannot log in to MySQL on a:1"]);
   for (const cluster of [{}, { cluster: "c", members: ["a:1"] }]) {
-    const asked = { ...options([introduction("a:1", cluster), corrected]), checkNodes };
+    const asked = { ...options([nodeInfoOf("a:1", cluster), corrected]), checkNodes };
     const formed = await addMembers(asked, ["b:1"]);
     assert.ok(formed.kind === "refused");
     assert.equal(formed.reason[0], "b:1 cannot log in to MySQL on a:1");
@@ -210,7 +195,7 @@ Deno.test("a refused connection suggests /etc/hosts for a host name, but not for
   const reason = "Node refused the connection: no agent runs there";
   const refusals = await Promise.all(["db2:8801", "10.0.0.2:8801"].map(async (id) => {
     const call = () => Promise.resolve({ failed: { kind: "refused", message: reason } } as const);
-    const formed = await addMembers({ ...options([introduction("a:1")]), peers: { call } }, [id]);
+    const formed = await addMembers({ ...options([nodeInfoOf("a:1")]), peers: { call } }, [id]);
     return formed.kind === "refused" ? formed.reason.join() : "";
   }));
   assert.match(refusals[0] ?? "", /no agent runs there; .*\/etc\/hosts .* db2 to 127\.0\.1\.1/);
@@ -218,8 +203,8 @@ Deno.test("a refused connection suggests /etc/hosts for a host name, but not for
 });
 
 Deno.test("a cluster in which no node would accept writes is not bootstrapped", async () => {
-  const closed = ["a:1", "b:1"].map((id) => introduction(id, { takesNoWrites: true }));
-  const witness = introduction("w:1", { witness: true });
+  const closed = ["a:1", "b:1"].map((id) => nodeInfoOf(id, { takesNoWrites: true }));
+  const witness = nodeInfoOf("w:1", { witness: true });
   const formed = await addMembers(options([...closed, witness]), ["b:1", "w:1"]);
   assert.ok(formed.kind === "refused");
   assert.match(

@@ -25,7 +25,7 @@ const pollMs = 200;
 /** How long one request of `cluster add` waits for a replica. The command then repeats it. */
 const catchUpMs = 5_000;
 
-/** A node that cannot be read, for example with an agent of an older version, has no server in the result. */
+/** A node that cannot be read has no server in the result. */
 export function readTopology(caller: Caller, ids: readonly string[]): Promise<Topology> {
   return collectTopology(ids, (id) => readNode(caller, id));
 }
@@ -37,9 +37,7 @@ async function readNode({ peers }: Caller, id: string): Promise<NodeReplication>
     deadlineMs: readMs,
   });
   if ("ok" in answer) return answer.ok;
-  const error = !isError(answer.failed, "methodNotFound")
-    ? answer.failed.message
-    : "its agent is too old: upgrade it";
+  const error = answer.failed.message;
   return { id, mysql: "", witness: false, server: null, error, vip: null, managers: [] };
 }
 

@@ -6,7 +6,7 @@ import { messageOf } from "../../../../lib/text.ts";
 import { checkConnectivity, type ProbedNode } from "../../../diagnosis/checks/logins.ts";
 import { findConflicts } from "../../../diagnosis/checks/members.ts";
 import { describe } from "../../../diagnosis/registry/finding.ts";
-import { callPeer, isError, type Peers } from "../../../transport/rpc/calls.ts";
+import { callPeer, type Peers } from "../../../transport/rpc/calls.ts";
 import type { MethodCall, MethodName, Result } from "../../../schemas/methods.ts";
 import type { Fingerprint } from "../../../schemas/cluster.ts";
 import { loginProbeMs, type PreflightCalls } from "./preflight_node.ts";
@@ -93,7 +93,7 @@ export async function examine(
   }
 }
 
-/** Null on failure, which is added to `errors` unless the agent is too old to know the method. */
+/** Null on failure, which is added to `errors`. */
 async function ask<M extends MethodName, Own>(
   { self, peers, errors }: PreflightParts & { readonly errors: (readonly [string, string])[] },
   { id, ...call }: MethodCall<M> & { readonly id: string; readonly deadlineMs: number },
@@ -103,7 +103,7 @@ async function ask<M extends MethodName, Own>(
     if (id === self) return await own();
     const answer = await callPeer(peers, id, call);
     if ("ok" in answer) return answer.ok;
-    if (!isError(answer.failed, "methodNotFound")) errors.push([id, answer.failed.message]);
+    errors.push([id, answer.failed.message]);
   } catch (error) {
     errors.push([id, messageOf(error)]);
   }

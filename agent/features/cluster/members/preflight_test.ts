@@ -5,7 +5,8 @@ import type { Fingerprint } from "../../../schemas/cluster.ts";
 import { examine, type PreflightResult, runPreflight } from "./preflight.ts";
 import { PreflightCalls } from "./preflight_node.ts";
 import { RpcError } from "../../../schemas/rpc.ts";
-import type { CallResult } from "../../../transport/rpc/calls.ts";
+import { versionRefusal, worksBetweenVersions } from "../../../schemas/mixed_versions.ts";
+import { type CallResult, errorResult } from "../../../transport/rpc/calls.ts";
 
 const ids = ["10.0.0.1:8801", "10.0.0.2:8801", "10.0.0.3:8801"] as const;
 const [first, second, third] = ids;
@@ -17,8 +18,7 @@ const unknownMethod: CallResult = {
 class Hosts {
   /** Logins that fail, by "FROM TO". */
   readonly failing = new Map<string, LoginProbeResult>();
-  /** Agents of an earlier version. */
-  readonly old = new Set<string>();
+  readonly otherVersion = new Set<string>();
   /** Why a server refuses to create an account. */
   readonly refusing = new Map<string, string>();
   bindAddress = "*";
@@ -43,8 +43,11 @@ class Hosts {
   }
 
   readonly #call = async (id: string, { method, params }: { method: string; params: unknown }) => {
+    if (this.otherVersion.has(id) && !worksBetweenVersions(method)) {
+      return errorResult("version", versionRefusal(id));
+    }
     const serve = this.#calls(id).methods()[method];
-    if (this.old.has(id) || serve === undefined && method !== "node.ping") return unknownMethod;
+    if (serve === undefined && method !== "node.ping") return unknownMethod;
     const context = { from: null, cluster: null, remote: "", signal: new AbortController().signal };
     try {
       return { ok: await serve?.(params, context) } as CallResult;
@@ -181,8 +184,9 @@ Deno.test("a problem between existing members does not block a new one", async (
   assert.equal((await hosts.checkNodes([first, second], [third])).length, 1);
 });
 
-Deno.test("older agents are skipped, and do not fail the preflight", async () => {
+Deno.test("a new node or a leader of another version fails the preflight", async () => {
   const hosts = new Hosts();
-  hosts.old.add(second);
-  assert.deepEqual(await hosts.checkNodes([], ids), []);
+  hosts.otherVersion.add(second);
+  assert.match((await hosts.checkNodes([], ids)).join(), /finish the upgrade/);
+  assert.match((await hosts.checkNodes([second, first], [third])).join(), /finish the upgrade/);
 });

@@ -8,13 +8,13 @@ import { cannotCatchUp } from "./start_plan.ts";
 import { topologyLines } from "../../../diagnosis/cluster/topology_text.ts";
 import { callEach } from "../../../transport/rpc/calls.ts";
 
-/** Leaves out the nodes that cannot be read, such as those with an older agent. Changes nothing. */
+/** Leaves out the nodes that cannot be read. Changes nothing. */
 export async function readJoiners(
   options: AddOptions,
   leader: NodeInfo,
   newNodes: readonly NodeInfo[],
 ): Promise<{ readonly joiners: readonly Joiner[]; readonly report: readonly string[] }> {
-  const ids = newNodes.filter((node) => node.cluster === null && node.priority !== undefined)
+  const ids = newNodes.filter((node) => node.cluster === null)
     .map(({ id }) => id);
   if (ids.length === 0) return { joiners: [], report: [] };
   const ping = { method: "node.ping", params: {}, deadlineMs: options.deadlineMs } as const;
@@ -43,7 +43,6 @@ export async function withCurrentSet(
   options: AddOptions,
   leader: NodeInfo,
 ): Promise<NodeInfo> {
-  if (leader.priority === undefined) return leader;
   const { servers: [primary] } = await readTopology(options, [leader.id]);
   return primary === undefined ? leader : { ...leader, held: positionOfServer(primary) };
 }

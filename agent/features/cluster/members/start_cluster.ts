@@ -22,28 +22,18 @@ export type PlannedStart =
   & { readonly report: readonly string[] }
   & (StartPlan | { readonly kind: "refused"; readonly reason: readonly string[] });
 
-/**
- * Changes nothing. Null if an agent of an older version takes part and no server is writable: such an agent has
- * fenced its server and cannot describe it, so only the GTID sets can decide.
- */
+/** Changes nothing. */
 export async function readPlan(
   options: AddOptions,
   nodes: readonly NodeInfo[],
   given: StartOptions,
-): Promise<PlannedStart | null> {
-  const old = nodes.filter(({ priority }) => priority === undefined).map(({ id }) => id);
-  const current = nodes.map(({ id }) => id).filter((id) => !old.includes(id));
-  const topology = await readTopology(options, current);
+): Promise<PlannedStart> {
+  const topology = await readTopology(options, nodes.map(({ id }) => id));
   const report = topologyLines(topology);
   const unread = topology.withoutServer.filter(({ id }) =>
     nodes.some((node) => node.id === id && !node.witness)
   );
-  const needed = topology.primaries.length > 0 || given.primary !== undefined;
-  if (old.length > 0 && !needed && unread.length === 0) return null;
-  const reason = [
-    ...unread.map(({ id, error }) => `${id}: ${error}`),
-    ...old.map((id) => `the agent of ${id} is too old to adopt a running primary: upgrade it`),
-  ];
+  const reason = unread.map(({ id, error }) => `${id}: ${error}`);
   if (reason.length > 0) return { report, kind: "refused", reason };
   const plan = planStart(topology, nodes, given);
   const begun = nodes.find((node) => node.adoptedPrimary !== undefined)?.adoptedPrimary;

@@ -65,7 +65,7 @@ export function planStart(
 }
 
 /** Wrong settings that need a restart. An adopted primary may keep them until a switchover. */
-function needsRestart({ id, needRestart = [] }: NodeInfo, plan: StartPlan): readonly string[] {
+function needsRestart({ id, needRestart }: NodeInfo, plan: StartPlan): readonly string[] {
   if (plan.kind === "adopt" && id === plan.primary.id) return [];
   return needRestart.map((problem) => `${id}: ${problem}`);
 }

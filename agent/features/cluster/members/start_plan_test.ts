@@ -6,6 +6,7 @@ import {
   fakeReplication as node,
   uuidOf,
 } from "../../../../tests/fakes/replication.ts";
+import { nodeInfoOf } from "../../../../tests/fakes/node_info.ts";
 import { warningLines } from "./plan_text.ts";
 import { planStart, type StartOptions } from "./start_plan.ts";
 import { topologyOf } from "../../../diagnosis/cluster/topology.ts";
@@ -28,9 +29,7 @@ interface Given extends StartOptions {
 
 /** "adopt db2:8801", with the errant sets after it, or the reasons of a refusal. */
 function planned(answers: readonly NodeReplication[], given: Given = {}): string {
-  const nodes = answers.map(({ id }) =>
-    ({ id, priority: 100, takesNoWrites: false, ...given.of?.[id] }) as NodeInfo
-  );
+  const nodes = answers.map(({ id }) => nodeInfoOf(id, given.of?.[id]));
   const plan = planStart(topologyOf(answers), nodes, given);
   if (plan.kind === "refused") return plan.reason.join("\n");
   const errant = plan.replicas.map(({ errant }) => errant).filter((set) => set !== "");
@@ -111,7 +110,7 @@ Deno.test("an adoption warns of errant transactions, stopped replication and a l
     primary,
     replica(3, { gtidExecuted: `${history},${three}:1` }),
   ];
-  const nodes = answers.map(({ id }) => ({ id, priority: 100 }) as NodeInfo);
+  const nodes = answers.map(({ id }) => nodeInfoOf(id));
   const plan = planStart(topologyOf(answers), nodes, {});
   assert.ok(plan.kind === "adopt", JSON.stringify(plan));
   const unrestarted = nodes.map((info) => ({ ...info, needRestart: ["a setting differs"] }));

@@ -205,7 +205,7 @@ export class Release {
     await this.#save({ ...record, finished: true });
   }
 
-  /** The agent asks the members itself, because the command may be of an older version. */
+  /** The command checks this before the members leave; only now can they confirm that they have. */
   async #requireNoQuorum(record: ReleaseRecord): Promise<void> {
     const { protocol, peers } = this.#parts;
     const call = { method: "release.inspect", params: {}, deadlineMs: inspectMs } as const;

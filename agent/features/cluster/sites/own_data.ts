@@ -32,7 +32,7 @@ export function notesForSource(record: Partial<Access>, addresses: readonly stri
   return { ...notes, ...holds && { verified } };
 }
 
-/** It counts as a difference, for which older agents refuse a promotion too. */
+/** It counts as a difference, which prevents a planned promotion. */
 export function skipNote(action: string, date: number): DataNotes {
   return {
     verified: { result: "different", endedAt: date, skip: truncate(action, skipLengthMax) },

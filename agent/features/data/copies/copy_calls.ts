@@ -24,7 +24,7 @@ import { formatLine, parse, union } from "../../../../mysql/gtid.ts";
 import { integer, type Query, text } from "../../../../mysql/sql/rows.ts";
 import { readVersion } from "../../../../mysql/version.ts";
 import { noLeaderError, RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
-import { callPeer, isError, type Peers, reasonsOf } from "../../../transport/rpc/calls.ts";
+import { callPeer, type Peers, reasonsOf } from "../../../transport/rpc/calls.ts";
 import type { Secret } from "../../../config/secret.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
 import type { Input } from "../../../schemas/methods.ts";
@@ -33,8 +33,9 @@ import type { CopyControl } from "../../../../backup/physical/copy_method.ts";
 import { type Clock, pollUntil } from "../../../../lib/clock.ts";
 import { SlowRead } from "../../../../lib/slow_read.ts";
 import { dictionaryScanMs } from "../../../../mysql/facts/engines.ts";
+import { offerFields } from "../../../schemas/previous_release.ts";
 import { CLONE_USER } from "../../../schemas/jobs.ts";
-import { callOrNull, callOrThrow } from "../../peer_calls.ts";
+import { callOrThrow } from "../../peer_calls.ts";
 
 /** The local server as a donor. */
 export interface DonorServer {
@@ -57,23 +58,20 @@ export interface CloneAccount {
 export interface CopyCalls {
   /** The size of the donor's data files in bytes; null if unknown. */
   size(donor: string, control: CopyControl): Promise<number | null>;
-  /**
-   * The settings that the donor's data files depend on; null if unknown, as with older releases.
-   */
-  settings(donor: string): Promise<FixedSettings | null>;
-  /** Null for a donor whose agent does not know the method. */
-  inventory(donor: string, control: CopyControl): Promise<Inventory | null>;
-  /** The packed `TableList`, or null like `inventory`. */
-  tables(donor: string, control: CopyControl): Promise<string | null>;
+  /** The settings that the donor's data files depend on. */
+  settings(donor: string): Promise<FixedSettings>;
+  inventory(donor: string, control: CopyControl): Promise<Inventory>;
+  /** The packed `TableList`. */
+  tables(donor: string, control: CopyControl): Promise<string>;
   /** The primary's GTID set, including commits that wait for acknowledgements. */
   position(leader: string): Promise<string>;
-  /** The same, once a quorum has confirmed the leader. Null if none does, or its agent is too old. */
+  /** The same, once a quorum has confirmed the leader. Null if none does. */
   bound(leader: string): Promise<string | null>;
   /** Waits while a long transaction keeps the donor from loading the clone plugin. */
   offer(donor: string, control: CopyControl): Promise<CloneOffer>;
   /** Creates the clone account through the leader of this member's cluster. */
   admit(member: string): Promise<void>;
-  /** Tells a member which of its files is damaged, if any. An older or unreachable agent is skipped. */
+  /** Tells a member which of its files is damaged, if any. An unreachable agent is skipped. */
   checked(member: string, damaged: string | null): Promise<void>;
 }
 
@@ -134,7 +132,7 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   const size = scan(dataBytesOf);
   const inventory = scan(readInventory);
   const tables = scan(async (query) => packTableList(await readTableList(query, options.isSchema)));
-  // A recipient up to 0.5.0 does not read this from the donor's status.
+  // `cluster follow` does not read this from the donor's status.
   const checkRedo = () => {
     if (options.hasUncheckedRedo()) throw new RpcError("refused", uncheckedRedoProblem);
   };
@@ -164,7 +162,7 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
         pollUntil(clock, applierPolling, () => server.loadPlugin())
       );
       if (!loaded) throw new RpcError("busy", stillApplying, { reasons: [stillApplying] });
-      return await refusing(() => offerOf(ask));
+      return { ...await refusing(() => offerOf(ask)), ...offerFields };
     },
     "copy.admit": async () => {
       const leading = leader();
@@ -177,7 +175,7 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
 
 /** The client side of those methods. */
 export function createCopyCalls(peers: Peers): CopyCalls {
-  const call = <M extends "copy.position" | "copy.admit">(
+  const call = <M extends "copy.position" | "copy.admit" | "copy.settings">(
     id: string,
     method: M,
     params = {} as Input<M>,
@@ -206,7 +204,6 @@ export function createCopyCalls(peers: Peers): CopyCalls {
   ) => {
     const answer = await scan(id, method, control);
     if ("ok" in answer) return answer.ok;
-    if (isError(answer.failed, "methodNotFound")) return null;
     throw new Error(`Cannot list the tables of ${id}: ${answer.failed.message}`);
   };
   return {
@@ -219,10 +216,9 @@ export function createCopyCalls(peers: Peers): CopyCalls {
       control.report(`Cannot measure the data of ${donor}: ${answer.failed.message}`);
       return null;
     },
-    settings: (donor) =>
-      callOrNull(peers, donor, { method: "copy.settings", params: {}, deadlineMs }),
+    settings: (donor) => call(donor, "copy.settings"),
     inventory: (donor, control) => list(donor, "copy.inventory", control),
-    tables: async (donor, control) => (await list(donor, "copy.tables", control))?.packed ?? null,
+    tables: async (donor, control) => (await list(donor, "copy.tables", control)).packed,
     position: async (leader) => loggedOf(await call(leader, "copy.position")),
     bound: async (leader) => (await call(leader, "copy.position", { bound: true })).bound ?? null,
     offer: (donor, control) => requestOffer(peers, donor, control),

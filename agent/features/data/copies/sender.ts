@@ -81,7 +81,7 @@ export class Sender implements AsyncDisposable {
       onWait: (waitsFor) => this.#change(id, running = { ...running, waitsFor }),
       onBlock: (blocks) => this.#change(id, running = { ...running, blocks }),
     });
-    const ended = work.then(({ reason, bytes, checksums, ...hints }) => {
+    const ended = work.then(({ reason, bytes, checksums = "", ...hints }) => {
       const outcome = reason === null ? "completed" : `failed: ${reason}`;
       log.write(reason === null ? "info" : "warning", `The transfer ${outcome}`, {
         copy: id,
@@ -91,7 +91,7 @@ export class Sender implements AsyncDisposable {
       this.#change(
         id,
         reason === null
-          ? { state: "done", bytes, ...checksums !== undefined && { checksums } }
+          ? { state: "done", bytes, checksums }
           : { state: "failed", because: reason, ...hints },
       );
     });

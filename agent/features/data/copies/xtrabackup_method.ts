@@ -35,10 +35,10 @@ export interface ReceiverTools {
   endReceivers(target: string): Promise<void>;
   /** Verifies that the backup is complete, and returns its position. */
   verify(target: string): Promise<Copied>;
-  /** Returns `Copied.unverified`. An agent up to 0.6.0 sends no checksums. */
+  /** Returns `Copied.unverified`. */
   compare(
     target: string,
-    checksums: string | undefined,
+    checksums: string,
     control: CopyControl,
   ): Promise<readonly string[]>;
   /** Applies the redo log and sets the owner of the files. */

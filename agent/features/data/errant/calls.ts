@@ -1,7 +1,6 @@
 /** The `errant.*` methods, which `xenon errant` and the agents of replicas call. */
 import { errantClasses } from "../../../../mysql/errant/classify.ts";
 import type { ErrantServer } from "../../../../mysql/errant/errant_server.ts";
-import type { Checksum } from "../../../../mysql/errant/table_checksums.ts";
 import { missingAcknowledgers } from "../../../../mysql/replication/acknowledgers.ts";
 import { emptySet, formatLine, fromInterval, parse, union } from "../../../../mysql/gtid.ts";
 import { hasMarker } from "../../../../raft/model/state.ts";
@@ -15,9 +14,8 @@ import type { Params } from "../../../schemas/methods.ts";
 import { upstreamOf } from "../../../../raft/sites/standby.ts";
 import type { Context } from "../../context.ts";
 import { serialQueue } from "../../../../lib/serial_queue.ts";
-import { atMost } from "../../../../lib/clock.ts";
 
-export interface ErrantCallsOptions extends Pick<Context, "config" | "state" | "log" | "clock"> {
+export interface ErrantCallsOptions extends Pick<Context, "config" | "state" | "log"> {
   readonly administration: { readonly errant: ErrantServer };
   readonly tracker: ErrantTracker;
   /** Polls the server and classifies what is new. */
@@ -27,8 +25,6 @@ export interface ErrantCallsOptions extends Pick<Context, "config" | "state" | "
 
 /** The number of empty transactions committed per call. */
 const batchMax = 100n;
-/** How long a call waits for work that then continues in the background. */
-const waitMs = 2_000;
 
 /** The first GTIDs of a set, as many as are committed at a time. */
 export function batchOf(gtids: string): string {
@@ -49,7 +45,6 @@ export class ErrantCalls {
   readonly #options: ErrantCallsOptions;
   /** Two sessions must not wait for the same GTID. */
   readonly #oneCommit = serialQueue();
-  #checksum: { readonly id: string; readonly result: Promise<Checksum> } | null = null;
 
   constructor(options: ErrantCallsOptions) {
     this.#options = options;
@@ -61,12 +56,7 @@ export class ErrantCalls {
       "errant.report": (params) => refusing(() => this.#report(params)),
       "errant.commit": (params) => refusing(() => this.#oneCommit(() => this.#commit(params))),
       "errant.clear": (params) => refusing(() => this.#clear(params)),
-      "errant.tables": ({ names, all }) => refusing(() => server().checksums.tables(names, all)),
-      "errant.checksum": (params) => refusing(() => this.#checksumOf(params)),
-      "errant.unlock": () => {
-        server().checksums.unlock();
-        return {};
-      },
+      "errant.tables": ({ names, all }) => refusing(() => server().tables(names, all)),
     });
   }
 
@@ -126,17 +116,6 @@ export class ErrantCalls {
       : `Table checksums match the primary's, after the errant transactions ${gtids}`;
     log.write(forced ? "warning" : "info", message, {});
     return reportOf(tracker.known);
-  }
-
-  async #checksumOf(
-    { id, ...request }: Params<"errant.checksum">,
-  ): Promise<Checksum | null> {
-    const { administration, clock } = this.#options;
-    if (this.#checksum?.id !== id) {
-      this.#checksum = { id, result: administration.errant.checksums.checksum(request) };
-    }
-    const { result } = this.#checksum;
-    return await Promise.race([result, atMost(waitMs, clock, result).then(() => null)]);
   }
 }
 

@@ -18,6 +18,7 @@ import { statusOrNull } from "../../peer_calls.ts";
 import { type AgentContext, nodeOf, type RunningNode } from "../../context.ts";
 import { named } from "../../../diagnosis/registry/problems.ts";
 import { awaitFullCount, maySuspendWrites, suspendWrites } from "../../../operations/wait_count.ts";
+import { haveSameVersion } from "../../../operations/versions.ts";
 import { createCluster } from "../../../transport/rpc/agents.ts";
 import { announceStop } from "../../cluster/failover/planned_stop.ts";
 
@@ -170,6 +171,7 @@ async function readCluster(
     voters: view?.voters ?? [],
     quorum: view?.quorum.q ?? 0,
     lowestCount: leading?.lowestCount,
+    hasMixedVersions: !haveSameVersion(statuses),
     suspendable: waitsFor(own, leading),
   };
 }

@@ -4,6 +4,7 @@
  * checks may still refuse.
  */
 import { backoffMs } from "../../../../lib/backoff.ts";
+import { Periodic } from "../../../../lib/periodic.ts";
 import type { Clock, Log } from "../../../ports.ts";
 
 export interface RejoinMemory {
@@ -56,6 +57,8 @@ export interface RejoinOptions {
   /** Whether the current configuration enables automatic rebuilds. */
   readonly wanted: () => boolean;
   readonly facts: () => Omit<RejoinFacts, "at">;
+  /** A rebuild would be refused until the upgrade is finished. */
+  readonly hasMixedVersions: () => Promise<boolean>;
   /** Starts a rebuild, or rejects. */
   readonly begin: () => Promise<unknown>;
 }
@@ -64,14 +67,14 @@ const checkEveryMs = 1_000;
 
 /** Monitors the node until the returned function is called. */
 export function watchRejoin(
-  { clock, log, wanted, facts, begin }: RejoinOptions,
+  { clock, log, wanted, facts, hasMixedVersions, begin }: RejoinOptions,
 ): () => void {
   let memory = noRejoin;
-  let cancel = clock.after(checkEveryMs, round);
-  function round(): void {
-    cancel = clock.after(checkEveryMs, round);
+  async function run(): Promise<void> {
     if (!wanted()) return void (memory = noRejoin);
-    const due = rejoinDue(memory, { at: clock.now(), ...facts() });
+    const check = () => rejoinDue(memory, { at: clock.now(), ...facts() });
+    if (check().begin && await hasMixedVersions()) return;
+    const due = check();
     memory = due.memory;
     if (!due.begin) return;
     log.write(
@@ -79,7 +82,9 @@ export function watchRejoin(
       'Rebuilding this node because it is INVALID and raft.rejoin is "rebuild"',
       {},
     );
-    begin().catch((error) => log.write("error", `Cannot rejoin: ${String(error)}`, {}));
+    await begin();
   }
-  return () => cancel();
+  const onError = (error: unknown) => log.write("error", `Cannot rejoin: ${String(error)}`, {});
+  const periodic = new Periodic({ clock, intervalMs: checkEveryMs, run, onError }).start();
+  return () => periodic.stop();
 }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { FakeClock } from "../../../../tests/fakes/clock.ts";
 import { noRejoin, rejoinDue, type RejoinFacts, watchRejoin } from "./rejoin.ts";
 
 const invalid = { role: "INVALID", leader: "c:1", jobRuns: false, onlyCopy: false };
@@ -38,32 +39,27 @@ Deno.test("rejoinDue() ignores a brief INVALID state, and resets when the node i
   assert.deepEqual(begun(again, 60), [5, 36]);
 });
 
-Deno.test("watchRejoin() starts rebuilds only while it is enabled and running", () => {
-  let now = 0;
+Deno.test("watchRejoin() starts rebuilds only while it is enabled, and after an upgrade", async () => {
+  const clock = new FakeClock();
   let wanted = false;
-  let timer: (() => void) | null = null;
+  let mixed = true;
   let begins = 0;
   const stop = watchRejoin({
-    clock: {
-      now: () => now,
-      after: (_ms, call) => {
-        timer = call;
-        return () => void (timer = null);
-      },
-    },
+    clock,
     log: { write: () => {} },
     wanted: () => wanted,
     facts: () => invalid,
+    hasMixedVersions: () => Promise.resolve(mixed),
     begin: () => Promise.resolve(void begins++),
   });
-  const pass = () => {
-    for (let second = 0; second < 20; second++, now += 1_000) (timer as (() => void) | null)?.();
-  };
-  pass();
+  await clock.advance(20_000);
   assert.equal(begins, 0, "the configuration leaves it to a person");
   wanted = true;
-  pass();
-  assert.equal(begins, 1);
+  await clock.advance(20_000);
+  assert.equal(begins, 0, "the rebuild would be refused");
+  mixed = false;
+  await clock.advance(1_000);
+  assert.equal(begins, 1, "the wait was no failed attempt");
   stop();
-  assert.equal(timer, null);
+  assert.equal(clock.waiting, 0);
 });

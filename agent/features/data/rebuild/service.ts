@@ -11,6 +11,7 @@ import { copyMethods } from "../copies/service.ts";
 import { findRebuildReaders } from "../external/rebuild.ts";
 import { waitUnless } from "../../../../lib/clock.ts";
 import { type AgentContext, nodeOf } from "../../context.ts";
+import { hasMixedVersions } from "../../peer_calls.ts";
 import { RpcError } from "../../../schemas/rpc.ts";
 import { checkPages } from "../../../../backup/physical/pages.ts";
 import { rebuildServer } from "../../../../backup/rebuild/rebuild.ts";
@@ -77,6 +78,7 @@ export function startRejoin(context: AgentContext, jobs: Jobs): () => void {
           (status?.ineligible?.reasons ?? []).some(named("replication_held", "replica_delayed")),
       };
     },
+    hasMixedVersions: () => hasMixedVersions(context),
     begin: () => jobs.submit("rebuild", { from: null, automatic: true }),
   });
 }

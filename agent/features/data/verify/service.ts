@@ -14,6 +14,7 @@ import { Connection } from "../../../../mysql/client/client.ts";
 import { loginMsMax } from "../../../../mysql/client/slow_logins.ts";
 import { ComparisonSession } from "../../../../mysql/verify/comparison_session.ts";
 import { createCluster } from "../../../transport/rpc/agents.ts";
+import { hasMixedVersions } from "../../peer_calls.ts";
 import { SessionCalls } from "./session_calls.ts";
 import type { AgentContext } from "../../context.ts";
 
@@ -50,13 +51,15 @@ export function openVerification(
   return { kind, methods: { ...sessions.methods(), ...methods } };
 }
 
-/** The node that is the primary at the scheduled time starts the job, after any other job. */
-function startSchedule({ config, clock, date, log, node }: AgentContext, jobs: () => Jobs) {
+/** The primary starts the job at the scheduled time, after any other job and after an upgrade. */
+function startSchedule(context: AgentContext, jobs: () => Jobs) {
+  const { config, clock, date, log, node } = context;
   let handledUntil = date();
   const run = async () => {
     const { schedule: cron, timeZone } = config.verify;
     const now = date();
     const due = node()?.isPrimary() && dueRun({ cron, timeZone }, handledUntil, now) !== null;
+    if (due && await hasMixedVersions(context)) return;
     const running = due ? jobs().current?.kind : undefined;
     if (running !== undefined && running !== "verify") return;
     handledUntil = now;

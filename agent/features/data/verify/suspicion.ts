@@ -104,7 +104,6 @@ export class SuspicionTracker {
     this.observe(null);
   }
 
-  /** The entry in `settings` also explains the suspicion to an older agent. */
   async recordSkip(serverUuid: string, gtids: string): Promise<void> {
     const settings = [...new Set([...this.current?.settings ?? [], skippedByHand])];
     await this.#change(serverUuid, { settings, skipped: truncate(gtids, skippedLengthMax) });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { State } from "../../../../raft/model/state.ts";
 import type { Config, NodeId } from "../../../../raft/model/types.ts";
 import { FakeClock, settle } from "../../../../tests/fakes/clock.ts";
+import { nodeInfoOf } from "../../../../tests/fakes/node_info.ts";
 import type { NodeInfo } from "../../../schemas/cluster.ts";
 import type { Store } from "../../../state/store.ts";
 import { LockCheck } from "./probes.ts";
@@ -84,15 +85,7 @@ Deno.test("a slow login is not reported if the server has stopped responding mea
 const dump = "3e11fa47-71ca-11e1-9e33-c80aa9429562:1-40";
 
 function introduction(id: string, held: string, purged: string): NodeInfo {
-  const rest = {
-    members: [],
-    idle: [],
-    superIdle: false,
-    takesNoWrites: false,
-    founding: false,
-    problems: [],
-  };
-  return { id, member: id, cluster: "c", witness: false, starting: false, held, purged, ...rest };
+  return nodeInfoOf(id, { cluster: "c", held, purged });
 }
 
 const readers = () => Promise.resolve([]);

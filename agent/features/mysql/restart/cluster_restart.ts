@@ -30,7 +30,6 @@ import {
   hasReason,
   hasSuccessor,
   isServerDown,
-  mayHaveDiverged,
   operatorHold,
   planRestart,
   restartCallMs,
@@ -192,7 +191,7 @@ class ClusterRestart {
   /** A diverged member cannot take over. If it wrote at its start, the others would diverge too. */
   #checkDivergence({ nodes }: Gathered): Delay | null {
     const status = statusesOf(nodes).filter(({ id }) => !this.#request.skip.includes(id)).find(
-      mayHaveDiverged,
+      (status) => status.mayHaveDiverged,
     );
     if (status === undefined) return null;
     const message = describeDivergence(status, this.#progress);
@@ -260,14 +259,14 @@ class ClusterRestart {
     const { id: node } = status;
     const hold = operatorHold(status);
     if (hold !== null) throw new Error(hold);
-    const { remaining, restarted, consistent = [] } = this.#progress;
+    const { remaining, restarted } = this.#progress;
     const position = `${restarted.length + 1} of ${restarted.length + remaining.length}`;
     const isLocal = node === this.#options.cluster.local;
     const current = isLocal ? { node, phase: "check" as const } : await this.#submit(node);
     // The caller waits for the other job, and checks the cluster again.
     if (current === null) return;
     this.#task.report(`Restarting MySQL on ${node} (${position})`);
-    await this.#save({ current, consistent: [...consistent, node] });
+    await this.#save({ current });
     await this.#finishCurrent();
   }
 

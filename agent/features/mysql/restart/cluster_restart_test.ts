@@ -13,7 +13,7 @@ const [a = "", b = "", c = ""] = guideNodes;
 const job = { number: 7, step: "", word: "NONE", startedAt: "", endedAt: null, progress: null };
 const { mysql } = statusOf(a);
 const ineligible = (name: string) => ({ ineligible: { message: name, reasons: [{ name }] } });
-const diverged = { warnings: [{ name: "diverged", message: "" }] };
+const diverged = { mayHaveDiverged: true, warnings: [{ name: "diverged", message: "" }] };
 
 /** Three agents whose servers restart at once. `a` coordinates, and `c` is the primary. */
 class Agents {
@@ -21,7 +21,7 @@ class Agents {
   readonly clock = new FakeClock();
   readonly abort = new AbortController();
   readonly events: string[] = [];
-  readonly changes: Record<string, Partial<NodeStatus> | "unreachable" | "older"> = {};
+  readonly changes: Record<string, Partial<NodeStatus> | "unreachable"> = {};
   leader = c;
   switchoversToRefuse = 0;
   /** The kind of job that `b` is running. */
@@ -34,7 +34,7 @@ class Agents {
   result: string | null = null;
   /** The accounts whose plugin a restarted server lacks. */
   unusable: string[][] = [];
-  unknownMethod: string | null = null;
+  refusedMethod: string | null = null;
   comparisonFailure: string | null = null;
   afterFirstRestart: () => unknown = () => {};
 
@@ -52,10 +52,10 @@ class Agents {
     if (change === "unreachable") {
       return Promise.resolve({ failed: { kind: "refused", message: "connection refused" } });
     }
-    if (change === "older" && method === "restart.inspect" || method === this.unknownMethod) {
-      return Promise.resolve(errorResult("methodNotFound", method));
+    if (method === this.refusedMethod) {
+      return Promise.resolve(errorResult("refused", method));
     }
-    return Promise.resolve({ ok: this.#answer(id, method, change === "older" ? {} : change) });
+    return Promise.resolve({ ok: this.#answer(id, method, change) });
   }
 
   #answer(id: string, method: string, change: Partial<NodeStatus> = {}): unknown {
@@ -189,8 +189,8 @@ Deno.test("the job stops at a member of another series that cannot be checked", 
   };
   assert.ok((await run({}, "10.0.0")).includes("switchover"));
   const faults = [
-    { unknownMethod: "objects.compare" },
-    { unknownMethod: "restart.removals" },
+    { refusedMethod: "objects.compare" },
+    { refusedMethod: "restart.removals" },
     { comparisonFailure: "runs another version of xenon" },
   ];
   for (const fault of faults) {
@@ -301,7 +301,7 @@ Deno.test("an agent that returns hours later finishes only its own server", asyn
 
 Deno.test("an unsafe restart is refused before any server stops", async () => {
   const cases: [Agents["changes"], string[], RegExp][] = [
-    [{ [b]: "older" }, [], /upgrade xenon there first/],
+    [{ [b]: { agentVersion: "99.0.0" } }, [b], /different versions/],
     [{ [b]: "unreachable" }, [], /pass --skip/],
     [{ [b]: "unreachable" }, [b], /too few replicas remain/],
     [{ [b]: ineligible("server_stopped") }, [], /an operator stopped MySQL/],

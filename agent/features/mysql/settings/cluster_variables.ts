@@ -44,7 +44,7 @@ export class ClusterVariables {
     const [number, cluster] = config.mysql.variablesRevision.split("@");
     // A host that comes from another cluster must not pass that cluster's list on.
     const revision = cluster === this.#cluster ? Number(number) : 0;
-    return { variables, revision, pending, hasTrial: true, ...this.#server };
+    return { variables, revision, pending, ...this.#server };
   }
 
   get #cluster(): string | null {

@@ -143,12 +143,12 @@ Deno.test("without a quorum a token can read, and its changes are refused and au
   assert.equal((await send("operator", "GET /cluster")).status, 200);
   assert.equal((await send("operator", "POST /pause", {})).status, 503);
   assert.equal((await send("operator", "POST /rpc", { node, method: "mysql.kill" })).status, 503);
-  const locking = { node, method: "errant.checksum", params: { lock: true } };
+  const locking = { node, method: "verify.lock", params: {} };
   assert.equal((await send("operator", "POST /rpc", locking)).status, 503);
   assert.deepEqual(changes(), []);
   assert.deepEqual(audited.map(({ action }) => action), [
     "POST /api/v1/pause",
     "mysql.kill",
-    "errant.checksum",
+    "verify.lock",
   ]);
 });
