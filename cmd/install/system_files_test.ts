@@ -22,7 +22,7 @@ Deno.test("every installed file is recognized, until it is edited anywhere", () 
   }
 });
 
-Deno.test("the files of an installation by 0.7.0 are recognized", () => {
+Deno.test("a copy of the packaged unit and a stop hook are recognized without a checksum", () => {
   const unit = service.replace("/usr/bin/xenon", "/usr/local/bin/xenon");
   const hook = stopHookText(["/tmp/xenon"], "/srv/xenon.toml");
   assert.deepEqual([unit, hook].map(files.isUnedited), [true, true]);

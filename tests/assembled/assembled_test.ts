@@ -20,6 +20,7 @@ import "./retention_cases.ts";
 import "./revert_cases.ts";
 import "./start_cases.ts";
 import "./state_disk_cases.ts";
+import "./stored_cases.ts";
 import "./switchover_cases.ts";
 import "./thread_cases.ts";
 import "./variable_cases.ts";

@@ -1,6 +1,7 @@
 /** The manual's installation, upgrade and removal on hosts that have only dist/xenon. */
 import assert from "node:assert/strict";
 import { workloadSchema } from "../../../sandbox/workload.ts";
+import { storedText } from "../../fixtures/stored_hosts.ts";
 import { skippable } from "../../programs.ts";
 import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
 import { type DebianHost, DebianHosts, whyNoDebianHosts } from "./debian_hosts.ts";
@@ -16,7 +17,7 @@ import {
 } from "./manual_jobs.ts";
 
 const built = new URL("../../../dist/xenon", import.meta.url).pathname;
-const oldVersion = "0.7.0";
+const oldVersion = "0.9.0";
 const unit = "/etc/systemd/system/xenon.service";
 const otherHook = "/etc/systemd/system/other.service.d";
 const hook = "/etc/systemd/system/mysql.service.d/xenon-switchover.conf";
@@ -32,7 +33,7 @@ Deno.test(
     await runJobs(test, hosts, [
       { name: "install", run: install, cluster: "created", commandsMax: 3 },
       { name: "restart the primary's MySQL", run: restartPrimary },
-      { name: "roll back and upgrade", run: upgrade },
+      { name: "upgrade", run: upgrade },
       { name: "move two hosts to the package", run: moveToPackage },
       { name: "reboot every host", run: reboot },
       { name: "uninstall", run: uninstall, cluster: "dissolved" },
@@ -93,17 +94,14 @@ async function restartPrimary({ members }: Site): Promise<void> {
   assert.match(await primary.must("xenon history -o json --timeout 60"), /"handed_over"/);
 }
 
-/** The first host has the files of the old manual, and the second has edited ones. */
+/** The first host has the previous release and files without a checksum, and the second edited ones. */
 async function upgrade({ hosts, members }: Site, operator: Operator): Promise<void> {
   const before = await mysqlPids(members);
   const old = (await releasedProgram(oldVersion)).at(-1) ?? "";
   const first = hosts.host(1);
   const second = hosts.host(2);
   Deno.copyFileSync(old, first.systemd.path("/root/xenon"));
-  const oldUnit = Deno.readTextFileSync(
-    new URL("../../../packaging/xenon.service", import.meta.url),
-  );
-  Deno.writeTextFileSync(first.systemd.path(unit), oldUnit.replace("/usr/bin", "/usr/local/bin"));
+  Deno.writeTextFileSync(first.systemd.path(unit), storedText("0.7.0/xenon.service"));
   await first.must(`sed -i '$d' ${hook}; mkdir ${otherHook}
     sed 's|/usr/local/bin|/tmp|' ${hook} >${otherHook}/xenon-switchover.conf; systemctl daemon-reload
     install ./xenon /usr/local/bin/xenon; systemctl restart xenon

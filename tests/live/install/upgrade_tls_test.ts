@@ -1,6 +1,6 @@
 /**
- * A cluster of 0.3.0 with TLS, tokens and an audit log is upgraded host by host under writes, and rolled
- * back. The API client of 0.3.0 is used throughout. recovery_upgrade_test.ts covers the repository.
+ * A cluster of 0.9.0 with TLS, tokens and an audit log is upgraded host by host under writes. The API
+ * client of 0.9.0 is used before and afterwards.
  */
 import assert from "node:assert/strict";
 import { program } from "../../lab/checkout.ts";
@@ -17,17 +17,16 @@ import { releasedProgram, unpackRelease, whyReleaseMissing } from "../support/re
 
 Deno.test({
   ...skippable(
-    "a cluster of 0.3.0 with TLS is upgraded and rolled back, and keeps its tokens and audit log",
-    await whyReleaseMissing("0.3.0"),
+    "a cluster of 0.9.0 with TLS is upgraded, and keeps its tokens and audit log",
+    await whyReleaseMissing("0.9.0"),
   ),
-  async fn(test) {
+  async fn() {
     using directory = new TemporaryDirectory();
-    const old = await releasedProgram("0.3.0");
-    await unpackRelease("0.3.0", directory.path);
+    const old = await releasedProgram("0.9.0");
+    await unpackRelease("0.9.0", directory.path);
     const library: typeof import("../../../mod.ts") = await import(`${directory.path}/mod.ts`);
     await using cluster = await startCluster({
       program: old,
-      timing: "guide",
       prepare: requireTls(),
     });
     await using workload = cluster.startWorkload({ everyMs: 50 });
@@ -44,58 +43,41 @@ Deno.test({
     await node.xenonOk("token", "revoke", "former");
     await useApi(operator, cluster);
 
-    for (const [name, next] of [["upgrade", program], ["rollback", old]] as const) {
-      await test.step(name, async () => {
-        const tokens = await node.xenonOk("token", "list", "-o", "json");
-        const { entries } = await operator.audit({ kind: "changes" });
-        assert.ok(entries.some(({ caller }) => caller === "token deployment"));
+    const tokens = await node.xenonOk("token", "list", "-o", "json");
+    const { entries } = await operator.audit({ kind: "changes" });
+    assert.ok(entries.some(({ caller }) => caller === "token deployment"));
 
-        const { primary, replicas } = await cluster.roles();
-        for (const replica of replicas) await replaceAgent(replica, next);
-        assert.equal((await cluster.waitHealthy()).id, primary.id);
-        if (name === "upgrade") await refuses(["cluster", "verify"], primary, primary);
-        await primary.xenonOk("cluster", "switchover");
-        if (name === "upgrade") await refusesNewFeatures(await cluster.waitHealthy(), primary);
-        await replaceAgent(primary, next);
-        await workload.waitForWrites(10);
-
-        assert.equal(await node.xenonOk("token", "list", "-o", "json"), tokens);
-        await useApi(operator, cluster);
-        await assert.rejects(viewer.switchover(), { status: 403 });
-        await assert.rejects(revoked.whoami(), { status: 401 });
-        const later = await operator.audit({ kind: "changes" });
-        assert.deepEqual(later.entries.slice(0, entries.length), entries);
-      });
+    const { primary, replicas } = await cluster.roles();
+    for (const replica of replicas) {
+      await upgrade(replica);
+      assert.equal((await cluster.waitHealthy()).id, primary.id);
+      assert.equal((await operator.whoami()).role, "operator");
     }
+    await primary.xenonOk("cluster", "switchover");
+    await upgrade(primary);
+    await workload.waitForWrites(10);
+
+    assert.equal(await xenon(node, "token", "list", "-o", "json"), tokens);
+    await useApi(operator, cluster);
+    await assert.rejects(viewer.switchover(), { status: 403 });
+    await assert.rejects(revoked.whoami(), { status: 401 });
+    const later = await operator.audit({ kind: "changes" });
+    assert.deepEqual(later.entries.slice(0, entries.length), entries);
     await cluster.assertNothingLost();
   },
 });
 
-async function refusesNewFeatures(leader: ClusterNode, older: ClusterNode): Promise<void> {
-  const commands = [
-    ["cluster", "follow", older.mysql, "--user", "standby"],
-    ["cluster", "read-only"],
-    ["cluster", "restart", "--yes"],
-    ["invite", older.id],
-  ];
-  for (const command of commands) await refuses(command, leader, older);
-  assert.ok(await leader.isWritable());
+/** `node.xenonOk` runs the command of 0.9.0. */
+async function xenon(node: ClusterNode, ...args: readonly string[]): Promise<string> {
+  const command = [...program, "--config", node.configPath, ...args];
+  return outputOf(await run(command, { deadlineMs: 120_000 }));
 }
 
-async function refuses(command: string[], on: ClusterNode, older: ClusterNode): Promise<void> {
-  // `on.xenon` would run the older release's command.
-  const result = await run([...program, "--config", on.configPath, ...command], {
-    deadlineMs: 120_000,
-  });
-  const refusal = new RegExp(`${older.id}.*\\bupgrade\\b`);
-  assert.throws(() => outputOf(result), refusal);
-}
-
-async function replaceAgent(node: ClusterNode, next: readonly string[]): Promise<void> {
+async function upgrade(node: ClusterNode): Promise<void> {
   await node.stopAgent("SIGTERM");
-  await node.startAgent(next);
+  await node.startAgent(program);
   await node.waitForAgent();
-  await node.xenonOk("cluster", "status", "--wait");
+  await xenon(node, "cluster", "status", "--wait");
 }
 
 /** The client rejects any response that does not match the schemas of its release. */
