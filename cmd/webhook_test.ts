@@ -32,7 +32,11 @@ Deno.test("webhook test reports the result for each URL", async () => {
   const posted = await xenon("webhook test", [[good]]);
   assert.deepEqual([posted.code, posted.stdout], [0, `${first} posted to https://one.example\n`]);
   const bad = { url: "http://two.example", because: "it answers 500" };
-  const { code, stdout, stderr } = await xenon("webhook test --all", [[good, bad], [good], "broken"]);
+  const { code, stdout, stderr } = await xenon("webhook test --all", [
+    [good, bad],
+    [good],
+    "broken",
+  ]);
   assert.equal(code, exitCodes.failed);
   assert.match(stdout, new RegExp(`^${first} could not post to http://two.example: it ans`, "m"));
   assert.match(stdout, new RegExp(`^${second} posted to https://one.example$`, "m"));
