@@ -24,6 +24,9 @@ const pureLibraries = new Set([
   "@valibot/to-json-schema",
   "smol-toml",
   "croner",
+  "jsonc-parser",
+  "fastest-levenshtein",
+  "get-east-asian-width",
   "@rgrove/parse-xml",
   "commander",
   "@commander-js/extra-typings",
@@ -37,6 +40,8 @@ const pureLibraries = new Set([
 /** What a pure file may take from node:crypto: hashes and ciphers, and never random numbers. */
 const pureCrypto =
   /^\s*import\s*\{\s*((createHash|createHmac|createSecretKey|hash|createCipheriv|createDecipheriv|hkdfSync|timingSafeEqual),?\s*)+\}\s*from "node:crypto"/m;
+/** What a pure file may take from node:net: the parsers of addresses. */
+const pureNet = /^import \{( (BlockList|isIP|isIPv4|isIPv6),?)+ \} from "node:net"/m;
 const switchedOff = /Deno\.test\.(only|ignore)|\b(only|ignore): true/;
 
 const files = listFiles(root);
@@ -249,6 +254,7 @@ function isPureImport(path: string, target: string): boolean {
   // Files that are imported as text.
   if (/^packaging\/|\.toml$/.test(target) && !isSource(target)) return true;
   if (target === "node:crypto") return pureCrypto.test(texts.get(path) ?? "");
+  if (target === "node:net") return pureNet.test(texts.get(path) ?? "");
   return isSource(target) ? isPure(target) : pureLibraries.has(target);
 }
 

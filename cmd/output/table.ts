@@ -2,6 +2,7 @@
  * Renders tables in radondb/xenon's layout: a rule around the header and after every row, centered
  * headers, and a visible newline sign in multi-line cells.
  */
+import { eastAsianWidth } from "get-east-asian-width";
 
 /**
  * Caps the width computed from headers and whole cells. A longer single line still widens its
@@ -13,9 +14,8 @@ const tabWidth = 4;
 const newlineSign = "\u2424";
 /** Lines that look like numbers are right-aligned. */
 const numberLine = /^-*\d*\.?\d*$/;
-/** Characters that a terminal draws two columns wide (East Asian wide and fullwidth). */
-const wideCharacters =
-  /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1faff}\u{20000}-\u{3fffd}]/gu;
+/** Combining accents and invisible characters. */
+const zeroWidth = /[\p{Mn}\p{Me}\p{Cf}]/gu;
 
 /** Table content, independent of its format. */
 export interface Table {
@@ -65,7 +65,8 @@ function escapeCell(cell: string): string {
 
 /** Width in terminal columns. A newline counts as one. */
 export function displayWidth(text: string): number {
-  return [...text].length + (text.match(wideCharacters)?.length ?? 0);
+  return [...text.replace(zeroWidth, "")]
+    .reduce((width, character) => width + eastAsianWidth(character.codePointAt(0)!), 0);
 }
 
 function layOut(text: string): Cell {

@@ -93,6 +93,7 @@ Deno.test("renderTable() of no rows is a header between two rules", () => {
 
 Deno.test("displayWidth() counts East Asian characters twice", () => {
   assert.equal(displayWidth("ab"), 2);
+  assert.equal(displayWidth("e\u0301"), 1);
   assert.equal(displayWidth("\u4e2d\u6587"), 4);
   assert.equal(
     renderTable({ header: ["H"], rows: [["\u4e2d"], ["abcd"]] }).split("\n")[3],
