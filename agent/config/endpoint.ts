@@ -1,4 +1,5 @@
 /** Parses and formats `host:port` addresses. IPv6 hosts are written in brackets. */
+import { isIPv4, isIPv6 } from "node:net";
 import { formatAddress } from "../../lib/text.ts";
 
 export interface Endpoint {
@@ -13,7 +14,7 @@ export function parseEndpoint(text: string): Endpoint | null {
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3]);
   if (host === undefined || port < 1 || port > 65_535) return null;
-  if (match?.[1] !== undefined) return host.includes(":") ? { host, port } : null;
+  if (match?.[1] !== undefined) return isIpv6(host) ? { host, port } : null;
   return isAddressOrName(host) ? { host, port } : null;
 }
 
@@ -37,7 +38,7 @@ export function isWildcard(host: string): boolean {
 
 export function isLoopback(address: string): boolean {
   const plain = unmapped(address);
-  return plain === "::1" || plain === "localhost" || /^127\.\d+\.\d+\.\d+$/.test(plain);
+  return plain === "::1" || plain === "localhost" || isIPv4(plain) && plain.startsWith("127.");
 }
 
 /** Converts an IPv4-mapped address such as `::ffff:10.0.0.1` to `10.0.0.1`. */
@@ -46,16 +47,12 @@ export function unmapped(address: string): string {
 }
 
 export function isIpv4(text: string): boolean {
-  const parts = text.split(".");
-  return parts.length === 4 && parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) <= 255);
+  return isIPv4(text);
 }
 
-/** An approximate syntax check. */
+/** Without a zone such as "%eth0", which other hosts could not use. */
 export function isIpv6(text: string): boolean {
-  if (!/^[0-9a-f:]+(?:\d+\.\d+\.\d+\.\d+)?$/i.test(text) || text.includes(":::")) return false;
-  const halves = text.split("::");
-  const groups = text.split(":").filter((group) => group !== "").length;
-  return halves.length === 2 ? groups < 8 : halves.length === 1 && groups === 8;
+  return isIPv6(text) && !text.includes("%");
 }
 
 function isAddressOrName(host: string): boolean {

@@ -1,4 +1,5 @@
 /** The IP addresses of network interfaces, and their comparison. */
+import { BlockList, isIP } from "node:net";
 
 /** One address of an interface, as `ip -json addr show` lists it. */
 export interface ListedAddress {
@@ -25,9 +26,12 @@ export function isInSubnet(
   address: string,
   subnet: Pick<ListedAddress, "address" | "prefix">,
 ): boolean {
-  const bits = bitsOf(address);
-  const others = bitsOf(subnet.address);
-  return bits.length === others.length && bits.startsWith(others.slice(0, subnet.prefix));
+  const version = isIP(address);
+  if (version === 0 || version !== isIP(subnet.address)) return false;
+  const family = version === 4 ? "ipv4" : "ipv6";
+  const list = new BlockList();
+  list.addSubnet(subnet.address, subnet.prefix, family);
+  return list.check(address, family);
 }
 
 /** The address as a string of zeros and ones. */
