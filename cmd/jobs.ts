@@ -3,7 +3,6 @@ import { isUnreachable } from "../agent/transport/rpc/calls.ts";
 import { encodeSubmitParams, type JobPage, type JobSummary } from "../agent/schemas/jobs.ts";
 import { encodeKeys } from "../agent/schemas/released_keys.ts";
 import { askJobs, callError, jobsAdvice } from "../procedures/calls.ts";
-import { formatSeconds } from "../agent/diagnosis/cluster/changes.ts";
 import type { MemberNames } from "../lib/member_names.ts";
 import { type CommandLine, integerBetween, withOutput } from "./arguments.ts";
 import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
@@ -15,7 +14,7 @@ import { CommandError, explain, type Outcome, success } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
 import { routineKinds } from "../agent/operations/routine_jobs.ts";
-import { formatBytes } from "../lib/units.ts";
+import { formatBytes, formatSeconds } from "../lib/units.ts";
 import { readJobToEnd } from "../agent/operations/job_pages.ts";
 import { jobNames } from "../agent/schemas/backup.ts";
 

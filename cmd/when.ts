@@ -69,6 +69,7 @@ export function resolveAhead(when: When, nowMs: number): number {
   return onlyMeaning(isAhead ? today : today + dayMs);
 }
 
+/** `Temporal.Now.timeZoneId()` is UTC for TZ=UTC+3 or a path, which `Date` honors. */
 function offsetAt(ms: number): number {
   return -new Date(ms).getTimezoneOffset() * minuteMs;
 }

@@ -77,3 +77,17 @@ export function formatBytes(bytes: number): string {
   const value = bytes / size;
   return `${value.toFixed(value >= 100 || size === 1 ? 0 : 1)} ${spellings.split(" ")[0]}`;
 }
+
+/** A measured duration: "0.4 s", "12 s", "3 min 5 s", "2 h 10 min", "3 days". */
+export function formatElapsed(ms: number): string {
+  return ms < 10_000 ? `${(ms / 1_000).toFixed(1)} s` : formatSeconds(Math.round(ms / 1_000));
+}
+
+/** For whole seconds. */
+export function formatSeconds(seconds: number): string {
+  if (seconds < 60) return `${seconds} s`;
+  const minutes = Math.floor(seconds / 60);
+  if (minutes < 60) return `${minutes} min ${seconds % 60} s`;
+  const hours = Math.floor(minutes / 60);
+  return hours < 48 ? `${hours} h ${minutes % 60} min` : `${Math.round(hours / 24)} days`;
+}

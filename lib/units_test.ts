@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { formatBytes, formatQuantity, parseQuantity, units } from "./units.ts";
+import { formatBytes, formatElapsed, formatQuantity, parseQuantity, units } from "./units.ts";
 
 Deno.test("parseQuantity() converts common spellings to the unit", () => {
   const durations = {
@@ -46,4 +46,11 @@ Deno.test("a measured size has the units of the settings", () => {
   const sizes = [0, 1023, 1536, 200 * 2 ** 20, 2 ** 51].map(formatBytes);
   assert.deepEqual(sizes, ["0 B", "1023 B", "1.5 KB", "200 MB", "2048 TB"]);
   assert.equal(parseQuantity(formatBytes(1.5 * 2 ** 30), units.megabytes), 1536);
+});
+
+Deno.test("formatElapsed() is coarser for longer durations", () => {
+  assert.deepEqual(
+    [400, 12_300, 185_000, 7_800_000, 3 * 86_400_000].map(formatElapsed),
+    ["0.4 s", "12 s", "3 min 5 s", "2 h 10 min", "3 days"],
+  );
 });

@@ -3,12 +3,12 @@ import type { ClusterDocument, Job } from "../agent/api/schemas.ts";
 import type { Overview, RepositoryStatus } from "../agent/schemas/backup.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
-import { capitalize, dateTime, duration } from "./format.ts";
+import { capitalize, dateTime } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { backup } from "./operations.ts";
 import { Card, Fact, Loaded, Problem, State } from "./widgets.tsx";
 import { memberName, sentence } from "./names.ts";
-import { formatBytes } from "../lib/units.ts";
+import { formatBytes, formatElapsed } from "../lib/units.ts";
 
 const refreshMs = 5_000;
 const recentJobs = 10;
@@ -53,7 +53,7 @@ function Repository(
   const { overview, lagSeconds, nextBackupAt, error, lastBackupError, location } = repository;
   const last = overview?.backups.findLast(({ damaged }) => !damaged);
   const drill = overview?.lastDrill;
-  const ago = (time: number) => `${duration(Math.max(0, now - time))} ago`;
+  const ago = (time: number) => `${formatElapsed(Math.max(0, now - time))} ago`;
   const none = overview ? "None" : "Unknown";
   const problems = [
     error && `Archiving fails: ${error}`,
@@ -75,12 +75,12 @@ function Repository(
           label="Next backup"
           value={nextBackupAt === null
             ? "Not scheduled"
-            : `In ${duration(Math.max(0, nextBackupAt - now))}`}
+            : `In ${formatElapsed(Math.max(0, nextBackupAt - now))}`}
           note={nextBackupAt === null ? undefined : dateTime(nextBackupAt)}
         />
         <Fact
           label="Binary log archive lag"
-          value={lagSeconds === null ? "Unknown" : duration(lagSeconds * 1_000)}
+          value={lagSeconds === null ? "Unknown" : formatElapsed(lagSeconds * 1_000)}
         />
         <Fact
           label="Last restore drill"
@@ -88,7 +88,7 @@ function Repository(
             ? <State tone={drill.ok ? "ok" : "bad"}>{drill.ok ? "Passed" : "Failed"}</State>
             : none}
           note={drill
-            ? `${ago(drill.endedAt)}, took ${duration(drill.seconds * 1_000)}`
+            ? `${ago(drill.endedAt)}, took ${formatElapsed(drill.seconds * 1_000)}`
             : undefined}
         />
       </dl>
@@ -173,7 +173,7 @@ function RangeBar(
         ))}
       </div>
       <p class="row spread note muted">
-        <span>{duration(now - start)} ago</span>
+        <span>{formatElapsed(now - start)} ago</span>
         <span>Each mark is a backup</span>
         <span>Now</span>
       </p>

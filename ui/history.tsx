@@ -2,9 +2,10 @@
 import type { ClusterDocument, History, Samples } from "../agent/api/schemas.ts";
 import { useResource } from "./api.ts";
 import { Chart } from "./chart.tsx";
-import { dateTime, duration } from "./format.ts";
+import { dateTime } from "./format.ts";
 import { Card, Gtids, Loaded, Pairs, State } from "./widgets.tsx";
 import { memberName, sentence } from "./names.ts";
+import { formatElapsed } from "../lib/units.ts";
 
 type Change = History["changes"][number];
 
@@ -83,7 +84,7 @@ export function RecentFailover({ cluster }: { readonly cluster: ClusterDocument 
     <section class="card stack tight" aria-label="Recent failover">
       <p class="row spread">
         <State tone="warn">
-          Failover to {memberName(last.primary)}, {duration(ageOf(last))} ago
+          Failover to {memberName(last.primary)}, {formatElapsed(ageOf(last))} ago
         </State>
         <a href="#/history">Show the timeline</a>
       </p>
@@ -103,7 +104,8 @@ function kindOf({ previous, primary, cause }: Change) {
 }
 
 function downtimeOf({ writeDowntime }: Change): string | null {
-  return writeDowntime && `${writeDowntime.atMost ? "at most " : ""}${duration(writeDowntime.ms)}`;
+  return writeDowntime &&
+    `${writeDowntime.atMost ? "at most " : ""}${formatElapsed(writeDowntime.ms)}`;
 }
 
 function ChangeDetails({ change, open }: { readonly change: Change; readonly open: boolean }) {

@@ -1,9 +1,9 @@
 /** Rebuilds, backups and restores, with the progress of those that run. */
 import type { Job } from "../agent/api/schemas.ts";
-import { capitalize, dateTime, duration } from "./format.ts";
+import { capitalize, dateTime } from "./format.ts";
 import { Card, State } from "./widgets.tsx";
 import { memberName, withNames } from "./names.ts";
-import { formatBytes } from "../lib/units.ts";
+import { formatBytes, formatElapsed } from "../lib/units.ts";
 
 const tones = { running: "neutral", done: "ok", failed: "bad", canceled: "warn" } as const;
 
@@ -39,7 +39,7 @@ function Progress({ job: { progress, kind } }: { readonly job: Job }) {
       <progress aria-label={label} value={bytesDone} max={bytesTotal} />
       <p class="note muted">
         {formatBytes(bytesDone)} of {formatBytes(bytesTotal)} at {formatBytes(bytesPerSecond)}/s
-        {etaSeconds !== null && `, about ${duration(etaSeconds * 1_000)} left`}
+        {etaSeconds !== null && `, about ${formatElapsed(etaSeconds * 1_000)} left`}
       </p>
     </>
   );

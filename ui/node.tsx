@@ -2,13 +2,13 @@
 import type { ClusterDocument, NodeDetails } from "../agent/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
 import { useResource } from "./api.ts";
-import { duration } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { rebuild, switchover } from "./operations.ts";
 import { describeLink, describeMember, type Member } from "./summary.ts";
 import { Card, Command, Gtids, Loaded, Pairs, Problem, State } from "./widgets.tsx";
 import { memberName, sentence, withNames } from "./names.ts";
 import { Problems } from "./problems.tsx";
+import { formatElapsed } from "../lib/units.ts";
 
 const refreshMs = 3_000;
 
@@ -76,7 +76,7 @@ function Status(
           ...(status && {
             MySQL: [status.mysql.endpoint, status.mysql.version].filter(Boolean).join(", version "),
             Agent: `xenon ${status.agentVersion}, ${status.role.toLowerCase()} ` +
-              `in term ${status.term}, up ${duration(status.uptimeSeconds * 1_000)}`,
+              `in term ${status.term}, up ${formatElapsed(status.uptimeSeconds * 1_000)}`,
           }),
         }}
       />

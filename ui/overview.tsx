@@ -1,7 +1,7 @@
 /** The first page: key figures, the topology, and what needs attention, which comes first in an outage. */
 import type { ClusterDocument } from "../agent/api/schemas.ts";
 import { ActionButton } from "./actions.tsx";
-import { dateTime, duration } from "./format.ts";
+import { dateTime } from "./format.ts";
 import { Jobs } from "./jobs.tsx";
 import { pause, resume, switchover } from "./operations.ts";
 import { Topology } from "./topology.tsx";
@@ -11,6 +11,7 @@ import { RecentFailover } from "./history.tsx";
 import { Problems } from "./problems.tsx";
 import { isServing } from "./summary.ts";
 import type { CheckName } from "../agent/diagnosis/registry/checks.ts";
+import { formatElapsed } from "../lib/units.ts";
 
 export function OverviewPage({ cluster }: { readonly cluster: ClusterDocument }) {
   const actions = cluster.cluster !== null && (
@@ -75,7 +76,7 @@ function PredictedDowntime({ cluster }: { readonly cluster: ClusterDocument }) {
     const value = <State tone="warn">Outage</State>;
     return <Fact label={label} value={value} note={`${note}, no failover restores writes`} />;
   }
-  const value = predictedDowntime === null ? "Unknown" : duration(predictedDowntime.ms);
+  const value = predictedDowntime === null ? "Unknown" : formatElapsed(predictedDowntime.ms);
   return <Fact label={label} value={value} note={note} />;
 }
 
@@ -93,12 +94,12 @@ function LastBackup({ cluster }: { readonly cluster: ClusterDocument }) {
   }
   const { at, lastBackupAt, lagSeconds, lastDrill } = repository;
   if (lastBackupAt === null) return warning("None", "Nothing can be restored yet");
-  const age = `${duration(Math.max(0, at - lastBackupAt))} ago`;
+  const age = `${formatElapsed(Math.max(0, at - lastBackupAt))} ago`;
   if (lastDrill?.ok === false) return warning(age, "The last restore drill failed");
   if (cluster.warnings.some(({ name }) => name === ("backup_overdue" satisfies CheckName))) {
     return warning(age, "A backup is overdue");
   }
-  const lag = lagSeconds === null ? "unknown" : duration(lagSeconds * 1_000);
+  const lag = lagSeconds === null ? "unknown" : formatElapsed(lagSeconds * 1_000);
   return <Fact label={label} value={age} note={`Archive lag: ${lag}`} />;
 }
 

@@ -2,7 +2,7 @@
  * Plans and runs a switchover from any member. The leader reports first what would block it. Until the point of
  * no return, every failure leaves the old primary writable; see `raft/switchover/transfer.ts`.
  */
-import { type Change, seconds } from "../diagnosis/cluster/changes.ts";
+import type { Change } from "../diagnosis/cluster/changes.ts";
 import type { SuccessorsAnswer } from "../schemas/cluster.ts";
 import { timeScaleOf } from "../schemas/rpc.ts";
 import type { NodeStatus } from "../schemas/status.ts";
@@ -33,6 +33,7 @@ import {
   type TargetOptions,
   type Targets,
 } from "./switchover_targets.ts";
+import { formatElapsed } from "../../lib/units.ts";
 
 export interface Candidates extends Readonly<SuccessorsAnswer> {
   readonly leader: string;
@@ -245,7 +246,7 @@ export function describeSwitchover(
     if (refused !== null) {
       return { node: id, message: `not eligible: ${oneLine(refused.message)}` };
     }
-    const time = unappliedMs > 0 ? `, about ${seconds(unappliedMs)}` : "";
+    const time = unappliedMs > 0 ? `, about ${formatElapsed(unappliedMs)}` : "";
     const lag = unapplied === 0
       ? "caught up"
       : `${plural(unapplied, "transaction")} to apply first${time}`;
@@ -285,7 +286,7 @@ export async function runSwitchover(
   const downtimeMs = change?.downtime?.atMost === false ? change.downtime.ms : null;
   const downtime = downtimeMs === null || plan.readOnly
     ? ""
-    : ` Write downtime: ${seconds(downtimeMs)}.`;
+    : ` Write downtime: ${formatElapsed(downtimeMs)}.`;
   if (change !== null && !plannedCauses.includes(change.cause.name)) {
     const message = `The switchover was interrupted, and ${to} became the primary in a failover: ` +
       `${change.cause.message}.${downtime} Next: run xenon status`;

@@ -13,7 +13,6 @@ import {
   insteadOfFailover,
   primaryMayRun,
 } from "../../procedures/failover/remedies.ts";
-import { seconds } from "../../agent/diagnosis/cluster/changes.ts";
 import { mayAcceptWrites } from "../../agent/diagnosis/cluster/conditions.ts";
 import { type Line, listed, oneLine, type Section } from "../../agent/diagnosis/cluster/text.ts";
 import { evictionCost, evictionDowntime } from "../../agent/diagnosis/cluster/outage_advice.ts";
@@ -25,6 +24,7 @@ import {
   describeQuorum,
   startOf,
 } from "../../agent/diagnosis/cluster/redundancy.ts";
+import { formatElapsed } from "../../lib/units.ts";
 
 export function describeFailoverEvent(event: FailoverEvent): string {
   switch (event.kind) {
@@ -126,7 +126,7 @@ function possibleLoss(inventory: FailoverInventory, to: string): readonly Line[]
 }
 
 function lastPrimaryLine({ lastLeader, silentMs, lost }: FailoverInventory, to: string): Line {
-  const ago = silentMs === null ? "" : `, last contact ${seconds(silentMs)} ago`;
+  const ago = silentMs === null ? "" : `, last contact ${formatElapsed(silentMs)} ago`;
   if (lastLeader === null) return { node: to, message: `does not know the last primary${ago}` };
   const { id, term } = lastLeader;
   const limit = lost === ""

@@ -8,6 +8,7 @@ import type {
   Lost,
   Won,
 } from "../../schemas/history.ts";
+import { formatElapsed } from "../../../lib/units.ts";
 
 /**
  * One election, with its cause, steps and outcome. The keys appear in JSON output, through
@@ -243,7 +244,7 @@ function commonCause({ node, reasons: [reason], pendingRequest }: Lost): string 
 /** The cause as the elected node saw it, if the previous leader left no record. */
 function observedCause({ before, stood, unreachableMs }: Won): Cause {
   const who = before?.id ?? "the previous leader";
-  const silence = unreachableMs === null ? "" : ` for ${seconds(unreachableMs)}`;
+  const silence = unreachableMs === null ? "" : ` for ${formatElapsed(unreachableMs)}`;
   const messages = {
     founding: "the cluster was bootstrapped",
     named: `${who} resigned and named its successor`,
@@ -283,18 +284,4 @@ function downtimeOf(won: Won, end: Lost | undefined, own: Lost | undefined): Cha
 function othersOpenMs({ at }: Won, own: Lost | undefined): number | null {
   if (own === undefined || own.opened || own.downtimeMs === null) return null;
   return Date.parse(own.at) + own.downtimeMs - Date.parse(at);
-}
-
-/** "0.4 s", "12 s", "3 min 5 s". */
-export function seconds(ms: number): string {
-  if (ms < 10_000) return `${(ms / 1_000).toFixed(1)} s`;
-  return formatSeconds(Math.round(ms / 1_000));
-}
-
-/** For whole seconds. */
-export function formatSeconds(seconds: number): string {
-  if (seconds < 60) return `${seconds} s`;
-  const minutes = Math.floor(seconds / 60);
-  if (minutes < 60) return `${minutes} min ${seconds % 60} s`;
-  return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }

@@ -1,10 +1,11 @@
 /** Text helpers for the cluster view, shared by the commands and the HTTP API. */
 import { PRIORITY_MAX } from "../../../raft/election/priority.ts";
-import { type Change, seconds } from "./changes.ts";
+import type { Change } from "./changes.ts";
 import { isTooOld, type StatusResult } from "./gather.ts";
 import type { NodeStatus } from "../../schemas/status.ts";
 import { formatDuration } from "../../../raft/model/reason_messages.ts";
 import type { UpstreamStatus } from "../../schemas/standby.ts";
+import { formatElapsed } from "../../../lib/units.ts";
 
 export interface Line {
   /** The node or time that the line is about; empty for the whole cluster. */
@@ -53,7 +54,7 @@ export function statusMessage(node: StatusResult): string {
 /** The write downtime of a failover; empty if it is unknown. */
 export function downtimeOf({ downtime }: Change): string {
   if (downtime === null) return "";
-  return `${downtime.atMost ? "at most " : ""}${seconds(downtime.ms)}`;
+  return `${downtime.atMost ? "at most " : ""}${formatElapsed(downtime.ms)}`;
 }
 
 /** One failover or switchover on one line. */

@@ -20,6 +20,7 @@ import {
   type NodeId,
 } from "../../../../raft/model/types.ts";
 import { countIn } from "../../../../mysql/gtid.ts";
+import { formatElapsed } from "../../../../lib/units.ts";
 
 export interface PredictedDowntime {
   /** After the loss of the primary's host. */
@@ -191,9 +192,7 @@ function mayBeElected(config: Config, state: Leader, id: NodeId): boolean {
 }
 
 function durationOf(ms: number): string {
-  if (ms >= longestMs) return "an hour or more";
-  const seconds = ms / 1_000;
-  return `${seconds < 10 ? seconds.toFixed(1) : Math.round(seconds)} s`;
+  return ms >= longestMs ? "an hour or more" : formatElapsed(ms);
 }
 
 // How fast a server receives and applies transactions, from the polls of the last seconds.

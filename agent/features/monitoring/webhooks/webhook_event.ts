@@ -7,12 +7,12 @@ import {
   type Change,
   changesOf,
   describeCause,
-  seconds,
 } from "../../../diagnosis/cluster/changes.ts";
 import type { HealthEvent } from "../../../schemas/health_events.ts";
 import type { LeadershipRecord, Lost, RedundancyKind, Won } from "../../../schemas/history.ts";
 import { type Released, toReleased } from "../../../schemas/released_keys.ts";
 import type { MemberNames } from "../../../../lib/member_names.ts";
+import { formatElapsed } from "../../../../lib/units.ts";
 
 export interface WebhookEvent {
   /** The same for every retry. */
@@ -132,9 +132,10 @@ function changed({ parts }: Known, won: Won, openMs: number): Planned | null {
   if (change === undefined) return null;
   const { before, cause, downtime: writeDowntime } = change;
   const isComplete = before === null || writeDowntime?.atMost === false;
+  const atMost = writeDowntime?.atMost ? "at most " : "";
   const downtime = writeDowntime === null
     ? ""
-    : `; write downtime: ${writeDowntime.atMost ? "at most " : ""}${seconds(writeDowntime.ms)}`;
+    : `; write downtime: ${atMost}${formatElapsed(writeDowntime.ms)}`;
   return {
     dueMs: Date.parse(at) + openMs + (isComplete ? 0 : recordWaitMs),
     event: {
