@@ -1,4 +1,5 @@
 /** Recognizes DDL that keeps the rows of a table, and the order of its columns. Pure. */
+import { isDeepStrictEqual } from "node:util";
 import { quotings, type Token, tokensOf } from "../../mysql/sql/tokens.ts";
 
 /** A step whose effect depends on the table. `redefine` may also have changed the column's type. */
@@ -35,7 +36,7 @@ export function readAlteration(sql: string): Alteration | null {
   const [first = null, ...others] = quotings.map((quoting) =>
     stepsOf(termsOf(tokensOf(sql, quoting)))
   );
-  return others.every((other) => JSON.stringify(other) === JSON.stringify(first)) ? first : null;
+  return others.every((other) => isDeepStrictEqual(other, first)) ? first : null;
 }
 
 /**

@@ -13,6 +13,7 @@
  * its enabled events; see `SchedulerPause`, and `ReplicaEvents` for the one exception.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { isRecord } from "../../lib/json.ts";
 import { flag, integer, type Row, rowsOf, text } from "../sql/rows.ts";
 import { type Statement, statement } from "./plan.ts";
@@ -271,7 +272,17 @@ export function nextNote(
     ...scheduler && { scheduler },
   };
   const { on = [], off = [], overdue, number = 0 } = newest ?? {};
-  if (JSON.stringify({ on, off, overdue, scheduler: newest?.scheduler }) === JSON.stringify(now)) {
+  if (
+    isDeepStrictEqual(
+      {
+        on,
+        off,
+        ...overdue && { overdue },
+        ...newest?.scheduler && { scheduler: newest.scheduler },
+      },
+      now,
+    )
+  ) {
     return null;
   }
   // A note from the upstream of a former standby may have a higher term.

@@ -1,4 +1,5 @@
 /** Warns about the affected readers of this server until each is resolved or dismissed. */
+import { isDeepStrictEqual } from "node:util";
 import { intersect, parse } from "../../../../mysql/gtid.ts";
 import { gtidFault } from "../../../../raft/model/state.ts";
 import { readerNames } from "../../../schemas/readers.ts";
@@ -29,7 +30,7 @@ export class ReaderWarnings {
     const { affectedReaders: before = [] } = store.current.memory;
     if (before.length === 0) return;
     const affectedReaders = unresolved(before, own, others);
-    if (JSON.stringify(affectedReaders) !== JSON.stringify(before)) {
+    if (!isDeepStrictEqual(affectedReaders, before)) {
       await store.remember({ affectedReaders });
     }
     this.report(others);

@@ -1,4 +1,5 @@
 /** Remembers each member's host name and last response, for the time when it is down. */
+import { isDeepStrictEqual } from "node:util";
 import { membersMax } from "../../../schemas/status.ts";
 import type { Store } from "../../../state/store.ts";
 import type { Context } from "../../context.ts";
@@ -45,7 +46,7 @@ export class MemberContacts {
     const absent = seen.filter(([, time]) => now - Date.parse(time) >= storedAfterMs);
     const { hostNames = {}, lastSeen = {} } = store.current.memory;
     const next = { hostNames: updated(hostNames, contacts), lastSeen: Object.fromEntries(absent) };
-    if (JSON.stringify(next) === JSON.stringify({ hostNames, lastSeen })) return;
+    if (isDeepStrictEqual(next, { hostNames, lastSeen })) return;
     await store.remember(next);
   }
 }

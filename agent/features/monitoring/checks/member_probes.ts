@@ -1,4 +1,5 @@
 /** Reports conflicts with the other members, and tracks the readers of this server. */
+import { isDeepStrictEqual } from "node:util";
 import type { Administration } from "../../../ports.ts";
 import type { Context } from "../../context.ts";
 import { memberOf, quorum, wasEvicted } from "../../../../raft/model/quorum.ts";
@@ -143,7 +144,7 @@ export class MemberProbes {
     const { readers: before = [], standbys = [] } = store.current.memory;
     const managed = [...members, ...standbys.flatMap(({ serverUuid }) => serverUuid ?? [])];
     const readers = this.#readers.next(before, sessions, { members: managed, at });
-    if (JSON.stringify(readers) !== JSON.stringify(before)) await store.remember({ readers });
+    if (!isDeepStrictEqual(readers, before)) await store.remember({ readers });
   }
 }
 
