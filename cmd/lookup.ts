@@ -175,6 +175,7 @@ async function read(env: Environment, path: string): Promise<string | undefined>
   try {
     return await env.readText(path);
   } catch (error) {
+    if (error instanceof CommandError) throw error;
     throw new CommandError(`Cannot read "${path}"`, {
       next: error instanceof Error && error.name === "IsADirectory"
         ? "specify a file, not a directory"

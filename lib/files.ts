@@ -1,4 +1,5 @@
 /** File system helpers, and the atomic file writer. */
+import { Buffer } from "node:buffer";
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { isInaccessible } from "./errno.ts";
@@ -80,6 +81,7 @@ export interface AtomicWriteOptions {
 
 const privateMode = 0o600;
 const modeBits = 0o7777;
+const byteOrderMark = "\ufeff";
 
 export async function writeAtomically(
   path: string,
@@ -107,14 +109,26 @@ export async function syncPath(path: string): Promise<void> {
   await file.sync();
 }
 
-/** Replaces an existing file, or the target of a symbolic link, and keeps its mode and owner. */
-export async function replaceInPlace(link: string, text: string): Promise<void> {
+/**
+ * Replaces an existing file, or the target of a symbolic link. It keeps the mode and owner, and for
+ * text the byte order mark, which readers drop.
+ */
+export async function replaceInPlace(link: string, content: string | Uint8Array): Promise<void> {
   const path = await Deno.realPath(link);
   const { mode, uid, gid } = await Deno.stat(path);
-  await writeAtomically(path, text, {
+  const lacksMark = typeof content === "string" && !content.startsWith(byteOrderMark) &&
+    await hasByteOrderMark(path);
+  await writeAtomically(path, lacksMark ? byteOrderMark + content : content, {
     mode: (mode ?? privateMode) & modeBits,
     owner: { uid, gid },
   });
+}
+
+async function hasByteOrderMark(path: string): Promise<boolean> {
+  using file = await Deno.open(path);
+  const start = Buffer.alloc(3);
+  await file.read(start);
+  return start.toString() === byteOrderMark;
 }
 
 async function writeSynced(path: string, bytes: Uint8Array, { mode, owner }: AtomicWriteOptions) {

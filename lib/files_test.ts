@@ -44,3 +44,16 @@ Deno.test("only an error about the path counts as an inaccessible path", () => {
     isExhaustion,
   );
 });
+
+Deno.test("replaceInPlace() keeps a byte order mark, and adds no second one", async () => {
+  const path = await Deno.makeTempFile();
+  try {
+    await Deno.writeTextFile(path, "\ufeffa");
+    for (const text of ["b", "\ufeffb"]) {
+      await replaceInPlace(path, text);
+      assert.deepEqual([...await Deno.readFile(path)], [0xef, 0xbb, 0xbf, 0x62]);
+    }
+  } finally {
+    await Deno.remove(path);
+  }
+});

@@ -1,6 +1,6 @@
 /** The CAs that are trusted for services outside the cluster, such as S3 and webhooks. */
 import { X509Certificate } from "node:crypto";
-import { messageOf } from "./text.ts";
+import { readUserBytes, readUserText, whyUnreadable } from "./text_file.ts";
 
 /** The bundles of Debian, Red Hat and SUSE, which include the CAs that an administrator added. */
 const systemBundles = [
@@ -34,12 +34,12 @@ export async function openHttpsClient(
 /** Rejects unless the file holds valid certificates. */
 export async function readCaFile(path: string, key: string): Promise<string[]> {
   try {
-    const certificates = pemCertificates(await Deno.readTextFile(path));
+    const certificates = pemCertificates(await readUserText(path));
     if (certificates.length === 0) throw new Error("it contains no certificate");
     return certificates.map((pem) => new X509Certificate(pem).toString());
   } catch (error) {
     throw new Error(
-      `Cannot use ${key} ${JSON.stringify(path)}: ${messageOf(error)}. ` +
+      `Cannot use ${key} ${JSON.stringify(path)}: ${whyUnreadable(error)}. ` +
         "Name a file with CA certificates in PEM format",
     );
   }
@@ -49,8 +49,8 @@ export async function readCaFile(path: string, key: string): Promise<string[]> {
 async function readSystemStore(): Promise<string[]> {
   const override = Deno.env.get("SSL_CERT_FILE");
   for (const path of override ? [override] : systemBundles) {
-    const text = await Deno.readTextFile(path).catch(() => null);
-    if (text !== null) return pemCertificates(text);
+    const bytes = await readUserBytes(path).catch(() => null);
+    if (bytes !== null) return pemCertificates(bytes.toString());
   }
   return [];
 }

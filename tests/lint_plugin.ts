@@ -36,7 +36,6 @@ const messageNames = new Set([
 const textQuestions = new Set(["startsWith", "endsWith", "includes", "indexOf", "match", "search"]);
 /** Exempt: they read logs or the errors of MySQL and the runtime, or only format a message. */
 const messageReaders = [
-  "agent/config/lenient_json.ts",
   "agent/diagnosis/checks/vip_privileges.ts",
   "agent/features/monitoring/webhooks/post.ts",
   "agent/transport/rpc/peers.ts",

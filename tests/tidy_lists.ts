@@ -358,6 +358,7 @@ export const impureFiles: readonly string[] = [
   "lib/lines.ts",
   "lib/process.ts",
   "lib/real_clock.ts",
+  "lib/text_file.ts",
   "lib/trust_store.ts",
   "main.ts",
   "mod.ts",

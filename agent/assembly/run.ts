@@ -5,7 +5,6 @@ import {
   type FoundConfig,
   parseConfig,
 } from "../config/config.ts";
-import { decodeFileText } from "../config/file_text.ts";
 import { RunningConfig } from "../config/running_config.ts";
 import { discardGuess, recordStateDirectory } from "../state/config_paths.ts";
 import { checkFiles } from "../features/process/reload/check_files.ts";
@@ -46,6 +45,7 @@ import type { VipAccess } from "../features/routing/vip/privileges.ts";
 import { listen } from "./listener.ts";
 import { reportTo } from "../host/service_status.ts";
 import type { Logger } from "../features/process/log/logger.ts";
+import { readUserText } from "../../lib/text_file.ts";
 
 const closeMs = 200;
 
@@ -156,7 +156,7 @@ async function planStop(
   serverUnit: string | null,
 ): Promise<StopPlan> {
   const plan = await readStopPlan(serverUnit);
-  const text = await Deno.readFile(path).then(decodeFileText).catch(() => "");
+  const text = await readUserText(path).catch(() => "");
   const next = parseConfig(text, running.vip === null);
   const resumes = next.kind === "config" && readOnlyPolicy(next.config.raft) === null &&
     next.config.vip?.address === running.vip?.address;

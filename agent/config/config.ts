@@ -21,8 +21,7 @@ import { convertSettings, isJsonConfig } from "./json_config.ts";
 import { parseLenientJson } from "./lenient_json.ts";
 import { renderSettings } from "./toml_text.ts";
 import { isRecord } from "../../lib/json.ts";
-
-const charactersMax = 256 * 1024;
+import { isTooDeep, tooDeep, whyTooLong } from "./limits.ts";
 
 /** A configuration file: its absolute path and its unparsed text. */
 export interface FoundConfig {
@@ -107,6 +106,8 @@ export function readFoundConfig({ text, keepsHooks, paths }: FoundConfig): Detai
 /** Like `parseConfig`, and also returns the raw values. */
 export function readConfigText(typed: string, keepsHooks = false): DetailedResult {
   if (isJsonConfig(typed)) return readJsonConfig(typed, keepsHooks);
+  const tooLong = whyTooLong(typed);
+  if (tooLong !== null) return { kind: "wrong", problems: [aboutFile(tooLong)] };
   const text = normalizeToml(typed);
   const document = parseToml(text);
   if ("problem" in document) return { kind: "wrong", problems: [document.problem] };
@@ -172,6 +173,7 @@ export function readConfigText(typed: string, keepsHooks = false): DetailedResul
 /** Accepts a radondb/xenon file that converts without corrections. */
 function readJsonConfig(text: string, keepsHooks: boolean): DetailedResult {
   const json = parseLenientJson(text);
+  if (json.kind === "excessive") return { kind: "wrong", problems: [aboutFile(json.message)] };
   if (json.kind === "wrong") {
     const { line, column } = json;
     return { kind: "wrong", problems: [{ ...aboutFile("Invalid JSON"), line, column }] };
@@ -209,14 +211,12 @@ function parseToml(
   const problem = (message: string, { line, column } = { line: 0, column: 0 }) => ({
     problem: { ...aboutFile(message), line, column },
   });
-  if (text.length > charactersMax) {
-    return problem(`File has ${text.length} characters; the maximum is ${charactersMax}`);
-  }
   if (text.trim() === "") {
     return problem("File is empty: restore it, or write a new one with xenon init");
   }
   try {
-    return { sections: parse(text) };
+    const sections = parse(text);
+    return isTooDeep(sections) ? problem(tooDeep) : { sections };
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     return problem(explainSyntax(text, error), error);

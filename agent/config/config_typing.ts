@@ -1,12 +1,11 @@
 /**
- * Accepts unambiguous deviations from TOML, as version 0.2.0 did: no-break spaces, curly quotes,
+ * Accepts the deviations from TOML that existing files may have: no-break spaces, curly quotes,
  * unquoted words and Markdown code fences. Explains other syntax errors without showing passwords.
  */
 import * as v from "valibot";
 import { findFirst } from "./config_places.ts";
 import type { KeySpec, Value } from "./config_key.ts";
 import { sectionNames, settings } from "./config_schema.ts";
-import { hasReplacementCharacters } from "./file_text.ts";
 import { formatQuantity } from "../../lib/units.ts";
 
 /** Strings and comments, which are left unchanged. */
@@ -100,9 +99,6 @@ export function explainSyntax(
   const first = findFirst(text, line);
   if (first !== null && first.line < line && errorText.includes("already defined")) {
     return `${first.path} appears twice, first in line ${first.line}: keep one of them`;
-  }
-  if (hasReplacementCharacters(text.split("\n")[line - 1] ?? "")) {
-    return "Contains invalid characters: save the file as UTF-8";
   }
   const advice = adviseOn(text.split("\n")[line - 1] ?? "");
   return `Invalid TOML: ${errorText}${advice === "" ? "" : `; ${advice}`}`;

@@ -1,13 +1,11 @@
-/** Decodes text files that an editor saved as UTF-8 or UTF-16. Pure. */
-
-/** The byte order mark is optional. Characters of other encodings become U+FFFD. */
-export function decodeFileText(bytes: Uint8Array): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes);
-}
+/** Characters that have probably entered a value by accident. Pure. */
 
 export function hasReplacementCharacters(text: string): boolean {
   return text.includes("\ufffd");
 }
+
+export const replacementCharacter =
+  "U+FFFD, which replaces a character after a wrong conversion: correct it if it is unintended";
 
 /** Detects spaces that were probably pasted into a secret by accident. */
 export function hasUnusualSpace(secret: string): boolean {
@@ -17,6 +15,10 @@ export function hasUnusualSpace(secret: string): boolean {
 export const unusualSpace =
   "a leading, trailing or no-break space, which is significant: remove it if it is unintended";
 
+/** The byte order mark is optional. Characters of other encodings become U+FFFD. */
+export function decodeFileText(bytes: Uint8Array): string {
+  return new TextDecoder(encodingOf(bytes)).decode(bytes);
+}
 /** The files begin with an ASCII character, so in UTF-16 one of the first two bytes is zero. */
 function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   if (second === undefined) return "utf-8";

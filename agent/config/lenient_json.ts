@@ -1,5 +1,7 @@
 /** Parses and edits handwritten JSON, with comments and trailing commas. */
+import { getNodeValue, type Node, type ParseError, parseTree, visit } from "jsonc-parser";
 import { curlyQuoted, unicodeSpace } from "./config_typing.ts";
+import { depthMax, tooDeep, whyTooLong } from "./limits.ts";
 
 export type LenientJson =
   | {
@@ -8,40 +10,69 @@ export type LenientJson =
     /** Duplicate names, as `outer.inner`. The last value wins. */
     readonly twice: readonly string[];
   }
-  | { readonly kind: "wrong"; readonly line: number; readonly column: number };
+  | { readonly kind: "wrong"; readonly line: number; readonly column: number }
+  | { readonly kind: "excessive"; readonly message: string };
+
+const syntax = { allowTrailingComma: true };
 
 /**
- * Also accepts curly quotes, Unicode spaces and Markdown code fences. An error is reported only by
- * position, because the text may contain passwords.
+ * Also accepts curly quotes, Unicode spaces and Markdown code fences, which existing files may have.
+ * An error is reported only by position, because the text may contain passwords.
  */
 export function parseLenientJson(text: string): LenientJson {
-  const plain = withoutTrailingCommas(asPlainJson(text.replace(/\r\n?/g, "\n")));
-  try {
-    return { kind: "value", value: JSON.parse(plain), twice: namesTwice(plain) };
-  } catch {
-    const offset = offsetOfMistake(plain);
-    const before = plain.slice(0, offset).split("\n");
+  const tooLong = whyTooLong(text);
+  if (tooLong !== null) return { kind: "excessive", message: tooLong };
+  const plain = normalizeJson(text.replace(/\r\n?/g, "\n"));
+  if (nestsTooDeep(plain)) return { kind: "excessive", message: tooDeep };
+  const errors: ParseError[] = [];
+  const root = parseTree(plain, errors, syntax);
+  if (root === undefined || errors.length > 0) {
+    const before = plain.slice(0, errors[0]?.offset).split("\n");
     return { kind: "wrong", line: before.length, column: (before.at(-1)?.length ?? 0) + 1 };
   }
+  // The copy has ordinary objects in place of those without a prototype.
+  const value = structuredClone(getNodeValue(root));
+  return { kind: "value", value, twice: [...new Set(namesTwice(root, ""))] };
 }
 
-/** Strings, strings in curly quotes, comments, Unicode spaces and code fences. */
+/** Strings and comments, which are left unchanged, and the characters that the parser rejects. */
 const tokens = new RegExp(
-  `"(?:[^"\\\\\\n]|\\\\.)*"|${curlyQuoted}|//[^\\n]*|/\\*[\\s\\S]*?\\*/|${unicodeSpace}|^\`\`\`.*$`,
+  `"(?:[^"\\\\\\n]|\\\\.)*"|//[^\\r\\n]*|/\\*[\\s\\S]*?\\*/|${curlyQuoted}|(${unicodeSpace}|^\`\`\`.*$)`,
   "gm",
 );
 
-/** Replaces everything that is not JSON with spaces, so that positions are preserved. */
-function asPlainJson(text: string): string {
-  return text.replace(tokens, (token, typeset?: string) => {
+/** Preserves positions. */
+function normalizeJson(text: string): string {
+  return text.replace(tokens, (token, typeset?: string, blank?: string) => {
     if (typeset !== undefined) return `"${typeset}"`;
-    return token.startsWith('"') ? token : spaces(token);
+    return blank === undefined ? token : " ".repeat(blank.length);
   });
 }
 
+/** The parser recurses, so it is stopped at the limit. */
+function nestsTooDeep(plain: string): boolean {
+  let depth = 0;
+  const enter = () => {
+    if (++depth > depthMax) throw new RangeError(tooDeep);
+  };
+  const leave = () => void depth--;
+  try {
+    visit(plain, {
+      onObjectBegin: enter,
+      onArrayBegin: enter,
+      onObjectEnd: leave,
+      onArrayEnd: leave,
+    }, syntax);
+    return false;
+  } catch {
+    return true;
+  }
+}
+
 /**
- * Sets a key of a section, and preserves the rest of the text. If the key exists under one of `names`,
- * its value must be a scalar. Otherwise it is added with the first name.
+ * Sets a key of a section, and preserves the rest of the text. If the key exists under none of
+ * `names`, it is added with the first. The library's `modify` would respect case, and change the
+ * first of two duplicates.
  */
 export function setJsonKey(
   text: string,
@@ -51,74 +82,35 @@ export function setJsonKey(
     readonly value: unknown;
   },
 ): string {
-  const plain = asPlainJson(text);
-  const members = [...membersOf(plain)];
+  const root = parseTree(normalizeJson(text), [], syntax);
+  const parent = membersOf(root).findLast(({ name }) => name === section)?.node;
+  const old = membersOf(parent).findLast(({ name }) => names.includes(name))?.node;
   const json = JSON.stringify(value);
-  const old = members.findLast(({ path }) => names.some((name) => path === `${section}.${name}`));
   if (old !== undefined) {
-    const [scalar = ""] = /^"(?:[^"\\]|\\.)*"|^[^\s,}]*/.exec(plain.slice(old.valueAt)) ?? [];
-    return text.slice(0, old.valueAt) + json + text.slice(old.valueAt + scalar.length);
+    return text.slice(0, old.offset) + json + text.slice(old.offset + old.length);
   }
-  const parent = members.findLast(({ path }) => path === section);
   const key = `"${names[0]}": ${json}`;
   const added = parent === undefined ? `"${section}": { ${key} }` : key;
-  const at = plain.indexOf("{", parent?.valueAt) + 1;
+  const object = parent ?? root;
+  const at = (object?.offset ?? 0) + 1;
   const indentation = /^\r?\n[ \t]+/.exec(text.slice(at))?.[0] ?? " ";
-  const isEmpty = /^\s*\}/.test(plain.slice(at));
+  const isEmpty = membersOf(object).length === 0;
   return `${text.slice(0, at)}${indentation}${added}${isEmpty ? " " : ","}${text.slice(at)}`;
 }
 
-/** The members of all objects, as `outer.inner`. Their names ignore case, as in radondb/xenon. */
-function* membersOf(plain: string) {
-  const open: { readonly path: readonly string[]; readonly seen: Set<string> }[] = [];
-  let path: readonly string[] = [];
-  for (const match of plain.matchAll(/"((?:[^"\\]|\\.)*)"(\s*:\s*)?|[{}]/g)) {
-    const [token, name, colon] = match;
-    const object = open.at(-1);
-    if (token === "{") open.push({ path, seen: new Set() });
-    else if (token === "}") open.pop();
-    else if (colon !== undefined && name !== undefined && object !== undefined) {
-      const known = name.toLowerCase();
-      path = [...object.path, known];
-      const valueAt = match.index + token.length;
-      yield { path: path.join("."), valueAt, isDuplicate: object.seen.has(known) };
-      object.seen.add(known);
-    }
-  }
+/** Names ignore case, as in radondb/xenon. */
+function membersOf(object: Node | undefined) {
+  return (object?.type === "object" ? object.children ?? [] : []).map(({ children = [] }) => ({
+    name: String(children[0]?.value).toLowerCase(),
+    node: children[1],
+  }));
 }
 
-function namesTwice(plain: string): readonly string[] {
-  const duplicates = membersOf(plain).filter(({ isDuplicate }) => isDuplicate);
-  return [...new Set(duplicates.map(({ path }) => path))];
-}
-
-function withoutTrailingCommas(text: string): string {
-  return text.replace(/"(?:[^"\\\n]|\\.)*"|,(?=\s*[}\]])/g, (token) => token === "," ? " " : token);
-}
-
-function spaces(token: string): string {
-  return token.replace(/[^\n]/g, " ");
-}
-
-/** V8 gives no position for an unexpected token, so this finds the longest valid prefix. */
-function offsetOfMistake(text: string): number {
-  let good = 0;
-  let bad = text.length + 1;
-  while (bad - good > 1) {
-    const middle = Math.floor((good + bad) / 2);
-    if (beginsJson(text.slice(0, middle))) good = middle;
-    else bad = middle;
-  }
-  return good;
-}
-
-function beginsJson(prefix: string): boolean {
-  try {
-    JSON.parse(prefix);
-    return true;
-  } catch (error) {
-    const message = String(error);
-    const position = /at position (\d+) \(line \d+ column \d+\)$/.exec(message)?.[1];
-    return message.endsWith("Unexpected end of JSON input") || Number(position) >= prefix.length;
+function* namesTwice(object: Node | undefined, prefix: string): Generator<string> {
+  const seen = new Set<string>();
+  for (const { name, node } of membersOf(object)) {
+    if (seen.has(name)) yield prefix + name;
+    seen.add(name);
+    yield* namesTwice(node, `${prefix}${name}.`);
   }
 }

@@ -1,11 +1,11 @@
 /** Caches the agent's MySQL password and reloads it after a change, so that no restart is needed. */
-import { decodeFileText } from "../config/file_text.ts";
 import { Secret } from "../config/secret.ts";
 import { messageOf } from "../../lib/text.ts";
 import { parseConfig } from "../config/config.ts";
 import type { Log } from "../ports.ts";
 import type { PasswordRing } from "../../mysql/client/password_ring.ts";
 import { loadPasswords } from "./secrets.ts";
+import { readUserText } from "../../lib/text_file.ts";
 
 export class PasswordCache {
   readonly #configPath: string;
@@ -32,7 +32,7 @@ export class PasswordCache {
   async renew(): Promise<boolean> {
     if (this.#written === await this.#stamp()) return false;
     try {
-      const result = parseConfig(decodeFileText(await Deno.readFile(this.#configPath)));
+      const result = parseConfig(await readUserText(this.#configPath));
       if (result.kind === "wrong") throw new Error(`"${this.#configPath}" has errors`);
       const { password } = result.config.mysql;
       this.#file = password.kind === "file" ? password.path : null;

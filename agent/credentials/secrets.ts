@@ -4,14 +4,15 @@
  */
 import type { Config, SecretSource } from "../config/config_shape.ts";
 import {
-  decodeFileText,
   hasReplacementCharacters,
   hasUnusualSpace,
+  replacementCharacter,
   unusualSpace,
 } from "../config/file_text.ts";
 import { Secret } from "../config/secret.ts";
 import { otherSecretsIn, type SecretRing } from "./secret_ring.ts";
 import { PasswordRing } from "../../mysql/client/password_ring.ts";
+import { readUserText, TextFileError, whyUnreadable } from "../../lib/text_file.ts";
 
 /** A password or a secret is one line. */
 const FILE_BYTES_MAX = 4096;
@@ -60,31 +61,28 @@ export async function readSecretFile(path: string, key: string): Promise<Secret>
 /** Also reads the further secrets that `rpc.secret-file` lists during a rotation. */
 export async function readSecretRing(path: string, key: string): Promise<SecretRing> {
   const subject = `Cannot use ${key} ${JSON.stringify(path)}`;
-  using file = await Deno.open(path).catch((cause: Error) => {
-    throw new Error(`${subject}: ${whyNotOpened(cause)}`, { cause });
-  });
-  // Check the open file, because the path may have been replaced.
-  const { mode, size, isFile } = await file.stat();
+  const refuse = (cause: Error) => {
+    throw new Error(
+      `${subject}: ${whyNotRead(cause)}`,
+      cause instanceof TextFileError ? {} : { cause },
+    );
+  };
+  const { mode, isFile } = await Deno.stat(path).catch(refuse);
   if (!isFile) throw new Error(`${subject}: it is not a regular file`);
   if (mode !== null && (mode & GROUP_OR_OTHERS) !== 0) {
     const present = (mode & 0o777).toString(8).padStart(4, "0");
     throw new Error(`${subject}: others can read it (mode ${present}), run chmod 600 ${path}`);
   }
-  if (size > FILE_BYTES_MAX) {
-    throw new Error(`${subject}: it has ${size} bytes; the limit is ${FILE_BYTES_MAX}`);
-  }
-  const buffer = new Uint8Array(FILE_BYTES_MAX);
-  const length = await file.read(buffer) ?? 0;
-  const text = decodeFileText(buffer.subarray(0, length));
+  const text = await readUserText(path, FILE_BYTES_MAX).catch(refuse);
   const line = text.split(/\r\n?|\n/)[0] ?? "";
   if (line === "") throw new Error(`${subject}: its first line is empty`);
   return { current: new Secret(line), others: otherSecretsIn(text) };
 }
 
-function whyNotOpened(cause: Error): string {
+function whyNotRead(cause: Error): string {
   if (cause instanceof Deno.errors.NotFound) return "it does not exist";
   if (cause instanceof Deno.errors.PermissionDenied) return "this user may not read it";
-  return cause.message;
+  return whyUnreadable(cause);
 }
 
 /**
@@ -141,7 +139,7 @@ export function secretWarnings(
     const line = secret?.reveal() ?? "";
     return [
       ...(hasUnusualSpace(line) ? [`${key}: it has ${unusualSpace}`] : []),
-      ...(hasReplacementCharacters(line) ? [`${key}: it is not valid UTF-8; convert it`] : []),
+      ...(hasReplacementCharacters(line) ? [`${key}: it has ${replacementCharacter}`] : []),
     ];
   });
 }

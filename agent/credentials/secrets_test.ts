@@ -25,13 +25,9 @@ Deno.test("readSecretFile() reads the first line of a private file", async () =>
 });
 
 Deno.test("readSecretFile() reads a file saved by Notepad", async () => {
-  const line = "\ufeffcorrect horse\r\nmore\r\n";
-  const wide = new Uint8Array(Uint16Array.from(line, (letter) => letter.charCodeAt(0)).buffer);
-  for (const saved of [line, wide]) {
-    await withFile(saved, 0o600, async (path) => {
-      assert.equal((await readSecretFile(path, "k")).reveal(), "correct horse");
-    });
-  }
+  await withFile("\ufeffcorrect horse\r\nmore\r\n", 0o600, async (path) => {
+    assert.equal((await readSecretFile(path, "k")).reveal(), "correct horse");
+  });
 });
 
 Deno.test("readSecretFile() refuses a file that others can read and names the fix", async () => {
@@ -60,7 +56,7 @@ Deno.test("readSecretFile() refuses directories and empty, huge and missing file
     await assert.rejects(readSecretFile("/", "k"), /it is not a regular file|Is a directory/);
   });
   await withFile("x".repeat(5000), 0o600, async (path) => {
-    await assert.rejects(readSecretFile(path, "k"), /it has 5000 bytes/);
+    await assert.rejects(readSecretFile(path, "k"), /the limit is 4\.0 KB/);
   });
 });
 

@@ -1,9 +1,11 @@
 /** Finds out whether AppArmor keeps mysqld out of xenon's directories, and adds the rule for them. */
+import { Buffer } from "node:buffer";
 import { ownPrefix, realPathOf } from "../../backup/files/locations.ts";
 import { realDirectories } from "../../backup/files/real_directories.ts";
-import { readIfPossible, replaceInPlace, writeAtomically } from "../../lib/files.ts";
+import { readIfPossible, replaceInPlace, unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { appArmorRule, type ConfiningProfile } from "../../backup/files/apparmor_rule.ts";
+import { readUserBytes } from "../../lib/text_file.ts";
 
 const profiles = "/etc/apparmor.d";
 const kernel = "/sys/kernel/security/apparmor";
@@ -55,12 +57,13 @@ export async function installRule(
   { file, localFile }: { readonly file: string; readonly localFile: string },
   parser = "/sbin/apparmor_parser",
 ): Promise<void> {
-  const before = await realDirectories.read(localFile);
+  const before = await unlessMissing(readUserBytes(localFile));
   if (before === null) await writeAtomically(localFile, "", { mode: 0o644 });
-  const kept = before ?? "";
-  if (!hasRuleIn(kept)) {
+  const kept = before ?? Buffer.alloc(0);
+  if (!hasRuleIn(kept.toString())) {
     const comment = "# The directories of xenon's temporary MySQL servers.";
-    await replaceInPlace(localFile, `${kept}${kept && "\n"}${comment}\n${appArmorRule}\n`);
+    const added = `${kept.length > 0 ? "\n" : ""}${comment}\n${appArmorRule}\n`;
+    await replaceInPlace(localFile, Buffer.concat([kept, Buffer.from(added)]));
   }
   const result = await run([parser, "-r", file], { deadlineMs: reloadMs });
   if (succeeded(result)) return;

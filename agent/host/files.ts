@@ -106,17 +106,6 @@ function failure(subject: string, cause: unknown): Error {
   return new Error(`${subject}: ${messageOf(cause)}`, { cause });
 }
 
-/** Keeps a byte order mark, so that the rest of the file is written back unchanged. */
-export async function readExactly(path: string): Promise<string> {
-  try {
-    const bytes = await Deno.readFile(path);
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch (error) {
-    const reason = error instanceof TypeError ? "it is not UTF-8; convert it" : messageOf(error);
-    throw new Error(`Cannot read ${path}: ${reason}`);
-  }
-}
-
 const testMs = 10_000;
 
 /**

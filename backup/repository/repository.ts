@@ -44,7 +44,7 @@ import {
   throughPrograms,
 } from "./streams.ts";
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
-import { messageOf } from "../../lib/text.ts";
+import { readUserText, whyUnreadable } from "../../lib/text_file.ts";
 
 const partBytesMax = 16 * 2 ** 20;
 const partsInFlight = 4;
@@ -405,7 +405,7 @@ class KeyFile {
 
   static async read(path: string): Promise<KeyFile> {
     try {
-      const text = await Deno.readTextFile(path);
+      const text = await readUserText(path);
       const output = throughPrograms(
         [["age-keygen", "-y"]],
         ReadableStream.from([Buffer.from(text)]),
@@ -413,12 +413,12 @@ class KeyFile {
       const recipients = Buffer.concat(await Array.fromAsync(output)).toString().trim().split("\n");
       return new KeyFile(path, text, recipients);
     } catch (error) {
-      throw new Error(`Cannot use the key file ${path}: ${messageOf(error)}`);
+      throw new Error(`Cannot use the key file ${path}: ${whyUnreadable(error)}`);
     }
   }
 
   async hasChanged(): Promise<boolean> {
-    return await Deno.readTextFile(this.path).catch(() => null) !== this.#text;
+    return await readUserText(this.path).catch(() => null) !== this.#text;
   }
 
   /**

@@ -3,6 +3,7 @@ import { AwsClient } from "aws4fetch";
 import * as v from "valibot";
 import { describeEnd, run, succeeded } from "../../lib/process.ts";
 import type { S3Location } from "./settings.ts";
+import { readUserText } from "../../lib/text_file.ts";
 
 const commandMs = 30_000;
 const keepMs = 300_000;
@@ -77,10 +78,13 @@ export class S3Credentials {
   }
 }
 
+/** Has room for the profiles of many accounts. */
+const fileBytesMax = 256 * 1024;
+
 async function readCredentials({ credentials: source, region }: S3Location): Promise<Held> {
   const name = "file" in source ? source.file : "the output of s3-credentials-command";
   const text = "file" in source
-    ? await Deno.readTextFile(source.file)
+    ? await readUserText(source.file, fileBytesMax)
     : await output(source.command);
   const found = fromJson(text) ?? fromIni(text);
   if (found === null) {

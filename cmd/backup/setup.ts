@@ -22,6 +22,7 @@ import {
   waitUntilListed,
 } from "../../procedures/repository_setup.ts";
 import { configurationPorts } from "../config/configure.ts";
+import { readUserText } from "../../lib/text_file.ts";
 
 export async function setup(
   context: CommandContext,
@@ -42,7 +43,7 @@ export async function setup(
       next: "omit --no-encryption",
     });
   }
-  const read = async (path = "") => path === "" ? undefined : await Deno.readTextFile(path);
+  const read = async (path = "") => path === "" ? undefined : await readUserText(path);
   const stored = await env.readText(keyPath);
   const given = flags.encryption ? await read(options.keyFile) ?? stored : undefined;
   const { key, keyFailure } = flags.encryption && given === undefined

@@ -3,7 +3,6 @@ import { type FileFindings, readConfigText } from "../../agent/config/config.ts"
 import { withUnit } from "../../agent/config/config_key.ts";
 import { displayName, findSetting } from "../../agent/config/config_schema.ts";
 import { type EffectiveSetting, effectiveSettings } from "../../agent/config/effective_settings.ts";
-import { hasReplacementCharacters } from "../../agent/config/file_text.ts";
 import { countProblems, describeFinding, findingsOf } from "../../agent/config/findings.ts";
 import { parseLenientJson } from "../../agent/config/lenient_json.ts";
 import { callPeer } from "../../agent/transport/rpc/calls.ts";
@@ -81,6 +80,11 @@ const convert = command({
     const from = file ?? (await findConfig(env, config)).path;
     const text = await readJson(env, from);
     const json = parseLenientJson(text);
+    if (json.kind === "excessive") {
+      throw new CommandError(`Cannot read "${from}": ${json.message}`, {
+        next: "name a radondb/xenon configuration",
+      });
+    }
     if (json.kind === "wrong") throw noJson(from, text, json);
     const path = resolvePath(env.workingDirectory, from);
     const found = { path, text, keepsHooks: await keepsHooks(env) };
@@ -206,14 +210,12 @@ function noJson(
   if (/^\s*\[[\w-]+\]/m.test(text)) {
     return error("as JSON: it is already in TOML", "check it with xenon config check");
   }
-  if (hasReplacementCharacters(text)) {
-    return error("as JSON: it contains invalid characters", `save it as UTF-8, ${scratch}`);
-  }
   return error(`as JSON, see line ${line}, column ${column}`, `correct it there, ${scratch}`);
 }
 
 async function readJson(env: Environment, path: string): Promise<string> {
   const text = await env.readText(path).catch((cause: unknown) => {
+    if (cause instanceof CommandError) throw cause;
     throw new CommandError(`Cannot read "${path}"`, {
       next: "run as a user who can read it",
       cause,

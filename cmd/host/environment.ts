@@ -5,13 +5,13 @@ import { fileURLToPath } from "node:url";
 import { processControl, setAgentControl, unitControl } from "../../agent/config/agent_control.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
 import { locatePaths } from "../../agent/state/config_paths.ts";
-import { decodeFileText } from "../../agent/config/file_text.ts";
 import { unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { pause } from "../../lib/real_clock.ts";
 import { CommandError } from "../exit.ts";
 import { escapeControls } from "../output/escape.ts";
 import type { Environment } from "../ports.ts";
 import { readSecret } from "./secret_input.ts";
+import { readUserText, TextFileError } from "../../lib/text_file.ts";
 
 export function createEnvironment(version: string): Environment {
   return {
@@ -58,8 +58,12 @@ export function adviseForHost(configPath: string, { raft: { stateDirectory } }: 
 }
 
 async function readText(path: string): Promise<string | undefined> {
-  const bytes = await unlessMissing(Deno.readFile(path));
-  return bytes === null ? undefined : decodeFileText(bytes);
+  try {
+    return await unlessMissing(readUserText(path)) ?? undefined;
+  } catch (error) {
+    if (!(error instanceof TextFileError)) throw error;
+    throw new CommandError(error.message, { next: "check the path, or save the file as UTF-8" });
+  }
 }
 
 /** Absolute path of the xenon executable, or an empty string if xenon runs from source. */

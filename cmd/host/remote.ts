@@ -6,6 +6,7 @@ import { messageOf } from "../../lib/text.ts";
 import type { RemoteAccess } from "../ports.ts";
 import { CommandError } from "../exit.ts";
 import { agentPort } from "../../agent/config/endpoint.ts";
+import { readUserText } from "../../lib/text_file.ts";
 
 const connectMs = 5_000;
 /** Added to a call's deadline for the way to the relaying member and back. */
@@ -61,7 +62,7 @@ async function createClients(
     const text = "text" in token
       ? token.text
       : (await readSecretFile(token.file, "XENON_TOKEN_FILE")).reveal();
-    const ca = caFile === undefined ? undefined : await Deno.readTextFile(caFile);
+    const ca = caFile === undefined ? undefined : await readUserText(caFile);
     return agents.map((agent) => createApiClient({ agent, token: text, ca }));
   } catch (error) {
     throw new CommandError(messageOf(error), {

@@ -4,6 +4,7 @@ import { CommandError } from "../exit.ts";
 import type { SecretSource } from "../ports.ts";
 import { messageOf } from "../../lib/text.ts";
 import { writeOut } from "./terminal.ts";
+import { decodeUserText } from "../../lib/text_file.ts";
 
 /** Longer than any password that MySQL accepts. */
 const bytesMax = 4_096;
@@ -50,7 +51,8 @@ async function firstLine(): Promise<string> {
   }
   const end = chunks.indexOf(newLine);
   const bytes = end < 0 ? chunks : chunks.slice(0, end);
-  return new TextDecoder().decode(new Uint8Array(bytes)).replace(/\r$/, "");
+  if (bytes.length >= bytesMax) throw tooLong();
+  return decode(bytes).replace(/\r$/, "");
 }
 
 async function asked(fileOption: string): Promise<string> {
@@ -81,17 +83,13 @@ async function hidden(question: string, fileOption: string): Promise<string> {
       const count = await Deno.stdin.read(buffer) ?? 0;
       if (count === 0) throw canceled(fileOption);
       for (const key of buffer.subarray(0, count)) {
-        if (key === endOfLine || key === newLine) {
-          return new TextDecoder().decode(Uint8Array.from(bytes));
-        }
+        if (key === endOfLine || key === newLine) return decode(bytes);
         if (key === interrupt || key === endOfText) throw canceled(fileOption);
         if (backspaces.includes(key)) dropCharacter(bytes);
         else bytes.push(key);
       }
     }
-    throw new CommandError("The password is too long", {
-      next: `use fewer than ${bytesMax} bytes`,
-    });
+    throw tooLong();
   } finally {
     Deno.stdin.setRaw(false);
     await Deno.stderr.write(new TextEncoder().encode("\n"));
@@ -101,6 +99,20 @@ async function hidden(question: string, fileOption: string): Promise<string> {
 /** UTF-8 continuation bytes begin with the bits 10. */
 function dropCharacter(bytes: number[]): void {
   while (bytes.length > 0 && ((bytes.pop() ?? 0) & 0xc0) === 0x80);
+}
+
+function decode(bytes: readonly number[]): string {
+  try {
+    return decodeUserText(Uint8Array.from(bytes), "standard input");
+  } catch {
+    throw new CommandError("The password on standard input is not UTF-8 text", {
+      next: "convert it with iconv, or set the terminal to UTF-8",
+    });
+  }
+}
+
+function tooLong(): CommandError {
+  return new CommandError("The password is too long", { next: `use fewer than ${bytesMax} bytes` });
 }
 
 function canceled(fileOption: string): CommandError {

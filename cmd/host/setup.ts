@@ -21,6 +21,7 @@ import { CommandError } from "../exit.ts";
 import { packagedConfig } from "../lookup.ts";
 import type { FoundServer, LoginResult, MysqlLocation, MysqlLogin, Setup } from "../ports.ts";
 import { escapeControls } from "../output/escape.ts";
+import { decodeUserText } from "../../lib/text_file.ts";
 
 const answerBytesMax = 1_024;
 const secretBytes = 32;
@@ -128,7 +129,7 @@ async function ask(question: string): Promise<string> {
   await Deno.stderr.write(new TextEncoder().encode(`${escapeControls(question)}: `));
   const buffer = new Uint8Array(answerBytesMax);
   const length = await Deno.stdin.read(buffer);
-  if (length !== null) return new TextDecoder().decode(buffer.subarray(0, length)).trim();
+  if (length !== null) return decodeUserText(buffer.subarray(0, length), "/dev/stdin").trim();
   throw new CommandError("Nothing was written: the input ended before the answer", {
     next: "end every answer with Enter, an empty one too, or give --address, --vip and --repluser",
   });

@@ -15,6 +15,7 @@ import { newConfigPath } from "../lookup.ts";
 import type { CommandContext } from "../ports.ts";
 import type { RestoreOptions } from "./options.ts";
 import { createAdministrator } from "../../mysql/accounts/own_accounts.ts";
+import { readUserText } from "../../lib/text_file.ts";
 
 /** The restored accounts keep their passwords, which may have been lost with the hosts. */
 const mysqlAdmin = "xenon_admin";
@@ -34,7 +35,7 @@ export async function prepareInit(
     return file.path;
   };
   const copy = async (key: string, path: string | undefined) =>
-    [key, path && await store(key, await Deno.readTextFile(path))] as const;
+    [key, path && await store(key, await readUserText(path))] as const;
   const catalog = await readCatalog(repository);
   const { cluster = "" } = catalog.histories.find(({ number }) => number === history) ?? {};
   const recorded = leaseOf(catalog, cluster)?.settings;

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import type { ServerVariables } from "../server/server_variables.ts";
 import { type Query, text } from "../sql/rows.ts";
+import { readUserBytes } from "../../lib/text_file.ts";
 
 /** Checksums; null if the server has no such key, or it cannot be read. */
 export interface ClientKeys {
@@ -22,7 +23,7 @@ export async function readClientKeys(
   const [rsa = {}] = await query(rsaQuery);
   const caFile = variables.get("ssl_ca");
   const ca = caFile
-    ? await Deno.readTextFile(resolve(variables.get("datadir") ?? "/", caFile)).catch(() => "")
+    ? await readUserBytes(resolve(variables.get("datadir") ?? "/", caFile)).then(String, () => "")
     : "";
   return { ca: checksumOf(ca), rsa: checksumOf(text(rsa, "Value", "")) };
 }

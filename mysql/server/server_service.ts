@@ -1,10 +1,12 @@
 /** Controls a mysqld that runs as a systemd unit, through systemctl. */
 
+import { Buffer } from "node:buffer";
 import { describeResult, type ProcessResult, run, succeeded } from "../../lib/process.ts";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { makeOpenDirectory, unlessMissing, writeAtomically } from "../../lib/files.ts";
 import { UnitRefusal } from "./restart.ts";
+import { readUserBytes } from "../../lib/text_file.ts";
 
 export interface Unit {
   readonly service: string;
@@ -123,9 +125,9 @@ export async function disableAutoStart(unit: Unit): Promise<void> {
   const path = dropInPath(unit.service);
   if ((await readUnit(unit)).restart !== "") {
     makeOpenDirectory(dirname(path));
-    const present = await unlessMissing(Deno.readTextFile(path));
+    const present = await readDropIn(path);
     const text = `${present === null ? "" : `${present}\n`}[Service]\nRestart=no\n`;
-    await writeAtomically(path, text, { mode: 0o644 });
+    await writeDropIn(path, text);
   }
   // This also reloads systemd's configuration.
   await changeUnit(unit, ["disable"]);
@@ -134,7 +136,7 @@ export async function disableAutoStart(unit: Unit): Promise<void> {
 /** Reverses `disableAutoStart`, and keeps the operator's lines. Returns a message, or null. */
 export async function restoreAutoStart(unit: Unit): Promise<string | null> {
   const path = dropInPath(unit.service);
-  const text = await unlessMissing(Deno.readTextFile(path)) ?? "";
+  const text = await readDropIn(path) ?? "";
   const rest = text.replace(/^Restart=no$\n?/gm, "");
   if (rest === text) {
     const state = await readUnit(unit).catch(() => null);
@@ -142,7 +144,7 @@ export async function restoreAutoStart(unit: Unit): Promise<string | null> {
     return `MySQL does not start at boot until you run "systemctl enable ${unit.service}"`;
   }
   if (/^(\[Service\]|\s)*$/.test(rest)) await Deno.remove(path);
-  else await writeAtomically(path, rest, { mode: 0o644 });
+  else await writeDropIn(path, rest);
   await changeUnit(unit, ["enable"]);
   return `systemd starts ${unit.service} again, at boot and after a crash`;
 }
@@ -204,4 +206,13 @@ function runSystemctl(
   const { service, systemctl: program = "systemctl" } = unit;
   const command = [program, "--no-ask-password", ...args, "--", service];
   return run(command, { deadlineMs });
+}
+
+/** One character for each byte, so that the operator's lines are written back unchanged. */
+async function readDropIn(path: string): Promise<string | null> {
+  return (await unlessMissing(readUserBytes(path)))?.toString("latin1") ?? null;
+}
+
+function writeDropIn(path: string, text: string): Promise<void> {
+  return writeAtomically(path, Buffer.from(text, "latin1"), { mode: 0o644 });
 }

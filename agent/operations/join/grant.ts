@@ -3,8 +3,8 @@ import { findSetting } from "../../config/config_schema.ts";
 import type { RunningConfig } from "../../config/running_config.ts";
 import { formatPasswords, formatRing } from "../../credentials/secret_ring.ts";
 import type { LoadedSecrets } from "../../credentials/secrets.ts";
-import { readExactly } from "../../host/files.ts";
 import type { Grant } from "../../schemas/join.ts";
+import { readUserText } from "../../../lib/text_file.ts";
 
 /** The name of each file in the new host's configuration directory, by its setting. */
 export const inheritedFiles: ReadonlyMap<string, string> = new Map([
@@ -50,7 +50,7 @@ export async function readInherited(
   };
   const given = config.given();
   for (const [key, path] of given) {
-    if (inheritedFiles.has(key) && path !== "") files[key] ??= await readExactly(String(path));
+    if (inheritedFiles.has(key) && path !== "") files[key] ??= await readUserText(String(path));
   }
   return { settings: Object.fromEntries(given.filter(([key]) => isInherited(key))), files };
 }

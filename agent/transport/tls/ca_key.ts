@@ -6,12 +6,13 @@ import { pemCertificates } from "../../../lib/trust_store.ts";
 import type { Config } from "../../config/config_shape.ts";
 import { CA_NAME, tlsFileNames } from "../../schemas/tls.ts";
 import type { KeyPair } from "./authority.ts";
+import { readUserText } from "../../../lib/text_file.ts";
 
 /** Null without a usable key. The key of a CA that xenon did not create is never passed on. */
 export async function readOwnCa(tls: Config["tls"]): Promise<KeyPair | null> {
   try {
-    const key = await Deno.readTextFile(keyPath(tls));
-    const cert = pemCertificates(await Deno.readTextFile(tls.caFile)).find((pem) => {
+    const key = await readUserText(keyPath(tls));
+    const cert = pemCertificates(await readUserText(tls.caFile)).find((pem) => {
       const certificate = new X509Certificate(pem);
       return certificate.subject.startsWith(CA_NAME) &&
         certificate.checkPrivateKey(createPrivateKey(key));
@@ -24,12 +25,12 @@ export async function readOwnCa(tls: Config["tls"]): Promise<KeyPair | null> {
 
 /** Trusts the CA in addition to the present ones, and stores its key. Never replaces another key. */
 export async function storeCa(tls: Config["tls"], { cert, key }: KeyPair): Promise<void> {
-  const trusted = await Deno.readTextFile(tls.caFile);
+  const trusted = await readUserText(tls.caFile);
   if (!trusted.includes(cert.trim())) {
     await replaceInPlace(tls.caFile, `${trusted.trimEnd()}\n${cert.trim()}\n`);
   }
   const path = keyPath(tls);
-  const present = await unlessMissing(Deno.readTextFile(path));
+  const present = await unlessMissing(readUserText(path));
   if (present === null) await writeAtomically(path, key, { replace: false });
   else if (present !== key) throw new Error(`${path} is the key of another CA: move it away`);
 }

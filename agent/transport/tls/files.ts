@@ -1,9 +1,7 @@
 /** Reads the certificate files that the configuration names, and checks that they work together. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { messageOf } from "../../../lib/text.ts";
 import type { Config } from "../../config/config_shape.ts";
-import { decodeFileText } from "../../config/file_text.ts";
 import {
   authoritiesOf,
   unsupportedAlgorithm,
@@ -11,6 +9,7 @@ import {
   validityProblem,
 } from "../../../lib/certificate_chain.ts";
 import { pemCertificates } from "../../../lib/trust_store.ts";
+import { readUserText, whyUnreadable } from "../../../lib/text_file.ts";
 
 /** PEM texts. */
 export interface TlsTexts {
@@ -54,10 +53,14 @@ export async function readTls(config: TlsConfig, host: string | null): Promise<T
       if (key === "key-file" && ((mode ?? 0) & 0o077) !== 0) {
         throw new Error(`other users can read it: run chmod 600 ${path}`);
       }
-      return decodeFileText(await Deno.readFile(path));
+      return await readUserText(path);
     } catch (error) {
       const missing = error instanceof Deno.errors.NotFound;
-      throw unusable(key, path, missing ? `it does not exist: ${reissue(host)}` : messageOf(error));
+      throw unusable(
+        key,
+        path,
+        missing ? `it does not exist: ${reissue(host)}` : whyUnreadable(error),
+      );
     }
   }
   return {

@@ -7,7 +7,6 @@ import { Secret } from "../../config/secret.ts";
 import type { LoadedSecrets } from "../../credentials/secrets.ts";
 import { replaceInPlace } from "../../../lib/files.ts";
 import type { ClientTls } from "../http/transport.ts";
-import { readExactly } from "../../host/files.ts";
 import { ownAgentRoute } from "../../host/own_route.ts";
 import type { Params } from "../../schemas/methods.ts";
 import { createPeers, type PeerConnections, type PeersOptions } from "../rpc/peers.ts";
@@ -19,6 +18,7 @@ import type { NodeStatus } from "../../schemas/status.ts";
 import { AgentTls } from "./agent_tls.ts";
 import type { Clock, Log } from "../../ports.ts";
 import { storeCa } from "./ca_key.ts";
+import { readUserText } from "../../../lib/text_file.ts";
 
 const refreshMs = 10_000;
 
@@ -144,7 +144,7 @@ export class Security implements Disposable {
 
   async #setMode({ mode, write }: Params<"tls.setMode">, reload: () => Promise<unknown>) {
     const { path, paths, config } = this.#options;
-    const text = await readExactly(path);
+    const text = await readUserText(path);
     const edited = editSetting(text, { section: "tls", name: "mode", value: mode });
     if ("refused" in edited) throw new Error(`${path}: ${edited.refused}`);
     const read = readFoundConfig({ path, text: edited.text, paths });

@@ -16,6 +16,7 @@ import type { Context } from "../../context.ts";
 import { read } from "../../../host/files.ts";
 import { isTranslated } from "../../../host/own_route.ts";
 import { Store, type Stored } from "../../../state/store.ts";
+import { readUserText, whyUnreadable } from "../../../../lib/text_file.ts";
 
 const loginMs = 15_000;
 /** A stalled disk delays a START or STOP of the replication threads by at most this long. */
@@ -32,7 +33,7 @@ export interface DatabaseOptions
 export async function databaseSettings(options: DatabaseOptions): Promise<DatabaseSettings> {
   const { config, secrets, renewPassword, clock, node, log, store } = options;
   const { mysql, replication, raft } = config;
-  const transport = followCaFile(await transportOf(config), mysql.transport.caFile);
+  const transport = followCaFile(await transportOf(config), mysql.transport.caFile, log);
   return {
     endpoint: {
       user: mysql.admin,
@@ -115,9 +116,9 @@ export async function transportOf({ mysql }: Config): Promise<Transport> {
   const { mode, caFile } = mysql.transport;
   if (caFile === null) return { mode, ca: null };
   try {
-    return { mode, ca: await Deno.readTextFile(caFile) };
+    return { mode, ca: await readUserText(caFile) };
   } catch (cause) {
-    const why = cause instanceof Deno.errors.NotFound ? "it does not exist" : String(cause);
+    const why = cause instanceof Deno.errors.NotFound ? "it does not exist" : whyUnreadable(cause);
     throw new Error(`Cannot use mysql.ssl-ca ${JSON.stringify(caFile)}: ${why}`, { cause });
   }
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { checkFiles } from "./check_files.ts";
+import { replacementCharacter } from "../../../config/file_text.ts";
 
 Deno.test("checkFiles() warns if a configured MySQL path does not exist", async () => {
   const path = Deno.makeTempFileSync({ prefix: "xenon-check-" });
@@ -25,17 +26,14 @@ Deno.test("checkFiles() warns if a configured MySQL path does not exist", async 
 Deno.test("checkFiles() warns of a space in a secret without revealing the secret", async () => {
   const path = Deno.makeTempFileSync({ prefix: "xenon-check-" });
   try {
-    Deno.writeFileSync(
-      path,
-      Uint8Array.of(...new TextEncoder().encode("hunter2 hunter2"), 0xe4, 32),
-    );
+    Deno.writeTextFileSync(path, "hunter2 hunter2\ufffd ");
     const text = `[rpc]\nsecret-file = "${path}"\n[raft]\nwitness = true\n`;
     assert.deepEqual(await checkFiles({ path, text }), {
       problems: [],
       warnings: [
         "rpc.secret-file: it has a leading, trailing or no-break space, which is significant: " +
         "remove it if it is unintended",
-        "rpc.secret-file: it is not valid UTF-8; convert it",
+        `rpc.secret-file: it has ${replacementCharacter}`,
       ],
     });
   } finally {

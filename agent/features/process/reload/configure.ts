@@ -13,11 +13,11 @@ import {
 import { editSettings, type Wanted } from "../../../config/config_edit.ts";
 import { isHookName, type Value } from "../../../config/config_key.ts";
 import { findSetting } from "../../../config/config_schema.ts";
-import { readExactly } from "../../../host/files.ts";
 import type { Log } from "../../../ports.ts";
 import type { Params, Returned } from "../../../schemas/methods.ts";
 import { inheritedFiles, isInherited } from "../../../operations/join/grant.ts";
 import { checkFiles } from "./check_files.ts";
+import { readUserText } from "../../../../lib/text_file.ts";
 
 export interface SetSettingParts {
   readonly path: string;
@@ -38,7 +38,7 @@ export async function configureMember(
 ): Promise<Returned<"node.configure">> {
   const local = Object.keys(settings).find((key) => !isSettable(key));
   if (local !== undefined) throw new Error(`${local} cannot be set from another host`);
-  const text = await readExactly(path);
+  const text = await readUserText(path);
   const read = readConfigText(text);
   if (read.kind === "wrong" || (await check({ path, text })).problems.length > 0) {
     throw new Error(`${path} has errors: run xenon config check`);
@@ -103,7 +103,7 @@ async function place([key, content]: [string, string], { values }: DetailedConfi
   const configured = String(values.get(key) ?? "");
   const stays = configured !== "" && (isKey || isPassword(key)) && !isShared(configured);
   const target = stays ? configured : resolve(dirname(path), name);
-  const present = await unlessMissing(Deno.readTextFile(target));
+  const present = await unlessMissing(readUserText(target));
   const exists = present !== null;
   const differs = present?.trimEnd() !== content.trimEnd();
   if (exists && differs && isKey && target === configured) {

@@ -22,7 +22,6 @@ import {
 } from "../../../config/setting_changes.ts";
 import type { RunningConfig } from "../../../config/running_config.ts";
 import type { Config } from "../../../config/config_shape.ts";
-import { decodeFileText } from "../../../config/file_text.ts";
 import { type Logger, openLogFile } from "../log/logger.ts";
 import { type LoadedSecrets, loadSecrets } from "../../../credentials/secrets.ts";
 import type { Reloaded } from "../../../schemas/node.ts";
@@ -34,6 +33,7 @@ import { serve } from "../../../transport/rpc/serve.ts";
 import { serialQueue } from "../../../../lib/serial_queue.ts";
 import { toReleased } from "../../../schemas/released_keys.ts";
 import { flushMs } from "../log/open.ts";
+import { readUserText } from "../../../../lib/text_file.ts";
 
 export interface ReloadParts {
   readonly path: string;
@@ -105,7 +105,7 @@ export class Reload {
       message,
     });
     try {
-      const found = config.withText(path, decodeFileText(await Deno.readFile(path)));
+      const found = config.withText(path, await readUserText(path));
       const read = readFoundConfig(found);
       const files = read.kind === "config" ? await check(found) : noFindings;
       const findings = [...findingsOf(read, files)];

@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import assert from "node:assert/strict";
 import { FrozenTime } from "../../../../tests/fakes/frozen_time.ts";
 import * as v from "valibot";
@@ -32,8 +33,8 @@ async function open(directory: string) {
     logger,
     check: () => Promise.resolve({ problems: [], warnings: [] }),
   });
-  const write = async (text: string) => {
-    Deno.writeTextFileSync(path, text);
+  const write = async (text: string | Uint8Array) => {
+    Deno.writeFileSync(path, Buffer.from(text));
     const answer = await reload.methods()["node.reload"]?.({}, {} as never);
     const decoded = v.parse(reloadedSchema, JSON.parse(JSON.stringify(answer)));
     assert.ok(decoded !== null);
@@ -60,6 +61,10 @@ Deno.test("a reload applies a valid file and ignores an invalid one", async () =
       await logOf("one.log"),
       /xenon\.toml:6:1 log\.formt: .*\n.*keeps the previous/,
     );
+
+    const latin = await write(Buffer.from(`${start}level = "DEBUG" # größer\n`, "latin1"));
+    assert.match(latin.findings[0]?.sentence ?? "", /line 5 is not UTF-8/);
+    assert.equal(config.log.level, "INFO");
 
     const nowhere = await write(start.replace("one.log", "absent/two.log"));
     assert.match(nowhere.findings[0]?.sentence ?? "", /^Cannot open log file/);

@@ -14,8 +14,8 @@ import { refusing, serve } from "../../../transport/rpc/serve.ts";
 import { editSetting, readWanted } from "../../../config/config_edit.ts";
 import { replaceInPlace } from "../../../../lib/files.ts";
 import type { Params } from "../../../schemas/methods.ts";
-import { readExactly } from "../../../host/files.ts";
 import { serialQueue } from "../../../../lib/serial_queue.ts";
+import { readUserText } from "../../../../lib/text_file.ts";
 
 type SetRequest = Params<"node.set">;
 
@@ -37,7 +37,7 @@ async function set(
   const { path, check = checkFiles, logger } = parts;
   const wanted = readWanted(key, value);
   if ("refused" in wanted) throw new RpcError("refused", wanted.refused);
-  const text = await refusing(() => readExactly(path));
+  const text = await refusing(() => readUserText(path));
   const edited = editSetting(text, wanted);
   if ("refused" in edited) throw new RpcError("refused", `${path}: ${edited.refused}`);
   const { from } = edited;
