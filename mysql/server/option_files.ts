@@ -2,6 +2,7 @@
  * Parses a server's command line and option files the way mysqld does. The caller supplies file
  * access. See "Using Option Files" in the MySQL manual.
  */
+import { Buffer } from "node:buffer";
 import type { SettingLine } from "../eligibility.ts";
 
 /** Final values by dashed name; null for an option without a value. */
@@ -9,7 +10,7 @@ export type ServerOptions = ReadonlyMap<string, string | null>;
 
 /** Access to option files. */
 export interface OptionFiles {
-  /** Null for a file that is absent, or that a server ignores. */
+  /** One character for each byte, as mysqld reads it. Null for a file that is absent or ignored. */
   readonly text: (path: string) => string | null;
   /** The entries of a directory; empty if it does not exist. */
   readonly names: (directory: string) => readonly string[];
@@ -60,7 +61,7 @@ export function readOptionFiles(start: ServerStart, files: OptionFiles): ReadFil
   const suffix = given.get("defaults-group-suffix") ?? "";
   const names = start.groups ??
     ["mysqld", "server", ...start.series === null ? [] : [`mysqld-${start.series}`]];
-  const groups = new Set(names.flatMap((name) => [name, name + suffix]));
+  const groups = new Set(names.flatMap((name) => [name, name + suffix.toLowerCase()]));
   for (const path of filesOf(given)) {
     readFile(path, { files, groups, found, paths, directories, required, depth: 0 });
   }
@@ -101,24 +102,47 @@ interface Reading {
 
 function readFile(path: string, reading: Reading): void {
   const { files, groups, depth } = reading;
-  const text = depth > includesMax ? null : files.text(path);
+  const read = depth > includesMax ? null : files.text(path);
+  // mysqld does not start with a byte order mark here, but a running one must still be found.
+  const text = depth === 0 ? read?.replace(/^\xef\xbb\xbf/, "") : read;
   reading.paths.push(path);
-  let ours = false;
+  let group: string | undefined;
   for (const [index, raw] of (text ?? "").split("\n").entries()) {
-    const line = raw.trim();
-    const include = /^!(include|includedir)\s+(.+)$/.exec(line);
-    if (include !== null) {
-      const [, token, place = ""] = include;
-      const directory = place.replace(/\/+$/, "");
-      if (token === "includedir") reading.directories.push(directory);
-      const paths = token === "include" ? [place] : filesIn(directory, files);
-      for (const included of paths) readFile(included, { ...reading, depth: depth + 1 });
-      continue;
+    const line = trim(raw.replace(/\0.*/s, ""));
+    if (/^([#;]|$)/.test(line)) continue;
+    const [, token, place] = /^![\t-\r \xa0]*(include|includedir)[\t-\r \xa0]+(.+)$/s.exec(line) ??
+      [];
+    const header = /^\[([^\]]*)\]/.exec(line)?.[1];
+    if (place !== undefined) include(token === "includedir", decode(place), reading);
+    else if (header !== undefined) group = decode(trimEnd(header)).toLowerCase();
+    else if (group !== undefined && groups.has(group)) {
+      keepLine(line, `${path}:${index + 1}`, reading);
+    } else if (group === undefined && !line.startsWith("!") && depth > 0) {
+      // mysqld abandons an included file with text before its first group, such as a byte order mark.
+      return;
     }
-    const group = /^\[([^\]]*)\]/.exec(line)?.[1];
-    if (group !== undefined) ours = groups.has(group.trim());
-    else if (ours) keepLine(line, `${path}:${index + 1}`, reading);
   }
+}
+
+function include(isDirectory: boolean, place: string, reading: Reading): void {
+  const directory = place.replace(/\/+$/, "");
+  if (isDirectory) reading.directories.push(directory);
+  for (const path of isDirectory ? filesIn(directory, reading.files) : [place]) {
+    readFile(path, { ...reading, depth: reading.depth + 1 });
+  }
+}
+
+/** mysqld's spaces are those of Latin-1, whatever the file's encoding is. */
+function trim(bytes: string): string {
+  return trimEnd(bytes).replace(/^[\t-\r \xa0]+/, "");
+}
+
+function trimEnd(bytes: string): string {
+  return bytes.replace(/(?<![\t-\r \xa0])[\t-\r \xa0]+$/, "");
+}
+
+function decode(bytes: string): string {
+  return Buffer.from(bytes, "latin1").toString();
 }
 
 function filesIn(directory: string, files: OptionFiles): readonly string[] {
@@ -127,11 +151,11 @@ function filesIn(directory: string, files: OptionFiles): readonly string[] {
 }
 
 function keepLine(line: string, location: string, { found, required }: Reading): void {
-  const [, token, value] = /^([A-Za-z][\w.-]*)\s*(?:=(.*))?$/.exec(withoutComment(line)) ?? [];
+  const [, token, value] = /^([A-Za-z][\w.-]*)\s*(?:=(.*))?$/s.exec(withoutComment(line)) ?? [];
   if (token === undefined) return;
   const name = nameOf(token);
   keep(found, name, value === undefined ? null : plain(value));
-  if (!/^loose[-_]/i.test(token)) required.set(name, [...required.get(name) ?? [], location]);
+  if (!/^loose[-_]/.test(token)) required.set(name, [...required.get(name) ?? [], location]);
 }
 
 /**
@@ -143,21 +167,20 @@ function keep(found: Map<string, string | null>, name: string, value: string | n
   found.set(name, typeof earlier === "string" ? `${earlier};${value ?? ""}` : value);
 }
 
-/** Dashes and underscores are equivalent, and any option may have the prefix "loose". */
+/** Case matters, dashes and underscores are equivalent, and any option may have the prefix "loose". */
 function nameOf(token: string): string {
-  return token.toLowerCase().replaceAll("_", "-").replace(/^loose-/, "");
+  return token.replaceAll("_", "-").replace(/^loose-/, "");
 }
 
-/** "#" starts a comment anywhere outside quotes. */
+/** "#" starts a comment outside quotes. A backslash escapes only inside them, and they may stay open. */
 function withoutComment(line: string): string {
-  if (/^[#;]/.test(line)) return "";
-  return (/^(?:[^#"']|"[^"]*"|'[^']*'|["'])*/.exec(line)?.[0] ?? "").trimEnd();
+  return /^(?:[^#"']+|(["'])(?:\\.|(?!\1).)*\1?)*/s.exec(line)?.[0] ?? "";
 }
 
 const escapes: Readonly<Record<string, string>> = { b: "\b", t: "\t", n: "\n", r: "\r", s: " " };
 
 function plain(value: string): string {
-  const bare = value.trim().replace(/^(["'])([^]*)\1$/, "$2");
+  const bare = decode(trim(value)).replace(/^(["'])([^]*)\1$/, "$2");
   return bare.replace(
     /\\([btnrs\\"'])/g,
     (_all, character: string) => escapes[character] ?? character,

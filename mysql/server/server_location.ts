@@ -16,6 +16,7 @@ import { namesIn, unlessInaccessible } from "../../lib/files.ts";
 import { describeResult, run, succeeded } from "../../lib/process.ts";
 import { pathsOf, type ServerHost, type ServerPaths } from "./server_paths.ts";
 import { readHelpVariables, type ServerVariables } from "./server_variables.ts";
+import { readUserBytesSync } from "../../lib/text_file.ts";
 
 /** A server's executable and arguments. */
 export interface StartedBy {
@@ -150,12 +151,15 @@ async function readBuiltIn(mysqld: string): Promise<BuiltIn> {
   return { dataDirectory, basedir: values.get("basedir") ?? packaged.basedir, series, socket };
 }
 
-/** mysqld ignores world-writable option files, and reports unreadable ones itself when it starts. */
+/** One character for each byte. mysqld ignores a world-writable file, and /dev/null has no options. */
+export function readOptionFile(path: string): string | null {
+  const { mode, isFile } = Deno.statSync(path);
+  const isIgnored = !isFile || ((mode ?? 0) & publicWrite) !== 0;
+  return isIgnored ? null : readUserBytesSync(path).toString("latin1");
+}
+
+/** mysqld reports unreadable files itself when it starts. */
 const files: OptionFiles = {
-  text: (path) =>
-    unlessInaccessible(() => {
-      const { mode } = Deno.statSync(path);
-      return mode !== null && (mode & publicWrite) !== 0 ? null : Deno.readTextFileSync(path);
-    }),
+  text: (path) => unlessInaccessible(() => readOptionFile(path)),
   names: namesIn,
 };

@@ -1,8 +1,11 @@
 /** Reads from the configuration of monit and supervisord whether they start a server. */
 import { basename, dirname } from "node:path";
-import type { OptionFiles } from "./option_files.ts";
 
-export type ConfigFiles = OptionFiles;
+export interface ConfigFiles {
+  /** Null for a file that is absent. */
+  readonly text: (path: string) => string | null;
+  readonly names: (directory: string) => readonly string[];
+}
 
 interface Daemon {
   readonly pid: number;

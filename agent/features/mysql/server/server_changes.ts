@@ -27,6 +27,8 @@ import { connectAsAgent } from "./database.ts";
 import { unlessMissingSync, writeAtomically } from "../../../../lib/files.ts";
 import { guardRelayLog } from "../../../../mysql/replication/relay_log_guard.ts";
 import { refusing } from "../../../transport/rpc/serve.ts";
+import { readOptionFile } from "../../../../mysql/server/server_location.ts";
+import { readUserBytesSync } from "../../../../lib/text_file.ts";
 
 const statementMs = 20_000;
 /**
@@ -146,7 +148,7 @@ export async function readFiles(
   const { defaultsFile: file } = await readServerLocation(config);
   const readsAll = chooseRunning(config.mysql)?.defaultsFile === null;
   const start = { args: readsAll ? [] : [`--defaults-file=${file}`], series: `${major}.${minor}` };
-  const { options, directories } = readOptionFiles(start, optionFiles(readText));
+  const { options, directories } = readOptionFiles(start, optionFiles(readOptions));
   const places = readOptionFiles(start, optionFiles(placesIn)).options;
   const written = new Map([...options].map(([name, value]): [string, WrittenOption] => {
     const [, line = "0", path = ""] = /(\d+):([^;]*)$/.exec(places.get(name) ?? "") ?? [];
@@ -166,14 +168,18 @@ function optionFiles(read: OptionFiles["text"]): OptionFiles {
 /** The file with "line:path" in place of each value. */
 function placesIn(path: string): string | null {
   const place = (index: number) => `$1="${index + 1}:${encodeURIComponent(path)}"`;
-  const lines = readText(path)?.split("\n");
+  const lines = readOptions(path)?.split("\n");
   return lines?.map((line, index) => line.replace(/^\s*([A-Za-z][\w.-]*)[^]*/, place(index)))
     .join("\n") ?? null;
 }
 
 /** Null if it is absent. A file that the agent may not read is an error: its options would be missed. */
+function readOptions(path: string): string | null {
+  return unlessMissingSync(() => readOptionFile(path));
+}
+
 function readText(path: string): string | null {
-  return unlessMissingSync(() => Deno.readTextFileSync(path));
+  return unlessMissingSync(() => readUserBytesSync(path).toString());
 }
 
 function namesIn(directory: string): readonly string[] | null {

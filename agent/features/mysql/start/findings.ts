@@ -61,7 +61,12 @@ export function checkReadable({ unreadable }: StartFacts): readonly Finding[] {
   if (unreadable.length === 0) return [];
   const message = `the agent may not read ${listed(unreadable, "and")}, so it cannot check that ` +
     "MySQL restarts read-only";
-  return [{ name, severity: "note", message, fix: "give the agent's user read access" }];
+  return [{
+    name,
+    severity: "note",
+    message,
+    fix: "give the agent's user read access, and keep an init_file below 4 MB",
+  }];
 }
 
 /** The persisted variables that the agent leaves to the operator. */

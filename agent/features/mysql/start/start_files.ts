@@ -14,6 +14,7 @@ import { withoutStartOptions } from "../../../../mysql/server/start_options.ts";
 import type { Version } from "../../../../mysql/version.ts";
 import type { AgentContext } from "../../context.ts";
 import { fingerprintOf } from "../restart/pending.ts";
+import { readUserBytes, TextFileError } from "../../../../lib/text_file.ts";
 
 /** One way in which the server can be started. */
 export interface Start {
@@ -62,6 +63,7 @@ export class StartFiles {
     const persisted = await unlessMissing(Deno.readTextFile(persistedPath))
       .then((text) => parsePersisted(text ?? "{}"), () => null);
     const paths = [persistedPath];
+    const refused = new Set<string>();
     const startWith = async (args: readonly string[]): Promise<Start> => {
       const written = readWritten(args, `${version.major}.${version.minor}`);
       const { options } = written;
@@ -72,14 +74,17 @@ export class StartFiles {
       const path = resolve(dataDirectory, name);
       paths.push(path);
       // mysqld does not start if the file is missing, and an unreadable one is reported.
-      const text = await Deno.readTextFile(path).catch(() => "");
+      const text = await readUserBytes(path).then(String, (error) => {
+        if (error instanceof TextFileError && path !== "/dev/null") refused.add(path);
+        return "";
+      });
       return { options, initFile: { path, text }, knowsOptions };
     };
     const running = pid === null ? null : serverArguments(argumentsOf(pid));
     const own = await startWith(this.#own.args);
     const repeated = running && await startWith(withoutStartOptions(running));
     const distinct = [...new Set(paths)];
-    const unreadable = await unreadableOf(distinct);
+    const unreadable = [...await unreadableOf(distinct), ...refused];
     const facts = { version, persistedPath, persisted, own, repeated, unreadable };
     this.#last = { fingerprint, paths: distinct, facts };
     return facts;
@@ -90,11 +95,11 @@ export class StartFiles {
 async function unreadableOf(paths: readonly string[]): Promise<readonly string[]> {
   const isDenied = await Promise.all(paths.map((path) =>
     Deno.stat(path).then(
-      () =>
-        Deno.open(path).then((file) => file.close(), (error) =>
+      ({ isFifo }) =>
+        // Opening a named pipe would wait for a writer.
+        !isFifo && Deno.open(path).then((file) => file.close(), (error) =>
           error instanceof Deno.errors.PermissionDenied),
-      () =>
-        false,
+      () => false,
     )
   ));
   return paths.filter((_, index) => isDenied[index]);
