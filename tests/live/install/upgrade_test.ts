@@ -1,154 +1,128 @@
-/**
- * Upgrades a cluster of each released version host by host, under writes: the followers, a failover
- * between old and new agents, and the leader last.
- */
+/** Upgrades three servers of the previous release host by host, under writes. */
 import assert from "node:assert/strict";
-import { withNameResolution } from "../../../sandbox/sandbox_options.ts";
-import { program } from "../../lab/checkout.ts";
-import type { Cluster } from "../../../sandbox/cluster.ts";
-import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
-import { startCluster } from "../../lab/start_cluster.ts";
-import { waitFor } from "../../../sandbox/wait.ts";
+import { createApiClient } from "../../../agent/api/client.ts";
+import { previousRelease } from "../../../agent/schemas/previous_release.ts";
 import { run, succeeded } from "../../../lib/process.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
+import { withNameResolution } from "../../../sandbox/sandbox_options.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { program } from "../../lab/checkout.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
 import { skippable } from "../../programs.ts";
 import {
-  releasedProgram,
-  type ReleasedVersion,
-  releasedVersions,
-  whyReleaseMissing,
-} from "../support/releases.ts";
-import { createApiClient } from "../../../agent/api/client.ts";
+  repositorySection,
+  restoreOn,
+  untilArchived,
+  untilBackups,
+} from "../recovery/repository_steps.ts";
+import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
+import { crashPrimary, stepsOf, switchOver, upgrade, xenonOn } from "./upgrade_steps.ts";
 
-/** Generous for a busy machine; switchover speed is measured in bench/. */
-const patienceMs = 60_000;
+const missing = await whyReleaseMissing(previousRelease);
 
-for (const version of releasedVersions) {
-  Deno.test({
-    ...skippable(
-      `a cluster of ${version} is upgraded host by host without an outage`,
-      await whyReleaseMissing(version),
-    ),
-    fn: (test) => upgrade(test, version),
-  });
-}
-
-async function upgrade(test: Deno.TestContext, version: ReleasedVersion): Promise<void> {
-  const old = await releasedProgram(version);
-  // Version 0.1.0 does not raise its CPU priority, so it misses short timeouts while an agent starts.
+Deno.test(skippable("three servers are upgraded without an outage", missing), async (test) => {
+  const step = stepsOf(test);
+  const old = await releasedProgram(previousRelease);
   await using cluster = await startCluster({
     program: old,
-    timing: "guide",
     // Configs from radondb/xenon log in over TCP. All other tests use the socket, as init does.
-    edit: (config) => config.replace(/^socket = .*\n/m, ""),
+    edit: (config, { setup }) => {
+      const repository = `${setup.directory}/repository`;
+      Deno.mkdirSync(repository, { recursive: true });
+      return config.replace(/^socket = .*\n/m, "") + repositorySection(repository);
+    },
     editServer: withNameResolution,
   });
-  await using workload = cluster.startWorkload({ writers: 4, everyMs: 50 });
-  const before = await listOf(cluster);
-  const leader = await cluster.waitForPrimary();
-  const [first, second] = cluster.nodes.filter((node) => node !== leader);
-  assert.ok(first !== undefined && second !== undefined);
+  const workload = cluster.startWorkload({ writers: 4, everyMs: 50 });
+  const { primary, replica: first, other } = await cluster.roles();
+  await untilBackups(primary, 1);
+  const token = (await primary.xenonOk("token", "create", "tool", "--role", "operator")).trim();
+  const before = await memberLists(cluster);
 
-  await test.step("a follower is upgraded without disruption", async () => {
-    await replaceAgent(cluster, first, program);
-    await assertStillLeads(cluster, leader);
+  await step("a replica is upgraded, and both versions report the cluster", async () => {
+    await upgrade(cluster, first);
+    for (const node of [first, primary]) {
+      const printed = outputOf(await xenonOn(node, "cluster", "status", "--wait"));
+      assert.match(printed, new RegExp(`^Mixed xenon versions:.* on ${first.id}(;|$)`, "m"));
+      await apiCoversAllMembers(node, token);
+    }
+  });
+
+  await step("other calls between the versions are refused, in both directions", async () => {
+    for (const node of [first, primary]) {
+      assertRefused(await xenonOn(node, "cluster", "set", "long_query_time=7"));
+    }
+    assertRefused(await xenonOn(first, "cluster", "verify"));
+    assertRefused(await xenonOn(first, "mysql", "rebuildme", "--yes"));
+    for (const [command, node] of [[program, primary], [old, first]] as const) {
+      const env = { XENON_AGENT: `http://${node.id}`, XENON_TOKEN: token };
+      assertRefused(await run([...command, "config", "reload"], { deadlineMs: 60_000, env }));
+    }
+    for (const node of cluster.nodes) {
+      assert.equal(Number((await node.sql("SELECT @@long_query_time AS s"))[0]?.s), 10);
+    }
+  });
+
+  await step("under either version, archiving continues and backups wait", async () => {
+    for (const leader of [primary, first]) {
+      await switchOver(cluster, leader);
+      await untilArchived(leader);
+      // The scheduler starts its backups in the same way.
+      await assert.rejects(leader.call("backup.start", { kind: "backup" }), /wait|upgrade/);
+      assert.equal((await untilArchived(leader)).lastBackupError, null);
+      for (const node of cluster.nodes) assert.deepEqual((await node.status())?.troubles, []);
+    }
+  });
+
+  await step("an upgraded primary crashes, and then one of the previous release", async () => {
+    await crashPrimary(cluster);
+    await workload.waitForWrites(10);
+    await upgrade(cluster, other);
+    await switchOver(cluster, primary);
+    await crashPrimary(cluster);
     await workload.waitForWrites(10);
   });
 
-  await test.step("the status shows both versions", async () => {
-    const words = ["--config", first.configPath, "cluster", "status", "--timeout", "30"];
-    const { stdoutTail } = await run([...program, ...words], { deadlineMs: patienceMs });
-    assert.match(stdoutTail, new RegExp(`^Mixed xenon versions:.* on ${first.id}(;|$)`, "m"));
-  });
-
-  await test.step("a rollback and a second upgrade", async () => {
-    for (const one of [old, program]) await replaceAgent(cluster, first, one);
-    await assertStillLeads(cluster, leader);
+  await step("the primary is upgraded last", async () => {
+    await switchOver(cluster, primary);
+    await upgrade(cluster, primary);
     await workload.waitForWrites(10);
-  });
-
-  await test.step("a failover between old agents and a new one", async () => {
-    await leader.signalServer("SIGKILL");
-    await cluster.waitForPrimary({ except: leader });
-    await workload.waitForWrites(10);
-    await corrected(cluster, leader);
-  });
-
-  await test.step("the other nodes, with the leader last", async () => {
-    const leading = await cluster.waitForPrimary();
-    const rest = [second, leader].filter((node) => node !== leading);
-    for (const node of rest) await replaceAgent(cluster, node, program);
-    await apiCoversAllMembers(cluster, first);
-    if (leading !== first) await replaceAgent(cluster, leading, program);
-    await workload.waitForWrites(10);
-  });
-
-  await test.step("all agents are upgraded, the members are unchanged, and nothing is lost", async () => {
-    await workload.stop();
-    assert.deepEqual(await listOf(cluster), before);
+    assert.deepEqual(await memberLists(cluster), before);
     await cluster.assertNothingLost();
   });
+
+  await step("the refused commands work, and the archive has every write", async () => {
+    await untilArchived(primary);
+    const { checksums } = await restoreOn(first, "--latest");
+    assert.deepEqual(checksums, await tableChecksums(primary));
+    for (const words of ["cluster set long_query_time=7", "cluster verify", "backup now"]) {
+      outputOf(await xenonOn(first, ...words.split(" ")));
+    }
+  });
+});
+
+function assertRefused(result: Awaited<ReturnType<typeof run>>): void {
+  const printed = result.stdoutTail + result.stderrTail;
+  assert.ok(!succeeded(result), printed);
+  assert.match(printed, /finish the upgrade/i);
 }
 
-/** Two new agents are a quorum for tokens, and they answer for an old leader too. */
-async function apiCoversAllMembers(cluster: Cluster, node: ClusterNode): Promise<void> {
-  const words = ["--config", node.configPath, "token", "create", "tool"];
-  const created = await run([...program, ...words], { deadlineMs: patienceMs });
-  assert.ok(succeeded(created), created.stderrTail);
-  using api = createApiClient({ agent: `http://${node.id}`, token: created.stdoutTail });
+async function apiCoversAllMembers(node: ClusterNode, token: string): Promise<void> {
+  using api = createApiClient({ agent: `http://${node.id}`, token });
   // The API leaves out a member that takes more than a second to answer.
   const complete = await waitFor(async () => {
     const view = await api.cluster();
-    return view.members.filter(({ answered }) => answered).length === 3 && view;
+    return view.members.every(({ answered }) => answered) && view;
   });
-  assert.equal(complete?.verdict.name, "writes_open");
-  for (const { id } of cluster.nodes) {
-    const extra = await waitFor(async () => (await api.node({ node: id })).gtids?.extra ?? null);
-    assert.equal(extra, "");
-  }
-}
-
-/** As the manual says: SIGTERM, the new program, and a healthy status before the next host. */
-async function replaceAgent(
-  cluster: Cluster,
-  node: ClusterNode,
-  next: readonly string[],
-): Promise<void> {
-  const server = await node.serverProcess();
-  await node.stopAgent("SIGTERM");
-  await node.startAgent(next);
-  await cluster.waitHealthy();
-  // A released agent may kill a busy replica when it starts, as the manual warns for rollbacks.
-  if (next !== program) return;
-  assert.equal((await node.serverProcess())?.incarnation, server?.incarnation, node.logTail());
-}
-
-/** A former primary may have unacknowledged commits, and is then rebuilt. */
-async function corrected(cluster: Cluster, former: ClusterNode): Promise<void> {
-  const role = await waitFor(async () => {
-    const status = await former.status();
-    if (status?.role === "INVALID") return "INVALID";
-    return status?.role === "FOLLOWER" && status.mysql.receiverRunning ? "FOLLOWER" : null;
-  });
-  if (role === "INVALID") await former.resetDataDirectory();
-  await cluster.waitHealthy();
-}
-
-async function assertStillLeads(cluster: Cluster, leader: ClusterNode): Promise<void> {
-  const current = await cluster.waitForPrimary();
-  // The summary of the suite shows only the start of an error.
-  const log = leader.log().trim().split("\n").slice(-25).reverse()
-    .map((line) => JSON.parse(line).sentence).join("\n");
-  assert.ok(
-    current === leader,
-    `${current.id} replaced ${leader.id}, which logged, newest first:\n${log}`,
-  );
+  assert.equal(complete.verdict.name, "writes_open");
 }
 
 /** Each node's view of the cluster: its UUID, the member list version and the voters. */
-async function listOf(cluster: Cluster) {
+async function memberLists(cluster: Cluster) {
   return await Promise.all(cluster.nodes.map(async (node) => {
-    // On a busy machine one answer may be late.
-    const status = await waitFor(() => node.status());
-    return [status?.cluster, status?.epoch, status?.voters];
+    const status = await node.waitForStatus(() => true);
+    return [status.cluster, status.epoch, status.voters];
   }));
 }
