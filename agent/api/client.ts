@@ -7,7 +7,8 @@ import {
   createHttpTransport,
   type HttpTransport,
 } from "../transport/http/transport.ts";
-import { mayCall, versionRefusal, worksBetweenVersions } from "../schemas/mixed_versions.ts";
+import { versionRefusal, worksBetweenVersions } from "../schemas/mixed_versions.ts";
+import { relayRefusalStatus } from "../schemas/previous_release.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import {
   type CallDeadline,
@@ -153,39 +154,22 @@ interface RelayedCall extends RpcRequest, CallDeadline {
   readonly version: string;
 }
 
-/** The clients that have seen a member of the caller's version. Their agent refuses any other. */
-const sameVersion = new WeakSet<ApiClient>();
-
 /** Calls an RPC method of `node` through the client's agent. */
 export async function relayCall(
   client: ApiClient,
   node: string,
-  call: RelayedCall,
-): Promise<CallResult> {
-  // An agent of the previous release would ignore the caller's version.
-  if (!worksBetweenVersions(call.method) && !sameVersion.has(client)) {
-    const status = await sendRelayed(client, node, { ...call, method: "node.status", params: {} });
-    if ("failed" in status) return status;
-    const version = isRecord(status.ok) ? String(status.ok.agentVersion) : "";
-    if (!mayCall(call.method, call.version, version)) {
-      return errorResult("version", versionRefusal(node));
-    }
-    sameVersion.add(client);
-  }
-  return await sendRelayed(client, node, call);
-}
-
-async function sendRelayed(
-  client: ApiClient,
-  node: string,
   { method, params, deadlineMs, relayMs, version }: RelayedCall,
 ): Promise<CallResult> {
-  const call = { node, method, params: isRecord(params) ? params : {}, deadlineMs, version };
+  const required = worksBetweenVersions(method) ? null : { version };
+  const call = { node, method, params: isRecord(params) ? params : {}, deadlineMs, ...required };
   const signal = AbortSignal.timeout(Math.ceil(deadlineMs) + relayMs);
   try {
     return decodeRelayed(await client.rpc(call, { signal }));
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
+    if (required && error.status === relayRefusalStatus) {
+      return errorResult("version", versionRefusal(node));
+    }
     const reason = error.message;
     return error.status === null
       ? { failed: { kind: signal.aborted ? "timeout" : "unreachable", message: reason } }

@@ -229,6 +229,7 @@ export const rpcAnswerSchema = v.variant("kind", [
     reasons: v.exactOptional(list(text)),
     denied: v.exactOptional(v.boolean()),
     busy: v.exactOptional(v.boolean()),
+    otherVersion: v.exactOptional(v.boolean()),
   }),
   v.object({
     kind: v.literal("silent"),
@@ -246,11 +247,12 @@ export function encodeRelayed(result: CallResult): Body<typeof rpcAnswerSchema> 
   if (isUnreachable(failed)) return { kind: "silent", because: message };
   if (kind === "denied") return { kind: "refused", because: message, denied: true };
   if (isError(failed, "busy")) return { kind: "refused", because: message, busy: true };
+  if (isError(failed, "version")) return { kind: "refused", because: message, otherVersion: true };
   const reasons = reasonsOf(failed);
   return { kind: "refused", because: message, ...reasons.length > 0 && { reasons } };
 }
 
-/** Of the names of errors, the API carries only "busy". */
+/** Of the names of errors, the API carries only "busy" and "version". */
 export function decodeRelayed(body: Body<typeof rpcAnswerSchema>): CallResult {
   if (body.kind === "answered") return { ok: body.result };
   const { because: message } = body;
@@ -259,6 +261,7 @@ export function decodeRelayed(body: Body<typeof rpcAnswerSchema>): CallResult {
     return { failed: { kind: body.late ? "timeout" : "unreachable", message } };
   }
   if (body.denied) return { failed: { kind: "denied", message } };
+  if (body.otherVersion) return errorResult("version", message);
   return errorResult(body.busy ? "busy" : "refused", message, body.reasons);
 }
 

@@ -22,6 +22,9 @@ export const raftFields: Readonly<Record<string, object>> = {
 /** The only envelope version that it accepts. With a later one, it refuses the call unread. */
 export const commonEnvelope = 1;
 
+/** Its API refuses to relay a call that has a version, because it does not know that parameter. */
+export const relayRefusalStatus = 400;
+
 /** It sends no version. Its agents differ from other programs by `from`, and its commands by `user`. */
 export function impliedVersion({ from, user }: Pick<RpcCall, "from" | "user">): string | undefined {
   return from === null && user === undefined ? undefined : previousRelease;
