@@ -15,7 +15,8 @@ export function xenonOn(node: ClusterNode, ...words: readonly string[]): Promise
 export async function install(node: ClusterNode, next = program): Promise<void> {
   const pid = async () => node.setup.witness ? null : (await node.serverProcess())?.incarnation;
   const before = await pid();
-  await node.stopAgent("SIGTERM");
+  // Without systemd, SIGTERM would make a primary switch over.
+  await node.stopAgent((await node.status())?.role === "LEADER" ? "SIGKILL" : "SIGTERM");
   node.agentProgram = next;
   await node.startAgent();
   await node.waitUntilReady();

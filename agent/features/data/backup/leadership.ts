@@ -1,12 +1,13 @@
 /** The leader's part of point-in-time recovery during one term: the archive and the schedule. */
 import type { RepositorySettings } from "../../../../backup/repository/settings.ts";
-import { callEach, isError } from "../../../transport/rpc/calls.ts";
+import { callEach } from "../../../transport/rpc/calls.ts";
 import { LeaderArchive, type LeaderArchiveOptions, type LeaderPosition } from "./leader_archive.ts";
 import { BackupScheduler, type SchedulerOptions } from "./scheduler.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
 import { encodeSubmitParams } from "../../../schemas/jobs.ts";
 import type { DonorCandidate } from "../../../../backup/physical/donor.ts";
-import { callOrNull, callOrThrow } from "../../peer_calls.ts";
+import { callOrNull, callOrThrow, statusOrNull } from "../../peer_calls.ts";
+import { haveSameVersion } from "../../../operations/versions.ts";
 
 interface LeadershipStart
   extends Pick<LeaderArchiveOptions, "settings" | "inherited" | "mayCreate"> {
@@ -46,6 +47,10 @@ export class Leadership {
         drill: schedule(config.repository.drillSchedule),
       }),
       members,
+      hasMixedVersions: async () => {
+        const statuses = (await members()).map(({ id }) => statusOrNull(peers, id, jobCallMs));
+        return !haveSameVersion((await Promise.all(statuses)).filter((status) => status !== null));
+      },
       previous,
       jobsOf: async (node) => {
         const call = { method: "jobs.list", params: {}, deadlineMs: jobCallMs } as const;
@@ -89,25 +94,13 @@ export class Leadership {
     const servers = members.filter(({ status }) => status?.role !== "WITNESS");
     const call = { method: "backup.status", params: {}, deadlineMs: callMs } as const;
     const answers = await callEach(peers, servers.map(({ id }) => id), call);
-    const states = answers.map(({ id, ...answer }) =>
-      "ok" in answer
-        ? {
-          id,
-          unconfigured: answer.ok.repository === null,
-          retention: answer.ok.repository === null ? null : answer.ok.retention ?? null,
-        }
-        : {
-          id,
-          retention: null,
-          unconfigured: isError(answer.failed, "methodNotFound"),
-        }
-    );
-    if (states.length > 0) {
-      this.archive.retention.setMembers(
-        new Map(states.map(({ id, retention }) => [id, retention])),
-      );
-    }
-    const nodes = states.filter(({ unconfigured }) => unconfigured).map(({ id }) => id).join(", ");
+    const retentions = answers.map((answer) => {
+      const isConfigured = "ok" in answer && answer.ok.repository !== null;
+      return [answer.id, isConfigured ? answer.ok.retention ?? null : null] as const;
+    });
+    if (answers.length > 0) this.archive.retention.setMembers(new Map(retentions));
+    const nodes = answers.filter((answer) => "ok" in answer && answer.ok.repository === null)
+      .map(({ id }) => id).join(", ");
     this.#memberCheck.error = nodes === ""
       ? null
       : `archiving would stop after a failover to ${nodes}: ` +

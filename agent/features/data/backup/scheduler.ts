@@ -31,6 +31,8 @@ export interface SchedulerOptions {
   readonly date: () => number;
   readonly schedules: () => Readonly<Record<RepositoryJobKind, Schedule>>;
   readonly members: () => Promise<readonly DonorCandidate[]>;
+  /** Members of different versions cannot copy each other. */
+  readonly hasMixedVersions: () => Promise<boolean>;
   /** Null if the node does not answer. */
   readonly jobsOf: (node: string) => Promise<readonly JobSummary[] | null>;
   /** Returns the number of the job. */
@@ -73,6 +75,8 @@ export class BackupScheduler {
   #seriesTriedAt = -Infinity;
   /** Nor an applier that keeps failing. */
   #repairTriedAt = -Infinity;
+  /** When a job last waited for an upgrade of xenon. It is not overdue before that time. */
+  #waitedAt = -Infinity;
   #followsRepair = false;
   #lastKind: RepositoryJobKind | null = null;
   readonly #inTurn = serialQueue();
@@ -88,6 +92,8 @@ export class BackupScheduler {
     const { date, schedules } = this.#options;
     const [backup, drill] = kinds.map((kind) => this.#failures.get(kind));
     const running = this.#running;
+    const afterWait = (dueAt: number | null) =>
+      dueAt === null ? null : Math.max(dueAt, this.#waitedAt);
     // A drill that could not even record its result.
     const unrecorded =
       drill !== undefined && drill.at - unreachableMs > (overview?.lastDrill?.endedAt ?? 0)
@@ -104,8 +110,12 @@ export class BackupScheduler {
         ? this.#inheritedError(overview)
         : `${backup.node}: ${backup.message}`,
       nextBackupAt: nextRun(schedules().backup, date()),
-      backupDueAt: overview === null ? null : nextDue(schedules().backup, overview, date()),
-      drillDueAt: overview === null ? null : drillDue(schedules().drill, overview, date()),
+      backupDueAt: overview === null
+        ? null
+        : afterWait(nextDue(schedules().backup, overview, date())),
+      drillDueAt: overview === null
+        ? null
+        : afterWait(drillDue(schedules().drill, overview, date())),
     } satisfies Partial<RepositoryStatus>;
   }
 
@@ -134,6 +144,10 @@ export class BackupScheduler {
   async #start({ kind, full }: StartParams, overview: Overview, at: number): Promise<Started> {
     let node = "the cluster";
     try {
+      if (await this.#options.hasMixedVersions()) {
+        this.#waitedAt = this.#options.date();
+        throw new Busy("The members run different versions of xenon: finish the upgrade");
+      }
       const members = this.#polled.members = await this.#options.members();
       if (this.#running !== null) await this.#watch();
       const jobs = await this.#runningJobs(members);

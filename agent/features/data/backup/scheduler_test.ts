@@ -17,6 +17,7 @@ class Cluster {
   donor: string | undefined;
   hasBlockHashes = true;
   gap = "";
+  isUpgrading = false;
   cron = "0 2 * * *";
   drills = "";
   lastDrill: Overview["lastDrill"] = null;
@@ -33,6 +34,7 @@ class Cluster {
         drill: { cron: this.drills, timeZone },
       }),
       members: () => Promise.resolve(["a", "b", "c"].map((id) => this.#member(id))),
+      hasMixedVersions: () => Promise.resolve(this.isUpgrading),
       jobsOf: (node) => {
         const all = this.jobs.map((job, index) => ({
           ...job,
@@ -133,6 +135,22 @@ Deno.test("a failed or lost backup is reported and retried on another replica", 
   cluster.end("done");
   await cluster.pass(5);
   assert.equal(cluster.scheduler.status(cluster.overview).lastBackupError, null);
+});
+
+Deno.test("while versions are mixed, a backup waits, and is neither failed nor overdue", async () => {
+  const cluster = new Cluster();
+  cluster.isUpgrading = true;
+  cluster.now += 12 * 3_600_000;
+  assert.deepEqual(await cluster.pass(60), []);
+  const { lastBackupError, backupDueAt } = cluster.scheduler.status(cluster.overview);
+  assert.equal(lastBackupError, null);
+  assert.ok(cluster.now - backupDueAt! <= 5_000);
+  await assert.rejects(
+    cluster.scheduler.start({ kind: "backup" }, cluster.overview, cluster.now),
+    /finish the upgrade/,
+  );
+  cluster.isUpgrading = false;
+  assert.deepEqual(await cluster.pass(5), ["b 02T02-00-00Z"]);
 });
 
 Deno.test("during a restart, a backup waits for a free replica without a failure", async () => {
