@@ -5,10 +5,7 @@
  */
 import { isRecord, type Json, parseJson } from "../../lib/json.ts";
 
-/**
- * The highest version of the envelope and its payload that this agent reads. A file gets a version
- * above 1 only while older agents must not read it.
- */
+/** The version of a new state file, and the highest version that this agent reads. */
 export const STATE_VERSION = 3;
 
 /** A state has a few kilobytes, or a few hundred with fragmented GTID sets. */

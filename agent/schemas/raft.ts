@@ -77,7 +77,7 @@ const lastLeaderSchema = v.nullable(v.object({ term: count, id }));
 const checked = v.pipe(v.array(v.object({ term: count, id, origin: text })), v.readonly());
 const bootstrapSchema = v.object({
   cluster: id,
-  founder: v.optional(id, "an unknown node"),
+  founder: id,
   members: v.pipe(v.array(id), v.maxLength(membersMax)),
 });
 const incarnationSchema = v.nullable(v.object({ boot: id, process: id }));
@@ -86,6 +86,7 @@ const forgetsSchema = v.object({ process: v.nullable(stored), host: v.nullable(s
 const pauseNumbers = { number: count, reason: v.pipe(v.string(), v.maxLength(idMax)) };
 const pauseNotice = v.exactOptional(v.object({ ...pauseNumbers, leftMs: number }));
 
+/** The files of early releases lack the fields that have a default. */
 const storedDurableSchema = v.object({
   term: count,
   votedFor: v.nullable(id),
@@ -114,7 +115,9 @@ const storedDurableSchema = v.object({
   reused: v.exactOptional(stored),
   asynchronousTerm: v.exactOptional(count),
   loweredTerm: v.exactOptional(count),
-  founding: v.nullable(bootstrapSchema),
+  founding: v.nullable(
+    v.object({ ...bootstrapSchema.entries, founder: v.optional(id, "an unknown node") }),
+  ),
 });
 
 /** Reads the state that survives a restart. */

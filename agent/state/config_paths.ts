@@ -15,9 +15,8 @@ import {
   type ReplacedPath,
 } from "../config/config.ts";
 import { isJsonConfig } from "../config/json_config.ts";
-import { membershipSchema } from "../schemas/membership.ts";
 import { TLS_DIRECTORY } from "../schemas/tls.ts";
-import { decodeState } from "./codec.ts";
+import { readStateFile } from "./store.ts";
 
 const stateKey = "raft.meta-datadir";
 const secretKey = "rpc.secret-file";
@@ -116,18 +115,13 @@ function locateRelative(
   return { used: fresh, problem };
 }
 
-const stateSchema = v.object({
-  durable: v.object({ member: v.string(), membership: v.nullable(membershipSchema) }),
-});
-
 /** The member that the state belongs to, or "". Null if there is a state that cannot be read. */
 function memberIn(directory: string): string | null {
   const path = `${directory}/state.json`;
   if (!existsSync(path)) return "";
-  const state = decodeState(readIfPossible(path));
-  const read = v.safeParse(stateSchema, state.kind === "intact" ? state.payload : null);
-  if (!read.success) return null;
-  const { member, membership } = read.output.durable;
+  const state = readStateFile(readIfPossible(path));
+  if (state.kind !== "intact") return null;
+  const { member, membership } = state.stored.durable;
   return membership?.members.find((one) => one.member === member)?.id ?? "";
 }
 

@@ -3,7 +3,7 @@ import { cpSync } from "node:fs";
 import { dirname } from "node:path";
 import { type FoundConfig, readFoundConfig } from "../config/config.ts";
 import { RunningConfig } from "../config/running_config.ts";
-import { encodeState } from "./codec.ts";
+import { stateFileOf } from "../../tests/fakes/state_file.ts";
 import { locatePaths, recordStateDirectory } from "./config_paths.ts";
 
 const id = "10.0.0.1:8801";
@@ -21,9 +21,8 @@ function openHost(setting = "raft.meta") {
     [Symbol.dispose]: () => Deno.removeSync(root, { recursive: true }),
     /** The state of `owner`, which the cluster knows as the member "one". */
     writeState(directory: string, { owner = id, member = "one" } = {}) {
-      const members = [{ id: owner, member: "one", kind: "voter" }];
-      const membership = { cluster: "c", epoch: 1, term: 1, members };
-      write(`${directory}/${setting}/state.json`, encodeState({ durable: { member, membership } }));
+      const members = [{ id: owner, member: "one", kind: "voter" }] as const;
+      write(`${directory}/${setting}/state.json`, stateFileOf(members, { member }));
     },
     startIn(directory: string, configDirectory = "etc"): FoundConfig {
       const found = { path: `${root}/${configDirectory}/xenon.toml`, text };

@@ -4,6 +4,7 @@
  */
 import * as v from "valibot";
 import { journalSchema } from "../schemas/adoption.ts";
+import { damaged, type DecodedState, type Intact, STATE_VERSION } from "../schemas/envelope.ts";
 import { decodeState, encodeState } from "./codec.ts";
 import type { Json } from "../../lib/json.ts";
 import { messageOf } from "../../lib/text.ts";
@@ -38,6 +39,7 @@ const threadsSchema = v.object({
 
 const changeSchema = v.object({ name: v.string(), from: v.string(), to: v.string() });
 
+/** A default is both the value of a new node, and that of a file from before the field existed. */
 const memorySchema = v.object({
   /**
    * Errant GTIDs, which originated here while this server was not the primary. All comparisons
@@ -47,7 +49,6 @@ const memorySchema = v.object({
   errantRecord: v.optional(recordSchema, {}),
   /** Whether a crashed server is restarted. Null uses the configuration. */
   monitor: v.nullable(v.boolean()),
-  // State files of the first release lack the following fields.
   /** An operator stopped the server: it stays down until "mysql start". */
   stopped: v.optional(v.boolean(), false),
   /** Wall-clock time at which "raft disable --for" ends, or null. */
@@ -140,6 +141,28 @@ export const freshMemory: NodeMemory = v.parse(memorySchema, { errant: "", monit
 
 const storedSchema = v.object({ durable: durableSchema, memory: memorySchema });
 
+export type StateFile =
+  | Exclude<DecodedState, Intact>
+  | { readonly kind: "intact"; readonly stored: Stored };
+
+/**
+ * The only reader of the file; `null` means that it does not exist. Versions 1 to 3 differ only in
+ * the fields that they lack, which the schemas fill in.
+ */
+export function readStateFile(text: string | null): StateFile {
+  const decoded = decodeState(text);
+  if (decoded.kind !== "intact") return decoded;
+  const result = v.safeParse(storedSchema, decoded.payload);
+  return result.success
+    ? { kind: "intact", stored: result.output as Stored }
+    : damaged(v.summarize(result.issues));
+}
+
+export function encodeStateFile({ durable, memory }: Stored): string {
+  const payload = { durable: encodeDurable(durable), memory } as unknown as Json;
+  return encodeState(payload, STATE_VERSION);
+}
+
 /** The disk is full, read-only or stalled. */
 export class StateWriteError extends Error {}
 
@@ -162,7 +185,7 @@ export class Store {
     path: string,
     begin: { readonly member: string },
   ): Promise<Store> {
-    const decoded = decodeState(await files.read("openState", path));
+    const decoded = readStateFile(await files.read("openState", path));
     switch (decoded.kind) {
       case "missing": {
         const stored = { durable: freshDurable(begin.member), memory: freshMemory };
@@ -171,11 +194,8 @@ export class Store {
         await store.#write();
         return store;
       }
-      case "intact": {
-        const result = v.safeParse(storedSchema, decoded.payload);
-        if (!result.success) throw unreadable(path, v.summarize(result.issues));
-        return new Store(files, path, result.output as Stored);
-      }
+      case "intact":
+        return new Store(files, path, decoded.stored);
       case "damaged":
         throw unreadable(path, decoded.reason);
       case "newer":
@@ -191,7 +211,7 @@ export class Store {
 
   /** The number of characters in the file. */
   get fileLength(): number {
-    return this.#encode().length;
+    return encodeStateFile(this.#stored).length;
   }
 
   /** Resolves when the state is on disk. */
@@ -224,25 +244,12 @@ export class Store {
   }
 
   async #write(): Promise<void> {
-    await this.#files.writeDurably("saveState", this.#path, this.#encode()).catch((cause) => {
-      throw new StateWriteError(messageOf(cause), { cause });
-    });
+    await this.#files.writeDurably("saveState", this.#path, encodeStateFile(this.#stored)).catch(
+      (cause) => {
+        throw new StateWriteError(messageOf(cause), { cause });
+      },
+    );
   }
-
-  #encode(): string {
-    const { durable, memory } = this.#stored;
-    const payload = { durable: encodeDurable(durable), memory } as unknown as Json;
-    return encodeState(payload, fileVersion(durable));
-  }
-}
-
-/**
- * Agents up to 0.7.0 would drop the record of a lower wait count, and could then elect a server that
- * lacks writes. Version 0.8.0 changes no voter under a record, so it would never fill a vacancy.
- */
-function fileVersion({ membership }: Durable): number {
-  if (!membership?.reduced) return 1;
-  return membership.vacancy ? 3 : 2;
 }
 
 function unreadable(path: string, reason: string): Error {

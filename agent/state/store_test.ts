@@ -5,7 +5,7 @@ import type { Json } from "../../lib/json.ts";
 import { STATE_CHARACTERS_MAX } from "../schemas/envelope.ts";
 import { freshDurable, type NodeId, type Position } from "../../raft/model/types.ts";
 import type { Files } from "../ports.ts";
-import { Store } from "./store.ts";
+import { encodeStateFile, freshMemory, Store } from "./store.ts";
 
 const path = "/meta/state.json";
 
@@ -90,23 +90,21 @@ Deno.test("saveMerged() writes only the first and the last of many states", asyn
   assert.deepEqual([writes, again.current.durable.term], [2, 4]);
 });
 
-Deno.test("the file has version 2 only under a record, and 3 only with a vacancy too", async () => {
-  const files = memoryFiles();
-  const store = await Store.open(files, path, { member: "m" });
+Deno.test("a file of any version is read with its record, and written as version 3", async () => {
   const id = "a:1" as NodeId;
-  const record = { leader: id, term: 1, k: 0, servers: [id], since: 0 };
+  const reduced = { leader: id, term: 1, k: 0, servers: [id], since: 0 };
   const members = [{ id, member: "m", kind: "voter" }] as const;
-  const cases = [
-    [{ reduced: record, vacancy: true }, 3],
-    [{ reduced: record }, 2],
-    [{ reduced: null, vacancy: true }, 1],
-    [{ reduced: null }, 1],
-  ] as const;
-  for (const [fields, version] of cases) {
-    const membership = { cluster: "c", epoch: 1, members, ...fields };
-    await store.saveDurable({ ...freshDurable("m"), membership });
-    assert.equal(JSON.parse(await files.read("test", path) ?? "").version, version);
-    const again = await Store.open(files, path, { member: "m" });
-    assert.deepEqual(again.current.durable.membership, membership);
+  const durable = {
+    ...freshDurable("m"),
+    membership: { cluster: "c", epoch: 1, members, reduced },
+  };
+  const { payload } = JSON.parse(encodeStateFile({ durable, memory: freshMemory }));
+  for (const version of [1, 2, 3]) {
+    const files = memoryFiles();
+    await files.writeDurably("test", path, encodeState(payload, version));
+    const store = await Store.open(files, path, { member: "other" });
+    assert.deepEqual(store.current.durable, durable);
+    await store.remember({ stopped: true });
+    assert.equal(JSON.parse(await files.read("test", path) ?? "").version, 3);
   }
 });

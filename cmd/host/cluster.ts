@@ -1,12 +1,10 @@
 /** Connects a command to the agents with the local config, and reads the local agent's files. */
-import * as v from "valibot";
 import type { Config } from "../../agent/config/config_shape.ts";
 import { hasAgent, ownAgentRoute } from "../../agent/host/own_route.ts";
 import { createPeers } from "../../agent/transport/rpc/peers.ts";
 import { loadTls } from "../../agent/transport/tls/files.ts";
 import { readSecretRing } from "../../agent/credentials/secrets.ts";
 import { missingSecretAdvice } from "../../agent/state/path_advice.ts";
-import { membershipSchema } from "../../agent/schemas/membership.ts";
 import { type LeadershipRecord, recordsIn } from "../../agent/schemas/history.ts";
 import type { SecretRing } from "../../agent/credentials/secret_ring.ts";
 import { createCluster } from "../../agent/transport/rpc/agents.ts";
@@ -15,7 +13,7 @@ import { CommandError } from "../exit.ts";
 import { readConfig } from "../lookup.ts";
 import type { Cluster, FoundConfig, KnownMembers } from "../ports.ts";
 import { adviseForHost } from "./environment.ts";
-import { decodeState } from "../../agent/state/codec.ts";
+import { readStateFile } from "../../agent/state/store.ts";
 
 /** Reads only the config and the cluster secret. Commands do not need the MySQL passwords. */
 export async function openCluster(found: FoundConfig, version: string): Promise<Cluster> {
@@ -78,21 +76,19 @@ async function readClusterSecret(
 /** After this time the disk counts as hung, and the command continues without the files. */
 const diskMsMax = 10_000;
 
-/** The subset of the agent's state that commands need. */
-const stateSchema = v.object({
-  durable: v.object({ membership: membershipSchema }),
-  memory: v.optional(v.object({ hostNames: v.exactOptional(v.record(v.string(), v.string())) })),
-});
-
 /** Safe while the agent runs, because it replaces the file atomically. */
 export async function readStoredMembers(stateDirectory: string): Promise<KnownMembers | null> {
-  const state = decodeState(await readOr(`${stateDirectory}/state.json`));
+  const state = readStateFile(await readOr(`${stateDirectory}/state.json`));
   if (state.kind !== "intact") return null;
-  const read = v.safeParse(stateSchema, state.payload);
-  if (!read.success) return null;
-  const { members } = read.output.durable.membership;
+  const { durable: { membership }, memory: { hostNames } } = state.stored;
+  if (membership === null) return null;
+  const { members } = membership;
   const idsOf = (some: typeof members) => some.map(({ id }) => id);
-  return { members: idsOf(members), voters: idsOf(members.filter(canVote)), ...read.output.memory };
+  return {
+    members: idsOf(members),
+    voters: idsOf(members.filter(canVote)),
+    ...hostNames && { hostNames },
+  };
 }
 
 async function readHistory(stateDirectory: string): Promise<readonly LeadershipRecord[]> {

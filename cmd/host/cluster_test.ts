@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { callPeer } from "../../agent/transport/rpc/calls.ts";
-import { encodeState } from "../../agent/state/codec.ts";
+import { stateFileOf } from "../../tests/fakes/state_file.ts";
 import { exitCodes, explain } from "../exit.ts";
 import { openCluster, readStoredMembers } from "./cluster.ts";
 import { readConfig } from "../lookup.ts";
@@ -46,8 +46,8 @@ const members = [
   { id: "a:1", member: "A", kind: "voter" },
   { id: "b:1", member: "B", kind: "witness" },
   { id: "c:1", member: "C", kind: "idle" },
-];
-const state = encodeState({ durable: { membership: { cluster: "one", epoch: 1, members } } });
+] as const;
+const state = stateFileOf(members);
 
 async function readFrom(text: string) {
   const directory = await Deno.makeTempDir({ prefix: "xenon-files-" });
@@ -74,7 +74,6 @@ Deno.test("a state file with a wrong checksum yields no members", async () => {
 
 Deno.test("the host names are read from the agent's state file", async () => {
   const hostNames = { "a:1": "db1" };
-  const durable = { membership: { cluster: "one", epoch: 1, members } };
-  const stored = await readFrom(encodeState({ durable, memory: { hostNames } }));
+  const stored = await readFrom(stateFileOf(members, { hostNames }));
   assert.deepEqual(stored?.hostNames, hostNames);
 });

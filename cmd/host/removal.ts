@@ -1,7 +1,7 @@
 /** Runs before dpkg, rpm or `xenon uninstall` removes xenon, but not for an upgrade. The agent may be stopped. */
 import { readFoundConfig } from "../../agent/config/config.ts";
 import type { Config } from "../../agent/config/config_shape.ts";
-import { decodeState } from "../../agent/state/codec.ts";
+import { readStateFile } from "../../agent/state/store.ts";
 import { unlessMissing } from "../../lib/files.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { restoreAutoStart } from "../../mysql/server/server_service.ts";
@@ -41,7 +41,7 @@ export async function whyNoRemoval(env: Environment, path: string): Promise<read
   const config = await validConfig(env, path);
   const directory = config?.raft.stateDirectory ?? "/var/lib/xenon";
   const { members = [] } = await readStoredMembers(directory) ?? {};
-  const { kind } = decodeState(await env.readText(`${directory}/state.json`) ?? null);
+  const { kind } = readStateFile(await env.readText(`${directory}/state.json`) ?? null);
   const release = parseJson(await env.readText(`${directory}/release.json`) ?? "null");
   const reasons: string[] = [];
   if (members.some((id) => config === null || id === config.server.id)) {

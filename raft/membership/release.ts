@@ -17,7 +17,7 @@ export interface PlannedRelease {
 /** What a node stores when it leaves. */
 export interface Departure {
   readonly plan: PlannedRelease;
-  /** The voters at that time. Version 0.3.0 does not record them. */
+  /** The voters at that time. A file of version 0.3.0 lacks them. */
   readonly voters?: readonly string[];
   readonly finished: boolean;
 }

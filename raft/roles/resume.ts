@@ -35,8 +35,7 @@ export function mayResume(id: NodeId, durable: Durable, date: Millis): boolean {
   const settled = membership !== null && membership.unsettled !== true;
   // A writable server is not enough: the wait for the virtual IP or leader-start-command may remain.
   const promoted = resumable?.term === term && resumable.attempts < attemptsMax;
-  // Versions up to 0.3.0 record neither the start nor the end of a promotion, and rely on a resume
-  // during a pause.
+  // During a pause no failover would follow a fence, so only an unfinished promotion prevents a resume.
   const paused = pause !== null && date < pause.until && durable.promotingTerm !== term;
   return (promoted || paused) && settled && !disabled &&
     lastLeader?.id === id && lastLeader.term === term && votedFor === id && resigned < term;

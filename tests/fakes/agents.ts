@@ -1,7 +1,7 @@
 /** Three fake agents with fixed responses on real sockets, for tests of commands. */
 import { type Listener, serveHttp } from "../../agent/transport/http/server.ts";
 import { Secret } from "../../agent/config/secret.ts";
-import { encodeState } from "../../agent/state/codec.ts";
+import { stateFileOf } from "./state_file.ts";
 import { createHandler } from "../../agent/transport/rpc/handler.ts";
 import { RpcError } from "../../agent/schemas/rpc.ts";
 import type { NodeStatus } from "../../agent/schemas/status.ts";
@@ -94,10 +94,8 @@ function factsOf(id: string, members: readonly string[]): NodeStatus {
   return statusOf(id, { role, members, voters: members, leader: members.at(-1) ?? "" });
 }
 
-/** The parts of an agent's state file that commands read. */
 function stateOf(ids: readonly string[]): string {
-  const members = ids.map((id) => ({ id, member: id, kind: "voter" }));
-  return encodeState({ durable: { membership: { cluster: "one", epoch: 1, members } } });
+  return stateFileOf(ids.map((id) => ({ id, member: id, kind: "voter" })));
 }
 
 /** Writes a secret file that an agent accepts. */
