@@ -194,7 +194,7 @@ export class SimAgent {
 
   pollNow(): void {
     if (!this.alive || this.#environment.clock.now < this.pausedUntil) return;
-    if (this.#environment.writesHeard) this.#writeRecord("heard");
+    this.#writeRecord("heard");
     if (this.isWitness) return;
     this.#watch.poll();
     this.#writeRecord("committed");
@@ -202,10 +202,10 @@ export class SimAgent {
 
   /** As committed_record.ts does. */
   #writeRecord(key: "committed" | "heard"): void {
-    const { clock, backgroundWrites } = this.#environment;
+    const { clock } = this.#environment;
     const { latest } = this.stateFile;
     const record = this.state?.durable[key];
-    if (!backgroundWrites || clock.now < this.#recordAt[key]) return;
+    if (clock.now < this.#recordAt[key]) return;
     if (record === undefined || record === latest[key]) return;
     this.#recordAt[key] = Infinity;
     this.stateFile.write(
@@ -327,7 +327,7 @@ export class SimAgent {
   }
 
   #interpret(): void {
-    const { clock, backgroundWrites } = this.#environment;
+    const { clock } = this.#environment;
     const run = this.run;
     const resume = () => {
       if (this.run === run) this.#interpret();
@@ -338,7 +338,7 @@ export class SimAgent {
       if (effect.kind !== "persist") {
         this.#perform(effect);
         if (this.run !== run) return;
-      } else if (effect.background && backgroundWrites) {
+      } else if (effect.background) {
         this.stateFile.write(effect.durable);
       } else {
         this.#writing = true;

@@ -20,10 +20,6 @@ export interface Environment {
   readonly address: HostAddress;
   /** The lifetime of the virtual IP. */
   readonly addressMs: number;
-  readonly backgroundWrites: boolean;
-  readonly realDetection: boolean;
-  readonly writesHeard: boolean;
-  readonly retrievedGtids: boolean;
   readonly indexOf: (id: NodeId) => number;
   /** For a reply, the number of the request. */
   readonly post: (envelope: Envelope) => void;

@@ -25,7 +25,7 @@ function bug(
   foundBy: InjectedBug["foundBy"],
   seedsMax = 100,
 ): InjectedBug {
-  return { name, options: { ...options, backgroundWrites: true }, foundBy, seedsMax };
+  return { name, options, foundBy, seedsMax };
 }
 
 const disk = { memory: false, paused: true } as const;

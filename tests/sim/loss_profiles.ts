@@ -10,7 +10,7 @@ import { threeVoters } from "./shape.ts";
 import type { RunOptions } from "./world.ts";
 import { partition, zoneShape } from "./zones.ts";
 
-const plain = { priorities: false, forcesFailover: false, writesHeard: true, retrievedGtids: true };
+const plain = { priorities: false, forcesFailover: false };
 
 /** A member forgets what it did in an election or under a record, while links fail in turn. */
 function revertBetweenCuts(random: Random, hosts: number): readonly Fault[] {
@@ -78,7 +78,7 @@ function snapshotWhenIdle(cluster: SimCluster, index: number): (downMs: number) 
  * before it reaches a member, so only its resignation shows the revert.
  */
 const revertedAfterResignation: RunOptions = {
-  ...{ ...plain, shape: zoneShape(1), faults: [], lossless: true, backgroundWrites: true },
+  ...{ ...plain, shape: zoneShape(1), faults: [], lossless: true },
   ...{ faultsEndMs: 1_000, rebuilds: false, ignoresLeases: true },
   afterRecovery(cluster) {
     const { agents, clock, hosts, network, servers } = cluster;

@@ -56,7 +56,7 @@ export function lossRun(
   return {
     shape: { ...layouts[given.layout], careful: false },
     ...{ priorities: false, forcesFailover: false, rebuilds: false, lossless: true },
-    ...{ faults: [], faultsEndMs: 300, writesHeard: true, ignoresLeases: true },
+    ...{ faults: [], faultsEndMs: 300, ignoresLeases: true },
     extend(run) {
       random = run.random;
       operator = new AdviceFollower(run.cluster);

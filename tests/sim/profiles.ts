@@ -45,7 +45,6 @@ function scripted(draw: Draw, shape: Partial<Shape> = {}): RunOptions {
   return {
     shape: { hosts: 3, founders: 3, idle: [], careful: true, ...shape },
     lossless: true,
-    backgroundWrites: true,
     priorities: false,
     forcesFailover: false,
     aim: (
@@ -381,7 +380,7 @@ export const profiles = {
     ...on([a], "release", [random.between(6000, 11_000)]),
   ]),
 
-  slowDisks: { ...mixed(["slowDisk", "takeover", "restart"]), backgroundWrites: true },
+  slowDisks: mixed(["slowDisk", "takeover", "restart"]),
   /** Every disk stalls for longer than the lease. */
   stalledDisks: {
     ...scripted(() => on([a, b, c], "stalledDisk", [6000, 11_000])),
@@ -454,13 +453,10 @@ export const profiles = {
   ...readProfiles(),
 } satisfies Record<string, RunOptions>;
 
-/** The general mix. Other runs lack these additions, so that their recorded seeds stay valid. */
+/** The general mix, which adds zones, lost files, and faults of ports and clocks to the default faults. */
 export const generalMix: RunOptions = {
   zonesPart: 0.3,
   lossPart: 0.4,
-  retrievedGtids: true,
-  writesHeard: true,
-  realDetection: true,
   moreFaults: (random) =>
     random.chance(0.5) ? drawPortAndClockFaults(random, { nodes: 7, untilMs: 12_000 }) : [],
 };

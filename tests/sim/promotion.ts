@@ -30,7 +30,7 @@ export function obstructedRun(obstacle: Obstacle, voters: number): RunOptions {
   let random: Random;
   return {
     shape: { hosts: voters, founders: voters, idle: [], careful: true },
-    ...{ priorities: false, forcesFailover: false, realDetection: true, faults: [] },
+    ...{ priorities: false, forcesFailover: false, faults: [] },
     extend(run) {
       random = run.random;
       new Fetchers(run.cluster, run.core).start();

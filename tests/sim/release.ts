@@ -1,6 +1,6 @@
 /**
  * "cluster release --force", in the order of procedures/release.ts. Once the primary's agent has left,
- * only the agents' checks apply, because the command may be of an older version.
+ * only the agents' checks apply, because they must suffice without those of the command.
  */
 import { voters } from "../../raft/model/quorum.ts";
 import { memberBlocker, type PlannedRelease } from "../../raft/membership/release.ts";

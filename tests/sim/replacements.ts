@@ -163,7 +163,7 @@ function replacing(layout: Layout): RunOptions {
   const world = { nodes: shape.hosts ?? 0, changes: false, untilMs: faultsEndMs };
   let isRepaired: () => boolean;
   return {
-    ...{ shape, priorities: false, forcesFailover: false, realDetection: true, dissolves: true },
+    ...{ shape, priorities: false, forcesFailover: false, dissolves: true },
     aim: (random) => drawFaults(random, world).filter((fault) => !isLoss(fault)),
     extend: (run) => void (isRepaired = replaceMembers(run, layout)),
     afterRecovery(cluster) {

@@ -52,7 +52,7 @@ export function revertRun(
   return {
     shape: layouts[layout],
     ...{ priorities: false, forcesFailover: false, rebuilds: false, lossless: true },
-    ...{ faults: [], faultsEndMs: 1_000, writesHeard: true, ignoresLeases: true },
+    ...{ faults: [], faultsEndMs: 1_000, ignoresLeases: true },
     extend({ cluster, random }) {
       const fate = random.pick(fates);
       // Without a witness, nothing tells such a primary in time; see docs/snapshots.md.
@@ -88,7 +88,7 @@ const replicaHasWaitingCommits: RunOptions = {
 /** Without a revert: an empty transaction waits on a fenced primary, and a voter has received it. */
 const candidateHasWaitingCommit: RunOptions = {
   ...{ shape: { hosts: 5, founders: 5, idle: [] }, faults: [], lossless: true, faultsEndMs: 1_000 },
-  ...{ priorities: false, forcesFailover: false, rewinds: false, retrievedGtids: true },
+  ...{ priorities: false, forcesFailover: false, rewinds: false },
   afterRecovery({ servers, hosts, clock }) {
     const primary = servers.find(({ writable }) => writable)!;
     const [, ...others] = servers.filter((server) => server !== primary);

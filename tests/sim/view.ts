@@ -24,12 +24,7 @@ export function nameOf(index: number): string {
 
 export function viewOf(
   server: FakeServer,
-  seen: {
-    readonly flaws: Flaws;
-    readonly blocked: boolean;
-    readonly hung: boolean;
-    readonly retrieved: boolean;
-  },
+  seen: { readonly flaws: Flaws; readonly blocked: boolean; readonly hung: boolean },
 ): ServerView {
   const { upstream, receiver: { running, source } } = server;
   const { received, relayLog, relayLogLost } = server.relayLog.seen(source !== null);
@@ -60,7 +55,7 @@ export function viewOf(
     applying: null,
     inTransaction: server.applierBusy || server.commitsWait,
     healthWarning: server.reach.vipDownSince === undefined ? null : "virtual_address",
-    received: seen.retrieved ? withRetrieved(received, server) : received,
+    received: withRetrieved(received, server),
     relayLog,
     relayLogLost,
     relayLogDiscarded: server.settings.relayLogRecovery ? "relay_log_recovery is ON" : null,

@@ -49,7 +49,6 @@ export class Watch {
   #viewSentAt = -Infinity;
   #committedSeen = -1;
   #blockedSince = Infinity;
-  #hungSince = Infinity;
   #ineligibleUntil = -Infinity;
   /** The GTID set at which a held replica stopped acknowledging. */
   #quietAt: Position | null = null;
@@ -62,15 +61,12 @@ export class Watch {
   }
 
   get frozen(): boolean {
-    const { clock, site: { server } } = this.#environment;
-    if (this.#detector !== null) return this.#detector.state.frozen;
-    return !server.shuttingDown && clock.now - this.#hungSince >= quietMs;
+    return this.#detector?.state.frozen ?? false;
   }
 
   /** The agent died, so its next process starts without a poll. */
   forget(): void {
     this.#view = UNSEEN_SERVER;
-    this.#hungSince = Infinity;
     this.#quietAt = this.#guardPlan = this.#detector = null;
     this.#environment.site.server.guardSessions = 0;
   }
@@ -88,7 +84,6 @@ export class Watch {
     if (this.#awaitsFirstAnswer()) return this.#agent.seen({ ...UNSEEN_SERVER, busy: true });
     const stuck = server.commitsWait && server.committed === this.#committedSeen;
     this.#blockedSince = stuck ? Math.min(this.#blockedSince, clock.now) : Infinity;
-    this.#hungSince = server.hung ? Math.min(this.#hungSince, clock.now) : Infinity;
     this.#committedSeen = server.committed;
     const blocked = clock.now - this.#blockedSince >= blockedMs;
     if (blocked) hook("waiting", server.index);
@@ -96,12 +91,7 @@ export class Watch {
     // A hanging poll reports nothing until its deadline.
     if (server.hung && !hung) return;
     if (!hung) this.#guardShutdown();
-    const seen = viewOf(server, {
-      flaws,
-      blocked,
-      hung,
-      retrieved: this.#environment.retrievedGtids,
-    });
+    const seen = viewOf(server, { flaws, blocked, hung });
     const ineligible = clock.now < this.#ineligibleUntil
       ? "nobody could replicate from it"
       : seen.ineligible;
@@ -119,8 +109,7 @@ export class Watch {
   }
 
   #isHung(): boolean {
-    const { clock, realDetection, site: { server } } = this.#environment;
-    if (!realDetection) return clock.now - this.#hungSince >= quietMs;
+    const { clock, site: { server } } = this.#environment;
     const detector = this.#detector ??= new Detector({
       clock,
       timeouts: { hungMs: quietMs, busyMs, diskTimeoutMs: quietMs, stoppedMs: quietMs },

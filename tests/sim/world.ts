@@ -88,14 +88,6 @@ export interface RunOptions {
   readonly faultsEndMs?: number;
   /** Only the faults lose messages. */
   readonly lossless?: boolean;
-  /** False awaits every write of the state file, as the model did when older seeds were recorded. */
-  readonly backgroundWrites?: boolean;
-  /** Runs the real failure detection, instead of the model with which older seeds were recorded. */
-  readonly realDetection?: boolean;
-  /** Members write their heard record every second, which they did not when older seeds were recorded. */
-  readonly writesHeard?: boolean;
-  /** Polls name the received GTIDs, which they only counted when older seeds were recorded. */
-  readonly retrievedGtids?: boolean;
   /** The share of runs in which a member loses files; see losses.ts. */
   readonly lossPart?: number;
   /** The bootstrap of a fresh cluster keeps the first host as its primary. */
@@ -287,7 +279,7 @@ function build(
     readonly clock?: Clock;
   },
 ): Built {
-  const { clock = new Clock(), flaws = {}, core = realCore, backgroundWrites = true } = options;
+  const { clock = new Clock(), flaws = {}, core = realCore } = options;
   const rewinds = options.rewinds ?? Random.aside(options.seed, 17).chance(0.5);
   const network = new Network(drawMood(random), random.fork());
   const servers = drawServers(random, shape, { ...options, flaws });
@@ -318,10 +310,6 @@ function build(
       clock,
       random: random.fork(),
       core,
-      backgroundWrites,
-      realDetection: options.realDetection ?? false,
-      retrievedGtids: options.retrievedGtids ?? false,
-      writesHeard: options.writesHeard ?? false,
       config: configs[server.index] as Config,
       site: { server, replication, clock, random: random.fork(), flaws, rewinds },
       address: addresses[server.index] as HostAddress,

@@ -183,7 +183,7 @@ function loneWithoutStateRun(): RunOptions {
 const slowElections = { electionMs: 1200, leaseMs: 950 };
 
 export const zoneProfiles = {
-  zones: { zonesPart: 1, realDetection: true, copies: true },
+  zones: { zonesPart: 1, copies: true },
   serversInTurn: healthyZones(1, zonesInTurn),
   zonesInTurn: healthyZones(2, zonesInTurn),
   flappingReplica: healthyZones(1, flappingReplica),

@@ -149,7 +149,6 @@ Deno.test("every file of raft/ with rules has an injected bug", () => {
 
 /** Turns off features that other runs draw and that would only hide the bug. */
 const plain = {
-  backgroundWrites: false,
   rewinds: false,
   copies: false,
   forcesFailover: false,
