@@ -274,7 +274,7 @@ export interface Fingerprint {
   readonly witness?: boolean | undefined;
   readonly superIdle?: boolean | undefined;
   readonly takesNoWrites?: boolean | undefined;
-  readonly config?: ConfigFingerprint | undefined;
+  readonly config: ConfigFingerprint;
   readonly server?: ServerFingerprint | undefined;
 }
 

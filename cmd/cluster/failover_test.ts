@@ -249,7 +249,7 @@ Deno.test("each rejection of cluster failover names the next command", async () 
     ],
     [
       { refuses: true },
-      /Cannot get a failover plan .*: it is in no cluster; next: check that it is a member/,
+      /Cannot get a failover plan .*: it is in no cluster; next: check that it is a member.*give up its data/,
     ],
     [
       { inventory: { refused: ahead } },

@@ -9,6 +9,7 @@ const config = {
   electionMs: 3_000,
   listensLocally: "",
   outdated: false,
+  hostName: "",
 };
 
 function node(number: number, change: Partial<Fingerprint> = {}): Fingerprint {
@@ -29,11 +30,10 @@ function server(number: number, change: Partial<ServerFingerprint> = {}): Server
 const first = node(1);
 const second = node(2);
 
-Deno.test("compatible nodes, witnesses, idle nodes and old agents have no conflicts", () => {
+Deno.test("compatible nodes, witnesses and idle nodes have no conflicts", () => {
   const witness = node(4, { witness: true, config: { ...config, vip: "" } });
   const stayer = node(5, { superIdle: true, config: { ...config, vip: "" } });
-  const old = { id: "10.0.0.3:8801" };
-  assert.deepEqual(findConflicts([first, second, old, witness, stayer]), []);
+  assert.deepEqual(findConflicts([first, second, witness, stayer]), []);
   const inner = ["127.0.0.1:8801", "localhost:8802"].map((id, at) => ({ ...node(at + 1), id }));
   assert.deepEqual(findConflicts(inner), [], "all nodes on one host");
 });

@@ -39,12 +39,12 @@ const timingKeys = {
 
 function* compareConfigs(one: Fingerprint, other: Fingerprint): Iterable<Found> {
   const hostOf = ({ id }: Fingerprint) => parseEndpoint(id)?.host ?? "";
-  const isLocal = (node: Fingerprint) => isLoopback(hostOf(node)) || !!node.config?.listensLocally;
+  const isLocal = (node: Fingerprint) => isLoopback(hostOf(node)) || !!node.config.listensLocally;
   // Loopback addresses work only if all nodes are on one host.
   if (isLocal(one) !== isLocal(other)) {
     const [local, remote] = isLocal(one) ? [one, other] : [other, one];
     const host = hostOf(local);
-    const address = local.config?.listensLocally;
+    const address = local.config.listensLocally;
     const resolved = address ? ` (${host} resolves to ${address} there)` : "";
     const fix = address
       ? `map ${host} to its network address in /etc/hosts there, then restart its agent`
@@ -52,7 +52,6 @@ function* compareConfigs(one: Fingerprint, other: Fingerprint): Iterable<Found> 
     const message = `${local.id} listens only on loopback${resolved}, and ${remote.id} is remote`;
     yield differs("server.endpoint", message, fix);
   }
-  if (one.config === undefined || other.config === undefined) return;
   for (const [key, field] of Object.entries(timingKeys)) {
     const first = one.config[field];
     const second = other.config[field];
@@ -62,12 +61,12 @@ function* compareConfigs(one: Fingerprint, other: Fingerprint): Iterable<Found> 
   }
   const promotable = (node: Fingerprint) => !node.witness && !node.superIdle && !node.takesNoWrites;
   if (promotable(one) && promotable(other) && one.config.vip !== other.config.vip) {
-    const vip = ({ id, config }: Fingerprint) => `${id} has ${config?.vip || "no virtual IP"}`;
+    const vip = ({ id, config }: Fingerprint) => `${id} has ${config.vip || "no virtual IP"}`;
     const fix = "set the same address and prefix in [vip] on every node that can be the primary. " +
       "With a xenon.json, run xenon config check on the node without one, and restart its agent";
     yield differs("vip", `${vip(one)} and ${vip(other)}`, fix);
   }
-  const [own, theirs] = [one, other].map(({ config }) => config?.readAddress || "not set");
+  const [own, theirs] = [one, other].map(({ config }) => config.readAddress || "not set");
   if (one.config.vip && other.config.vip && own !== theirs) {
     const message = `vip.read-address is ${own} on ${one.id} and ${theirs} on ${other.id}`;
     yield differs(

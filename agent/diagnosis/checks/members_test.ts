@@ -10,6 +10,7 @@ const config = {
   electionMs: 3_000,
   listensLocally: "",
   outdated: false,
+  hostName: "",
 };
 
 function node(host: number, changes: Partial<typeof config> = {}, serverId = host): Fingerprint {
@@ -55,13 +56,9 @@ Deno.test("a duplicate server_id is reported by both nodes, and by no other", ()
   assert.deepEqual(reported(node(2), node(1), twin), []);
 });
 
-Deno.test("an agent that reports no settings causes no conflict", () => {
-  assert.deepEqual(reported(node(1), { id: "10.0.0.2:8801" }, { id: "10.0.0.3:8801" }), []);
-});
-
 function withRelease(id: string, version: string): Fingerprint {
   const place = { dataFolder: "/var/lib/mysql", lowerCaseTableNames: 0 };
-  return { id, server: { uuid: id, serverId: Number(id), version, ...place } };
+  return { id, config, server: { uuid: id, serverId: Number(id), version, ...place } };
 }
 
 /** The findings of three nodes with these versions. The first is the primary. */
@@ -99,5 +96,9 @@ Deno.test("the finding names the older servers, and needs a primary", () => {
     /older servers would replicate from MySQL 8\.4\.7.*upgrade 2 \(8\.0\.40\) first$/,
   );
   assert.deepEqual(checkUpgrade(self, [old], ""), []);
-  assert.deepEqual(checkUpgrade({ id: "1" }, [old], "2"), [], "nothing is known of its server");
+  assert.deepEqual(
+    checkUpgrade({ id: "1", config }, [old], "2"),
+    [],
+    "nothing is known of its server",
+  );
 });

@@ -101,7 +101,15 @@ const server = { version: "9.7.4", dataFolder: "/var/lib/mysql", lowerCaseTableN
 const inside = { kind: "in", serverUuid: "", serverId: 1, greetingMs: 1, loggedInMs: 2 } as const;
 
 function fingerprintOf(id: string): Fingerprint {
-  return { id, server: { ...server, uuid: id, serverId: ids.indexOf(id as typeof first) } };
+  const config = {
+    vip: "",
+    heartbeatMs: 1,
+    electionMs: 2,
+    listensLocally: "",
+    outdated: false,
+    hostName: "",
+  };
+  return { config, id, server: { ...server, uuid: id, serverId: ids.indexOf(id as typeof first) } };
 }
 
 function failed(errorNumber: number, message: string): LoginProbeResult {

@@ -95,7 +95,7 @@ export class MemberProbes {
     await this.#options.contacts?.record(membership.members.map(({ id }, index) => ({
       id,
       responded: nodes[index] !== null || tooOld.includes(id),
-      hostName: nodes[index]?.config?.hostName,
+      hostName: nodes[index]?.config.hostName,
     })));
   }
 
