@@ -69,8 +69,9 @@ async function promoteByForce({ upstream, standby }: Sites): Promise<void> {
   const former = await waitForLeader(upstream);
   await former.stopAgent("SIGKILL");
   await expectCommand(standby, ["cluster", "promote", "--force"], { output: /Promoted by force/ });
-  await (await standby.waitForPrimary()).sql("CREATE DATABASE promoted");
+  const promoted = await standby.waitForPrimary();
+  await promoted.sql("CREATE DATABASE promoted");
   await former.startAgent();
-  await former.waitForStatus(({ readOnly }) => readOnly?.replacedBy);
+  await promoted.waitForLog(/The old site, .* is read-only/);
   await assert.rejects(former.sql("CREATE DATABASE lost"), /read-only/);
 }
