@@ -96,10 +96,9 @@ function show(
     table: tableOf(grouped),
     wide: tableOf(variables),
     value: { variables, absent },
-    below:
-      absent.map((reason) => `Follows once its agent is running and up to date: ${reason}\n`).join(
-        "",
-      ) +
+    below: absent.map((reason) => `Follows once its agent is running: ${reason}\n`).join(
+      "",
+    ) +
       (restart ? "To apply the pending values, run xenon cluster restart --pending\n" : ""),
   };
 }
