@@ -86,3 +86,12 @@ Deno.test("a CA file that is no longer UTF-8 leaves the previous CA in use, with
     assert.equal(warnings.length, 1);
     assert.match(warnings[0] ?? "", /not UTF-8/);
   }));
+
+Deno.test("a password on standard input is refused unless it is UTF-8", () =>
+  withPath(async (path) => {
+    await Deno.writeTextFile(path, '[server]\nendpoint = "127.0.0.1:1"\n');
+    const script = String.raw`printf 'gr\366\337er\n' | "$@"`;
+    const command = ["--config", path, "mysql", "createuser", "app", "%", "-", "NO"];
+    const { stderrTail } = await run(["sh", "-c", script, "sh", ...program, ...command], limit);
+    assert.match(stderrTail, /The password on standard input is not UTF-8/);
+  }));

@@ -5,8 +5,13 @@
 import { cronFormat, displayName, findSetting, timeZoneFormat } from "./config_schema.ts";
 import type { Config, Values, VipConfig } from "./config_shape.ts";
 import { defaultTiming } from "./timing.ts";
-import { isIpv6, isLoopback, parseEndpoint } from "./endpoint.ts";
-import { hasReplacementCharacters, hasUnusualSpace, unusualSpace } from "./file_text.ts";
+import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "./endpoint.ts";
+import {
+  hasReplacementCharacters,
+  hasUnusualSpace,
+  replacementCharacter,
+  unusualSpace,
+} from "./file_text.ts";
 import { parseSysvars } from "../../mysql/sql/sysvars.ts";
 import { messageOf } from "../../lib/text.ts";
 import { optionsProblem } from "../../backup/repository/settings.ts";
@@ -36,6 +41,7 @@ const rules = [
   virtualIp,
   readAddress,
   texts,
+  bindAddress,
   logins,
   secrets,
   agents,
@@ -157,9 +163,17 @@ function* texts({ values, given }: RuleInput): Findings {
       yield report(`Contains ${what}: replace it with the real value`);
     }
     if (hasReplacementCharacters(text)) {
-      yield report("Contains invalid characters: save the file as UTF-8");
+      yield report(`Contains ${replacementCharacter}`);
     }
     if (secret && hasUnusualSpace(text)) yield report(`Has ${unusualSpace}`);
+  }
+}
+
+/** The resolver would read 010.0.0.1 as 8.0.0.1. A link-local address may have a zone here. */
+function* bindAddress({ values }: RuleInput): Findings {
+  const host = String(values.get("rpc.bind") ?? "");
+  if (/^[\d.]+\.\d+$|^[\da-f]*:[\da-f:.]*$/i.test(host) && !isIpv4(host) && !isIpv6(host)) {
+    yield problem("rpc.bind", [], `Expected an address of this host, found "${host}"`);
   }
 }
 

@@ -51,3 +51,23 @@ Deno.test("a schedule with six fields is accepted with a warning that says how i
     /schedule has 6 fields.*second 0, minute 2, hour \*/,
   );
 });
+
+Deno.test("a malformed address is refused with its key and value", () => {
+  for (const address of ["fffff::1", "010.0.0.100", "1::2::3", "::1.2.3.400"]) {
+    const endpoint = address.includes(":") ? `[${address}]:1` : `${address}:1`;
+    const keys = [
+      ["vip", "address", address],
+      ["vip", "read-address", address],
+      ["mysql", "host", address],
+      ["rpc", "bind", address],
+      ["server", "endpoint", endpoint],
+      ["mysql", "advertise", endpoint],
+    ] as const;
+    for (const [section, name, value] of keys) {
+      const read = parseConfig(`[${section}]\n${name} = "${value}"`);
+      const problems = read.kind === "wrong" ? read.problems : [];
+      const problem = problems.find(({ key }) => key === `${section}.${name}`);
+      assert.ok(problem?.message.includes(value), `${section}.${name} = ${value}`);
+    }
+  }
+});

@@ -5,7 +5,7 @@ export function hasReplacementCharacters(text: string): boolean {
 }
 
 export const replacementCharacter =
-  "U+FFFD, which replaces a character after a wrong conversion: correct it if it is unintended";
+  "U+FFFD, left by a wrong conversion: if it is unintended, correct it and save the file as UTF-8";
 
 /** Detects spaces that were probably pasted into a secret by accident. */
 export function hasUnusualSpace(secret: string): boolean {
