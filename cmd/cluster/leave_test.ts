@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import type { CallResult } from "../../agent/transport/rpc/calls.ts";
 import { contextOf, runLine } from "../../tests/fakes/commands.ts";
+import { nodeInfoOf } from "../../tests/fakes/node_info.ts";
 import type { Cluster, Services, StoppedAgentState } from "../ports.ts";
 
 const self = "10.0.0.1:8801";
 const other = "10.0.0.2:8801";
 const silent: CallResult = { failed: { kind: "unreachable", message: "nobody there" } };
 
-const info = { id: other, member: "m", founding: false, witness: false, held: "", problems: [] };
+const info = nodeInfoOf(other);
 
 interface Place {
   readonly members: readonly string[];
