@@ -53,6 +53,8 @@ interface Place {
   readonly responseMs?: (id: string, method: string) => number;
 }
 
+const alreadyWarm = { running: false, measurement: null, loadedBytes: 0, reason: null };
+
 async function switchover(words: string, place: Place = {}) {
   const { successors = [able(first), behind], typed = null, refusal, leaderless = false } = place;
   const up = (id: string): FakeNode => ({
@@ -97,9 +99,7 @@ async function switchover(words: string, place: Place = {}) {
         return Promise.resolve({ ok: { busy: null, successors: outdated.shift() } });
       }
       if (question.method.startsWith("warm.") && !place.warming) {
-        return Promise.resolve({
-          ok: { running: false, measurement: null, loadedBytes: 0, reason: null },
-        });
+        return Promise.resolve({ ok: alreadyWarm });
       }
       return fake.call(endpoint, question, deadline);
     },

@@ -16,7 +16,7 @@ export async function install(node: ClusterNode, next = program): Promise<void> 
   const pid = async () => node.setup.witness ? null : (await node.serverProcess())?.incarnation;
   const before = await pid();
   // Without systemd, SIGTERM would make a primary switch over.
-  await node.stopAgent((await node.status())?.role === "LEADER" ? "SIGKILL" : "SIGTERM");
+  await node.stopAgent(await node.isWritable() ? "SIGKILL" : "SIGTERM");
   node.agentProgram = next;
   await node.startAgent();
   await node.waitUntilReady();

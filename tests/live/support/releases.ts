@@ -11,7 +11,6 @@ const root = new URL("../../../", import.meta.url).pathname;
 const gitMs = 30_000;
 
 export type ReleasedVersion = keyof typeof releases;
-export const releasedVersions = Object.keys(releases) as readonly ReleasedVersion[];
 
 /** Null if the checkout has the release. */
 export async function whyReleaseMissing(version: ReleasedVersion): Promise<string | null> {
