@@ -149,7 +149,7 @@ async function configure({ nodes }: Cluster, interval: string): Promise<void> {
   await Promise.all(nodes.map((node) => node.xenonOk(...args)));
 }
 
-/** Waits for a background round on each replica, and continues with the interval of `init`. */
+/** Waits for a background round on each replica, and continues with the default interval. */
 async function keepWarm(cluster: Cluster): Promise<void> {
   await configure(cluster, "1s");
   for (const node of (await cluster.roles()).replicas) {

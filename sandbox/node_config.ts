@@ -18,11 +18,11 @@ export interface NodeConfig {
 }
 
 export const timings = {
-  /** What `xenon init` writes. */
+  /** The default, written out as `xenon init` does. */
   standard: { raft: ["election-timeout = 3000"], vip: ["lease = 2000"] },
-  /** The built-in defaults. */
+  /** Its election timeout depends on the virtual IP. */
   fast: { raft: [], vip: [] },
-  /** Recommended by radondb/xenon: for comparisons, and for releases without the standard timing. */
+  /** Recommended by radondb/xenon, for comparisons. */
   guide: { raft: ["heartbeat-timeout = 1000", "election-timeout = 3000"], vip: [] },
 } as const;
 
@@ -38,8 +38,7 @@ export function nodeConfigText(config: NodeConfig): string {
     "[raft]",
     `meta-datadir = ${text(config.stateDirectory)}`,
     ...timings[timing].raft,
-    // The virtual IP must expire before an election, which the default timeout does not allow.
-    ...vip && timing === "fast" ? ["election-timeout = 1200"] : [],
+    ...timing === "fast" ? [`election-timeout = ${vip ? 1200 : 1000}`] : [],
     // A lab node is rebuilt by replicating from the start, which needs every binary log.
     "purge-binlog-disabled = true",
     "[mysql]",

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { parseConfig } from "../agent/config/config.ts";
 import { type Effect, formatValue, type Value, withUnit } from "../agent/config/config_key.ts";
 import { sectionNames, type Setting, settings } from "../agent/config/config_schema.ts";
-import { defaultTiming, standardTiming } from "../agent/config/timing.ts";
+import { standardTiming } from "../agent/config/timing.ts";
 import { renderSettings } from "../agent/config/toml_text.ts";
 import { fillIn } from "./fakes/example_config.ts";
 import { assertCurrent, generatedPart } from "./generated.ts";
@@ -23,20 +23,8 @@ const effects: Readonly<Record<Effect, string>> = {
 
 /** What `xenon init` writes on Debian, where that is not the default. */
 const recommended: Readonly<Record<string, Value>> = {
-  "raft.election-timeout": standardTiming.electionMs,
   "mysql.socket": "/var/run/mysqld/mysqld.sock",
-  "mysql.warm-interval": 300_000,
-  "vip.lease": standardTiming.vipLeaseMs,
   "rpc.secret-file": "/etc/xenon/secret",
-};
-
-/** The values that these keys have with the standard timing, and in a /24. */
-const derivedSamples: Readonly<Record<string, Value>> = {
-  "raft.lease-timeout": defaultTiming(standardTiming.electionMs).leaseMs,
-  "raft.fence-timeout": defaultTiming(standardTiming.electionMs).fenceMs,
-  "raft.max-missed-heartbeats": 15,
-  "mysql.max-missed-pings": 3,
-  "vip.prefix": 24,
 };
 
 const introduction =
@@ -52,8 +40,8 @@ const introduction =
 #
 #   (umask 077; head -c 32 /dev/urandom | base64 >/etc/xenon/secret)
 #
-# The timeouts are those that "xenon init" writes. A value is the key's default unless its comment
-# says otherwise. A key that is commented out is unset or derived by default, and shows a sample.
+# A value is the key's default unless its comment says otherwise. A key that is commented out is
+# unset or derived by default, and shows a sample.
 `;
 
 const example = introduction +
@@ -119,8 +107,8 @@ function exampleEntry(setting: Setting): string {
   const { section, name, doc, fallback, example } = setting;
   const key = `${section}.${name}`;
   const chosen = recommended[key];
-  const line = `${name} = ${formatValue(chosen ?? derivedSamples[key] ?? example, setting)}\n`;
-  const isUnset = fallback === null || key in derivedSamples;
+  const line = `${name} = ${formatValue(chosen ?? example, setting)}\n`;
+  const isUnset = fallback === null || setting.derived;
   if (chosen === undefined) return `${comment(doc)}${isUnset ? "#" : ""}${line}`;
   const usual = fallback === null ? "unset" : withUnit(setting, fallback);
   return comment(doc.includes("Default:") ? doc : `${doc} Default: ${usual}.`) + line;
@@ -133,9 +121,7 @@ function comment(text: string): string {
 function tableRow(setting: Setting): string {
   const { name, doc, fallback, effect, derived, shared } = setting;
   const withoutDefault = derived ? "derived" : "";
-  const value = fallback === null || setting.path in derivedSamples
-    ? withoutDefault
-    : withUnit(setting, fallback);
+  const value = fallback === null || derived ? withoutDefault : withUnit(setting, fallback);
   const summary = doc.split(/\.(?: |$)/)[0];
   return `| \`${name}\`${shared ? "†" : ""} | ${value} | ${effects[effect]} | ${summary} |\n`;
 }

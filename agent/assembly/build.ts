@@ -26,7 +26,8 @@ import { rewoundMethods } from "../features/data/rewind/stopped_server.ts";
 import { diagnosticMethods } from "../features/monitoring/checks/calls.ts";
 import type { SiteContext } from "../features/cluster/sites/context.ts";
 import { openSites } from "../features/cluster/sites/service.ts";
-import { protocolConfig } from "../config/running_config.ts";
+import { protocolConfig, type RunningConfig } from "../config/running_config.ts";
+import { followMemberTimings } from "../features/cluster/members/member_timings.ts";
 import { openRestart } from "../features/mysql/restart/service.ts";
 import { AppliedVariables } from "../features/mysql/settings/applied_variables.ts";
 import { openObjects } from "../features/data/objects/service.ts";
@@ -35,7 +36,8 @@ import { rebuildKind } from "../features/data/rebuild/service.ts";
 import { localBackupKinds } from "../features/data/backup/local_jobs.ts";
 
 export interface BuildOptions
-  extends Pick<SiteContext, "config" | "secrets" | "version" | "clock" | "log" | "node"> {
+  extends Pick<SiteContext, "secrets" | "version" | "clock" | "log" | "node"> {
+  readonly config: RunningConfig;
   readonly security: Security;
   readonly renewPassword: DatabaseOptions["renewPassword"];
   /** The configuration fingerprint that other members compare with their own. */
@@ -87,6 +89,8 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     resources,
     options.hookAccess,
   );
+  // The addresses have their configured lease by now, which is how long a new holder waits.
+  resources.use(followMemberTimings(context));
   const release = await Release.open({ ...context, ...addresses, jobs });
   const start = () => appliedVariables.beforeStart().then(() => release.startServer());
   const server = { ...serverPort(context.mysqlServer), start };
@@ -105,7 +109,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...restart.methods,
     ...jobMethods(jobRunner),
     ...rewoundMethods(config),
-    ...diagnosticMethods(config, vipPrivileges),
+    ...diagnosticMethods(config.configured, vipPrivileges),
   };
   const services = { backups, jobRunner, history, release, restart, certificates, warming };
   return {

@@ -24,6 +24,7 @@ import {
   toolSize,
 } from "./config_key.ts";
 import { isIpv4, isIpv6, isWildcard, parseEndpoint, withPort } from "./endpoint.ts";
+import { standardTiming } from "./timing.ts";
 import { TLS_DIRECTORY, tlsFileNames, tlsModes } from "../schemas/tls.ts";
 import { lagMsMax } from "../schemas/verify.ts";
 import { units } from "../../lib/units.ts";
@@ -48,25 +49,25 @@ const server = {
 const raft = {
   stateDirectory: text("meta-datadir", "/var/lib/xenon", "a directory that only this agent uses")
     .doc("State directory of this agent.", "Each agent needs its own."),
-  heartbeatMs: ms("heartbeat-timeout", 200, [10]).shared()
+  heartbeatMs: ms("heartbeat-timeout", standardTiming.heartbeatMs, [10]).shared()
     .doc("Interval between heartbeats."),
-  electionMs: ms("election-timeout", 1000, [100]).shared()
+  electionMs: ms("election-timeout", standardTiming.electionMs, [100]).shared()
     .doc(
       "Time without heartbeats until an election.",
-      '"xenon init" writes 3s, which tolerates disturbances of up to 2 s.',
+      "The default tolerates disturbances of up to 2 s.",
     ),
-  leaseMs: ms("lease-timeout", 700, [20]).optional().derived().shared().doc(
+  leaseMs: ms("lease-timeout", 2450, [20]).optional().derived().shared().doc(
     "Time without a quorum until the leader's lease ends.",
     "Default: election-timeout - fence-timeout - 50ms.",
   ),
-  fenceMs: ms("fence-timeout", 250, [20]).optional().derived().shared().doc(
+  fenceMs: ms("fence-timeout", 500, [20]).optional().derived().shared().doc(
     "Time until a fence kills a frozen primary.",
     "Default: a quarter of election-timeout, at most 500ms.",
   ),
-  missedHeartbeatsMax: count("max-missed-heartbeats", 10, [1, 1000]).optional().derived().shared()
+  missedHeartbeatsMax: count("max-missed-heartbeats", 15, [1, 1000]).optional().derived().shared()
     .alias("admit-defeat-hearbeat-count").doc(
       "Limits the lease to this many heartbeats.",
-      "Default: 10, or 15 with the standard timing.",
+      "Default: 15, or 10 with an election-timeout below 3s.",
     ),
   witness: flag("witness", false)
     .doc("Vote without running MySQL.", "A cluster can have one witness."),
@@ -167,10 +168,10 @@ const mysql = {
     '"xenon cluster restart --upgrade" runs it on this host while MySQL is stopped.',
   ),
   pingMs: ms("ping-timeout", 1000, [50]).reload().shared().doc("Timeout of one health check."),
-  missedPingsMax: count("max-missed-pings", 2, [1, 100]).optional().derived().reload().shared()
+  missedPingsMax: count("max-missed-pings", 3, [1, 100]).optional().derived().reload().shared()
     .alias("admit-defeat-ping-count").doc(
       "Timeouts until MySQL counts as hung.",
-      "The total is limited to election-timeout. Default: 2; that limit with the standard timing.",
+      "The total is limited to election-timeout. Default: that limit, or 2 if it is below 3s.",
     ),
   diskTimeoutMs: ms("disk-timeout", 15_000, [50]).optional().derived().reload().shared().doc(
     "Binary log stall until MySQL counts as hung.",
@@ -207,9 +208,9 @@ const mysql = {
       "Size at which a replica rotates its binary log.",
       "A failover may have to read one such file. 0 leaves the rotation to max_binlog_size.",
     ),
-  warmIntervalMs: ms("warm-interval", 0, [0, 86_400_000]).reload().shared().doc(
+  warmIntervalMs: ms("warm-interval", 300_000, [0, 86_400_000]).reload().shared().doc(
     "How often a replica warms its buffer pool.",
-    '0 disables that. "xenon init" writes 5m.',
+    "0 disables that.",
   ),
   warmTimeoutMs: ms("warm-timeout", 60_000, [0]).reload().shared()
     .doc("Limit for warming before a switchover.", "The target's value applies. 0 skips it."),
@@ -244,9 +245,9 @@ const vip = {
   // The kernel allows 15 characters, without slashes or spaces: netdevice(7).
   interface: text("interface", "", 'the name of a network interface, such as "eth0"')
     .accepts((name) => /^(?:\w[\w.:@-]{0,14})?$/.test(name)).doc("Interface on this host."),
-  leaseMs: ms("lease", 1000, [1000]).optional().derived().shared().doc(
+  leaseMs: ms("lease", standardTiming.vipLeaseMs, [1000]).optional().derived().shared().doc(
     "Time until the kernel removes an unrenewed address.",
-    "Default: twice heartbeat-timeout, rounded up to whole seconds.",
+    "Default: 2s, or 1s with an election-timeout below 3s; at least two heartbeats.",
   ),
   readAddress: virtualAddress("read-address").doc(
     "Virtual IP for readers.",

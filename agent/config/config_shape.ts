@@ -5,7 +5,7 @@ import { sectionNames, type sections, settings } from "./config_schema.ts";
 import { agentPort, parseEndpoint } from "./endpoint.ts";
 import { Secret } from "./secret.ts";
 import { type RepositorySettings, settingsOf } from "../../backup/repository/settings.ts";
-import { deriveTiming } from "./timing.ts";
+import { defaultVipLeaseMs, deriveTiming } from "./timing.ts";
 
 /** Validated values by `Setting.path`. */
 export type Values = ReadonlyMap<string, Value | null>;
@@ -57,8 +57,7 @@ function derive(declared: Declared, given: ReadonlySet<string>) {
       ...vip,
       prefix: !given.has("vip.prefix") && vip.address.includes(":") ? 64 : vip.prefix,
       ...given.has("vip.prefix") ? {} : { hasDefaultPrefix: true as const },
-      // Each heartbeat renews the lease, so it must outlast two. The kernel counts whole seconds.
-      leaseMs: vip.leaseMs ?? Math.ceil(2 * raft.heartbeatMs / 1000) * 1000,
+      leaseMs: vip.leaseMs ?? defaultVipLeaseMs(raft),
     },
     backup: { ...backup, sshHost: backup.sshHost ?? endpoint.host },
     rpc: { ...rpc, bindHost: rpc.bindHost ?? endpoint.host },

@@ -15,7 +15,7 @@ Deno.test("parseConfig() of a file of comments returns the defaults without warn
   assert.equal(server.id, "127.0.0.1:8801");
   assert.deepEqual(
     [raft.heartbeatMs, raft.electionMs, raft.leaseMs, raft.fenceMs],
-    [200, 1000, 700, 250],
+    [200, 3000, 2450, 500],
   );
   assert.equal(raft.leaderStartCommand, null);
   assert.equal(vip, null);
@@ -56,9 +56,9 @@ request-timeout = 500
   ]);
   const still = (line: string) => configOf(`[mysql]\n${line}`).mysql.diskTimeoutMs;
   assert.deepEqual(["", "disk-timeout = 15000", "disk-timeout = 100"].map(still), [
-    1000,
+    3000,
     15_000,
-    1000,
+    3000,
   ]);
   const { vip } = configOf(`
 raft = { heartbeat-timeout = 1000, election-timeout = 3000 }
@@ -110,15 +110,18 @@ passwd = 12345
 Deno.test("parseConfig() checks that the settings fit together", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     [
-      "[raft]\nheartbeat-timeout = 400",
-      /:1:1 .*Two heartbeats must fit .* raise election-timeout to 1200 or/,
+      "[raft]\nheartbeat-timeout = 1400",
+      /:1:1 .*Two heartbeats must fit .* raise election-timeout to 3400 or/,
     ],
     ["[raft]\nadmit-defeat-hearbeat-count = 2", /:2:1 .*and remove raft.max-missed-heartbeats$/],
-    ["[raft]\nlease-timeout = 900", /:2:1 .*must be fenced before an election: lease-timeout 900/],
-    ["[raft]\nfence-timeout = 900\nlease-timeout = 500", /raise election-timeout to 1450 or more/],
-    ["[raft]\nlease-timeout = 750", /lease-timeout 750 \+ fence-timeout 250 must be less than/],
-    ["[raft]\nheartbeat-timeout = 350", /Two heartbeats must fit/],
-    ["[rpc]\nrequest-timeout = 1000", /:2:1 .*must end before an election begins.*to 500 or less/],
+    [
+      "[raft]\nlease-timeout = 2900",
+      /:2:1 .*must be fenced before an election: lease-timeout 2900/,
+    ],
+    ["[raft]\nfence-timeout = 2900\nlease-timeout = 500", /raise election-timeout to 3450 or more/],
+    ["[raft]\nlease-timeout = 2500", /lease-timeout 2500 \+ fence-timeout 500 must be less than/],
+    ["[raft]\nheartbeat-timeout = 1225", /Two heartbeats must fit/],
+    ["[rpc]\nrequest-timeout = 3000", /:2:1 .*must end before an election begins.*to 1500 or less/],
     [vipText(""), /:2:1 .*must expire before an election: set raft.election-timeout to 1200/],
     [vipText("lease = 1500", 3000), /whole seconds: set lease to 2000, found 1500/],
     [vipText("lease = 3000", 3000), /set raft.election-timeout to 3200 or more/],

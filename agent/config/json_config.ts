@@ -3,6 +3,7 @@ import { nearestName } from "./nearest_name.ts";
 import { findSetting, keyNames, retiredKeys, sectionNames } from "./config_schema.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { readValue } from "./config_typing.ts";
+import { fastTiming, standardTiming } from "./timing.ts";
 import type { TomlValue } from "./toml_text.ts";
 import { findVip } from "./vip_hooks.ts";
 import { isRecord } from "../../lib/json.ts";
@@ -18,18 +19,18 @@ interface Work {
 /** The cluster secret's location in the package and in `xenon init`. */
 const secretFile = "/etc/xenon/secret";
 
-/** The shortest lease of an address is a second, and it must end before an election. */
-const vipElectionMsMin = 1_200;
-
 /** Defaults of radondb/xenon that differ from the current ones. */
 const formerDefaults: Readonly<Record<string, TomlValue>> = {
   "server.endpoint": "127.0.0.1:8080",
-  "raft.heartbeat-timeout": 1000,
-  "raft.election-timeout": 3000,
   "mysql.basedir": "/u01/mysql_20160606/",
   "mysql.defaults-file": "/etc/my3306.cnf",
   "replication.passwd": "repl",
   "backup.backupdir": "/u01/backup",
+};
+
+/** These complete a file that has a timing of its own. Any other file gets the standard timing. */
+const formerTiming: Readonly<Record<string, TomlValue>> = {
+  "raft.heartbeat-timeout": 1000,
   "rpc.request-timeout": 1000,
 };
 
@@ -55,7 +56,8 @@ export function convertSettings(json: unknown, keepsHooks = false): Work {
     return { ...work, problems: ["The file is not a JSON object with sections"] };
   }
   for (const [name, section] of Object.entries(json)) takeSection(work, name, section);
-  for (const [path, value] of Object.entries(formerDefaults)) {
+  const defaults = { ...formerDefaults, ...hasOwnTiming(work) && formerTiming };
+  for (const [path, value] of Object.entries(defaults)) {
     if (!work.settings.has(path) && !work.meant.has(path)) assume(work, path, value);
   }
   convertVip(work, keepsHooks);
@@ -72,6 +74,17 @@ export function convertSettings(json: unknown, keepsHooks = false): Work {
   const endpoint = parseEndpoint(String(settings.get("server.endpoint")));
   if (endpoint?.host === settings.get("backup.ssh-host")) settings.delete("backup.ssh-host");
   return work;
+}
+
+/** Shorter heartbeats would shorten a lease that is counted in heartbeats. */
+function hasOwnTiming({ settings }: Work): boolean {
+  return settings.has("raft.heartbeat-timeout") ||
+    settings.has("raft.admit-defeat-hearbeat-count") ||
+    electionMsOf(settings) > standardTiming.electionMs;
+}
+
+function electionMsOf(settings: Work["settings"]): number {
+  return Number(settings.get("raft.election-timeout") ?? standardTiming.electionMs);
 }
 
 /** radondb/xenon matched names without regard to case. */
@@ -140,7 +153,7 @@ function convertVip({ settings, notes }: Work, keepsHooks: boolean): void {
   const stopKey = "raft.leader-stop-command";
   const textOf = (key: string) => String(settings.get(key) ?? "nop");
   const vip = findVip(textOf(startKey), textOf(stopKey));
-  const obstacle = missingForVip(Number(settings.get("raft.election-timeout")), keepsHooks);
+  const obstacle = missingForVip(electionMsOf(settings), keepsHooks);
   if (vip === null || obstacle !== null) {
     const why = vip === null ? "" : `, so ${vip.address} stays on a host whose agent is killed; ` +
       `with [vip] it would expire, but that needs ${obstacle}`;
@@ -169,7 +182,8 @@ function convertVip({ settings, notes }: Work, keepsHooks: boolean): void {
 
 /** The requirement of a [vip] section that is not met, or null. */
 function missingForVip(electionMs: number, keepsHooks: boolean): string | null {
-  if (electionMs < vipElectionMsMin) return `an election-timeout of at least ${vipElectionMsMin}`;
+  const { electionMsWithVip } = fastTiming;
+  if (electionMs < electionMsWithVip) return `an election-timeout of at least ${electionMsWithVip}`;
   if (!keepsHooks) return null;
   return 'root, or the sudoers line "USER ALL=(ALL) NOPASSWD: /usr/sbin/ip" and an arping that ' +
     "this user may run";

@@ -14,7 +14,10 @@ function problemsOf(text: string): string {
 Deno.test("a radondb/xenon file is read with its former defaults", () => {
   const read = parseConfig(valid);
   assert.ok(read.kind === "config");
-  assert.deepEqual([read.config.mysql.port, read.config.raft.heartbeatMs], [3307, 1000]);
+  assert.deepEqual([read.config.mysql.port, read.config.backup.dataDirectory], [
+    3307,
+    "/u01/backup",
+  ]);
 });
 
 Deno.test("a file that needs corrections is refused with all of them, and no password", () => {

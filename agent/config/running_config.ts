@@ -11,21 +11,46 @@ import type { Config as ProtocolConfig, NodeId } from "../../raft/model/types.ts
 import { gtidPositions } from "../schemas/positions.ts";
 import { type EffectiveSetting, effectiveSettings } from "./effective_settings.ts";
 import type { SettingChange } from "./setting_changes.ts";
+import { commonTiming, type MemberTiming } from "./timing.ts";
 
 /** The constructor defines a getter for each section. */
 export interface RunningConfig extends Config {}
 
-/** Read a section at each use and keep no copy of it, because a reload may replace it. */
+/** Read a section at each use and keep no copy of it, because a reload or `adaptTo` may replace it. */
 export class RunningConfig {
+  /** The same sections, without the adaptation to other members. */
+  readonly configured = {} as Config;
   #used: DetailedConfig;
+  #voters: readonly MemberTiming[] = [];
+  #adapted: Config;
   #pending: readonly string[] = [];
   #cached: { readonly text: string; readonly differs: boolean } | null = null;
 
   constructor(read: DetailedConfig) {
     this.#used = read;
+    this.#adapted = read.config;
     for (const section of Object.keys(read.config) as (keyof Config)[]) {
-      Object.defineProperty(this, section, { get: () => this.#used.config[section] });
+      Object.defineProperty(this, section, { get: () => this.#adapted[section] });
+      Object.defineProperty(this.configured, section, { get: () => this.#used.config[section] });
     }
+  }
+
+  /** The timing that this member has in common with the other voters. */
+  get timing(): ReturnType<typeof commonTiming> {
+    const { raft, vip } = this.#used.config;
+    return commonTiming({ ...raft, vipLeaseMs: vip?.leaseMs }, this.#voters);
+  }
+
+  /** The election timeout stays, because only a longer one is always safe. */
+  adaptTo(voters: readonly MemberTiming[]): void {
+    this.#voters = voters;
+    const { config } = this.#used;
+    const { heartbeatMs, leaseMs, fenceMs, vipLeaseMs = 0 } = this.timing;
+    this.#adapted = {
+      ...config,
+      raft: { ...config.raft, heartbeatMs, leaseMs, fenceMs },
+      vip: config.vip && { ...config.vip, leaseMs: vipLeaseMs },
+    };
   }
 
   /** Every setting in use, with secrets hidden. */
@@ -54,6 +79,7 @@ export class RunningConfig {
   /** Applies the changes that need no restart. */
   take(written: DetailedConfig): void {
     this.#used = compare(this.#used, written).merged;
+    this.adaptTo(this.#voters);
     this.#pending = this.compare(written).map(({ key }) => displayName(key));
     this.#cached = null;
   }
@@ -111,16 +137,20 @@ const graceMs = 10_000;
 /** On a saturated host, an agent takes about this long from its exit to its first heartbeat. */
 const restartMs = 5_000;
 
-/** The settings of the Raft core. Those that a reload can change are getters. */
+/** The settings of the Raft core. Those that can change are getters. */
 export function protocolConfig(config: Config): ProtocolConfig {
   const id = config.server.id as NodeId;
-  const { heartbeatMs, electionMs, leaseMs, witness, priority, superIdle, zone } = config.raft;
+  const { electionMs, witness, priority, superIdle, zone } = config.raft;
   return {
     id,
     source: { id, ...config.mysql.advertised },
-    heartbeatMs,
+    get heartbeatMs() {
+      return config.raft.heartbeatMs;
+    },
     electionMs,
-    leaseMs,
+    get leaseMs() {
+      return config.raft.leaseMs;
+    },
     // An address that a hook added never expires, so the hook must remove it before an election.
     get graceMs() {
       return config.raft.leaderStopCommand === null ? graceMs : 0;

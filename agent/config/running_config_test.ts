@@ -38,7 +38,7 @@ Deno.test("RunningConfig applies only the changes that need no restart", () => {
 
 Deno.test("a value that depends on a pending change also waits for the restart", () => {
   const config = new RunningConfig(read("[log]"));
-  const written = read("[raft]\nelection-timeout = 3000\n[rpc]\nrequest-timeout = 1500\n");
+  const written = read("[raft]\nelection-timeout = 9000\n[rpc]\nrequest-timeout = 4500\n");
   const effectOf = () => config.compare(written).map(({ key, effect }) => [key, effect]);
   const both = [["raft.election-timeout", "restart"], ["rpc.request-timeout", "restart"]];
   assert.deepEqual(effectOf(), both);
@@ -94,7 +94,7 @@ interface = "eth0"
   assert.deepEqual(settings["raft.fence-timeout"], [500, "derived"]);
   assert.deepEqual(settings["rpc.bind"], ["10.0.0.1", "derived"]);
   assert.deepEqual(settings["vip.prefix"], [24, "default"]);
-  assert.deepEqual(settings["vip.lease"], [1000, "derived"]);
+  assert.deepEqual(settings["vip.lease"], [2000, "derived"]);
   assert.deepEqual(settings["raft.admit-defeat-hearbeat-count"], [3, "file"], "released name");
   assert.deepEqual(settings["mysql.port"], [3306, "default"]);
   assert.deepEqual(settings["mysql.socket"], [null, "default"]);

@@ -138,6 +138,13 @@ export const changeParams = v.variant("kind", [
 
 export const changedSchema = v.object({ sentences: lines });
 
+const timingSchema = v.object({
+  heartbeatMs: v.number(),
+  electionMs: v.number(),
+  /** Omitted without a virtual IP. */
+  vipLeaseMs: v.optional(v.number()),
+});
+
 /** What a node reports about itself. */
 export const introductionSchema = v.object({
   id: v.string(),
@@ -173,10 +180,10 @@ export const introductionSchema = v.object({
   config: v.object({
     /** "10.0.0.100/24"; empty without a virtual IP. */
     vip: v.string(),
-    heartbeatMs: v.number(),
-    electionMs: v.number(),
-    /** Omitted without a virtual IP. */
-    vipLeaseMs: v.optional(v.number()),
+    /** The timing that it has in common with the other voters; see `commonTiming`. */
+    ...timingSchema.entries,
+    /** The timing of its own file. If absent, the agent does not adapt its timing. */
+    configured: v.optional(timingSchema),
     /** Empty for none. Omitted without a virtual IP. */
     readAddress: v.optional(v.string()),
     /** The agent's listen address if that is on loopback; otherwise empty. */

@@ -74,7 +74,7 @@ Deno.test("config show prints values with their origin, and no password", async 
   assert.equal(code, exitCodes.ok);
   assert.match(stdout, /^server\.endpoint\t127\.0\.0\.1:8801\tfile$/m);
   assert.match(stdout, /^mysql\.passwd\t\(hidden\)\tfile$/m);
-  assert.match(stdout, /^raft\.lease-timeout\t700\tderived$/m);
+  assert.match(stdout, /^raft\.lease-timeout\t2450\tderived$/m);
   assert.match(stdout, /^mysql\.port\t3306\tdefault$/m);
   assert.doesNotMatch(stdout, /s3cret/);
   const json = JSON.parse((await xenon("config show -o json", place)).stdout);
@@ -193,13 +193,13 @@ Deno.test("config show --all lists the settings that differ between nodes", asyn
     return { settings: effectiveSettings(read) };
   };
   const first = told('[server]\nendpoint = "10.0.0.1:8801"\n');
-  const slow = told('[raft]\nelection-timeout = 3000\n[mysql]\npasswd = "s3cret"\n');
+  const slow = told('[raft]\nelection-timeout = 9000\n[mysql]\npasswd = "s3cret"\n');
   const line = "config show --all -o tsv";
   const { code, stdout, stderr } = await ask(line, "node.settings", [first, slow, "is busy"]);
   assert.deepEqual([code, stdout], [
     exitCodes.partial,
     `Setting\t${guideNodes[0]}\t${guideNodes[1]}
-raft.election-timeout\t1000\t3000
+raft.election-timeout\t3000\t9000
 mysql.passwd\t\t(hidden)
 `,
   ]);

@@ -96,15 +96,18 @@ Deno.test("convertConfig() matches keys without regard to case, and numbers in q
   assert.match(text, /^log: not an object, ignored$/m);
 });
 
-Deno.test("convertConfig() uses the radondb/xenon defaults for unset keys", () => {
+Deno.test("convertConfig() uses the radondb/xenon defaults for unset keys, apart from the timing", () => {
   const { toml, notes } = convert("{}");
   const result = parseConfig(toml);
   assert.ok(result.kind === "config");
   const { raft, mysql, server } = result.config;
-  assert.deepEqual([raft.heartbeatMs, raft.electionMs], [1000, 3000]);
+  assert.deepEqual([raft.heartbeatMs, raft.electionMs], [200, 3000]);
   assert.equal(server.id, "127.0.0.1:8080");
   assert.equal(mysql.mysqldPath, "/u01/mysql_20160606/bin/mysqld");
-  assert.match(notes.join("\n"), /^raft\.election-timeout: not set, assumed .* default 3000$/m);
+  assert.match(
+    notes.join("\n"),
+    /^backup\.backupdir: not set, assumed .* default "\/u01\/backup"$/m,
+  );
 });
 
 Deno.test("convertConfig() accepts every key that has no effect any more, and says why", () => {

@@ -3,7 +3,7 @@ import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { describeConfigMessage, parseConfig } from "../../agent/config/config.ts";
 import { agentPort, formatEndpoint, isIpv4, isIpv6 } from "../../agent/config/endpoint.ts";
 import { type ListedAddress, sameAddress } from "../../agent/config/ip_address.ts";
-import { fastElectionMsWithVip, standardTiming } from "../../agent/config/timing.ts";
+import { fastTiming, standardTiming } from "../../agent/config/timing.ts";
 import { renderSettings, type TomlValue } from "../../agent/config/toml_text.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
@@ -145,7 +145,6 @@ async function writeConfig(
     ...network,
     ...timingSettings(request),
     ...server.settings,
-    "mysql.warm-interval": 300_000,
     ...replication,
     ...tls.settings,
   });
@@ -355,8 +354,8 @@ function networkSettings(request: Complete, addresses: readonly ListedAddress[])
 }
 
 function timingSettings({ timing, vip }: Complete): Settings {
-  if (timing === "fast") return vip ? { "raft.election-timeout": fastElectionMsWithVip } : {};
-  const { electionMs, vipLeaseMs } = standardTiming;
+  const fast = { ...fastTiming, ...vip && { electionMs: fastTiming.electionMsWithVip } };
+  const { electionMs, vipLeaseMs } = timing === "fast" ? fast : standardTiming;
   return { "raft.election-timeout": electionMs, ...vip && { "vip.lease": vipLeaseMs } };
 }
 

@@ -6,6 +6,12 @@ import { Watch } from "../../agent/features/mysql/watch/watch.ts";
 import { reasonMessage } from "../../raft/model/reason_messages.ts";
 import { fakeConfig, fakeStore, memberState, noJobs } from "./context.ts";
 
+/** The tests' durations are those of the fast timing. */
+const fast = {
+  raft: { electionMs: 1_000 },
+  mysql: { missedPingsMax: 2, hungMs: 1_000, stoppedMs: 260 },
+};
+
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 
 /** A fake server with only a process and files. */
@@ -41,8 +47,8 @@ export class Stage {
   readonly watch = new Watch({
     startBlocker: () => Promise.resolve(this.beforeStart()).then(() => null),
     config: fakeConfig(() => ({
-      raft: this.timing.raft,
-      mysql: { ...this.timing.mysql, diskTimeoutMs: this.stallMs },
+      raft: { ...fast.raft, ...this.timing.raft },
+      mysql: { ...fast.mysql, ...this.timing.mysql, diskTimeoutMs: this.stallMs },
     })),
     clock: this.clock,
     database: {

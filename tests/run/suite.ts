@@ -92,7 +92,8 @@ export const heavy: readonly string[] = [
  */
 export const exclusive: readonly string[] = [
   ...heavy,
-  ...["install/upgrade", "install/upgrade_tls", "security/flood"].map(livePath),
+  ...["install/upgrade", "install/upgrade_timing", "install/upgrade_tls"].map(livePath),
+  livePath("security/flood"),
   livePath("mysql/many_sessions"),
 ];
 

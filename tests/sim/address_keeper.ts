@@ -28,6 +28,8 @@ export interface KeptBy {
   readonly flaws: Flaws;
   readonly host: HostAddress;
   readonly addressMs: number;
+  /** The lifetime that a new leader assumes for the address of the former one. */
+  readonly addressWaitMs: number;
   /** The agent's own clock. */
   readonly now: () => number;
   readonly state: () => State | null;
@@ -67,12 +69,12 @@ export class AddressKeeper {
 
   /** After an election: waits for the old leader's lease in parallel with the promotion. */
   take(promotion: Promotion): void {
-    const { flaws, addressMs, now, config } = this.#agent;
+    const { flaws, addressWaitMs, now, config } = this.#agent;
     this.#turn++;
     // After a pause the lease is so long that only the probe would find it, and the model has none.
     const waits = config.hasVip || promotion.sincePauseMs !== null;
     const atOnce = flaws.addressTakenAtOnce || !waits;
-    const waitMs = atOnce ? 0 : waitBeforeAddMs(promotion, addressMs);
+    const waitMs = atOnce ? 0 : waitBeforeAddMs(promotion, addressWaitMs);
     this.#freeAt = now() + waitMs;
   }
 

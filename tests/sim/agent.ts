@@ -520,13 +520,14 @@ export class SimAgent {
   }
 
   #newKeeper(): AddressKeeper {
-    const { config, address, addressMs, site } = this.#environment;
+    const { config, address, addressMs, addressWaitMs, site } = this.#environment;
     return new AddressKeeper({
       stays: mayResume(config.id, this.disk, this.localNow() + this.dateOffset),
       config,
       flaws: site.flaws,
       host: address,
       addressMs,
+      addressWaitMs,
       now: () => this.localNow(),
       state: () => this.state,
       sent: () => this.#environment.hook("address", this.index),

@@ -20,6 +20,7 @@ export interface Environment {
   readonly address: HostAddress;
   /** The lifetime of the virtual IP. */
   readonly addressMs: number;
+  readonly addressWaitMs: number;
   readonly indexOf: (id: NodeId) => number;
   /** For a reply, the number of the request. */
   readonly post: (envelope: Envelope) => void;

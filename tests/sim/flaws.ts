@@ -86,6 +86,9 @@ export interface Flaws {
   readonly rewindsEarly?: boolean;
   /** A resigning leader keeps the virtual IP until its lease expires. */
   readonly addressKept?: boolean;
+  /** With mixed timings, the leader's lease or the virtual IP lasts as long as its own file says. */
+  readonly leaseIgnoresVoters?: boolean;
+  readonly addressIgnoresVoters?: boolean;
   /** Removing the virtual IP fails in a switchover. The unmodified core tolerates this. */
   readonly addressRemovalFails?: boolean;
   /** The virtual IP is renewed without a fresh quorum confirmation. */

@@ -11,6 +11,7 @@ import {
   restartedVoter,
   takenInPause,
 } from "./injected_time_faults.ts";
+import { isolatedAmongFaster } from "./mixed_timings.ts";
 import { threeVoters } from "./shape.ts";
 
 export const timingBugs: readonly InjectedBug[] = [
@@ -29,6 +30,18 @@ export const timingBugs: readonly InjectedBug[] = [
     options: { configure: (config) => ({ ...config, leaseMs: 2 * config.electionMs }) },
     foundBy: ["leaseEnds"],
     seedsMax: 300,
+  },
+  {
+    name: "the lease ignores a voter with a shorter timing",
+    options: { ...isolatedAmongFaster, flaws: { leaseIgnoresVoters: true } },
+    foundBy: ["leaseEnds"],
+    seedsMax: 100,
+  },
+  {
+    name: "the virtual IP ignores a voter with a shorter timing",
+    options: { ...isolatedAmongFaster, flaws: { addressIgnoresVoters: true } },
+    foundBy: ["oneAddress"],
+    seedsMax: 100,
   },
   {
     name: "the lease runs from the answers",

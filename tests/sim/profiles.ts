@@ -6,6 +6,7 @@ import { drawFaults, type Fault, type FaultKind } from "./faults.ts";
 import { drawPortAndClockFaults } from "./firewalls.ts";
 import { fault, passing } from "./injected_faults.ts";
 import { linkProfiles } from "./links.ts";
+import { isolatedAmongFaster, mixedTimings } from "./mixed_timings.ts";
 import type { Random } from "./random.ts";
 import type { Shape } from "./shape.ts";
 import type { RunOptions } from "./world.ts";
@@ -445,6 +446,8 @@ export const profiles = {
   siteSwitches: sites({ standbys: ["B"] }, switchSites),
   threeSites: sites({ standbys: ["B", "C"] }, switchSites),
   forcedPromotion: sites({ standbys: ["B", "C"], forced: true }, forcePromotion),
+  mixedTimings,
+  isolatedAmongFaster,
   ...linkProfiles,
   ...zoneProfiles,
   ...replacementProfiles,

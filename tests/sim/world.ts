@@ -51,6 +51,10 @@ import type { Environment } from "./environment.ts";
 import { nameOf } from "./view.ts";
 import { drawZoneFaults, drawZoneShape } from "./zones.ts";
 
+export interface HostTiming extends Pick<Environment, "addressMs" | "addressWaitMs"> {
+  readonly timers: Partial<Config>;
+}
+
 export interface RunOptions {
   readonly core?: Core;
   readonly flaws?: Flaws;
@@ -58,6 +62,8 @@ export interface RunOptions {
   readonly configure?: (config: Config) => Config;
   /** Replaces the drawn timing. */
   readonly timing?: Partial<Config>;
+  /** Draws a timing for each host instead. */
+  readonly timings?: (random: Random, hosts: number, flaws: Flaws) => readonly HostTiming[];
   /** Draws targeted faults instead of a mix, for injected bugs. */
   readonly aim?: (random: Random) => readonly Fault[];
   /** Draws faults in addition to the mix. */
@@ -86,6 +92,8 @@ export interface RunOptions {
   readonly ignoresLeases?: boolean;
   /** The end of the fault phase, for faults that take minutes. */
   readonly faultsEndMs?: number;
+  /** More time for the recovery, for a timing that is longer than the drawn ones. */
+  readonly extraRecoveryMs?: number;
   /** Only the faults lose messages. */
   readonly lossless?: boolean;
   /** The share of runs in which a member loses files; see losses.ts. */
@@ -135,7 +143,7 @@ const maintainMs = 250;
 
 /** Runs one seed to its end, or to the first violation. */
 export function run(seed: number, options: RunOptions = {}): RunResult {
-  const { faultsEndMs = usualEndMs } = options;
+  const { faultsEndMs = usualEndMs, extraRecoveryMs = 0 } = options;
   const random = new Random(seed);
   const late = Random.aside(seed, 31);
   const drawnShape = withLateWitnesses(late, drawShape(random), options.lateWitnesses);
@@ -187,7 +195,7 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     else if (bootstrapped || !world.contested) {
       untilAlive(
         world,
-        { faultsEndMs, extraMs: majority.length > 0 ? forcingMs : 0 },
+        { faultsEndMs, extraMs: extraRecoveryMs + (majority.length > 0 ? forcingMs : 0) },
         demandExtended ?? lives,
       );
     }
@@ -305,15 +313,18 @@ function build(
   const durables = drawDurables(shape);
   const { electionMs } = configs[0] as Config;
   const addressMs = kernels.pick([electionMs / 2, electionMs - 101]);
+  const timings = options.timings?.(kernels, shape.hosts, flaws) ?? [];
   for (const server of servers) {
+    const { timers, ...leases } = timings[server.index] ??
+      { timers: {}, addressMs, addressWaitMs: addressMs };
     const environment: Environment = {
       clock,
       random: random.fork(),
       core,
-      config: configs[server.index] as Config,
+      config: { ...configs[server.index] as Config, ...timers },
       site: { server, replication, clock, random: random.fork(), flaws, rewinds },
       address: addresses[server.index] as HostAddress,
-      addressMs,
+      ...leases,
       indexOf: (id) => id.charCodeAt(0) - "a".charCodeAt(0),
       post: (envelope) => post({ ...cluster, hosts }, envelope),
       hook: (point, index) => hosts.hook(point, index),

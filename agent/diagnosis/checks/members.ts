@@ -52,9 +52,12 @@ function* compareConfigs(one: Fingerprint, other: Fingerprint): Iterable<Found> 
     const message = `${local.id} listens only on loopback${resolved}, and ${remote.id} is remote`;
     yield differs("server.endpoint", message, fix);
   }
+  const [ownTiming, otherTiming] = one.config.configured && other.config.configured
+    ? [one.config.configured, other.config.configured]
+    : [one.config, other.config];
   for (const [key, field] of Object.entries(timingKeys)) {
-    const first = one.config[field];
-    const second = other.config[field];
+    const first = ownTiming[field];
+    const second = otherTiming[field];
     if (first === second || first === undefined || second === undefined) continue;
     const message = `${key} is ${first} ms on ${one.id} and ${second} ms on ${other.id}`;
     yield differs(key, message, "set the same value on every node, and restart its agent");

@@ -37,6 +37,15 @@ Deno.test("only the node without the virtual IP reports it, once for each other 
   assert.match(found[0]?.message ?? "", /10\.0\.0\.3:8801 has no virtual IP/);
 });
 
+Deno.test("members compare their configured timings, if both report them", () => {
+  const configured = (host: number, electionMs: number): Fingerprint => ({
+    ...node(host),
+    config: { ...config, configured: { heartbeatMs: 1_000, electionMs } },
+  });
+  assert.deepEqual(reported(configured(1, 9_000), node(2)), []);
+  assert.match(reported(configured(1, 9_000), configured(2, 3_000))[0]?.message ?? "", /9000 ms/);
+});
+
 Deno.test("a setting that is being changed node by node counts minutes later, timing never", () => {
   const others = [node(1), node(2)];
   const [vip] = reported(node(3, { vip: "" }), ...others);

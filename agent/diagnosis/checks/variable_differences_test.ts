@@ -5,6 +5,6 @@ import { comparedVariables } from "./variable_differences.ts";
 Deno.test("buffer pool variables are compared unless background warming changes them", () => {
   const variables = { innodb_old_blocks_pct: "94", innodb_buffer_pool_dump_pct: "99" };
   const server = { ...serverWith(), variables: new Map(Object.entries(variables)) };
-  assert.deepEqual(comparedVariables(server, configOf()), variables);
-  assert.deepEqual(comparedVariables(server, configOf('[mysql]\nwarm-interval = "5m"')), {});
+  assert.deepEqual(comparedVariables(server, configOf("[mysql]\nwarm-interval = 0")), variables);
+  assert.deepEqual(comparedVariables(server, configOf()), {});
 });

@@ -35,6 +35,7 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
   await using cluster = await startCluster({
     profile: { gigabytes: 0.2 },
     serverLines: ["innodb_buffer_pool_size=96M"],
+    edit: (config) => config.replace("[mysql]\n", "$&warm-interval = 0\n"),
   });
   const { primary, replica, other } = await cluster.roles();
   await movePages(replica);
@@ -55,7 +56,7 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
     await cluster.waitFor(async () => (await variables(other)).startsWith("94,"));
     await other.stopAgent("SIGKILL");
     const config = Deno.readTextFileSync(other.configPath);
-    Deno.writeTextFileSync(other.configPath, config.replace(/^warm-interval.*\n/m, ""));
+    Deno.writeTextFileSync(other.configPath, config.replace(/^(warm-interval =).*/m, "$1 0"));
     assert.match(await variables(other), /^94,/);
     await other.startAgent();
     await cluster.waitFor(async () => await variables(other) === defaults);

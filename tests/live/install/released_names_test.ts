@@ -62,8 +62,8 @@ const kinds: Record<string, (sources: Sources) => string[] | Promise<string[]>> 
 
 const version = "0.9.0";
 
-/** The rollback, and two aliases that the manual did not show. */
-const removed = /^xenon (config downgrade|mysql takenback|cluster status --wait-leader)\b/;
+/** The rollback, and names that the manual did not show. */
+const removed = /^xenon (config downgrade|mysql takenback)\b| --wait-leader$|\.status\.features$/;
 
 Deno.test(
   skippable(`the names of ${version} still exist`, await whyReleaseMissing(version)),

@@ -3,6 +3,7 @@ import type { ConfigFingerprint } from "../../../schemas/cluster.ts";
 import type { FoundConfig } from "../../../config/config.ts";
 import { decodeFileText } from "../../../config/file_text.ts";
 import type { RunningConfig } from "../../../config/running_config.ts";
+import type { MemberTiming } from "../../../config/timing.ts";
 import type { Log } from "../../../ports.ts";
 import { localAddressOf, loopbackOnlyWarning } from "../../../host/own_address.ts";
 
@@ -12,19 +13,27 @@ export async function readFingerprint(
   config: RunningConfig,
   log: Log,
 ): Promise<() => ConfigFingerprint> {
-  const { raft, rpc, vip } = config;
+  const { raft, rpc, vip } = config.configured;
   const listensLocally = await localAddressOf(rpc.bindHost);
   if (listensLocally !== "") {
     log.write("warning", loopbackOnlyWarning(rpc.bindHost, listensLocally), {});
   }
   const fingerprint = {
     vip: vip === null ? "" : `${vip.address}/${vip.prefix}`,
-    heartbeatMs: raft.heartbeatMs,
-    electionMs: raft.electionMs,
-    ...vip && { vipLeaseMs: vip.leaseMs, readAddress: vip.readAddress },
+    configured: timingOf({ ...raft, vipLeaseMs: vip?.leaseMs }),
+    ...vip && { readAddress: vip.readAddress },
     listensLocally,
   };
-  return () => ({ ...fingerprint, hostName: Deno.hostname(), outdated: isOutdated(path, config) });
+  return () => ({
+    ...fingerprint,
+    ...timingOf(config.timing),
+    hostName: Deno.hostname(),
+    outdated: isOutdated(path, config),
+  });
+}
+
+function timingOf({ heartbeatMs, electionMs, vipLeaseMs }: MemberTiming) {
+  return { heartbeatMs, electionMs, ...vipLeaseMs !== undefined && { vipLeaseMs } };
 }
 
 /**

@@ -44,6 +44,8 @@ export interface VipLeaseOptions
     Pick<VipAnnouncerOptions, "sendAnnouncement">,
     Pick<Context, "clock" | "log"> {
   readonly vip: VipConfig;
+  /** The lifetime of the address, if another voter waits less than `vip.leaseMs` for it. */
+  readonly lifeMs?: () => number;
   /** The leader's lease (`raft.leaseMs`), as opposed to the address's. */
   readonly leadershipMs: number;
   /** See `Leadership.confirmedAt`. */
@@ -117,7 +119,7 @@ export class VipLease implements VirtualIp {
   }
 
   get leaseMs(): number {
-    return this.#lifeMs;
+    return Math.max(this.#lifeMs, this.#options.vip.leaseMs);
   }
 
   holds(): boolean {
@@ -473,7 +475,8 @@ export class VipLease implements VirtualIp {
   }
 
   #nextLifeMs(): number {
-    return addressLifeMs(this.#options.vip.leaseMs, this.#options.paused());
+    const { vip, lifeMs, paused } = this.#options;
+    return addressLifeMs(lifeMs?.() ?? vip.leaseMs, paused());
   }
 
   #verdict(): ReturnType<typeof afterCommand> {

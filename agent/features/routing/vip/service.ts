@@ -110,7 +110,10 @@ async function openLease(
     },
     clock,
     log,
-    leadershipMs: config.raft.leaseMs,
+    lifeMs: () => (config.vip ?? options.vip).leaseMs,
+    get leadershipMs() {
+      return config.raft.leaseMs;
+    },
   });
   resources.use(lease.tracker);
   await lease.removeAtBoot(options.stays);

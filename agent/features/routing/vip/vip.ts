@@ -15,7 +15,7 @@ import type { VipConfig } from "../../../config/config_shape.ts";
 export interface VirtualIp {
   /** The configured address; empty for none. */
   readonly address: string;
-  /** How long the kernel keeps the address after a renewal; 0 without an address. */
+  /** The longest that a kernel keeps the address after a renewal; 0 without an address. */
   readonly leaseMs: number;
   /**
    * Runs first at startup, because the previous agent process may have left the address. With
