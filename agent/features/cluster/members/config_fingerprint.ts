@@ -1,11 +1,11 @@
 /** The configuration fingerprint that other nodes compare with their own. */
 import type { ConfigFingerprint } from "../../../schemas/cluster.ts";
 import type { FoundConfig } from "../../../config/config.ts";
-import { decodeFileText } from "../../../config/file_text.ts";
 import type { RunningConfig } from "../../../config/running_config.ts";
 import type { MemberTiming } from "../../../config/timing.ts";
 import type { Log } from "../../../ports.ts";
 import { localAddressOf, loopbackOnlyWarning } from "../../../host/own_address.ts";
+import { readUserTextSync, TextFileError } from "../../../../lib/text_file.ts";
 
 /** Also logs a warning if the agent listens only on loopback. */
 export async function readFingerprint(
@@ -42,8 +42,8 @@ function timingOf({ heartbeatMs, electionMs, vipLeaseMs }: MemberTiming) {
  */
 function isOutdated(path: string, config: RunningConfig): boolean {
   try {
-    return config.differsFrom(decodeFileText(Deno.readFileSync(path)));
-  } catch {
-    return false;
+    return config.differsFrom(readUserTextSync(path));
+  } catch (error) {
+    return error instanceof TextFileError;
   }
 }
