@@ -5,19 +5,24 @@ import {
   NotHttpError,
   RPC_ANSWER_BYTES_MAX,
   RPC_CALL_BYTES_MAX,
+  RPC_VERSION,
   cacheLast,
+  commonEnvelope,
   createApiClient,
   createHttpTransport,
   decodeAnswer,
   decodeNodeStatus,
   encodeCall,
   encodeKeys,
+  errorResult,
   isLoopback,
   isRecord,
   messageOf,
   parseEndpoint,
   parseJson,
-  readBody
+  readBody,
+  versionRefusal,
+  worksBetweenVersions
 } from "./shared_api_mod.mjs";
 import {
   gtid
@@ -234,7 +239,7 @@ async function ask(caller, request, { deadlineMs, signal }) {
   if (url === null) {
     return failed("unreachable", `Node ${JSON.stringify(endpoint)} is not host:port`);
   }
-  const { self, clusterId, secret, user } = caller.options;
+  const { self, clusterId, secret, user, version } = caller.options;
   if (request.confidential === true && secret === null && leavesHost(endpoint, self)) {
     const reason = `A password is not sent to ${endpoint} without rpc.secret-file to encrypt it`;
     return failed("denied", reason);
@@ -249,12 +254,12 @@ async function ask(caller, request, { deadlineMs, signal }) {
     cluster: clusterId?.() ?? null,
     deadlineMs
   };
+  const envelope = version === void 0 || worksBetweenVersions(method) ? commonEnvelope : RPC_VERSION;
   const body = new TextEncoder().encode(encodeCall({
     ...call,
-    ...user === void 0 ? {} : {
-      user
-    }
-  }));
+    user,
+    version
+  }, envelope));
   if (body.length > RPC_CALL_BYTES_MAX) {
     const reason = `The call of ${method} has ${body.length} bytes; the limit is ${RPC_CALL_BYTES_MAX}`;
     return failed("decode", reason);
@@ -386,12 +391,15 @@ function resultOf({ endpoint, id }, received) {
   if (decoded.kind === "result") return {
     ok: decoded.result
   };
-  if (decoded.kind === "error") return {
-    failed: {
-      ...decoded,
-      kind: "rpc"
-    }
-  };
+  if (decoded.kind === "error") {
+    if (decoded.name === "version") return errorResult("version", versionRefusal(endpoint));
+    return {
+      failed: {
+        ...decoded,
+        kind: "rpc"
+      }
+    };
+  }
   const reason = status === 200 ? decoded.message : reasonIn(text, endpoint, status);
   return failed("decode", `Cannot read the answer of node ${endpoint}: ${reason}`);
 }

@@ -86,11 +86,107 @@ import { checkServerIdentity, connect as connect2, createSecureContext } from "n
 
 // lib/certificate_chain.ts
 import { BitString, Constructed, fromBER, Integer, ObjectIdentifier } from "asn1js";
-import { Buffer } from "node:buffer";
+import { Buffer as Buffer2 } from "node:buffer";
 import { constants, verify, X509Certificate as X509Certificate2 } from "node:crypto";
 
 // lib/trust_store.ts
 import { X509Certificate } from "node:crypto";
+
+// lib/text_file.ts
+import { Buffer } from "node:buffer";
+
+// lib/units.ts
+var dayMs = 864e5;
+var units = {
+  ms: {
+    name: "milliseconds",
+    kind: "duration",
+    size: 1
+  },
+  seconds: {
+    name: "seconds",
+    kind: "duration",
+    size: 1e3
+  },
+  days: {
+    name: "days",
+    kind: "duration",
+    size: dayMs
+  },
+  megabytes: {
+    name: "MB",
+    kind: "size",
+    size: 2 ** 20
+  },
+  megabytesPerSecond: {
+    name: "MB/s",
+    kind: "rate",
+    size: 2 ** 20
+  }
+};
+var suffixes = {
+  duration: [
+    [
+      "d day days",
+      dayMs
+    ],
+    [
+      "h hr hrs hour hours",
+      36e5
+    ],
+    [
+      "m min mins minute minutes",
+      6e4
+    ],
+    [
+      "s sec secs second seconds",
+      1e3
+    ],
+    [
+      "ms msec millisecond milliseconds",
+      1
+    ],
+    // Last, so that weeks are written as days.
+    [
+      "w week weeks",
+      7 * dayMs
+    ]
+  ],
+  // Powers of 1024, as in MySQL.
+  size: [
+    [
+      "TB T TiB",
+      2 ** 40
+    ],
+    [
+      "GB G GiB",
+      2 ** 30
+    ],
+    [
+      "MB M MiB",
+      2 ** 20
+    ],
+    [
+      "KB K KiB",
+      2 ** 10
+    ]
+  ],
+  rate: [
+    [
+      "GB/s GiB/s GB GiB G",
+      2 ** 30
+    ],
+    [
+      "MB/s MiB/s MB MiB M",
+      2 ** 20
+    ]
+  ]
+};
+
+// lib/text_file.ts
+var fileBytesMax = 4 * 2 ** 20;
+
+// lib/trust_store.ts
 function pemCertificates(text11) {
   return text11.replace(/(?:TRUSTED|X509) (?=CERTIFICATE-)/g, "").match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 }
@@ -236,7 +332,7 @@ function unsupportedKey(certificate) {
     const name6 = type === "rsa" ? `${bits}-bit RSA` : namedCurve ?? type?.toUpperCase();
     return `${name6} keys are not supported: ${fix}`;
   } catch {
-    const isPss = certificate.raw.includes(Buffer.from(new ObjectIdentifier({
+    const isPss = certificate.raw.includes(Buffer2.from(new ObjectIdentifier({
       value: rsaPss
     }).toBER()));
     return `${isPss ? "RSA-PSS keys" : "keys of this type"} are not supported: ${fix}`;
@@ -296,10 +392,10 @@ async function verifyP521(signed, key2, signature) {
   ]);
   const integerBytes = 66;
   const integers = childrenOf(fromBER(signature).result).filter((block) => block instanceof Integer).map(({ valueBlock }) => valueBlock.valueHexView).flatMap((bytes) => [
-    Buffer.alloc(integerBytes - bytes.length),
+    Buffer2.alloc(integerBytes - bytes.length),
     bytes
   ]);
-  return await crypto.subtle.verify(algorithm, imported, Buffer.concat(integers), Buffer.from(signed));
+  return await crypto.subtle.verify(algorithm, imported, Buffer2.concat(integers), Buffer2.from(signed));
 }
 function fieldsOf({ raw }) {
   const [body, algorithm, signature] = childrenOf(fromBER(raw).result);
@@ -548,6 +644,81 @@ var defaultPorts = {
   "http:": 80,
   "https:": 443
 };
+
+// lib/release_version.ts
+function releaseOf(version) {
+  return version.replace(/[-+].*/s, "");
+}
+function compareReleases(a, b) {
+  return releaseOf(a).localeCompare(releaseOf(b), "en", {
+    numeric: true
+  });
+}
+
+// agent/schemas/mixed_versions.ts
+var betweenVersions = /* @__PURE__ */ new Set([
+  // Elections, also forced ones, and the return of a former primary.
+  "raft.message",
+  "raft.enable",
+  "raft.disable",
+  "raft.pause",
+  "cluster.survey",
+  "cluster.fetch",
+  "cluster.fetched",
+  "cluster.failover",
+  "logs.find",
+  "logs.read",
+  "mysql.start",
+  "errant.commit",
+  // Fencing.
+  "raft.prepareStop",
+  "mysql.prestop",
+  // Switchovers, and the addresses of clients.
+  "raft.successors",
+  "raft.mayLead",
+  "raft.tryToLeader",
+  "raft.orderSwitchover",
+  "raft.cancelSwitchover",
+  "node.visit",
+  "node.vipConnections",
+  "node.readConnections",
+  "node.reads",
+  // The status, and the tokens with which it is read.
+  "node.ping",
+  "node.status",
+  "node.introduce",
+  "node.history",
+  "node.log",
+  "node.samples",
+  "node.vip",
+  "node.replication",
+  "jobs.list",
+  "standby.position",
+  "token.sync",
+  // A forced promotion of a standby, and the end of the old site's writes after it.
+  "site.promote",
+  "site.saved",
+  "site.demote",
+  // `cluster follow` makes this call to the other site after its first change.
+  "copy.offer",
+  // Health checks.
+  "node.checkup",
+  "node.probeLinks",
+  "tls.hello",
+  "variables.read",
+  // Archiving.
+  "backup.status"
+]);
+function worksBetweenVersions(method) {
+  return betweenVersions.has(method);
+}
+function versionRefusal(node2) {
+  return `Node ${node2} runs another version of xenon than its caller: finish the upgrade`;
+}
+
+// agent/schemas/previous_release.ts
+var previousRelease = "0.9.0";
+var commonEnvelope = 1;
 
 // lib/json.ts
 function parseJson(text11) {
@@ -868,15 +1039,13 @@ var offerSchema = v.object({
   pageSize: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   dataFilePath: name,
   characterSet: name,
-  /** character_set_filesystem; null if an older agent does not report it. */
-  fileNameCharacterSet: v.optional(v.nullable(name), null),
+  /** character_set_filesystem. */
+  fileNameCharacterSet: name,
   collation: name,
-  /** max_allowed_packet. Agents up to 0.7.0 do not report it. */
-  packetBytes: v.exactOptional(v.number()),
+  /** max_allowed_packet. */
+  packetBytes: v.number(),
   /** The libraries of all active plugins. The recipient needs each of them. */
-  libraries: v.pipe(v.array(name), v.maxLength(100)),
-  /** Always 0. Agents up to 0.4.0 require the key, but do not use it. */
-  dataBytes: v.pipe(v.number(), v.minValue(0))
+  libraries: v.pipe(v.array(name), v.maxLength(100))
 });
 var packetBytesMin = 2 ** 21;
 
@@ -2829,7 +2998,7 @@ var releaseRecordSchema = v7.object({
   /** `Durable.member` of the state that the release wrote. The record is ignored if the state differs. */
   member: v7.string(),
   finished: v7.boolean(),
-  /** The voters when this node left. Version 0.3.0 does not record them. */
+  /** The voters when this node left. A record that 0.3.0 stored lacks them. */
   voters: v7.exactOptional(v7.array(v7.string())),
   /** This node had the read address when it left, and keeps it. */
   keepsReadAddress: v7.exactOptional(v7.boolean())
@@ -2941,11 +3110,10 @@ var overviewSchema = v9.object({
     name: v9.string(),
     history: v9.number(),
     takenAt: time,
-    /** Absent up to xenon 0.6.0, whose backups are all full. */
-    kind: v9.optional(v9.picklist([
+    kind: v9.picklist([
       "full",
       "differential"
-    ])),
+    ]),
     /** The full backup that a differential one needs. */
     base: v9.optional(v9.string()),
     /** Why it is not a differential backup. */
@@ -3036,9 +3204,7 @@ var backupStatusSchema = v9.object({
   committed: v9.nullable(v9.string()),
   /** Why this node cannot use the repository. The leader names the members that have none configured. */
   accessError: v9.nullable(v9.string()),
-  /** The newest repository format that this agent reads. Absent for format 1. */
-  format: v9.optional(v9.number()),
-  /** This member's own settings. Absent up to xenon 0.7.0. */
+  /** This member's own settings. Only the response to `backup.status` has them. */
   retention: v9.optional(v9.object({
     keepCount: v9.number(),
     keepDays: v9.number(),
@@ -3096,7 +3262,7 @@ var jobParamsSchema = v9.object({
 });
 
 // agent/schemas/rpc.ts
-var RPC_VERSION = 1;
+var RPC_VERSION = 2;
 var RPC_TEXT_CHARACTERS_MAX = 1024 * 1024;
 var RPC_CALL_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
 var RPC_ANSWER_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
@@ -3118,17 +3284,18 @@ var RPC_ERROR_CODES = {
   busy: -32002,
   /** The method did not finish in time. */
   timeout: -32003,
-  /** The envelope is of a later version. */
+  /** The caller runs another version of xenon; see mixed_versions.ts. */
   version: -32004
 };
-function encodeCall(call) {
-  const { id: id2, method, params, from, cluster, user, deadlineMs = 0 } = call;
+function encodeCall(call, envelope = RPC_VERSION) {
+  const { id: id2, method, params, from, cluster, user, version, deadlineMs = 0 } = call;
   const sealed = call.sealed ? {
     sealed: true
   } : {};
   return JSON.stringify({
     jsonrpc: "2.0",
-    xenon: RPC_VERSION,
+    xenon: envelope,
+    version,
     id: id2,
     method,
     ...sealed,
@@ -3215,7 +3382,7 @@ var affectedReaderSchema = v10.object({
 import * as v11 from "valibot";
 
 // mysql/verify/checksum_sql.ts
-import { Buffer as Buffer2 } from "node:buffer";
+import { Buffer as Buffer3 } from "node:buffer";
 
 // mysql/verify/compared_server.ts
 var lockKinds = [
@@ -3490,6 +3657,7 @@ var recordParams = v11.object({
 });
 var upstreamResultParams = v11.object({
   ...summarySchema.entries,
+  /** Absent if the job continues an old checkpoint. */
   startedAt: v11.exactOptional(count2)
 });
 var reportParams = v11.object({
@@ -3692,18 +3860,6 @@ var tablesParams = v13.object({
   all: v13.boolean()
 });
 var tablesSchema = v13.array(table3);
-var checksumParams = v13.object({
-  id: v13.string(),
-  table: table3,
-  after: gtids2,
-  lock: v13.boolean()
-});
-var checksumSchema = v13.nullable(v13.object({
-  checksum: v13.string(),
-  definition: v13.string(),
-  executed: gtids2,
-  tookMs: v13.number()
-}));
 
 // agent/schemas/standby.ts
 var text3 = v14.pipe(v14.string(), v14.maxLength(RPC_TEXT_CHARACTERS_MAX));
@@ -3916,7 +4072,7 @@ var warnings = v16.pipe(v16.array(v16.object({
   name: name3,
   sentence: text4,
   fix: v16.exactOptional(text4),
-  /** The precondition of `fix`; null if it has none. */
+  /** Present with `fix`: its precondition, or null if it has none. */
   needs: v16.exactOptional(v16.nullable(preconditionSchema)),
   sql: v16.exactOptional(text4),
   /** Nothing has to be done yet. */
@@ -3955,7 +4111,7 @@ var mysqlSchema = v16.object({
   applierRunning: v16.boolean(),
   /** The lag in whole seconds, as text like in SHOW REPLICA STATUS; empty while unknown. */
   secondsBehind: name3,
-  /** SOURCE_DELAY. Absent if it is 0, and up to xenon 0.6.0. */
+  /** SOURCE_DELAY. Absent if it is 0. */
   delaySeconds: v16.exactOptional(count5),
   lastError: text4,
   sourceLogFile: name3,
@@ -3983,21 +4139,21 @@ var electionSchema = v16.object({
   needed: count5,
   uncertain: v16.boolean(),
   /** The health warning by which the leader ranks it; null if none affects elections. */
-  healthWarning: v16.exactOptional(v16.nullable(name3)),
+  healthWarning: v16.nullable(name3),
   promised: text4,
   bound: v16.exactOptional(text4),
-  committed: v16.exactOptional(text4),
+  committed: text4,
   /** What it has heard of the last leader's commits; absent while it knows a leader. */
   heard: v16.exactOptional(text4),
   lastLeader: v16.nullable(v16.object({
     term: count5,
     id: name3
   })),
-  checked: v16.exactOptional(v16.pipe(v16.array(v16.object({
+  checked: v16.pipe(v16.array(v16.object({
     term: count5,
     id: name3,
     origin: name3
-  })), v16.readonly()))
+  })), v16.readonly())
 });
 var countersSchema = v16.object({
   leaderPromotes: count5,
@@ -4014,15 +4170,15 @@ var nodeStatusSchema = v16.object({
   id: name3,
   /** The cluster's id, null before the node has joined one. */
   cluster: v16.nullable(name3),
-  /** `[server] cluster-name` and the name of the host. Not in the status without credentials. */
-  names: v16.exactOptional(v16.object({
+  /** `[server] cluster-name` and the name of the host. */
+  names: v16.object({
     cluster: name3,
     host: name3,
-    /** The last known host names of present and former members, by id. */
+    /** The last known host names of present and former members, by id. Absent without credentials. */
     members: v16.exactOptional(v16.record(v16.string(), name3))
-  })),
+  }),
   /** When each member's agent last responded to this one, by id. It is asked every few seconds. */
-  lastSeen: v16.exactOptional(v16.record(v16.string(), name3)),
+  lastSeen: v16.record(v16.string(), name3),
   /** On the leader: the evicted hosts whose agent responds; absent if there are none. */
   runningEvicted: v16.exactOptional(names2),
   /** The virtual IP, and whether this host has it; absent without one. */
@@ -4038,7 +4194,7 @@ var nodeStatusSchema = v16.object({
   })),
   /** "excluded" by `[clients] serve-reads`, or "offline" because of offline_mode. */
   refusesReads: v16.exactOptional(name3),
-  clients: v16.exactOptional(clientsSchema),
+  clients: clientsSchema,
   /** The changed configuration keys that need a restart of the agent; absent if there are none. */
   pendingSettings: v16.exactOptional(v16.pipe(v16.array(name3), v16.readonly())),
   role: v16.picklist(roles),
@@ -4060,29 +4216,29 @@ var nodeStatusSchema = v16.object({
     k: count5
   }),
   /** Commits may have completed with a lower wait count; see `Reduction` in `raft/model/types.ts`. */
-  reduced: v16.exactOptional(v16.nullable(v16.object({
+  reduced: v16.nullable(v16.object({
     leader: name3,
     term: count5,
     k: count5,
     servers: names2,
     since: count5
-  }))),
+  })),
   /** The lowest wait count with which this node would continue as the primary. */
-  lowestCount: v16.exactOptional(count5),
-  /** The layout and all agents allow a lower wait count, whatever `min-acknowledgements` is. */
-  reducible: v16.exactOptional(v16.boolean()),
+  lowestCount: count5,
+  /** The layout allows a lower wait count, whatever `min-acknowledgements` is. */
+  reducible: v16.boolean(),
   /** The failure tolerance, and the reasons why it is not higher. */
   margin: v16.object({
     losses: count5,
     sentence: text4,
-    reasons: v16.optional(toleranceReasons, [])
+    reasons: toleranceReasons
   }),
   /** The predicted write downtime if the primary's host or (`crashMs`) its mysqld failed now. */
-  away: v16.optional(v16.nullable(v16.object({
+  away: v16.nullable(v16.object({
     ms: seconds,
-    crashMs: v16.exactOptional(seconds),
+    crashMs: seconds,
     sentence: text4
-  })), null),
+  })),
   /** The delay that the agent currently adds to commits; absent if there is none. */
   commitThrottleMs: v16.exactOptional(seconds),
   /** On a leader that has a `[publish] command`. */
@@ -4090,26 +4246,24 @@ var nodeStatusSchema = v16.object({
   /** The status message. */
   sentence: text4,
   /** The reasons behind the message, the outermost first. See `raft/model/reason.ts`. */
-  reasons: v16.optional(reasons, []),
+  reasons,
   /** `[raft] priority`. */
-  priority: v16.optional(count5, 100),
+  priority: count5,
   /** `[raft] zone`; empty for none. */
-  zone: v16.optional(name3, ""),
+  zone: name3,
   /** On a leader with a zone: the zone that each other member last reported, by id. */
   zones: v16.exactOptional(v16.record(v16.string(), name3)),
-  /** See `features.ts`. */
-  features: v16.exactOptional(v16.pipe(v16.array(name3), v16.readonly())),
   /** Null unless the cluster is read-only. `replacedBy` is the cluster that has its writes. */
-  readOnly: v16.exactOptional(v16.nullable(v16.object({
+  readOnly: v16.nullable(v16.object({
     reason: text4,
     replacedBy: v16.exactOptional(name3),
     /** The primary ends this state by itself, once a replica acknowledges again. */
     suspended: v16.exactOptional(v16.literal(true))
-  }))),
+  })),
   /** This node is the primary, and rejects writes on purpose: see `readOnly`, or by hand during a pause. */
-  readOnlyPrimary: v16.exactOptional(v16.boolean()),
+  readOnlyPrimary: v16.boolean(),
   /** The last pause of failovers; null before the first. */
-  pause: v16.exactOptional(v16.nullable(v16.object({
+  pause: v16.nullable(v16.object({
     /** A later pause or resume has a higher number. */
     number: count5,
     /** 0 once it has ended. */
@@ -4117,44 +4271,44 @@ var nodeStatusSchema = v16.object({
     /** By the clock of that host. */
     until: name3,
     reason: text4
-  }))),
+  })),
   /** On the leader, the longer timeout for its server after a failover; see `cooldown.ts`. */
-  cooldown: v16.exactOptional(v16.nullable(v16.object({
+  cooldown: v16.nullable(v16.object({
     leftMs: seconds,
     until: name3,
     patienceMs: seconds,
     sentence: text4
-  }))),
+  })),
   /** On the leader, a scheduled switchover, and why it failed. */
-  switchover: v16.exactOptional(v16.nullable(v16.object({
+  switchover: v16.nullable(v16.object({
     at: name3,
     /** Null leaves the choice to the leader. */
     to: v16.nullable(name3),
     refused: v16.nullable(text4)
-  }))),
+  })),
   /** Why this node cannot be promoted now; null if it can. */
-  unfit: v16.optional(v16.nullable(v16.object({
+  unfit: v16.nullable(v16.object({
     sentence: text4,
     reasons
-  })), null),
+  })),
   /**
    * Whether it acknowledges commits. "restarting": it will in a moment. "spare": it does not apply, and
    * will when too few others do.
    */
-  acknowledges: v16.exactOptional(v16.picklist([
+  acknowledges: v16.picklist([
     "yes",
     "restarting",
     "spare",
     "no"
-  ])),
-  /** What an election would read of this node; see `raft/election/election.ts`. */
+  ]),
+  /** What an election would read of this node; absent without a member list. */
   election: v16.exactOptional(electionSchema),
   /** Errant transactions, which elections ignore. */
-  errant: v16.optional(text4, ""),
-  /** Errant transactions may have changed data, or are not classified yet. Since 0.8.0. */
+  errant: text4,
+  /** Errant transactions may have changed data, or are not classified yet. */
   mayHaveDiverged: v16.exactOptional(v16.boolean()),
   /** Health warnings: the checks that fail on this node. */
-  troubles: v16.optional(warnings, []),
+  troubles: warnings,
   /** Replicas and other binary log readers that are not members; absent if there are none. */
   readers: v16.exactOptional(v16.pipe(v16.array(readerSchema), v16.readonly())),
   /** Present if the cluster is a standby. */
@@ -4167,7 +4321,7 @@ var nodeStatusSchema = v16.object({
   /** Absent without a backup repository. */
   repository: v16.exactOptional(repositorySummarySchema),
   /** Why this server's data may differ from that of the others; null if it is not suspect. */
-  suspect: v16.exactOptional(v16.nullable(suspicionSchema)),
+  suspect: v16.nullable(suspicionSchema),
   /** The last result of `cluster verify`; absent before the first. */
   verification: v16.exactOptional(summarySchema),
   mysqld: v16.object({
@@ -4187,7 +4341,7 @@ var nodeStatusSchema = v16.object({
     /** Commits have been waiting for acknowledgements, whether or not replicas are connected. */
     commitsBlocked: v16.exactOptional(v16.boolean()),
     /** MySQL is restarting, and the node will vote again once it is up. */
-    restarting: v16.exactOptional(v16.boolean()),
+    restarting: v16.boolean(),
     /** It was the primary, and its agent delays the start until a new leader allows a rewind. */
     awaitsLeader: v16.exactOptional(v16.boolean()),
     /** Its data directory is empty, so the agent does not start it. */
@@ -4201,10 +4355,10 @@ var nodeStatusSchema = v16.object({
     state: name3,
     lastError: text4,
     /** The newest verified backup on this host. */
-    last: v16.optional(v16.nullable(v16.object({
+    last: v16.nullable(v16.object({
       endedAt: name3,
       sentence: text4
-    })), null),
+    })),
     /** A copy would be inconsistent until InnoDB's next checkpoint. */
     uncheckedRedo: v16.exactOptional(v16.boolean())
   }),
@@ -4218,11 +4372,26 @@ var nodeStatusSchema = v16.object({
    * What a new primary waits for before it becomes writable, as radondb/xenon names it; otherwise
    * empty.
    */
-  promotion: v16.optional(name3, ""),
+  promotion: name3,
   /** The settings that `cluster xenon` lists. */
-  settings: v16.optional(settings, [])
+  settings
 });
+var versionedSchema = v16.object({
+  agentVersion: v16.pipe(name3, v16.regex(/^\d+\.\d+\.[\w.+-]+$/))
+});
+function tooOldVersionIn(value2) {
+  if (!v16.is(versionedSchema, value2)) return null;
+  return compareReleases(value2.agentVersion, previousRelease) < 0 ? value2.agentVersion : null;
+}
+function describeTooOld(node2, version) {
+  return `${node2} runs xenon ${version}: install ${previousRelease} on it first`;
+}
 function decodeNodeStatus(value2) {
+  const tooOld = tooOldVersionIn(value2);
+  if (tooOld !== null) return {
+    kind: "refused",
+    reason: describeTooOld("The agent", tooOld)
+  };
   const result = v16.safeParse(nodeStatusSchema, value2);
   if (result.success) return {
     kind: "decoded",
@@ -4270,8 +4439,6 @@ var progressSchema2 = v17.object({
   upgrade: v17.boolean(),
   remaining: ids2,
   restarted: ids2,
-  /** The members that had not diverged when this job stopped their servers. Agents of 0.8.0 read it. */
-  consistent: v17.exactOptional(ids2),
   /** Another member restarts in its own job, and the coordinator's server within this one. */
   current: v17.nullable(v17.union([
     v17.object({
@@ -4453,7 +4620,7 @@ var sentSchema = v19.variant("state", [
   v19.object({
     state: v19.literal("done"),
     bytes: count6,
-    checksums: v19.exactOptional(v19.string())
+    checksums: v19.string()
   }),
   v19.object({
     state: v19.literal("failed"),
@@ -4490,11 +4657,11 @@ var diagnosticsSchema = v20.object({
     about: text5,
     sentence: text5,
     fix: v20.nullable(text5),
-    restart: v20.optional(v20.boolean(), false)
+    restart: v20.boolean()
   })), v20.maxLength(findingsMax)),
   /** See `comparedVariables`. */
   variables: v20.record(v20.string(), text5),
-  /** See `ClientKeys`. */
+  /** See `ClientKeys`. Absent if they could not be read. */
   clientKeys: v20.exactOptional(v20.object({
     ca: v20.nullable(text5),
     rsa: v20.nullable(text5)
@@ -4502,7 +4669,7 @@ var diagnosticsSchema = v20.object({
   /** Where this host receives XtraBackup streams; null if it uses the clone plugin. */
   destination: v20.nullable(destinationSchema),
   /** Whether this host has the clone plugin. */
-  canClone: v20.exactOptional(v20.boolean())
+  canClone: v20.boolean()
 });
 var proofSchema = v20.object({
   unlike: v20.array(v20.object({
@@ -4511,7 +4678,7 @@ var proofSchema = v20.object({
     sentence: text5
   })),
   unreached: v20.array(text5),
-  /** The entries of `unreached` that are a failed call to one node. Since 0.6.0. */
+  /** The entries of `unreached` that are a failed call to one node; absent if no call was made. */
   failedCalls: v20.exactOptional(v20.array(v20.object({
     node: text5,
     message: text5
@@ -4638,7 +4805,7 @@ import * as v22 from "valibot";
 var siteAccessSchema = v22.object({
   token: v22.pipe(v22.string(), v22.regex(tokenPattern)),
   ca: v22.nullable(v22.string()),
-  /** A node with TLS may send the token without it. Absent if stored by 0.4.0, which always did. */
+  /** A node with TLS may send the token without it. Absent means true: 0.4.0 stored it so. */
   cleartext: v22.optional(v22.boolean())
 });
 var sourceParams = v22.object({
@@ -4691,6 +4858,7 @@ var demoteParams = v22.object({
   follow: v22.nullable(v22.omit(followParams, [
     "cluster"
   ])),
+  /** From `site.prepare`; absent after a forced promotion. */
   ticket: v22.optional(ticket)
 });
 
@@ -4752,7 +4920,7 @@ var pauseParams = v24.object({
 });
 var successorsSchema = v24.object({
   /** What a client is doing on the primary that would delay a switchover; null if nothing. */
-  busy: v24.optional(v24.nullable(v24.string()), null),
+  busy: v24.nullable(v24.string()),
   /** The scheduled events that are running on the primary. */
   events: v24.exactOptional(v24.array(v24.object({
     session: v24.number(),
@@ -4764,9 +4932,9 @@ var successorsSchema = v24.object({
     /** Transactions that the replica must apply first. */
     unapplied: v24.number(),
     /** The time that takes; 0 until its apply rate is known. */
-    unappliedMs: v24.optional(v24.number(), 0),
-    priority: v24.optional(v24.number(), 100),
-    zone: v24.optional(v24.string(), ""),
+    unappliedMs: v24.number(),
+    priority: v24.number(),
+    zone: v24.string(),
     /** Why a switchover to it would fail; null if nothing blocks it. */
     refused: refusal
   })), v24.readonly())
@@ -4875,6 +5043,12 @@ var changeParams = v24.variant("kind", [
 var changedSchema = v24.object({
   sentences: lines
 });
+var timingSchema = v24.object({
+  heartbeatMs: v24.number(),
+  electionMs: v24.number(),
+  /** Omitted without a virtual IP. */
+  vipLeaseMs: v24.optional(v24.number())
+});
 var introductionSchema = v24.object({
   id: v24.string(),
   member: v24.string(),
@@ -4882,45 +5056,46 @@ var introductionSchema = v24.object({
   /** The member IDs, without a leaving one; empty outside a cluster. */
   members: v24.array(v24.string()),
   /** The idle members among them. */
-  idle: v24.optional(v24.array(v24.string()), []),
+  idle: v24.array(v24.string()),
   /** It is configured never to vote. */
-  superIdle: v24.optional(v24.boolean(), false),
+  superIdle: v24.boolean(),
   /** It is configured never to accept writes. */
-  takesNoWrites: v24.optional(v24.boolean(), false),
+  takesNoWrites: v24.boolean(),
   /** It has an incomplete bootstrap. */
   founding: v24.boolean(),
   witness: v24.boolean(),
   held: v24.string(),
   /** Its gtid_purged. */
-  purged: v24.optional(v24.string(), ""),
+  purged: v24.string(),
   /** Why its MySQL cannot be a member. */
   problems: v24.array(v24.string()),
   /**
    * The problems that a running primary may keep during an adoption, until a switchover and
    * restart.
    */
-  needRestart: v24.optional(v24.array(v24.string())),
-  /** Its [raft] priority. Agents up to 0.2.0 omit it, and do not support adoption either. */
-  priority: v24.optional(v24.number()),
+  needRestart: v24.array(v24.string()),
+  /** Its [raft] priority. */
+  priority: v24.number(),
   /** From its member list. */
   adoptedPrimary: v24.optional(v24.string()),
   /** Its agent has not polled MySQL yet. */
-  starting: v24.optional(v24.boolean(), false),
-  config: v24.optional(v24.object({
+  starting: v24.boolean(),
+  config: v24.object({
     /** "10.0.0.100/24"; empty without a virtual IP. */
     vip: v24.string(),
-    heartbeatMs: v24.number(),
-    electionMs: v24.number(),
-    /** Omitted without a virtual IP, and by versions up to 0.3.0. */
-    vipLeaseMs: v24.optional(v24.number()),
-    /** Empty for none. Omitted without a virtual IP, and by versions up to 0.7.0. */
+    /** The timing that it has in common with the other voters; see `commonTiming`. */
+    ...timingSchema.entries,
+    /** The timing of its own file. If absent, the agent does not adapt its timing. */
+    configured: v24.optional(timingSchema),
+    /** Empty for none. Omitted without a virtual IP. */
     readAddress: v24.optional(v24.string()),
     /** The agent's listen address if that is on loopback; otherwise empty. */
     listensLocally: v24.string(),
     /** The configuration file has changes that the agent does not use yet. */
     outdated: v24.boolean(),
-    hostName: v24.optional(v24.pipe(v24.string(), v24.maxLength(255)))
-  })),
+    hostName: v24.pipe(v24.string(), v24.maxLength(255))
+  }),
+  /** Absent on a witness, and while MySQL does not respond. */
   server: v24.optional(v24.object({
     uuid: v24.string(),
     serverId: v24.number(),
@@ -4930,7 +5105,7 @@ var introductionSchema = v24.object({
   }))
 });
 var admitParams = v24.object({
-  existing: v24.optional(v24.boolean(), false)
+  existing: v24.boolean()
 });
 var admissionSchema = v24.pipe(v24.object({
   host: v24.string(),
@@ -5070,7 +5245,7 @@ var jobPageSchema = v26.object({
   /** Number of the first line in `lines`, counted from 0 over the whole job. */
   from: count8,
   lines: v26.pipe(v26.array(text6), v26.maxLength(jobLinesMax)),
-  /** The numbers of the lines that only `xenon jobs follow` prints. Agents up to 0.8.0 mark none. */
+  /** The numbers of the lines that only `xenon jobs follow` prints. Absent if none. */
   details: v26.exactOptional(v26.pipe(v26.array(count8), v26.maxLength(jobLinesMax)))
 });
 var jobNumberSchema = v26.object({
@@ -5130,7 +5305,7 @@ var grantSchema = v27.object({
   })),
   members: v27.array(v27.string()),
   /** The issuer's clock, in milliseconds since 1970. */
-  date: v27.optional(v27.number())
+  date: v27.number()
 });
 
 // agent/schemas/mysql.ts
@@ -5222,25 +5397,25 @@ var campaignCauses = [
 var partsMax = 200;
 var charactersMax = 4e5;
 var text8 = v29.pipe(v29.string(), v29.maxLength(charactersMax));
-var number25 = v29.pipe(v29.number(), v29.finite());
+var number24 = v29.pipe(v29.number(), v29.finite());
 var baseFields = {
   cluster: text8,
-  term: number25,
+  term: number24,
   node: text8,
   at: text8,
-  revision: number25
+  revision: number24
 };
 var wonSchema = v29.object({
   kind: v29.literal("won"),
   ...baseFields,
   before: v29.nullable(v29.object({
     id: text8,
-    term: number25
+    term: number24
   })),
   stood: v29.picklist(campaignCauses),
   forced: v29.exactOptional(v29.boolean()),
-  silentMs: v29.nullable(number25),
-  downMs: v29.exactOptional(number25),
+  silentMs: v29.nullable(number24),
+  downMs: v29.exactOptional(number24),
   votes: v29.array(v29.object({
     node: text8,
     granted: text8,
@@ -5249,11 +5424,11 @@ var wonSchema = v29.object({
   steps: v29.array(v29.object({
     name: text8,
     sentence: text8,
-    ms: number25
+    ms: number24
   })),
-  openMs: v29.nullable(number25),
-  reachedMs: v29.exactOptional(v29.nullable(number25)),
-  announcedMs: v29.exactOptional(number25)
+  openMs: v29.nullable(number24),
+  reachedMs: v29.exactOptional(v29.nullable(number24)),
+  announcedMs: v29.exactOptional(number24)
 });
 var lostSchema = v29.object({
   kind: v29.literal("lost"),
@@ -5263,7 +5438,7 @@ var lostSchema = v29.object({
   })),
   sentence: text8,
   opened: v29.boolean(),
-  awayMs: v29.nullable(number25),
+  awayMs: v29.nullable(number24),
   givenUp: text8,
   wish: v29.nullable(text8),
   keptQuorum: v29.exactOptional(v29.boolean())
@@ -5329,8 +5504,8 @@ var value = v30.nullable(v30.union([
 ]));
 var historySchema = v30.object({
   parts: v30.pipe(v30.array(v30.unknown()), v30.readonly(), v30.transform((parts) => readRecords(parts))),
-  disturbances: v30.optional(disturbancesSchema, []),
-  events: v30.optional(eventsSchema, [])
+  disturbances: disturbancesSchema,
+  events: eventsSchema
 });
 var rewindsSchema = v30.object({
   taken: v30.array(rewindSchema)
@@ -5385,8 +5560,6 @@ var reloadedSchema = v30.object({
 var setParams = v30.object({
   key: v30.pipe(v30.string(), v30.maxLength(200)),
   value: v30.pipe(v30.string(), v30.maxLength(4096)),
-  /** The same value as the operator typed it, which versions up to 0.3.0 may not accept. */
-  typed: v30.optional(v30.pipe(v30.string(), v30.maxLength(4096))),
   write: v30.boolean()
 });
 var setSchema = v30.object({
@@ -5405,7 +5578,7 @@ var configureParams = v30.object({
 var configuredSchema = v30.object({
   /** The keys whose value or file differed. */
   changed: v30.array(text9),
-  /** In a check, those of them that had a value. */
+  /** Those of them that had a value; absent after a write. */
   replaced: v30.optional(v30.array(text9), []),
   /** Where each file is on that host, by its key. */
   paths: v30.record(v30.string(), text9)
@@ -6115,12 +6288,11 @@ var key = v31.array(v31.string());
 var state = v31.picklist(differenceStates);
 var natural = v31.pipe(v31.number(), v31.integer(), v31.minValue(0));
 var identitySchema = v31.object({
-  format: natural,
   version: v31.string(),
   /** The accounts that the agent uses, as `user@host`. */
   accounts: v31.array(v31.string()),
   /** The authentication plugins that are loaded. */
-  plugins: v31.exactOptional(v31.array(v31.string()))
+  plugins: v31.array(v31.string())
 });
 var readParams3 = v31.object({
   primary: identitySchema,
@@ -6159,8 +6331,7 @@ var reportSchema3 = v31.object({
   running: v31.boolean(),
   sameSeries: v31.boolean(),
   results: v31.array(v31.object({
-    /** A newer agent may know more kinds. */
-    kind: v31.string(),
+    kind,
     differences: v31.array(v31.object({
       key,
       state,
@@ -6175,7 +6346,7 @@ var reportSchema3 = v31.object({
   /** What differed before the primary or the server changed, in kinds not compared since. */
   earlier: v31.exactOptional(v31.array(v31.object({
     primary: v31.string(),
-    kind: v31.string(),
+    kind,
     state,
     objects: v31.string()
   })))
@@ -6229,7 +6400,7 @@ var variables = v32.record(v32.string(), v32.string());
 var revision = v32.pipe(v32.number(), v32.safeInteger(), v32.minValue(0));
 var readParams4 = v32.object({
   refresh: v32.optional(v32.boolean(), false),
-  /** A refresh also reports the values of these. Since 0.6.0. */
+  /** A refresh also reports the values of these. */
   names: v32.optional(v32.array(v32.string()))
 });
 var checkParams2 = v32.object({
@@ -6256,9 +6427,7 @@ var memberVariablesSchema = v32.object({
   /** Why a variable does not have its value. */
   problems: variables,
   /** Those of them whose value the server has undone, and does not try again. */
-  undone: v32.exactOptional(v32.array(v32.string())),
-  /** Absent from an agent that ignores `trial`. */
-  hasTrial: v32.exactOptional(v32.boolean())
+  undone: v32.exactOptional(v32.array(v32.string()))
 });
 var values = v32.object({
   running: v32.string(),
@@ -6471,7 +6640,6 @@ var methods = {
   })),
   "cluster.examine": read(none, proofSchema),
   "cluster.survey": read(none, renamed(failoverInventorySchema)),
-  // Not a parameter of cluster.add, because an older agent would ignore it and make the change.
   "cluster.planAdd": internal(addParams, renamed(addPlanSchema)),
   "cluster.add": admin(addParams, report),
   "cluster.addIdle": admin(nodesParams, report),
@@ -6535,8 +6703,6 @@ var methods = {
   "jobs.cancel": change(cancelParams, jobNumberSchema),
   "errant.report": read(reportParams2, reportSchema2),
   "errant.tables": read(tablesParams, tablesSchema),
-  "errant.checksum": inspect(checksumParams, checksumSchema),
-  "errant.unlock": inspect(none, none),
   "errant.commit": change(commitParams, commitSchema),
   "errant.clear": change(clearParams, reportSchema2),
   "verify.tables": inspect(...operations.tables),
@@ -6673,7 +6839,9 @@ var verdictNames = [
   "majority_silent",
   // Enough voters are reachable, but none is elected.
   "leader_missing",
-  "nobody_answers"
+  "nobody_answers",
+  // No primary is known, but a member whose version is too old may be one, or know one.
+  "member_too_old"
 ];
 var ratingLevels = [
   "ok",
@@ -6749,10 +6917,10 @@ var clusterSchema = v36.object({
     message: text10
   }))),
   outageIfPrimaryFails: v36.exactOptional(about("Present if no failover would restore writes, whatever the predicted downtime", v36.boolean())),
-  readOnly: v36.exactOptional(v36.nullable(v36.object({
+  readOnly: v36.nullable(v36.object({
     reason: text10,
     replacedBy: v36.exactOptional(text10)
-  }))),
+  })),
   upstream: v36.exactOptional(about("Present if the cluster is a standby", v36.object({
     ...upstreamStatusSchema.entries,
     replication: ratingSchema
@@ -6777,11 +6945,11 @@ var clusterSchema = v36.object({
   tls: about("Whether the agent that responded has TLS enabled", v36.boolean()),
   members: list3(v36.object({
     ...memberSchema2.entries,
-    health: v36.exactOptional(about("Absent before xenon 0.4.0", ratingSchema)),
-    replication: v36.exactOptional(about("Also absent for the primary", ratingSchema))
+    health: ratingSchema,
+    replication: v36.exactOptional(about("Absent for the primary", ratingSchema))
   })),
   warnings: list3(warningSchema),
-  problems: v36.exactOptional(about("As in xenon status: each once, the worst first", list3(problemSchema))),
+  problems: about("As in xenon status: each once, the worst first", list3(problemSchema)),
   jobs: about("The running jobs of all members", list3(jobSchema))
 });
 var whySchema = v36.object({
@@ -6909,7 +7077,8 @@ var rpcAnswerSchema = v36.variant("kind", [
     because: text10,
     reasons: v36.exactOptional(list3(text10)),
     denied: v36.exactOptional(v36.boolean()),
-    busy: v36.exactOptional(v36.boolean())
+    busy: v36.exactOptional(v36.boolean()),
+    otherVersion: v36.exactOptional(v36.boolean())
   }),
   v36.object({
     kind: v36.literal("silent"),
@@ -6948,6 +7117,11 @@ function encodeRelayed(result) {
     because: message2,
     busy: true
   };
+  if (isError(failed, "version")) return {
+    kind: "refused",
+    because: message2,
+    otherVersion: true
+  };
   const reasons2 = reasonsOf(failed);
   return {
     kind: "refused",
@@ -6982,6 +7156,7 @@ function decodeRelayed(body) {
       message: message2
     }
   };
+  if (body.otherVersion) return errorResult("version", message2);
   return errorResult(body.busy ? "busy" : "refused", message2, body.reasons);
 }
 
@@ -7167,7 +7342,8 @@ var routes = {
       node,
       method: v37.pipe(v37.string(), v37.maxLength(256)),
       params: v37.optional(v37.record(v37.string(), v37.unknown()), {}),
-      deadlineMs: v37.optional(v37.pipe(v37.number(), v37.minValue(1)), 3e4)
+      deadlineMs: v37.optional(v37.pipe(v37.number(), v37.minValue(1))),
+      version: v37.optional(v37.pipe(v37.string(), v37.maxLength(256)))
     }),
     result: rpcAnswerSchema
   }
@@ -7177,12 +7353,13 @@ function pathParameters({ path: path3 }) {
 }
 
 // agent/config/endpoint.ts
+import { isIPv4, isIPv6 } from "node:net";
 function parseEndpoint(text11) {
   const match = /^(?:\[([0-9a-f:.]+)\]|([^:[\]\s/@]+)):(\d{1,5})$/i.exec(text11);
   const host = match?.[1] ?? match?.[2];
   const port2 = Number(match?.[3]);
   if (host === void 0 || port2 < 1 || port2 > 65535) return null;
-  if (match?.[1] !== void 0) return host.includes(":") ? {
+  if (match?.[1] !== void 0) return isIpv6(host) ? {
     host,
     port: port2
   } : null;
@@ -7198,14 +7375,16 @@ function withPort(text11) {
 }
 function isLoopback(address2) {
   const plain = unmapped(address2);
-  return plain === "::1" || plain === "localhost" || /^127\.\d+\.\d+\.\d+$/.test(plain);
+  return plain === "::1" || plain === "localhost" || isIPv4(plain) && plain.startsWith("127.");
 }
 function unmapped(address2) {
   return address2.toLowerCase().replace(/^::ffff:(?=\d+\.)/, "");
 }
 function isIpv4(text11) {
-  const parts = text11.split(".");
-  return parts.length === 4 && parts.every((part2) => /^\d{1,3}$/.test(part2) && Number(part2) <= 255);
+  return isIPv4(text11);
+}
+function isIpv6(text11) {
+  return isIPv6(text11) && !text11.includes("%");
 }
 function isAddressOrName(host) {
   if (/^[\d.]+$/.test(host)) return isIpv4(host);
@@ -7389,8 +7568,12 @@ export {
   NotHttpError,
   HandshakeError,
   createHttpTransport,
+  worksBetweenVersions,
+  versionRefusal,
+  commonEnvelope,
   parseJson,
   isRecord,
+  RPC_VERSION,
   RPC_CALL_BYTES_MAX,
   RPC_ANSWER_BYTES_MAX,
   encodeCall,
@@ -7398,6 +7581,7 @@ export {
   encodeKeys,
   decodeNodeStatus,
   cacheLast,
+  errorResult,
   parseEndpoint,
   isLoopback,
   ApiError,
