@@ -29,7 +29,7 @@ export class Stage {
   polls = 0;
   searches = 0;
   leads = false;
-  state = memberState();
+  state = memberState({ members: [] });
   timing = { raft: {}, mysql: {} };
   startable = true;
   startError: Error | null = null;

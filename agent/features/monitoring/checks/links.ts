@@ -107,7 +107,9 @@ export class LinkWatch {
     const hasLoss = this.#logs.values().some((log) => log.hasLoss(now));
     if (!hasLoss) this.#retry = { at: -Infinity, attempts: 0 };
     if (isDisturbed && hasLoss) void this.#switchOverIfBetter(state);
-    const isDue = hasLoss || isDisturbed && now >= this.#nextRoundAt;
+    // Only further rounds end a member's warning, which may date from before this term.
+    const isReported = others.some((id) => carries(state.replies[id], "link_lossy"));
+    const isDue = hasLoss || isReported || isDisturbed && now >= this.#nextRoundAt;
     if (!isDue || this.#measuring !== null) return;
     this.#nextRoundAt = now + suspicionMs;
     void this.#measure();
