@@ -20,7 +20,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   sites: ["sites.ts", "A site switch beside a switchover, and a standby beside a plain replica"],
   switchover: [
     "switchover.ts",
-    "Downtime of switchovers beside 0.8.0, and with faults; needs root",
+    "Downtime of switchovers beside 0.9.0, and with faults; needs root",
   ],
   throughput: ["throughput.ts", "Write throughput beside Group Replication; needs sysbench"],
   undo: ["undo.ts", "Time and memory of xenon undo, and of the summary of backup find"],

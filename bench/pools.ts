@@ -1,7 +1,7 @@
 /**
  * Counts the errors that applications get in switchovers, with the pool settings of docs/clients.md
  * for SQLAlchemy, HikariCP, mysql2, Go and PDO. None retries. All run at once, and with xenon on both
- * routes: the virtual IP and HAProxy. The baselines are release 0.8.0, and Group Replication behind
+ * routes: the virtual IP and HAProxy. The baselines are release 0.9.0, and Group Replication behind
  * MySQL Router, which is downloaded from Debian. Needs root, HAProxy and Debian's drivers.
  *
  * Options: [--runs 20] [--only REGEXP] [--rate 20]
@@ -34,7 +34,7 @@ import { startGroup, startXenon, type System } from "./production/systems.ts";
 
 const systems: Readonly<Record<string, (stack: AsyncDisposableStack) => Promise<System>>> = {
   xenon: (stack) => startXenon({}, stack),
-  "0.8.0": async (stack) => startXenon({}, stack, { program: await programOfCommit("bccc52b9") }),
+  "0.9.0": async (stack) => startXenon({}, stack, { program: await programOfCommit("b725aba4") }),
   "Group Replication": (stack) => startGroup({}, stack),
 };
 

@@ -1,5 +1,5 @@
 /**
- * Write downtime of switchovers under the README's writers, in turns with release 0.8.0. Then this
+ * Write downtime of switchovers under the README's writers, in turns with release 0.9.0. Then this
  * build switches over with each of three faults: the other replica receives slowly, arping starts
  * 120 ms late, and a scheduled event has run. With the last, the writers connect for each write.
  * Needs root and an idle machine.
@@ -39,8 +39,8 @@ interface Scene {
 
 type Fault = (scene: Scene) => Promise<void>;
 
-const release = "0.8.0";
-const releaseCommit = "bccc52b9";
+const release = "0.9.0";
+const releaseCommit = "b725aba4";
 const targetMs = 500;
 /** One second of writes. */
 const writesAround = 200;

@@ -13,8 +13,8 @@ export function haveSameVersion(statuses: readonly Versioned[]): boolean {
 
 export function requireSameVersion(statuses: readonly Versioned[]): void {
   if (haveSameVersion(statuses)) return;
-  throw new Refusal("The members run different versions of xenon", {
-    next: "finish the upgrade",
+  throw new Refusal("The members run different versions of xenon: finish the upgrade", {
+    next: "repeat the command afterwards",
     details: statuses.map(({ id, agentVersion }) => `${id} runs ${agentVersion}`),
   });
 }

@@ -238,7 +238,7 @@ export const nodeStatusSchema = v.object({
   /** The status message. */
   sentence: text,
   /** The reasons behind the message, the outermost first. See `raft/model/reason.ts`. */
-  reasons: reasons,
+  reasons,
   /** `[raft] priority`. */
   priority: count,
   /** `[raft] zone`; empty for none. */
@@ -349,7 +349,7 @@ export const nodeStatusSchema = v.object({
    */
   promotion: name,
   /** The settings that `cluster xenon` lists. */
-  settings: settings,
+  settings,
 });
 
 /** @internal */
@@ -384,10 +384,7 @@ export type DecodedStatus =
   | { readonly kind: "decoded"; readonly status: NodeStatus }
   | { readonly kind: "refused"; readonly reason: string };
 
-/**
- * Unknown keys are dropped, so an older command can read a newer agent while the record's version
- * is 1.
- */
+/** Unknown keys are dropped, so a later release may add some. */
 export function decodeNodeStatus(value: unknown): DecodedStatus {
   const tooOld = tooOldVersionIn(value);
   if (tooOld !== null) return { kind: "refused", reason: describeTooOld("The agent", tooOld) };

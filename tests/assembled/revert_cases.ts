@@ -93,7 +93,7 @@ clusterTest(
   pair,
 );
 
-/** Gives the replica rows that the primary has lost unnoticed, as one with xenon 0.8.0 does. */
+/** Gives the replica rows that the primary has lost unnoticed. */
 function giveLostWrites({ primary, replica }: AssembledCluster): void {
   const { uuid, binaryLog } = primary.mysql.storage;
   const last = Number(lastOf(parse(gtidsOf(binaryLog)), uuid));

@@ -11,7 +11,7 @@ const rebuild = ["mysql", "rebuildme", "--force"];
 /** These delay the checkpoint, as the write load of a large server does. */
 const lateCheckpoint = ["innodb_idle_flush_pct=0", "innodb_adaptive_flushing=OFF"];
 
-// An agent of 0.5.0 accepts such a server as a donor, and the variable can change during a copy.
+// The agent refuses such a server as a donor, but the variable can change during a copy.
 Deno.test("a copy whose recovery stops early fails its verification", async () => {
   await using server = await LabServer.start(1, [
     "plugin-load-add=mysql_clone.so",

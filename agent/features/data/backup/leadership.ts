@@ -6,8 +6,7 @@ import { BackupScheduler, type SchedulerOptions } from "./scheduler.ts";
 import { callMs, type ServiceOptions } from "./service_options.ts";
 import { encodeSubmitParams } from "../../../schemas/jobs.ts";
 import type { DonorCandidate } from "../../../../backup/physical/donor.ts";
-import { callOrNull, callOrThrow, statusOrNull } from "../../peer_calls.ts";
-import { haveSameVersion } from "../../../operations/versions.ts";
+import { callOrNull, callOrThrow, hasMixedVersions } from "../../peer_calls.ts";
 
 interface LeadershipStart
   extends Pick<LeaderArchiveOptions, "settings" | "inherited" | "mayCreate"> {
@@ -47,10 +46,7 @@ export class Leadership {
         drill: schedule(config.repository.drillSchedule),
       }),
       members,
-      hasMixedVersions: async () => {
-        const statuses = (await members()).map(({ id }) => statusOrNull(peers, id, jobCallMs));
-        return !haveSameVersion((await Promise.all(statuses)).filter((status) => status !== null));
-      },
+      hasMixedVersions: () => hasMixedVersions({ peers, self: config.server.id }),
       previous,
       jobsOf: async (node) => {
         const call = { method: "jobs.list", params: {}, deadlineMs: jobCallMs } as const;

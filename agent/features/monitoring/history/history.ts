@@ -20,7 +20,7 @@ import {
 } from "../../../schemas/history.ts";
 import type { Context } from "../../context.ts";
 
-/** Raise it when older agents must not write the file. Files of this version must stay readable. */
+/** Raise it when the previous release must not write the file. Files of this version must stay readable. */
 const historyVersion = 1;
 /** Delays the write, because a promotion has more urgent disk work. */
 const saveAfterMs = 500;
