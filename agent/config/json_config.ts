@@ -76,11 +76,15 @@ export function convertSettings(json: unknown, keepsHooks = false): Work {
   return work;
 }
 
-/** Shorter heartbeats would shorten a lease that is counted in heartbeats. */
+/** Above this election timeout, the lease has room for two of radondb/xenon's heartbeats. */
+const formerElectionMs = 2550;
+
+/** Shorter heartbeats would shorten the leases, which are counted in heartbeats. */
 function hasOwnTiming({ settings }: Work): boolean {
+  const electionMs = electionMsOf(settings);
   return settings.has("raft.heartbeat-timeout") ||
     settings.has("raft.admit-defeat-hearbeat-count") ||
-    electionMsOf(settings) > standardTiming.electionMs;
+    electionMs > formerElectionMs && electionMs !== standardTiming.electionMs;
 }
 
 function electionMsOf(settings: Work["settings"]): number {

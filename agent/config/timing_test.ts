@@ -40,6 +40,7 @@ Deno.test("the other defaults suit the timing keys that a file sets", () => {
     [`raft.lease-timeout = 600`, [200, 3000, 600, 500, undefined]],
     [`${vip}lease = 1000`, [200, 3000, 2450, 500, 1000]],
     [json({ "heartbeat-timeout": 1000 }), [1000, 3000, 2450, 500, 2000]],
+    [json({ "election-timeout": 2800 }), [1000, 2800, 2250, 500, 2000]],
     [json({ "election-timeout": 10_000 }), [1000, 10_000, 9450, 500, 2000]],
     [json({ "admit-defeat-hearbeat-count": 5 }), [1000, 3000, 2450, 500, 2000]],
     [json({ "heartbeat-timeout": 100, "election-timeout": 1500 }), [100, 1500, 1000, 375, 1000]],

@@ -12,8 +12,8 @@ export type ServerOptions = ReadonlyMap<string, string | null>;
 export interface OptionFiles {
   /** One character for each byte, as mysqld reads it. Null for a file that is absent or ignored. */
   readonly text: (path: string) => string | null;
-  /** The entries of a directory; empty if it does not exist. */
-  readonly names: (directory: string) => readonly string[];
+  /** The entries of a directory; null if it does not exist. */
+  readonly names: (directory: string) => readonly string[] | null;
 }
 
 export interface ServerStart {
@@ -113,23 +113,25 @@ function readFile(path: string, reading: Reading): void {
     const [, token, place] = /^![\t-\r \xa0]*(include|includedir)[\t-\r \xa0]+(.+)$/s.exec(line) ??
       [];
     const header = /^\[([^\]]*)\]/.exec(line)?.[1];
-    if (place !== undefined) include(token === "includedir", decode(place), reading);
+    // Text before the first group, such as a byte order mark, is an error too.
+    let isError = false;
+    if (place !== undefined) isError = !include(token === "includedir", decode(place), reading);
     else if (header !== undefined) group = decode(trimEnd(header)).toLowerCase();
-    else if (group !== undefined && groups.has(group)) {
-      keepLine(line, `${path}:${index + 1}`, reading);
-    } else if (group === undefined && !line.startsWith("!") && depth > 0) {
-      // mysqld abandons an included file with text before its first group, such as a byte order mark.
-      return;
-    }
+    else if (line.startsWith("[")) isError = true;
+    else if (group === undefined) isError = !line.startsWith("!");
+    else if (groups.has(group)) keepLine(line, `${path}:${index + 1}`, reading);
+    // mysqld abandons an included file at its first error, and still starts.
+    if (isError && depth > 0) return;
   }
 }
 
-function include(isDirectory: boolean, place: string, reading: Reading): void {
+/** False for a missing directory. A missing file is no error. */
+function include(isDirectory: boolean, place: string, reading: Reading): boolean {
   const directory = place.replace(/\/+$/, "");
   if (isDirectory) reading.directories.push(directory);
-  for (const path of isDirectory ? filesIn(directory, reading.files) : [place]) {
-    readFile(path, { ...reading, depth: reading.depth + 1 });
-  }
+  const paths = isDirectory ? filesIn(directory, reading.files) : [place];
+  for (const path of paths ?? []) readFile(path, { ...reading, depth: reading.depth + 1 });
+  return paths !== undefined;
 }
 
 /** mysqld's spaces are those of Latin-1, whatever the file's encoding is. */
@@ -145,9 +147,9 @@ function decode(bytes: string): string {
   return Buffer.from(bytes, "latin1").toString();
 }
 
-function filesIn(directory: string, files: OptionFiles): readonly string[] {
-  const names = files.names(directory).filter((name) => name.endsWith(".cnf"));
-  return names.toSorted().map((name) => `${directory}/${name}`);
+function filesIn(directory: string, files: OptionFiles): readonly string[] | undefined {
+  const names = files.names(directory)?.filter((name) => name.endsWith(".cnf"));
+  return names?.toSorted().map((name) => `${directory}/${name}`);
 }
 
 function keepLine(line: string, location: string, { found, required }: Reading): void {

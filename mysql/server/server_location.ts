@@ -3,6 +3,7 @@
  * connection.
  */
 
+import { existsSync } from "node:fs";
 import {
   type OptionError,
   optionErrors,
@@ -161,5 +162,5 @@ export function readOptionFile(path: string): string | null {
 /** mysqld reports unreadable files itself when it starts. */
 const files: OptionFiles = {
   text: (path) => unlessInaccessible(() => readOptionFile(path)),
-  names: namesIn,
+  names: (directory) => existsSync(directory) ? namesIn(directory) : null,
 };

@@ -28,6 +28,12 @@ const cases: readonly Readonly<Record<string, string>>[] = [
     "d/y.cnf": "\xef\xbb\xbf[mysqld]\nD=1",
     "d/z.cnf": "port=1\n[mysqld]\nE=1",
   },
+  {
+    "my.cnf": "[mysqld]\n!includedir DIR/d/",
+    "d/a.cnf": "[mysqld]\nA=1\n!includedir DIR/missing\nB=1",
+    "d/b.cnf": "[mysqld]\nC=1\n[mysqld\nD=1",
+    "d/c.cnf": "[mysqld]\n!include DIR/missing.cnf\nE=1",
+  },
 ];
 
 async function compare(mysqld: string, files: Readonly<Record<string, string>>): Promise<void> {

@@ -59,9 +59,11 @@ export function openSites(context: SiteContext, jobs: () => Jobs, resources: Asy
   const methods = serve({
     "site.follow": (request) =>
       refusing(async () => {
-        if (request.site !== undefined) decodeSiteAccess(context, request.site);
+        // In stored access, an absent `cleartext` means true.
+        const site = request.site &&
+          JSON.stringify({ cleartext: false, ...decodeSiteAccess(context, request.site) });
         const sealed = seal(
-          JSON.stringify(request),
+          JSON.stringify({ ...request, site }),
           sealing(),
           randomBytes(SEAL_NONCE_BYTES),
         );

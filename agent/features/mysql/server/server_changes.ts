@@ -162,7 +162,7 @@ export async function readFiles(
 }
 
 function optionFiles(read: OptionFiles["text"]): OptionFiles {
-  return { text: read, names: (directory) => namesIn(directory) ?? [] };
+  return { text: read, names: namesIn };
 }
 
 /** The file with "line:path" in place of each value. */
