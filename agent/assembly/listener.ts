@@ -52,7 +52,7 @@ export async function listen(
     clusterId: () => node.state.durable.membership?.cluster ?? null,
     methods: withWaitingBackup(api.methods, {
       startedAt: new Date().toISOString(),
-      hasRepository: () => repositorySettings(config) !== null,
+      scheduler: () => repositorySettings(config) === null ? undefined : node.leader()?.leader,
     }),
     routes: [...api.routes, join.route(api.audit)],
     ...api.hooks,

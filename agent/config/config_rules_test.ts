@@ -71,3 +71,12 @@ Deno.test("a malformed address is refused with its key and value", () => {
     }
   }
 });
+
+Deno.test("a virtual IP must be a unicast address", () => {
+  const isRefused = (address: string) => {
+    const read = parseConfig(`[vip]\ninterface = "eth0"\naddress = "${address}"`);
+    return read.kind === "wrong" && read.problems.some(({ key }) => key === "vip.address");
+  };
+  assert.ok(["0.0.0.0", "255.255.255.255", "224.0.0.1", "::", "ff02::1"].every(isRefused));
+  assert.ok(!["10.0.0.255", "240.0.0.1", "fd00::1"].some(isRefused));
+});

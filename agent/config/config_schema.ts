@@ -23,7 +23,7 @@ import {
   text,
   toolSize,
 } from "./config_key.ts";
-import { isIpv4, isIpv6, isWildcard, parseEndpoint, withPort } from "./endpoint.ts";
+import { isIpv6, isUnicast, isWildcard, parseEndpoint, withPort } from "./endpoint.ts";
 import { standardTiming } from "./timing.ts";
 import { TLS_DIRECTORY, tlsFileNames, tlsModes } from "../schemas/tls.ts";
 import { lagMsMax } from "../schemas/verify.ts";
@@ -230,7 +230,7 @@ const replication = {
 
 function virtualAddress(name: string): Key<string> {
   return text(name, "", 'an IP address without a prefix, such as "192.168.0.11"')
-    .accepts((address) => address === "" || isIpv4(address) || isIpv6(address)).shared();
+    .accepts((address) => address === "" || isUnicast(address)).shared();
 }
 
 const vip = {

@@ -1,5 +1,5 @@
 /** Parses and formats `host:port` addresses. IPv6 hosts are written in brackets. */
-import { isIPv4, isIPv6 } from "node:net";
+import { BlockList, isIPv4, isIPv6 } from "node:net";
 import { formatAddress } from "../../lib/text.ts";
 
 export interface Endpoint {
@@ -44,6 +44,17 @@ export function isLoopback(address: string): boolean {
 /** Converts an IPv4-mapped address such as `::ffff:10.0.0.1` to `10.0.0.1`. */
 export function unmapped(address: string): string {
   return address.toLowerCase().replace(/^::ffff:(?=\d+\.)/, "");
+}
+
+/** An IP address that one interface can have. */
+export function isUnicast(text: string): boolean {
+  const others = new BlockList();
+  others.addSubnet("0.0.0.0", 8);
+  others.addSubnet("224.0.0.0", 4);
+  others.addAddress("255.255.255.255");
+  others.addAddress("::", "ipv6");
+  others.addSubnet("ff00::", 8, "ipv6");
+  return isIpv4(text) ? !others.check(text) : isIpv6(text) && !others.check(text, "ipv6");
 }
 
 export function isIpv4(text: string): boolean {

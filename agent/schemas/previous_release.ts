@@ -43,9 +43,10 @@ export function impliedRelayVersion(
  */
 export function withWaitingBackup(
   methods: RpcMethods,
-  { startedAt, hasRepository }: {
+  { startedAt, scheduler }: {
     readonly startedAt: string;
-    readonly hasRepository: () => boolean;
+    /** The leader, if the cluster has a repository. */
+    readonly scheduler: () => string | undefined;
   },
 ): RpcMethods {
   const waiting = {
@@ -63,8 +64,8 @@ export function withWaitingBackup(
     ...methods,
     async "jobs.list"(params, context) {
       const { jobs } = await methods["jobs.list"]?.(params, context) as { jobs: unknown[] };
-      const isOldAgent = context.from !== null && context.version === previousRelease;
-      return { jobs: isOldAgent && hasRepository() ? [waiting, ...jobs] : jobs };
+      const waits = context.version === previousRelease && context.from === scheduler();
+      return { jobs: waits ? [waiting, ...jobs] : jobs };
     },
   };
 }

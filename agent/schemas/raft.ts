@@ -178,7 +178,8 @@ const messageSchema = v.variant("kind", [
     epoch: count,
     unsettled: v.exactOptional(v.boolean()),
     reduced: v.exactOptional(v.literal(true)),
-    minAcknowledgements: count,
+    // Without a default, a leader would take an agent that is too old for a dead one, and resign.
+    minAcknowledgements: v.optional(count, membersMax),
     heard: v.exactOptional(text),
     resigned: v.exactOptional(v.object({ term: count, executed: v.exactOptional(text) })),
     refused: reason,

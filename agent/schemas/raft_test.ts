@@ -158,3 +158,10 @@ Deno.test("heartbeats and their replies carry the fields that the previous relea
   assert.equal(sent("heartbeat").reducible, true);
   assert.equal(sent("heartbeatReply").readOnly, true);
 });
+
+Deno.test("the heartbeat reply of an agent that is too old still confirms a lease", () => {
+  const message = messages.find(({ kind }) => kind === "heartbeatReply")!;
+  const encoded = encodeEnvelope({ cluster: "c", from: a, member: "m", to: a, message });
+  delete (encoded as { readonly message: Record<string, unknown> }).message.minAcknowledgements;
+  assert.equal(decodeEnvelope(encoded).kind, "decoded");
+});

@@ -62,7 +62,7 @@ async function readText(path: string): Promise<string | undefined> {
     return await unlessMissing(readUserText(path)) ?? undefined;
   } catch (error) {
     if (!(error instanceof TextFileError)) throw error;
-    throw new CommandError(error.message, { next: "check the path, or save the file as UTF-8" });
+    throw new CommandError(error.message, { next: "name a text file in UTF-8" });
   }
 }
 

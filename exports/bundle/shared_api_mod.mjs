@@ -7353,7 +7353,7 @@ function pathParameters({ path: path3 }) {
 }
 
 // agent/config/endpoint.ts
-import { isIPv4, isIPv6 } from "node:net";
+import { BlockList, isIPv4, isIPv6 } from "node:net";
 function parseEndpoint(text11) {
   const match = /^(?:\[([0-9a-f:.]+)\]|([^:[\]\s/@]+)):(\d{1,5})$/i.exec(text11);
   const host = match?.[1] ?? match?.[2];
