@@ -156,7 +156,7 @@ async function interruptSwitch({ east, west }: Sites): Promise<Cluster> {
   return east;
 }
 
-/** Makes the call of a promotion of `standby` to the other site, and nothing after it. */
+/** Makes the calls of a promotion of `standby` to the other site, and nothing after them. */
 async function demoteOnly(upstream: Cluster, standby: Cluster): Promise<void> {
   const old = await waitForLeader(upstream);
   const next = await waitForLeader(standby);
@@ -175,8 +175,12 @@ async function demoteOnly(upstream: Cluster, standby: Cluster): Promise<void> {
     transport: { mode: "REQUIRED", caFile: null } as const,
     site: await accessTo(next),
   };
-  const { cluster } = await next.waitForStatus(() => true);
-  await call(peers, old.id, { method: "site.demote", params: { cluster: cluster ?? "", follow } });
+  const cluster = (await next.waitForStatus(() => true)).cluster ?? "";
+  const { ticket } = await call(peers, old.id, {
+    method: "site.prepare",
+    params: { cluster, skip: "" },
+  });
+  await call(peers, old.id, { method: "site.demote", params: { cluster, follow, ticket } });
 }
 
 async function forceWithoutLoss({ east, west }: Sites): Promise<Cluster> {
