@@ -59,7 +59,7 @@ async function upgradeXenon({ members }: Site, operator: Operator): Promise<void
   const before = await mysqlPids(members);
   await upgrading(members, "xenon", async () => {
     for (const host of await primaryLast(members)) {
-      await operator.follow("upgrade.md", "Upgrade xenon", [host]);
+      await operator.follow("upgrade.md", "Upgrade host by host", [host]);
     }
   });
   assert.deepEqual(await mysqlPids(members), before);
