@@ -126,3 +126,39 @@ Deno.test("the core knows exactly the checks that block a promotion", () => {
   const declared = names.filter((name) => checks[name].election === "blocked");
   assert.deepEqual(promotionBlockers.toSorted(), declared.toSorted());
 });
+
+/** The checks that mean lost or different rows, and about which xenon can do nothing. */
+const onlyInforming: readonly CheckName[] = [
+  "archive_not_replayable",
+  "backup_partial",
+  "external_replica_ahead",
+  "objects_differ",
+  "old_site_writable",
+  "outsider_acknowledges",
+  "restore_drill_failed",
+  "setting_differs",
+  "start_unsafe",
+  "unsafe_engines",
+];
+
+Deno.test("no other check that means lost or different rows only informs", () => {
+  const informing = names.filter((name) =>
+    checks[name].rows !== "intact" && !checks[name].prevents
+  );
+  assert.deepEqual(informing.toSorted(), onlyInforming);
+});
+
+Deno.test("a check prevents what it declares", () => {
+  for (const name of names) {
+    for (const prevention of checks[name].prevents ?? []) {
+      if (typeof prevention !== "string") {
+        assert.ok(Deno.statSync(new URL(`../${prevention.test}`, import.meta.url)).isFile, name);
+        continue;
+      }
+      assert.notEqual(checks[name].election, "unreported", `no agent evaluates ${name}`);
+      if (prevention === "preference") {
+        assert.equal(elected([replicaWith(failedCheck(name, "")), healthy]), 1, name);
+      }
+    }
+  }
+});

@@ -9,7 +9,6 @@ const shownTraits: Partial<Record<Trait, string>> = {
   suspect: "last resort",
   unrouted: "last resort",
   preventsVote: "no vote",
-  preventsSwitchover: "no switchover",
 };
 
 const preconditions = {
@@ -20,7 +19,8 @@ const preconditions = {
 };
 
 Deno.test("the tables of checks in the manual are current", () => {
-  const head = "| Name | Severity | Elections | Meaning | Remedy |\n| - | - | - | - | - |\n";
+  const head = "| Name | Severity | Elections | Prevents | Meaning | Remedy |\n" +
+    "| - | - | - | - | - | - |\n";
   const tables = Object.entries(checksBySubject).map(([subject, declared]) =>
     `## ${subject}\n\n${head}${Object.entries<Check>(declared).map(tableRow).join("")}\n`
   );
@@ -49,10 +49,17 @@ function tableRow([name, check]: readonly [string, Check]): string {
     `\`${name}\``,
     severity,
     effects.join(", ") || "ignored",
+    prevented(check),
     `${title}. ${details}`,
     `${asSentence(remedy)} ${command?.needs ? preconditions[command.needs.kind] : ""}`,
   ];
   return `| ${cells.map((cell) => cell.trim().replaceAll("|", "\\|")).join(" | ")} |\n`;
+}
+
+function prevented({ rows, prevents, unprevented }: Check): string {
+  const actions = prevents?.map((one) => typeof one === "string" ? one : one.action).join(", ");
+  if (rows === "intact") return actions ?? "";
+  return `${actions ?? `nothing, because ${unprevented}`} (${rows} rows)`;
 }
 
 function asSentence(remedy: string): string {

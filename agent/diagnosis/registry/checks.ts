@@ -4,7 +4,7 @@
  */
 import type { Severity } from "../../schemas/checks.ts";
 import { dataChecks } from "./data_checks.ts";
-import type { Check, ElectionEffect, Trait } from "./declaration.ts";
+import type { Action, Check, ElectionEffect, Trait } from "./declaration.ts";
 import { hostChecks } from "./host_checks.ts";
 import { loginChecks } from "./login_checks.ts";
 import { replicationChecks } from "./replication_checks.ts";
@@ -48,4 +48,9 @@ export function electionEffectOf(name: string): ElectionEffect {
 /** A predicate for findings, health warnings and advice. */
 export function withTrait(trait: Trait): (finding: Named) => boolean {
   return ({ name }) => checkOf(name)?.traits?.includes(trait) ?? false;
+}
+
+/** A predicate for the findings that forbid this action. */
+export function preventing(action: Action): (finding: Named) => boolean {
+  return ({ name }) => checkOf(name)?.prevents?.includes(action) ?? false;
 }

@@ -1,5 +1,5 @@
 /** What a member's findings mean for elections and switchovers, by their declarations. */
-import { type CheckName, electionEffectOf, type Named, withTrait } from "./checks.ts";
+import { type CheckName, electionEffectOf, type Named, preventing, withTrait } from "./checks.ts";
 import type { Finding } from "./finding.ts";
 import type { Policy } from "../../../raft/election/priority.ts";
 
@@ -34,5 +34,5 @@ export function promotionBlocker<T extends Named>(findings: readonly T[]): T | u
 }
 
 export function switchoverBlocker<T extends Named>(findings: readonly T[]): T | undefined {
-  return promotionBlocker(findings) ?? findings.find(withTrait("preventsSwitchover"));
+  return promotionBlocker(findings) ?? findings.find(preventing("switchover"));
 }

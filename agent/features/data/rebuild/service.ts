@@ -16,7 +16,7 @@ import { RpcError } from "../../../schemas/rpc.ts";
 import { checkPages } from "../../../../backup/physical/pages.ts";
 import { rebuildServer } from "../../../../backup/rebuild/rebuild.ts";
 import { parseEndpoint } from "../../../config/endpoint.ts";
-import { withTrait } from "../../../diagnosis/registry/checks.ts";
+import { preventing } from "../../../diagnosis/registry/checks.ts";
 import { named } from "../../../diagnosis/registry/problems.ts";
 
 /** The data directory of the distribution packages, and the configuration's default. */
@@ -74,7 +74,7 @@ export function startRejoin(context: AgentContext, jobs: Jobs): () => void {
         // An operator may be rescuing data from a held or delayed replica.
         // On a standby, the leader usually gets the extra transactions from the upstream.
         onlyCopy: status?.upstream !== undefined ||
-          (status?.warnings ?? []).some(withTrait("hasOwnData")) ||
+          (status?.warnings ?? []).some(preventing("rebuild")) ||
           (status?.ineligible?.reasons ?? []).some(named("replication_held", "replica_delayed")),
       };
     },
