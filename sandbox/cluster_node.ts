@@ -5,6 +5,7 @@
 import { existsSync } from "node:fs";
 import { formatEndpoint } from "../agent/config/endpoint.ts";
 import { readSecretFile } from "../agent/credentials/secrets.ts";
+import { endWatchers } from "../agent/features/cluster/watcher/shell.ts";
 import { createPeers } from "../agent/transport/rpc/peers.ts";
 import type { ReleasedStatus } from "../agent/schemas/status.ts";
 import {
@@ -372,8 +373,15 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
     }
   }
 
+  /** Kills the agent's watcher. A running agent starts another after some seconds. */
+  killWatcher(): void {
+    // Without the directory, a watcher exits by itself.
+    if (existsSync(this.stateDirectory)) endWatchers(this.stateDirectory);
+  }
+
   /** Kills the agent and the server, whatever their state, and waits until both have exited. */
   async kill(): Promise<void> {
+    this.killWatcher();
     await this.stopAgent("SIGKILL");
     if (this.#sandbox) await killSandbox(this.#sandbox);
   }

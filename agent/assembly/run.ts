@@ -46,6 +46,7 @@ import { listen } from "./listener.ts";
 import { reportTo } from "../host/service_status.ts";
 import type { Logger } from "../features/process/log/logger.ts";
 import { readUserText } from "../../lib/text_file.ts";
+import { WatcherShell } from "../features/cluster/watcher/shell.ts";
 
 const closeMs = 200;
 
@@ -56,10 +57,13 @@ export interface Start {
   /** The xenon version. */
   readonly version: string;
   readonly hookAccess: VipAccess | null;
+  /** The command line that starts xenon. */
+  readonly program: readonly string[];
 }
 
 /** Returns exit code 0 after a stop signal. Rejects if the agent cannot start or continue. */
-export async function runProcess({ found, read, version, hookAccess }: Start): Promise<number> {
+export async function runProcess(start: Start): Promise<number> {
+  const { found, read, version, hookAccess, program } = start;
   raisePriority();
   const { path, paths } = found;
   const config = new RunningConfig(read);
@@ -71,6 +75,7 @@ export async function runProcess({ found, read, version, hookAccess }: Start): P
   let node: Node | null = null;
   const ring = await openRing(config);
   using logger = openAgentLog(config, { node: () => node, ring });
+  using watcher = new WatcherShell({ config, clock, log: logger, found, program });
   await logWarnings({ found, read }, logger, [
     ...secretWarnings(config, loaded),
     ...commands.warnings,
@@ -90,7 +95,10 @@ export async function runProcess({ found, read, version, hookAccess }: Start): P
     const services = await openServices({ ...base, ...live, security, hookAccess }, resources);
     const { jobRunner: jobs, backups, release, location } = services;
     const guess = checkGuess(services.self, found);
-    node = new Node(services, guess.accepts);
+    node = new Node(services, (state) => {
+      watcher.update(state.role === "leader" || state.role === "fencing");
+      return guess.accepts(state);
+    });
     // Jobs must stop before their connections are closed.
     resources.defer(() => jobs.stop());
     const reload = new Reload({ path, config, secrets, security, logger });

@@ -2,6 +2,7 @@
  * Prevents two agents from sharing a state directory. The lock is an flock(2), so the kernel
  * releases it however the process ends.
  */
+import { readIfPossible } from "../../lib/files.ts";
 import { messageOf } from "../../lib/text.ts";
 
 export interface DirectoryLock {
@@ -16,7 +17,7 @@ export async function lockStateDirectory(directory: string): Promise<DirectoryLo
   const file = await openLock(directory, path);
   if (!await file.tryLock(true)) {
     file.close();
-    const holder = (await Deno.readTextFile(path)).trim() || "unknown";
+    const holder = readHolder(directory) || "unknown";
     const quoted = JSON.stringify(directory);
     throw new Error(
       `An agent is already running here (pid ${holder}), with its state in ${quoted}: ` +
@@ -30,6 +31,11 @@ export async function lockStateDirectory(directory: string): Promise<DirectoryLo
     // The agent starts on a full or read-only disk too, in order to report it.
   }
   return { path, [Symbol.dispose]: () => file.close() };
+}
+
+/** The pid of the last process that took the lock. To test the lock itself would keep a new agent out. */
+export function readHolder(directory: string): string {
+  return readIfPossible(`${directory}/agent.lock`)?.trim() ?? "";
 }
 
 async function openLock(directory: string, path: string): Promise<Deno.FsFile> {

@@ -7,7 +7,7 @@ import { InvariantError } from "../../raft/model/invariant.ts";
 import { CommandError } from "../exit.ts";
 import type { Environment, FoundConfig } from "../ports.ts";
 import { readDetailedConfig } from "../lookup.ts";
-import { adviseForHost } from "./environment.ts";
+import { adviseForHost, selfCommand } from "./environment.ts";
 
 /** Runs the agent, which logs by itself, and returns the exit code. */
 export async function runAgent(given: FoundConfig, env: Environment): Promise<number> {
@@ -21,7 +21,8 @@ export async function runAgent(given: FoundConfig, env: Environment): Promise<nu
   adviseForHost(found.path, config);
   try {
     if (found.paths?.problem) throw new Error(found.paths.problem);
-    return await runProcess({ found, read, version: env.version, hookAccess });
+    const program = selfCommand(env.executable);
+    return await runProcess({ found, read, version: env.version, hookAccess, program });
   } catch (error) {
     if (error instanceof InvariantError) throw error;
     const commands = [

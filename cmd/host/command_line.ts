@@ -19,6 +19,9 @@ export async function runCommandLine(args: readonly string[], version: string): 
   if (args[0] === "__backup-worker") {
     return await (await import("../../agent/features/data/backup/worker_main.ts")).runWorker();
   }
+  if (args[0] === "__watcher") {
+    return await (await import("../../agent/features/cluster/watcher/watcher.ts")).runWatcher();
+  }
   if (args[0] === "__before-removal") {
     return await (await import("./removal.ts")).prepareRemoval(createEnvironment(version));
   }
@@ -35,7 +38,7 @@ export async function runCommandLine(args: readonly string[], version: string): 
       runAgent: async (found, env) => await (await import("./agent.ts")).runAgent(found, env),
       takeStacks: async (found) => (await import("./stacks.ts")).takeServerStacks(found),
       fenceWithoutAgent: async (found, pid, leftMs) =>
-        (await import("../../agent/features/cluster/failover/fence_without_agent.ts"))
+        (await import("../../agent/features/cluster/watcher/fence_without_agent.ts"))
           .fenceWithoutAgent(
             readConfig(found),
             pid,

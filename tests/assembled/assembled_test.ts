@@ -25,6 +25,7 @@ import "./switchover_cases.ts";
 import "./thread_cases.ts";
 import "./variable_cases.ts";
 import "./version_cases.ts";
+import "./watcher_cases.ts";
 import "./witness_cases.ts";
 import "./zone_cases.ts";
 

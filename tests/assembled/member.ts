@@ -12,6 +12,7 @@ import { backupWorker } from "../fakes/hosts/backup_worker.ts";
 import { FakeHost } from "../fakes/hosts/host.ts";
 import type { FakeNetwork } from "../fakes/hosts/network.ts";
 import type { FakeProcess } from "../fakes/hosts/process.ts";
+import { watcherShell } from "../fakes/hosts/watcher_shell.ts";
 import { send } from "../fakes/hosts/http.ts";
 import { FakeInstallation, mysqlPort } from "../fakes/mysqld/installation.ts";
 import { waitFor } from "./wait.ts";
@@ -41,6 +42,7 @@ export class Member extends AgentClient {
       args[0] === "__backup-worker"
         ? backupWorker(args, process)
         : runCommandLine(args, this.version);
+    host.programs.sh = watcherShell;
     this.host = host;
     this.mysql = new FakeInstallation(host, number);
     this.mysql.storage.accounts.apply(`ALTER USER 'root'@'localhost' IDENTIFIED BY '${password}'`);

@@ -36,6 +36,7 @@ import { SimFencer, SqlFence } from "./fence.ts";
 import { fenceMs } from "./kills.ts";
 import { Rewinder } from "./rewind.ts";
 import { Watch } from "./watch.ts";
+import { startWatcher } from "./watcher.ts";
 import { AgentGone, Work, type WorkEnds } from "./work.ts";
 
 const pollMs = 100;
@@ -77,6 +78,7 @@ export class SimAgent {
   /** The term for which this agent promoted its server, until the fence. */
   #leads: number | null = null;
   #clockOffset: number;
+  #endWatcher = () => {};
 
   constructor(index: number, world: Environment, disk: Durable) {
     this.index = index;
@@ -139,6 +141,7 @@ export class SimAgent {
   /** Starts a new process from the state on disk, or continues with the given step. */
   boot(restored?: Step): void {
     const { clock, core, config, random } = this.#environment;
+    this.#endWatcher();
     this.run++;
     this.alive = true;
     this.pausedUntil = 0;
@@ -234,6 +237,14 @@ export class SimAgent {
     this.#watch.forget();
     this.#leads = null;
     this.run++;
+    // On every second host the watcher dies too, because only a shutdown may depend on it.
+    if (this.index % 2 === 1) return;
+    this.#endWatcher = startWatcher({
+      config: this.#environment.config,
+      disk: this.disk,
+      site: { ...this.#site(), at() {} },
+      date: () => this.localNow() + this.dateOffset,
+    });
   }
 
   pause(forMs: number): void {

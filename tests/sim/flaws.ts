@@ -105,6 +105,10 @@ export interface Flaws {
   readonly adoptsUnprotected?: boolean;
   /** A primary with too few replicas opens no guard sessions. */
   readonly shutdownUnguarded?: boolean;
+  /** No watcher outlives an agent. */
+  readonly agentUnwatched?: boolean;
+  /** A watcher does not wait for the agent's restart. */
+  readonly watcherFencesAtOnce?: boolean;
   /** super_read_only is turned off for the term marker in a read-only cluster too. */
   readonly markerAdmitsSuper?: boolean;
   /** A standby keeps its relay log when the upstream's term changes. */

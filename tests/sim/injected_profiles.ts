@@ -226,6 +226,18 @@ const bugs: readonly ProfileBug[] = [
     foundBy: lostWrite,
   },
   {
+    name: "nothing guards a primary whose agent has died",
+    profile: "shutdownWithoutAgent",
+    flaws: { agentUnwatched: true },
+    foundBy: lostWrite,
+  },
+  {
+    name: "the watcher fences a primary whose agent restarts",
+    profile: "agentRestart",
+    flaws: { watcherFencesAtOnce: true },
+    foundBy: ["primaryStays"],
+  },
+  {
     name: "a new primary ignores the read-only state",
     profile: "readOnly",
     core: onEffect(

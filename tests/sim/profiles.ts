@@ -398,6 +398,25 @@ export const profiles = {
     ];
   }),
 
+  /** A primary is shut down at some time after its agent has died. */
+  shutdownWithoutAgent: {
+    ...scripted((random) => {
+      const at = random.between(4500, 18_000);
+      return [
+        ...on([a], "agentCrash", [4000, 20_000]),
+        ...on([a], "serverShutdown", [at]),
+        ...on([a], "powerLoss", [at + 1500, 20_000]),
+      ];
+    }),
+    faultsEndMs: 20_000,
+  },
+
+  /** The primary's agent is restarted after its watcher has begun to poll. */
+  agentRestart: {
+    ...scripted((random) => on([a], "agentCrash", [6000, random.between(6400, 6600)])),
+    stableFromMs: 6000,
+  },
+
   readOnly: { ...mixed(["takeover", "restart", "serverCrash", "isolate"]), extend: changeAccess },
   /** The primary is cut off while it stops writes. */
   readOnlyIsolated: {

@@ -141,8 +141,12 @@ function outputStream(name: "stdout" | "stderr") {
 
 function childOf(child: FakeProcess) {
   const parent = currentProcess();
+  const closeInput = () => child.stdin.close();
+  parent.atExit.add(closeInput);
+  child.atExit.add(() => parent.atExit.delete(closeInput));
   return {
     pid: child.pid,
+    unref() {},
     status: new Promise((resolve) =>
       child.exitCode.then((code) => parent.run(() => resolve({ code, signal: null })))
     ),

@@ -88,6 +88,7 @@ const steps: Steps = {
   },
 
   async "a deposed primary commits without semi-sync"({ cluster, primary, advised }) {
+    primary.killWatcher();
     await primary.stopAgent("SIGKILL");
     await cluster.waitForPrimary({ except: primary });
     await primary.sql(await semiSync(primary, "OFF"), "INSERT shop.t (id) VALUES (1000000)");

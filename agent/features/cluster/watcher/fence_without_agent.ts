@@ -11,7 +11,8 @@ import { isManaged, isReadOnly } from "../../../../raft/model/state.ts";
 import type { Config } from "../../../config/config_shape.ts";
 import { openServer, readServerLocation, serverPort } from "../../mysql/server/server.ts";
 import { readAgentLogin, readStored, waitingCommits } from "../../mysql/server/database.ts";
-import { Fencer } from "./fencer.ts";
+import { endWatchers } from "./shell.ts";
+import { Fencer } from "../failover/fencer.ts";
 
 const deadlineMs = 5_000;
 
@@ -35,6 +36,8 @@ export async function fenceWithoutAgent(
   if (identity === null || !isBelow(identity.pid, pid)) {
     return `Nothing to do: process ${pid} is not the server of this agent`;
   }
+  // It could miss this fence, and then kill the server for its shutdown.
+  endWatchers(config.raft.stateDirectory);
   const endpoint = await readAgentLogin(config);
   await using sessions = new Sessions({ endpoint, connectMs: deadlineMs });
   const waiting = waitingCommits(config, durable);
