@@ -79,6 +79,7 @@ export class Node implements RunningNode {
     using _links = this.#parts.links.start();
     using _stateDirectory = this.#parts.stateDirectory.start();
     using _safeStart = this.#services.protocol.witness ? null : this.#parts.safeStart.start();
+    using _relayLog = this.#services.protocol.witness ? null : this.#parts.relayLogSync.start();
     operations.start();
     this.#parts.standby.start();
     try {

@@ -38,6 +38,7 @@ import { HealthProbes } from "../features/monitoring/checks/probes.ts";
 import { type Cooldown, cooldownOf, keepsLossyPrimary } from "../features/mysql/watch/cooldown.ts";
 import type { LeaderEnd } from "../features/mysql/watch/view.ts";
 import { SafeStart } from "../features/mysql/start/safe_start.ts";
+import { RelayLogSync } from "../features/mysql/watch/relay_log_sync.ts";
 import { Watch } from "../features/mysql/watch/watch.ts";
 import { DowntimeEstimator } from "../features/monitoring/status/downtime.ts";
 import { ApplierSizing } from "../features/cluster/failover/applier_sizing.ts";
@@ -85,6 +86,7 @@ export class NodeParts {
   readonly errants: ErrantReconciler;
   readonly safeStart: SafeStart;
   readonly watch: Watch;
+  readonly relayLogSync: RelayLogSync;
   readonly health: Health;
   readonly stateDirectory: StateDirectoryCheck;
   readonly suspicion: SuspicionTracker;
@@ -133,6 +135,7 @@ export class NodeParts {
     this.errants = new ErrantReconciler({ ...context, beforeSkip });
     this.safeStart = new SafeStart(context);
     this.watch = this.#createWatch(node);
+    this.relayLogSync = new RelayLogSync(context);
     this.health = new Health(context);
     this.readerWarnings = new ReaderWarnings(context);
     this.readerWarnings.report();

@@ -87,3 +87,11 @@ clusterTest("a forced failover says that it makes an idle member a voter", async
   await idle.restartAgent();
   await replica.xenon(`cluster add ${idle.id} --wait`);
 });
+
+clusterTest("relay_log_unsynced", async ({ replica, advised }) => {
+  // Root may open every file, so a link to itself stands for one that is closed to the agent.
+  const path = `${replica.mysql.storage.directory}/relay.000001`;
+  Deno.symlinkSync(path, path);
+  assert.match((await advised(replica, "relay_log_unsynced")).message, /relay\.000001/);
+  Deno.removeSync(path);
+});

@@ -70,7 +70,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     max_join_size net_write_timeout offline_mode performance_schema_session_connect_attrs_size pid_file port read_only
     innodb_read_only innodb_buffer_pool_size innodb_buffer_pool_instances innodb_data_home_dir
     innodb_buffer_pool_dump_now innodb_buffer_pool_load_now innodb_io_capacity path
-    relay_log_basename relay_log_recovery log_slave_updates slave_net_timeout server_id server_uuid skip_networking socket sql_big_selects
+    relay_log_basename relay_log_index relay_log_recovery log_slave_updates slave_net_timeout server_id server_uuid skip_networking socket sql_big_selects
     sql_log_bin sql_mode sql_select_limit super_read_only sync_binlog sync_relay_log version_comment
     binlog_error_action innodb_log_checksums innodb_force_recovery
     binlog_group_commit_sync_delay wait_timeout character_set_results sql_auto_is_null lc_messages

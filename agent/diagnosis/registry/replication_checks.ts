@@ -122,6 +122,14 @@ export const replicationChecks = {
     election: "avoided",
     remedy: "restore the default of that setting",
   },
+  relay_log_unsynced: {
+    severity: "warning",
+    title: "The agent cannot sync the relay log",
+    details: "See [Hosts that share power](../requirements.md#hosts-that-share-power).",
+    rows: "intact",
+    election: "ignored",
+    remedy: "let the agent's user read the relay log, its index and their directories",
+  },
   semi_sync_missing: {
     severity: "error",
     title: "A semi-sync plugin is missing",

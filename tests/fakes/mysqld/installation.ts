@@ -91,6 +91,7 @@ export class FakeInstallation {
       log_bin_basename: `${storage.directory}/binlog`,
       log_bin_index: `${storage.directory}/binlog.index`,
       relay_log_basename: `${storage.directory}/relay`,
+      relay_log_index: `${storage.directory}/relay.index`,
     }));
     const server = this.server = new FakeServer(
       process,

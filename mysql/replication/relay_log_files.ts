@@ -1,0 +1,81 @@
+/** Makes what a server has written to its relay log durable, without its help. */
+import { dirname } from "node:path";
+import { unlessMissing } from "../../lib/files.ts";
+import { listLogFiles } from "../binary_log/files.ts";
+import { isLaterLog } from "../binary_log/log_file.ts";
+
+/** At the first sync, and after a reset. The kernel has had time to write older files. */
+const recentFiles = 4;
+
+export class RelayLogFiles {
+  readonly #base: string;
+  readonly #index: string;
+  /** The newest file, and its state before the last sync that succeeded. */
+  #synced: { readonly path: string; readonly state: FileState } | null = null;
+
+  /** Takes relay_log_basename and relay_log_index. */
+  constructor(base: string, index: string) {
+    this.#base = base;
+    this.#index = index;
+  }
+
+  /** Returns the synced paths. Without a change, it only reads the attributes of two files. */
+  async sync(): Promise<readonly string[]> {
+    const { paths, state } = await this.#findChanges();
+    const newest = paths.at(-1);
+    if (newest === undefined || state === null) return [];
+    // MySQL writes to a new file only after it has renamed the index, and syncs no directory for that.
+    const listing = this.#index === "" ? [] : [this.#index, dirname(this.#index)];
+    const others = [...new Set([dirname(this.#base), ...listing])];
+    const syncFiles = async () => {
+      for (const path of paths) await syncPath(path);
+    };
+    // All calls must end before the next begin, because a stalled disk blocks a thread for each.
+    for (const result of await Promise.allSettled([syncFiles(), ...others.map(syncPath)])) {
+      if (result.status === "rejected") throw result.reason;
+    }
+    this.#synced = { path: newest, state };
+    return [...paths, ...others];
+  }
+
+  /** The files to sync, oldest first, and the state of the last. */
+  async #findChanges(): Promise<{ paths: readonly string[]; state: FileState | null }> {
+    const synced = this.#synced;
+    if (synced !== null) {
+      const [state, next] = await Promise.all([synced.path, nextOf(synced.path)].map(stateOf));
+      if (state?.file === synced.state.file && next === null) {
+        return { paths: state.content === synced.state.content ? [] : [synced.path], state };
+      }
+    }
+    // The directory may have thousands of schemas, so it is listed only after a rotation or a reset.
+    const paths = (await listLogFiles(this.#base)).filter((path, index, all) =>
+      index >= all.length - recentFiles || synced !== null && !isLaterLog(synced.path, path)
+    );
+    const newest = paths.at(-1);
+    return { paths, state: newest === undefined ? null : await stateOf(newest) };
+  }
+}
+
+interface FileState {
+  /** A reset can create a file with the same name and inode number. */
+  readonly file: string;
+  readonly content: string;
+}
+
+async function stateOf(path: string): Promise<FileState | null> {
+  const info = await unlessMissing(Deno.stat(path));
+  return info && {
+    file: `${info.ino} ${info.birthtime?.getTime()}`,
+    content: `${info.size} ${info.mtime?.getTime()}`,
+  };
+}
+
+function nextOf(path: string): string {
+  return path.replace(/\d+$/, (number) => String(Number(number) + 1).padStart(number.length, "0"));
+}
+
+/** The applier deletes the files that it has applied. */
+async function syncPath(path: string): Promise<void> {
+  using file = await unlessMissing(Deno.open(path));
+  await file?.syncData();
+}
