@@ -33,11 +33,6 @@ import type {
   Round,
 } from "./database_types.ts";
 import type { ServerFacts } from "./facts/facts.ts";
-import {
-  busySessionIds,
-  type ClientSessions,
-  listClientSessions,
-} from "./operations/client_sessions.ts";
 import { closeRejectedWriters, type DrainParts } from "./operations/drain.ts";
 import type { Session } from "./plans/plan_fence.ts";
 import { FenceRun } from "./operations/fence.ts";
@@ -332,16 +327,6 @@ export class MysqlDatabase implements AsyncDisposable {
     // The query reads the history of every session, so it waits until a large pool is closed.
     if (this.#maintenance.hasSessionsToClose) return [];
     return await closeRejectedWriters(await this.#diagnosticParts());
-  }
-
-  /** The TCP sessions from the hosts that `isRemote` accepts; null if none is an application's. */
-  async clientSessions(isRemote: (host: string) => boolean): Promise<ClientSessions | null> {
-    return await listClientSessions(await this.#diagnosticParts(), isRemote);
-  }
-
-  /** The IDs of the sessions that a drain waits for. */
-  async busySessions(): Promise<ReadonlySet<number>> {
-    return await busySessionIds(await this.#diagnosticParts());
   }
 
   /**

@@ -48,16 +48,6 @@ export interface Drain {
   readonly timeoutMs: number;
   /** Resolves when no new connections arrive. */
   readonly holdConnections: () => Promise<void>;
-  /** Holds the pings of connection pools. No method rejects. */
-  readonly pings?: {
-    /** Resolves when pools begin no more requests, or after `limitMs`. */
-    begin(limitMs: number): Promise<void>;
-    /** The time that a transaction may have lost because its ping was held; 0 if none has. */
-    delayMs(): Promise<number>;
-    release(): Promise<void>;
-    /** Those of the `open` sessions that must be closed, so that a pool stops waiting for a ping. */
-    sessionsToClose(open: ReadonlySet<number>): Promise<ReadonlySet<number>>;
-  };
   /** Called when writes stop. */
   readonly onReadOnly: () => void;
   /**
@@ -68,7 +58,7 @@ export interface Drain {
 }
 
 /** What decides when the idle sessions are closed that a demotion has left open. */
-export type AfterDrain = Pick<Drain, "pings" | "socketsCleared">;
+export type AfterDrain = Pick<Drain, "socketsCleared">;
 
 export type PollResult = SuccessfulPoll | FailedPoll;
 

@@ -96,7 +96,6 @@ export class Node implements RunningNode {
       healthChecks.stop();
       watch.stop();
       leaderProbe.stop();
-      await this.#parts.pings.release();
     }
   }
 

@@ -8,7 +8,6 @@ import { AdoptionSteps } from "../features/cluster/adoption/steps.ts";
 import { MisdirectedWriters } from "../features/routing/clients/misdirected_writers.ts";
 import { DuplicateAddress } from "../features/routing/vip/duplicate_address.ts";
 import { ClientReach } from "../features/routing/clients/reach.ts";
-import { PingHold } from "../features/routing/clients/ping_hold.ts";
 import { addressOf, isFromOwnHost } from "../host/own_address.ts";
 import { Traffic } from "../features/routing/clients/traffic.ts";
 import { ErrantReconciler } from "../features/data/errant/reconciler.ts";
@@ -75,7 +74,6 @@ export class NodeParts {
   readonly counters = new Counters();
   readonly downtime = new DowntimeEstimator();
   readonly traffic: Traffic;
-  readonly pings: PingHold;
   readonly contacts: MemberContacts;
   readonly reach: ClientReach;
   readonly lag: MemberLag;
@@ -117,7 +115,6 @@ export class NodeParts {
     const managed = () => isManaged(this.loop.state.durable);
     this.contacts = new MemberContacts(context);
     this.traffic = new Traffic(context.clock);
-    this.pings = new PingHold({ ...context, vip: context.config.vip });
     const isLocal = (remote: string) => isFromOwnHost(remote, context.config.server.endpoint.host);
     this.reach = new ClientReach({ ...context, isLocal });
     this.lag = new MemberLag(context);
@@ -163,7 +160,6 @@ export class NodeParts {
       checks,
       reads,
       traffic,
-      pings: this.pings,
       watch,
       historyRecorder: services.history.historyRecorder,
       errants: errants.tracker,

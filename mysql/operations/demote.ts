@@ -295,27 +295,13 @@ async function drain(draining: DrainParts, parts: DemoteParts): Promise<void> {
   await drain.holdConnections();
   const recorded = await recordsTransactions(draining);
   await awaitTransactions(draining, time, { which: "current", recorded });
-  // Pings are held only if performance_schema records transactions. Otherwise a ping within an open
-  // transaction could not be recognized and released.
-  const pings = recorded ? drain.pings : undefined;
-  await pings?.begin(Math.max(time.leftMs, lastMs / 2));
-  const allEndWithin = (ms: number) =>
-    awaitTransactions(draining, new TimeLeft(ms), { which: "all", recorded });
-  if (await allEndWithin(lastMs) && recorded) return;
-  // A transaction must not be rolled back only because its own ping was held, so the last phase is
-  // repeated for it.
-  const delayMs = await pings?.delayMs() ?? 0;
-  if (delayMs > 0 && await allEndWithin(Math.min(delayMs + lastMs, total.leftMs))) return;
+  const allEnded = await awaitTransactions(draining, new TimeLeft(lastMs), {
+    which: "all",
+    recorded,
+  });
+  if (allEnded && recorded) return;
   // An ordinary write must have time to end, however long the first wait took.
-  const ordinaryMs = deadlineMs / 6;
-  let isWaiting = true;
-  const ended = requireStatementsEnded(Math.max(total.leftMs, ordinaryMs))
-    .finally(() => isWaiting = false);
-  await endOf(ended, ordinaryMs);
-  // If a write takes longer than usual, the held pings are released. Connection pools should not
-  // wait for that write, especially since the switchover may still be refused because of it.
-  if (isWaiting) void pings?.release();
-  await ended;
+  await requireStatementsEnded(Math.max(total.leftMs, deadlineMs / 6));
 }
 
 /**

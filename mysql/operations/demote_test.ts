@@ -19,9 +19,8 @@ class Server {
   statementId = () => 1;
   xaStarts = "0";
   recordsTransactions = false;
-  pingDelayMs = 0;
-  /** The calls for pings, and the request for super_read_only, with their times in the drain. */
-  readonly times = new Map<string, number>();
+  /** The time from the start to the request for super_read_only. */
+  readOnlyAfterMs = NaN;
   later: readonly number[] = [];
   before: (sql: string) => unknown = () => {};
   #readOnly = false;
@@ -34,15 +33,7 @@ class Server {
   async demote(duringDrain = () => {}, timeoutMs = 10): Promise<string> {
     using time = new FrozenTime();
     const startedAt = time.now();
-    const note = (name: string) =>
-      Promise.resolve(void this.times.set(name, time.now() - startedAt));
-    const pings = {
-      begin: () => note("hold"),
-      delayMs: () => Promise.resolve(this.pingDelayMs),
-      release: () => note("release"),
-      sessionsToClose: () => Promise.resolve(new Set<number>()),
-    };
-    const onReadOnly = () => void note("readOnly");
+    const onReadOnly = () => void (this.readOnlyAfterMs = time.now() - startedAt);
     const query = async (sql: string) => {
       const results = sql.split("; ").map((one) => this.#answer(one));
       return await Promise.resolve(results.length === 1 ? results[0] : results);
@@ -55,7 +46,7 @@ class Server {
       purpose: "switchover",
       isPrimary: false,
       kept: () => ({ ...accounts, agentConnectionIds: new Set([1]) }),
-      drain: { timeoutMs, holdConnections, pings, onReadOnly },
+      drain: { timeoutMs, holdConnections, onReadOnly },
       request: new DemoteRequest(),
       signal: new AbortController().signal,
       isElectedProcess: () => true,
@@ -126,44 +117,15 @@ Deno.test("a long statement that starts during the drain is refused too", async 
   assert.deepEqual(server.changes, []);
 });
 
-Deno.test("pings are answered while the drain waits for a long read", async () => {
-  const server = new Server([running("SELECT SLEEP(600)")]);
-  server.recordsTransactions = true;
-  await server.demote(() => {}, 1_000);
-  assert.deepEqual([...server.times.keys()], ["hold", "readOnly"]);
-  const [holdAt = 0, readOnlyAt = 0] = server.times.values();
-  assert.ok(holdAt >= 750 && readOnlyAt >= 1_000 && readOnlyAt - holdAt < 300, `${holdAt} ms`);
-});
-
-Deno.test("the drain is extended for a transaction whose ping was held", async () => {
-  const server = new Server([running("SELECT SLEEP(600)")]);
-  Object.assign(server, { recordsTransactions: true, pingDelayMs: 250 });
-  await server.demote(() => {}, 100);
-  const [holdAt = 0, readOnlyAt = 0] = server.times.values();
-  assert.ok(readOnlyAt - holdAt >= 200 && readOnlyAt <= 320, `${holdAt} to ${readOnlyAt} ms`);
-});
-
-Deno.test("pings are held at once if no transaction is open", async () => {
-  const server = new Server([idle]);
-  server.recordsTransactions = true;
-  await server.demote(() => {}, 1_000);
-  assert.deepEqual([...server.times.keys()], ["hold", "readOnly"]);
-  assert.ok(server.times.get("readOnly")! < 50);
-});
-
-Deno.test("pings are released while the drain waits for a long write", async () => {
-  const sessions = [idle];
-  const server = new Server(sessions);
-  server.recordsTransactions = true;
-  await assert.rejects(server.demote(() => sessions.push(running("CALL report()"))), /KILL 8/);
-  assert.deepEqual([...server.times.keys()], ["hold", "release"]);
-  assert.ok(server.times.get("release")! < 100);
-});
-
-Deno.test("no pings are held if performance_schema does not record transactions", async () => {
-  const server = new Server([idle]);
-  await server.demote(() => {}, 1_000);
-  assert.deepEqual([...server.times.keys()], ["readOnly"]);
+Deno.test("a drain lasts for its timeout only while a statement or transaction is open", async () => {
+  const drainMs = async (session: Row) => {
+    const server = Object.assign(new Server([session]), { recordsTransactions: true });
+    await server.demote(() => {}, 1_000);
+    return server.readOnlyAfterMs;
+  };
+  assert.ok(await drainMs(idle) < 50);
+  const longMs = await drainMs(running("SELECT SLEEP(600)"));
+  assert.ok(longMs >= 1_000 && longMs < 1_100, `${longMs} ms`);
 });
 
 const pool = Array.from({ length: 150 }, (_, index) => ({ ...idle, Id: 100 + index, Time: 9 }));

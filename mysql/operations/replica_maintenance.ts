@@ -1,6 +1,6 @@
 /** Work that a replica does in the background, so that it is not part of any downtime. */
 import { waitUnless } from "../../lib/clock.ts";
-import { after, endOf, TimeLeft } from "../../lib/real_clock.ts";
+import { after, endOf } from "../../lib/real_clock.ts";
 import { messageOf } from "../../lib/text.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { AfterDrain, DatabaseSettings } from "../database_types.ts";
@@ -10,7 +10,7 @@ import { closeRemaining, type DrainParts } from "./drain.ts";
 
 /** The successor's promotion needs this server first, and the active clients reconnect. */
 const closeAfterMs = 1_500;
-const pingPollMs = 100;
+const clearedPollMs = 100;
 const statementMs = 60_000;
 /** Leaves time for the switchover within the unit's TimeoutStopSec. */
 const finishMs = 8_000;
@@ -122,25 +122,16 @@ export class ReplicaMaintenance {
   }
 }
 
-/**
- * Closes idle sessions after `closeAfterMs` and `socketsCleared`. Those of a pool that waits for a
- * held ping are closed at once, because an application's request waits too.
- */
+/** Closes idle sessions after `closeAfterMs` and `socketsCleared`. */
 async function closeIdle(
   parts: DrainParts,
   ids: ReadonlySet<number>,
-  { pings, socketsCleared }: AfterDrain,
+  { socketsCleared }: AfterDrain,
   signal: AbortSignal,
 ): Promise<void> {
-  const delay = new TimeLeft(closeAfterMs);
   let isCleared = socketsCleared === undefined;
   void socketsCleared?.then(() => isCleared = true);
-  let open = ids;
-  while (open.size > 0) {
-    await waitUnless(signal, { after }, pingPollMs);
-    const due = delay.over && isCleared ? open : await pings?.sessionsToClose(open);
-    if (due === undefined || due.size === 0) continue;
-    await closeRemaining(parts, due);
-    open = open.difference(due);
-  }
+  await waitUnless(signal, { after }, closeAfterMs);
+  while (!isCleared) await waitUnless(signal, { after }, clearedPollMs);
+  await closeRemaining(parts, ids);
 }

@@ -49,8 +49,8 @@ export function mayBeApplication(session: Session, kept: KeptAccounts): boolean 
 }
 
 /**
- * The last part of a drain, in which pings are held and a moment without a transaction is awaited. It
- * is short, because pools that ping do not write meanwhile, and a busy server has no such moment.
+ * The last part of a drain, in which a moment without a transaction is awaited. It is short, because
+ * new connections wait meanwhile, and a busy server has no such moment.
  */
 export function lastPhaseMs(timeoutMs: number): number {
   return timeoutMs / 4;

@@ -82,7 +82,6 @@ export function hostWith(changes: Partial<HostFacts> = {}): HostFacts {
     promotion: [],
     vipPrivileges: null,
     refusesClients: true,
-    pingRules: null,
     clockSynchronized: true,
     port: null,
     unit: { after: ["network-online.target", "mysql.service"], user: "", capabilities: [] },

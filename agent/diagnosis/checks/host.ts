@@ -229,18 +229,6 @@ const hostChecks: Checks<HostFacts> = {
     const fix = "install the package nftables";
     return { severity: "warning", message, fix, about: vip.address };
   },
-  pings_not_held({ pingRules }) {
-    if (pingRules === null || pingRules === "work") return null;
-    const message = "connection pools get errors in a switchover, although they test their " +
-      "connections; the agent prevents those if it can add nftables rules";
-    const fixes = {
-      missing: "install the package nftables",
-      denied:
-        "run the agent as root, or with AmbientCapabilities=CAP_NET_ADMIN in its systemd unit",
-      unsupported: "use nftables 0.9.1 or later, and a kernel that supports it",
-    };
-    return { message, fix: fixes[pingRules] };
-  },
   unit_disabled: ({ unit }) =>
     unit?.disabled
       ? { message: "the agent would not start after a reboot", ...remedyOf("unit_disabled") }

@@ -32,8 +32,6 @@ export interface HostFacts {
   readonly vipPrivileges: VipPrivileges | null;
   /** Connections to a virtual IP that has moved away can be reset; true without a virtual IP. */
   readonly refusesClients: boolean;
-  /** Whether the agent can add the rules that hold pings; null if it would not use them. */
-  readonly pingRules: "work" | "missing" | "denied" | "unsupported" | null;
   /** NTP is synchronized; null if unknown. */
   readonly clockSynchronized: boolean | null;
   /** Why the agent cannot listen; null if it can. */

@@ -160,16 +160,6 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
     "warning virtual_address",
     /^install the package nftables$/,
   ],
-  "what nftables would add without a virtual IP": [
-    { pingRules: "missing" },
-    "note pings_not_held",
-    /^install the package nftables$/,
-  ],
-  "what CAP_NET_ADMIN would add without a virtual IP": [
-    { pingRules: "denied" },
-    "note pings_not_held",
-    /AmbientCapabilities=CAP_NET_ADMIN/,
-  ],
   "a user who may not change addresses": [
     {
       config: configOf(vip),

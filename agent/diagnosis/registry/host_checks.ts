@@ -92,15 +92,6 @@ export const hostChecks = {
     election: "ignored",
     remedy: "correct the cause; the agent keeps retrying",
   },
-  pings_not_held: {
-    severity: "note",
-    title: "The agent cannot hold the pings of connection pools in a switchover",
-    details:
-      "With that, [pools that test their connections](../clients.md#pool-settings) get no errors.",
-    rows: "intact",
-    election: "unreported",
-    remedy: "install nftables, and give the agent CAP_NET_ADMIN",
-  },
   unit_disabled: {
     severity: "warning",
     title: "The agent would not start after a reboot",

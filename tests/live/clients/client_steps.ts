@@ -1,9 +1,7 @@
 /** What the tests of client connections share: HAProxy, switchovers and verdicts. */
-import { waitingCommand } from "../../../agent/features/routing/clients/ping_rules.ts";
-import { succeeded } from "../../../lib/process.ts";
 import { outputOf } from "../../../sandbox/cluster_node.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
-import { mysqlPort, type NamespaceNode } from "../../lab/hosts/namespace_node.ts";
+import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import {
   ambiguousCommits,
@@ -36,9 +34,10 @@ export async function switchOver(primary: NamespaceNode): Promise<void> {
   await primary.xenonOk("cluster", "switchover", "--yes");
 }
 
-/** Waits until a switchover has added the rules that hold pings. */
-export async function holdsPings({ host }: NamespaceNode): Promise<void> {
-  await waitFor(async () => succeeded(await host.run(waitingCommand(mysqlPort), limit)));
+/** Waits until a switchover makes new connections to the virtual IP wait. */
+export async function holdsConnections({ host }: NamespaceNode): Promise<void> {
+  const rules = async () => (await host.run(["nft", "list", "ruleset"], limit)).stdoutTail;
+  await waitFor(async () => (await rules()).includes("drop"));
 }
 
 /** Switches over under four times the benchmark's load, so that commits are in progress. */

@@ -2,13 +2,12 @@
 import assert from "node:assert/strict";
 import { ambiguousCommits, periodicLoad } from "../../../bench/clients/loads.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
-import { tableName } from "../../../sandbox/workload.ts";
 import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { mysqlPort } from "../../lab/hosts/namespace_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { testWithHosts } from "../support/hosts.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
-import { connect, holdsPings, limit, switchOver, written } from "./client_steps.ts";
+import { switchOver, written } from "./client_steps.ts";
 import { buildRecipes, RecipeClient, whyNoRecipes } from "../../lab/clients/recipe_clients.ts";
 
 const switchovers = 3;
@@ -17,16 +16,11 @@ const requestEveryMs = 50;
 await testWithHosts("the manual's client recipes continue after switchovers", async (test) => {
   using directory = new TemporaryDirectory();
   const recipes = await buildRecipes(directory.path);
-  await using cluster = await startCluster({
-    hosts: "namespace",
-    edit: (config) => `${config}[clients]\ndrain-timeout = 2000\n`,
-  });
+  await using cluster = await startCluster({ hosts: "namespace" });
   await using running = new AsyncDisposableStack();
   const target = { ...cluster.account, host: cluster.vip, port: mysqlPort };
   const clients = recipes.map((recipe) => running.use(new RecipeClient(recipe, target)));
   await test.step("an idle application gets no error", () => switchesWhileIdle(cluster, clients));
-  await test.step("a request during the drain waits for the next primary", () =>
-    requestsInDrain(cluster, clients));
   await test.step("no committed write gets an error", () => switchesWhileWriting(cluster, clients));
 }, await whyNoRecipes());
 
@@ -46,25 +40,7 @@ async function switchesWhileIdle(
   }
 }
 
-async function requestsInDrain(
-  cluster: NamespaceCluster,
-  clients: readonly RecipeClient[],
-): Promise<void> {
-  const former = await cluster.waitHealthy();
-  // An open transaction keeps the server writable until the timeout of the drain.
-  await using blocker = await connect({ ...cluster.account, host: cluster.vip, port: mysqlPort });
-  await blocker.query("BEGIN", limit);
-  await blocker.query(`SELECT COUNT(*) FROM ${tableName}`, limit);
-  const switched = switchOver(former);
-  await holdsPings(former);
-  await Promise.all(clients.map(async (client) => {
-    await client.insert(cluster.ledger.draw());
-    assert.ok(!blocker.usable, `${client.name} has written on the former primary`);
-  }));
-  await switched;
-}
-
-/** A slow client may begin its request too late after its test, and then gets an error. */
+/** A request that is running when the server becomes read-only may fail. */
 async function switchesWhileWriting(
   cluster: NamespaceCluster,
   clients: readonly RecipeClient[],

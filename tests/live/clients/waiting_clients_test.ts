@@ -18,6 +18,7 @@ import { skippable, whyMissing } from "../../programs.ts";
 import {
   connect,
   haproxyOnClient,
+  holdsConnections,
   limit,
   serverBehind,
   serverIdOf,
@@ -151,13 +152,6 @@ async function sparesXa(cluster: NamespaceCluster): Promise<void> {
   assert.match((await switched).stderrTail, /prepared XA transaction is pending/);
   await xa.query("XA COMMIT 'x'", limit);
   assert.equal(await cluster.waitHealthy(), old);
-}
-
-async function holdsConnections(node: NamespaceNode): Promise<void> {
-  await waitFor(async () => {
-    const { stdoutTail } = await node.host.run(["nft", "list", "ruleset"], limit);
-    return stdoutTail.includes("drop");
-  });
 }
 
 async function failsOver(cluster: NamespaceCluster): Promise<void> {

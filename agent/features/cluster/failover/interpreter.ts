@@ -12,7 +12,6 @@ import { successionMs } from "../../../../raft/model/timing.ts";
 import { sameRun } from "../../../../raft/data/uncertain.ts";
 import type { Position, Replica } from "../../../../raft/model/types.ts";
 import { drainAndDemote } from "../../routing/clients/drain.ts";
-import type { PingHold } from "../../routing/clients/ping_hold.ts";
 import type { Traffic } from "../../routing/clients/traffic.ts";
 import { hookEnvironment, LeaderHooks } from "./leader_hooks.ts";
 import { type LeaderChecks, Vetoed } from "./check_commands.ts";
@@ -59,7 +58,6 @@ export interface InterpreterOptions extends
   readonly checks: Pick<LeaderChecks, "beforePromotion">;
   readonly vip: VirtualIp;
   readonly traffic: Traffic;
-  readonly pings?: PingHold;
   readonly reads: RaftSenderOptions["reads"];
   readonly replies: Requests<Message>;
   readonly answers: Requests<OperatorAnswer>;
@@ -295,7 +293,6 @@ export class Interpreter {
   #beginLeadership(term: number, staysReadOnly = false): void {
     this.#leadership = new AbortController();
     this.#options.traffic.enter("serving");
-    void this.#options.pings?.release();
     if (!staysReadOnly) this.#hooks.begin();
     this.#elected = this.#options.watch.identity;
     this.fencer.hasLed = true;

@@ -39,9 +39,7 @@ import {
 } from "./agent_rights.ts";
 import { readStopHook } from "./read_stop_hook.ts";
 import { confiningProfile } from "../../../host/apparmor.ts";
-import { agentPrivileges, hasCapability, runsInUnit } from "../../routing/vip/privileges.ts";
-import { isDenied } from "../../routing/vip/vip_commands.ts";
-import { testCommand } from "../../routing/clients/ping_rules.ts";
+import { agentPrivileges, runsInUnit } from "../../routing/vip/privileges.ts";
 import type { VipPrivileges } from "../../../diagnosis/checks/vip_privileges.ts";
 import { missingHelpers, whyFailed } from "../../routing/vip/announcer.ts";
 import { createHttpTransport } from "../../../transport/http/transport.ts";
@@ -130,7 +128,6 @@ export async function readHostFacts(
       ? null
       : vipPrivileges ?? await agentPrivileges(config.vip.address, unit),
     refusesClients: config.vip === null || await hasNft(),
-    pingRules: thorough && otherAgentUid === null ? await testPingRules(config, unit) : null,
     clockSynchronized: clockKept,
     port,
     unit,
@@ -237,21 +234,6 @@ async function supervisorsOf(
 
 async function hasNft(): Promise<boolean> {
   return succeeded(await run(["nft", "--version"], { deadlineMs: programMs }));
-}
-
-/** The agent's unit decides about the privileges, because another user may run this. */
-async function testPingRules(
-  config: Config,
-  unit: AgentUnit | null,
-): Promise<HostFacts["pingRules"]> {
-  const isLocal = isLoopback(config.mysql.advertised.host);
-  if (!mayLead(config) || config.clients.drainMs === 0 || isLocal) return null;
-  const { command, ...input } = testCommand();
-  const result = await run(command, { ...input, deadlineMs: programMs, env: { LC_ALL: "C" } });
-  if (result.ended.how === "notStarted") return "missing";
-  const denied = isDenied(result.stderrTail);
-  if (!(runsInUnit(unit) ? hasCapability(unit, "cap_net_admin") : !denied)) return "denied";
-  return result.ended.how === "exit" && !succeeded(result) && !denied ? "unsupported" : "work";
 }
 
 async function hasSemiSync({ server: { facts, variables } }: LoggedIn): Promise<boolean> {

@@ -3,7 +3,6 @@ import type { LeaderScope } from "../../../../mysql/database_types.ts";
 import type { HistoryRecorder } from "../../../ports.ts";
 import type { VirtualIp } from "../vip/vip.ts";
 import type { Context } from "../../context.ts";
-import type { PingHold } from "./ping_hold.ts";
 import type { Traffic } from "./traffic.ts";
 
 /**
@@ -11,13 +10,12 @@ import type { Traffic } from "./traffic.ts";
  * must not reject. Returns `gtid_executed` and the result of that call.
  */
 export async function drainAndDemote(
-  { database, vip, traffic, pings, config, clock, historyRecorder }:
+  { database, vip, traffic, config, clock, historyRecorder }:
     & Pick<Context, "clock" | "config" | "database">
     & {
       historyRecorder?: Pick<HistoryRecorder, "draining">;
       vip: VirtualIp;
       traffic: Traffic;
-      pings?: PingHold;
     },
   deadlineMs: number,
   scope: LeaderScope,
@@ -34,19 +32,16 @@ export async function drainAndDemote(
   const drain = {
     timeoutMs,
     holdConnections,
-    ...pings && timeoutMs > 0 && { pings },
     onReadOnly: () => traffic.enter("readOnly"),
     socketsCleared: cleared.promise,
   };
   try {
     const executed = await database.demote(deadlineMs, scope, drain);
-    pings?.end();
     await vip.flush();
     return { executed, vipReleased: await removeAddress() };
   } catch (error) {
     // After a fence, the virtual IP keeps rejecting connections.
     if (!scope.signal.aborted) vip.admitClients();
-    void pings?.release();
     traffic.enter("serving");
     throw error;
   } finally {

@@ -83,7 +83,7 @@ export function runsInUnit(unit: UnitFacts | null): unit is UnitFacts {
   return unit !== null && !(unit.unused && unit.user === "");
 }
 
-export function hasCapability({ user, capabilities }: UnitFacts, name: string): boolean {
+function hasCapability({ user, capabilities }: UnitFacts, name: string): boolean {
   return (user || "root") === "root" || capabilities.includes(name);
 }
 
