@@ -12,7 +12,7 @@ const benchmarks: Readonly<Record<string, readonly [file: string, subject: strin
   jobs: ["jobs.ts", "Time and memory of rebuilds, backups and other jobs on large data"],
   layouts: ["layouts.ts", "The loss of a zone, with a witness and with three servers; needs root"],
   objects: ["objects.ts", "The comparison of accounts and definitions with 30,000 tables"],
-  pools: ["pools.ts", "Errors of five drivers' pools in switchovers; needs root and the drivers"],
+  pools: ["pools.ts", "Errors of connection pools in switchovers; needs root and the drivers"],
   production: ["production/main.ts", "Faults at production size; needs root"],
   readers: ["readers.ts", "The age of data and the outages at the read address; needs root"],
   readme: ["production/readme.ts", "The table of the README; needs root and sysbench"],

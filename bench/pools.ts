@@ -1,10 +1,11 @@
 /**
- * Counts the errors that applications get in switchovers, with the pool settings of docs/clients.md
- * for SQLAlchemy, HikariCP, mysql2, Go and PDO. None retries. All run at once, and with xenon on both
- * routes: the virtual IP and HAProxy. The baselines are release 0.9.0, and Group Replication behind
- * MySQL Router, which is downloaded from Debian. Needs root, HAProxy and Debian's drivers.
+ * Counts the errors that applications get in switchovers: five with the pool settings of
+ * docs/clients.md, and nine with the defaults of their drivers. None retries. All run at once, and with
+ * xenon on both routes: the virtual IP and HAProxy. The baselines are release 0.9.0, and Group
+ * Replication behind MySQL Router, which is downloaded from Debian. Needs root, HAProxy and the drivers
+ * of packaging/fetch_tools.sh.
  *
- * Options: [--runs 20] [--only REGEXP] [--rate 20]
+ * Options: [--runs 20] [--only REGEXP] [--rate 10]
  *
  * `--only` selects systems by name, and `--rate` is the requests a second of each application. Half of
  * them are transactions of five statements. The exit code is 1 if a system did not finish, or a write
@@ -21,10 +22,11 @@ import { findMysqld } from "../tests/lab/checkout.ts";
 import { haproxyUserFlags, startHaproxy } from "../tests/lab/clients/haproxy.ts";
 import { programOfCommit } from "../tests/lab/commits.ts";
 import {
+  buildDefaultPools,
   buildRecipes,
   type Recipe,
   RecipeClient,
-  whyNoRecipes,
+  whyNoDefaultPools,
 } from "../tests/lab/clients/recipe_clients.ts";
 import { ambiguousCommits, type Load, periodicLoad, type Target } from "./clients/loads.ts";
 import { routerPollMs, startRouter } from "./clients/router.ts";
@@ -34,6 +36,8 @@ import { startGroup, startXenon, type System } from "./production/systems.ts";
 
 const systems: Readonly<Record<string, (stack: AsyncDisposableStack) => Promise<System>>> = {
   xenon: (stack) => startXenon({}, stack),
+  "xenon without a drain": (stack) =>
+    startXenon({}, stack, { edit: (config) => `${config}[clients]\ndrain-timeout = 0\n` }),
   "0.9.0": async (stack) => startXenon({}, stack, { program: await programOfCommit("b725aba4") }),
   "Group Replication": (stack) => startGroup({}, stack),
 };
@@ -53,7 +57,7 @@ async function main(args: string[]): Promise<void> {
   const options = {
     runs: { type: "string", default: "20" },
     only: { type: "string", default: "" },
-    rate: { type: "string", default: "20" },
+    rate: { type: "string", default: "10" },
   } as const;
   const { values } = parseArgs({ args, options });
   const runs = positiveInteger("--runs", values.runs);
@@ -62,25 +66,27 @@ async function main(args: string[]): Promise<void> {
   if (chosen.length === 0) {
     throw new RangeError(`--only must match one of ${Object.keys(systems).join(", ")}`);
   }
-  const obstacle = await whyNoRecipes();
+  const obstacle = await whyNoDefaultPools();
   if (obstacle !== null) throw new Error(obstacle);
   const header = await conditions(await findMysqld(), `${rate} requests a second in each pool`);
   using files = new DisposableStack();
   const directory = Deno.makeTempDirSync({ prefix: "xenon-pools-" });
   files.defer(() => Deno.removeSync(directory, { recursive: true }));
-  const recipes = await buildRecipes(directory);
-  const lines: (readonly string[])[] = [];
+  const recipes = [...await buildRecipes(directory), ...await buildDefaultPools(directory)];
+  const columns: (readonly string[])[] = [];
   for (const [name, start] of chosen) {
     try {
       await using stack = new AsyncDisposableStack();
-      lines.push(...await measure(name, await start(stack), { recipes, runs, rate }));
+      columns.push(...await measure(name, await start(stack), { recipes, runs, rate }));
     } catch (error) {
-      lines.push([name, `FAILED: ${messageOf(error)}`]);
+      columns.push([name, `FAILED: ${messageOf(error)}`]);
       Deno.exitCode = 1;
     }
   }
-  const columns = [`Errors in ${runs} switchovers`, ...recipes.map(({ name }) => name)];
-  print(`\n${header}\n${table(columns, lines)}`);
+  const title = `Errors in ${runs} switchovers (for committed writes)`;
+  const [titles = [], ...lines] = [title, ...recipes.map(({ name }) => name)]
+    .map((name, index) => [name, ...columns.map((column) => column[index] ?? "")]);
+  print(`\n${header}\n${table(titles, lines)}`);
 }
 
 async function openRoutes(
@@ -107,7 +113,7 @@ async function allWrite(loads: readonly Load[], count: number): Promise<void> {
   }));
 }
 
-/** Returns a line of the table for each route. */
+/** Returns a column of the table for each route. */
 async function measure(name: string, system: System, { recipes, runs, rate }: Plan) {
   await using stack = new AsyncDisposableStack();
   const routes = Object.entries(await openRoutes(system, stack));
@@ -143,14 +149,11 @@ async function measure(name: string, system: System, { recipes, runs, rate }: Pl
   }
   await writing.disposeAsync();
   await assertSameData(system.all);
+  const columns = new Map(routes.map(([route]) => [route, [`${name}, ${route}`]]));
   for (const { route, results } of loads) {
     const committed = await ambiguousCommits({ sql: (sql) => query(system.primary, sql) }, results);
     for (const { error } of committed) print(`${name}, ${route}: committed, but failed: ${error}`);
+    columns.get(route)?.push(`${results.failed.length} (${committed.length})`);
   }
-  return routes.map(([route]) => [
-    `${name}, ${route}`,
-    ...loads.filter((load) => load.route === route).map(({ results }) =>
-      `${results.failed.length}`
-    ),
-  ]);
+  return [...columns.values()];
 }

@@ -266,7 +266,7 @@ function sendSignal(child: Deno.ChildProcess, signal: Deno.Signal, group: boolea
 }
 
 /** The value of a promise, or undefined after `limitMs`. */
-async function valueWithin<T>(promise: Promise<T>, limitMs: number): Promise<T | undefined> {
+export async function valueWithin<T>(promise: Promise<T>, limitMs: number): Promise<T | undefined> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<undefined>((resolve) => {
     timer = setTimeout(() => resolve(undefined), limitMs);

@@ -56,15 +56,17 @@ systemctl  install systemd
 zsh        install zsh
 '
 
-# The drivers for the manual's client recipes, and the emulators. They are installed only for
-# make test-all, which sets THOROUGH.
+# The drivers for the manual's client recipes and for make bench-pools, and the emulators. They are
+# installed only for make test-all, which sets THOROUGH.
 drivers='golang-go golang-github-go-sql-driver-mysql-dev php-cli php-mysql
 python3-sqlalchemy python3-pymysql python3-cryptography qemu-user libc6-arm64-cross libgcc-s1-arm64-cross
-qemu-system-x86 default-jdk-headless libhikaricp-java libmariadb-java'
+qemu-system-x86 default-jdk-headless libhikaricp-java libmariadb-java
+python3-django ruby-mysql2 ruby-activerecord'
 
 main() {
   wanted=$*
   if [ -z "$wanted" ] && [ "$(id -u)" = 0 ]; then way=install; else way=unpack; fi
+  [ -n "$wanted" ] || [ "${THOROUGH:-}" != 1 ] || fetch_connector_python
   missing=$(list_missing)
   [ -n "$missing" ] || return 0
   command -v apt-get >/dev/null || give_up "there is no apt-get"
@@ -87,6 +89,23 @@ give_up() {
   say "Cannot install $(list_missing | cut -d ' ' -f 1 | xargs): $1. The tests that need them will be skipped."
   exit 0
 }
+
+# Debian lacks this driver, so it comes from conda-forge, with its own Python.
+fetch_connector_python() (
+  directory=${tools%/tools}/connector-python
+  command -v micromamba >/dev/null || return 0
+  mkdir -p "$tools"
+  exec 9>"$directory.lock"
+  flock 9
+  [ ! -x "$directory/bin/python" ] || return 0
+  say "unpacking Connector/Python into $directory"
+  if ! micromamba create --yes --quiet --root-prefix "$directory.packages" --prefix "$directory" \
+    --override-channels --channel conda-forge mysql-connector-python=9.6 >"$directory.log" 2>&1 </dev/null; then
+    rm -rf "$directory"
+    say "Cannot download Connector/Python (log: $directory.log). The tests that need it will be skipped."
+  fi
+  rm -rf "$directory.packages"
+)
 
 # The rows of the programs that are missing and that this user can install.
 list_missing() {

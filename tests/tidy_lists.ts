@@ -215,6 +215,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/routing/vip/lease.ts",
   "agent/features/routing/vip/link.ts",
   "agent/features/routing/vip/listeners.ts",
+  "agent/features/routing/vip/nft_tables.ts",
   "agent/features/routing/vip/privileges.ts",
   "agent/features/routing/vip/service.ts",
   "agent/features/routing/vip/sudo_ip.ts",

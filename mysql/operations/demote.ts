@@ -15,6 +15,8 @@ import {
   closeXaSessions,
   type DrainParts,
   findIdlePool,
+  findResettingSessions,
+  type KnownSessions,
   recordsTransactions,
   withAgentHost,
 } from "./drain.ts";
@@ -35,7 +37,7 @@ import { flag, flagOf, type Row, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
 import { messageOf } from "../../lib/text.ts";
 import { endOf, pause, TimeLeft } from "../../lib/real_clock.ts";
-import { drainSql, type IdlePool, lastPhaseMs } from "../plans/plan_drain.ts";
+import { drainSql, lastPhaseMs } from "../plans/plan_drain.ts";
 import { purposeUuid } from "../sql/empty_transaction.ts";
 
 /** The timeout of a request that must stay pending, because it blocks new writes meanwhile. */
@@ -198,9 +200,9 @@ export async function demotePrimary(parts: DemoteParts): Promise<string> {
   const drains = hasClients && state.xaPending === 0;
   // Before the drain, so that a statement that it waits for is not counted as idle time.
   const pool = drains && parts.purpose === "switchover" ? await findIdlePool(draining) : null;
-  if (drains) await drain(draining, parts);
+  const resetting = drains ? await drain(draining, parts) : new Map();
   try {
-    return await stopWrites(draining, parts, { state, hasClients, pool });
+    return await stopWrites(draining, parts, { state, hasClients, pool, resetting });
   } catch (cause) {
     throwIfSuperseded(parts);
     const failure = `${cannot(parts)}: ${messageOf(cause)}`;
@@ -224,16 +226,15 @@ async function findBlocker({ sessions, statementMs }: DemoteParts): Promise<stri
 type DemoteState = DemoteFacts & { readonly executed: string };
 
 /** What is known before writes stop. */
-interface Preparation {
+interface Preparation extends KnownSessions {
   readonly state: DemoteState;
   readonly hasClients: boolean;
-  readonly pool: IdlePool | null;
 }
 
 async function stopWrites(
   draining: DrainParts,
   parts: DemoteParts,
-  { state, hasClients, pool }: Preparation,
+  { state, hasClients, ...known }: Preparation,
 ): Promise<string> {
   const { sessions, request, deadlineMs, statementMs } = parts;
   const closing = { ...draining, connection: await sessions.get("request") };
@@ -246,7 +247,7 @@ async function stopWrites(
       closing.connection = await sessions.get("request");
       throwIfSuperseded(parts);
       const listsSessions = hasClients && parts.purpose === "switchover";
-      const listSql = listsSessions ? drainSql.sessionsAndXa(pool) : undefined;
+      const listSql = listsSessions ? drainSql.sessionsAndXa(known.pool) : undefined;
       request.send(closing.connection, deadlineMs + undoMs, listSql);
       parts.drain.onReadOnly();
     }
@@ -263,7 +264,7 @@ async function stopWrites(
     if (hasClients && request.state === "completed") {
       hasClients = false;
       if (parts.purpose === "readOnly") await closeXaSessions(closing);
-      else idle = await closeSessions(closing, pool, request.sessions, time);
+      else idle = await closeSessions(closing, known, request.sessions, time);
     }
     state = await readDemoteFacts(draining.connection, request, time.leftMs + statementMs);
     action = planDemote(state, time.over);
@@ -272,8 +273,11 @@ async function stopWrites(
   return state.executed;
 }
 
-/** The server stays writable throughout. */
-async function drain(draining: DrainParts, parts: DemoteParts): Promise<void> {
+/** The server stays writable throughout. Returns the result of `findResettingSessions`. */
+async function drain(
+  draining: DrainParts,
+  parts: DemoteParts,
+): Promise<KnownSessions["resetting"]> {
   const { drain, deadlineMs } = parts;
   const queryMs = deadlineMs + parts.statementMs;
   const locks = () => writeLocks(draining.connection, queryMs, pause);
@@ -295,13 +299,18 @@ async function drain(draining: DrainParts, parts: DemoteParts): Promise<void> {
   await drain.holdConnections();
   const recorded = await recordsTransactions(draining);
   await awaitTransactions(draining, time, { which: "current", recorded });
+  // As late as possible, but not between the moment without a transaction and the end of writes.
+  const resetting = parts.purpose === "switchover"
+    ? await findResettingSessions(draining)
+    : new Map();
   const allEnded = await awaitTransactions(draining, new TimeLeft(lastMs), {
     which: "all",
     recorded,
   });
-  if (allEnded && recorded) return;
+  if (allEnded && recorded) return resetting;
   // An ordinary write must have time to end, however long the first wait took.
   await requireStatementsEnded(Math.max(total.leftMs, deadlineMs / 6));
+  return resetting;
 }
 
 /**

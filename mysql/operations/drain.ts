@@ -24,6 +24,7 @@ import {
   type RunningSession,
   type Statement,
 } from "../plans/plan_drain.ts";
+import { isReturning, returnMs, returnsSql } from "../plans/plan_returns.ts";
 import { integer, type Row, rowsOf, text } from "../sql/rows.ts";
 
 export interface DrainParts {
@@ -40,6 +41,8 @@ const innodbPollMs = 110;
 /** Time for the statements that run when the server becomes read-only. After it, reads are killed. */
 const graceMs = 100;
 const batchMax = 100;
+/** The limit on the sessions whose last commands are read, the most recently used first. */
+const returningMax = 500;
 const notOwner = 1095;
 
 /** Adds the agent's host to the kept accounts. Backups connect to the same address as the agent. */
@@ -63,6 +66,51 @@ export async function findIdlePool(parts: DrainParts): Promise<IdlePool | null> 
   const pool = { ids, otherIds, listedAt: integer(clock, "seconds") };
   // The list must have at least this session, or the agent's account may not read it.
   return (await optionalRows(parts, drainSql.activeSessions(pool))).length > 0 ? pool : null;
+}
+
+/** The sessions that are closed in another way than at once. */
+export interface KnownSessions {
+  readonly pool: IdlePool | null;
+  /** From `findResettingSessions`. */
+  readonly resetting: ReadonlyMap<number, number>;
+}
+
+/**
+ * The threads, by session ID, of the drivers whose pools reset a connection when it is returned.
+ * Runs while the server is writable.
+ */
+export async function findResettingSessions(
+  parts: DrainParts,
+): Promise<ReadonlyMap<number, number>> {
+  const ids = new Set((await optionalRows(parts, returnsSql.sessions)).map(idOf));
+  if (ids.size === 0) return new Map();
+  const rows = (await optionalRows(parts, returnsSql.threads)).filter((row) => ids.has(idOf(row)));
+  return new Map(rows.map((row) => [idOf(row), integer(row, "thread")]));
+}
+
+/** Those of the sessions that have committed, and have not yet returned to their pool. */
+async function stillReturning(
+  parts: DrainParts,
+  sessions: readonly Session[],
+  threads: ReadonlyMap<number, number>,
+): Promise<ReadonlySet<number>> {
+  const ids = sessions.slice(0, returningMax).map(({ id }) => id);
+  if (ids.length === 0) return new Set();
+  const sql = returnsSql.commands(ids.map((id) => threads.get(id)!));
+  const rows = await optionalRows(parts, sql);
+  const endOf = (row: Row) => Number(text(row, "ms", "0"));
+  const nowMs = Math.max(...rows.map(endOf));
+  const ordered = rows.toSorted((one, other) => integer(one, "event") - integer(other, "event"));
+  const byThread = Map.groupBy(ordered, (row) => integer(row, "thread"));
+  const commandOf = (row: Row) => ({
+    name: text(row, "name"),
+    text: text(row, "text", ""),
+    errno: Number(text(row, "errno", "0")),
+    ageMs: nowMs - endOf(row),
+  });
+  return new Set(
+    ids.filter((id) => isReturning(byThread.get(threads.get(id)!)?.map(commandOf) ?? [])),
+  );
 }
 
 /**
@@ -153,11 +201,13 @@ function stillRunning({ id, user, host }: Session): string {
  */
 export async function closeSessions(
   parts: DrainParts,
-  pool: IdlePool | null,
+  { pool, resetting }: KnownSessions,
   results: readonly unknown[] | undefined,
   time: TimeLeft,
 ): Promise<ReadonlySet<number>> {
   const grace = new TimeLeft(graceMs);
+  // Half of the time remains for the statements that these sessions begin meanwhile.
+  const returns = new TimeLeft(Math.min(returnMs, time.leftMs / 2));
   const read = () =>
     parts.connection.query(drainSql.sessionsAndXa(pool), { deadlineMs: parts.statementMs });
   let ids: ReadonlySet<number> | undefined;
@@ -171,20 +221,26 @@ export async function closeSessions(
     if (prepared > 0) throw new Error(xaPendingReason(prepared));
     const listed = applications(parts, list).filter(({ id }) => ids?.has(id) ?? true);
     later ??= new Set(pool?.ids).difference(new Set(rowsOf(list).map(idOf)));
-    await killTogether(parts, listed.filter(({ command }) => command === "Sleep"));
-    let left = await byLogin(parts, listed.filter(isBusy));
+    const mayReturn = new Set(returns.over ? [] : listed.filter(({ id }) => resetting.has(id)));
+    await killTogether(parts, listed.filter((one) => isIdle(one) && !mayReturn.has(one)));
+    const returning = await stillReturning(parts, [...mayReturn], resetting);
+    await killTogether(
+      parts,
+      [...mayReturn].filter((one) => isIdle(one) && !returning.has(one.id)),
+    );
+    let left = await byLogin(parts, listed.filter((one) => isBusy(one) && !returning.has(one.id)));
     if (grace.over) left = await killReads(parts, left);
     const [busy] = left;
-    if (busy === undefined) break;
-    if (over) throw new Error(stillRunning(busy));
+    if (busy === undefined && returning.size === 0) break;
+    if (busy !== undefined && over) throw new Error(stillRunning(busy));
     await pause(pollMs);
     // A session that connected after the first list cannot have written.
-    ids = new Set(left.map(({ id }) => id));
+    ids = returning.union(new Set(left.map(({ id }) => id)));
     results = undefined;
   }
   // A session with an old SET timestamp looks idle, also if it began an XA transaction in the drain.
   if (later.size > 0 && await mustCloseAll(parts)) {
-    return await closeSessions(parts, null, undefined, time);
+    return await closeSessions(parts, { pool: null, resetting }, undefined, time);
   }
   return later;
 }
@@ -237,6 +293,10 @@ export async function recordsTransactions(parts: DrainParts): Promise<boolean> {
 
 function idOf(row: Row): number {
   return integer(row, "Id");
+}
+
+function isIdle({ command }: Session): boolean {
+  return command === "Sleep";
 }
 
 function isBusy({ command }: Session): boolean {

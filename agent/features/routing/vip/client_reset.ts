@@ -54,6 +54,10 @@ export class ClientReset {
   #warned = false;
   /** True while the last removal of the reject rule has timed out. */
   #leftOver = false;
+  /** Cancels the removal of the table at the rule's expiry; null if none is due. */
+  #cancelRemoval: (() => void) | null = null;
+  /** That removal while it runs. A new rule must follow it. */
+  #removal: Promise<void> | null = null;
 
   constructor(options: ClientResetOptions) {
     this.#options = options;
@@ -81,8 +85,15 @@ export class ClientReset {
       this.#leftOver = false;
       this.#until = now + refusalMs;
       this.#refused = this.#refuse(how);
+      this.#removeAfter(refusalMs);
     }
     return this.#refused;
+  }
+
+  /** Removes the table now, if it exists. */
+  async end(): Promise<void> {
+    if (this.#cancelRemoval !== null) this.#remove();
+    await this.#removal;
   }
 
   /** Waits until the clients have acknowledged all data on the connections that MySQL has closed. */
@@ -109,7 +120,7 @@ export class ClientReset {
 
   /** Removes the reject rule, because the address stays or is about to return. */
   async admit(): Promise<void> {
-    if (this.#leftOver || this.#options.clock.now() < this.#until) await this.#admit();
+    if (this.#cancelRemoval !== null) await this.#admit();
   }
 
   /** Lists the held clients in advance, so that `wakeHeld` need not wait for nft to start. */
@@ -138,6 +149,23 @@ export class ClientReset {
     if (result?.ended.how === "notStarted") this.#warnOnce(result);
   }
 
+  #removeAfter(ms: number | null): void {
+    this.#cancelRemoval?.();
+    this.#cancelRemoval = ms === null ? null : this.#options.clock.after(ms, () => this.#remove());
+  }
+
+  /** Unlike `#admit`, keeps the kind of refusal, because a switchover may still be running. */
+  #remove(): void {
+    this.#removeAfter(null);
+    this.#until = -Infinity;
+    this.#leftOver = false;
+    this.#removal = this.#refused.then(async () => {
+      const { ended } = await this.#options.runCommand(admitCommand(this.#target), limits);
+      this.#removal = null;
+      if (ended.how === "timeout" && this.#until === -Infinity) this.#removeAfter(freshMs);
+    });
+  }
+
   async #readHeld(): Promise<readonly ClientConnection[]> {
     return parseHeld(await this.#list(heldCommand(this.#target)));
   }
@@ -156,6 +184,7 @@ export class ClientReset {
     this.#until = -Infinity;
     this.#how = "reject";
     this.#leftOver = false;
+    this.#removeAfter(null);
     await this.#refused;
     const held = this.#held === "kernel" ? await this.#readHeld() : this.#held;
     if (this.#until !== -Infinity) return null;
@@ -163,10 +192,12 @@ export class ClientReset {
     const result = await this.#options.runCommand(admitCommand(this.#target), limits);
     // A rule that was added meanwhile must stay.
     this.#leftOver = result.ended.how === "timeout" && this.#until === -Infinity;
+    if (this.#leftOver) this.#removeAfter(refusalMs);
     return result;
   }
 
   async #refuse(how: Refusal): Promise<void> {
+    if (this.#removal !== null) await this.#removal;
     const { command, stdin = "" } = refuseCommand(this.#target, how);
     const result = await this.#options.runCommand(command, { stdin, ...limits });
     if (succeeded(result)) return;

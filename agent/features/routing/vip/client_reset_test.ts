@@ -49,9 +49,25 @@ Deno.test("the reject rule is removed before the address returns, only if it exi
   await moved.refuse();
   await moved.admit();
   assert.equal(kernel.count("nft delete table"), 2);
-  await moved.refuse();
   await clock.advance(refusalMs);
   await moved.admit();
+  await moved.end();
+  assert.equal(kernel.count("nft delete table"), 2);
+});
+
+Deno.test("the table is removed when its last rule expires, or when the agent stops", async () => {
+  const { clock, kernel, moved } = createStage();
+  await moved.refuse("hold");
+  await clock.advance(refusalMs / 2);
+  await moved.refuse();
+  await clock.advance(refusalMs - 1);
+  assert.equal(kernel.count("nft delete table"), 0);
+  await clock.advance(1);
+  assert.equal(kernel.count("nft delete table"), 1);
+  await moved.refuse();
+  assert.match(kernel.commands.at(-1) ?? "", /add @held/);
+  await moved.end();
+  await clock.advance(refusalMs);
   assert.equal(kernel.count("nft delete table"), 2);
 });
 

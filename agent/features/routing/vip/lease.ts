@@ -286,9 +286,15 @@ export class VipLease implements VirtualIp {
     return this.#announcer.first;
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
+  /** The agent stops, and could not remove the rules for clients later. */
+  removeRules(): Promise<void> {
+    return this.#clients.end();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
     this.tracker[Symbol.dispose]();
-    return this.drop();
+    await this.drop();
+    await this.removeRules();
   }
 
   /**

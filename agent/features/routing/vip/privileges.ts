@@ -4,6 +4,7 @@ import { lastErrorLine, type ProcessResult, run, succeeded } from "../../../../l
 import { createClock } from "../../../../lib/real_clock.ts";
 import type { UnitFacts } from "../../../diagnosis/checks/host_facts.ts";
 import type { VipPrivileges } from "../../../diagnosis/checks/vip_privileges.ts";
+import { OwnedTables } from "./nft_tables.ts";
 import { SudoIp } from "./sudo_ip.ts";
 import {
   announceTestCommand,
@@ -34,7 +35,8 @@ export async function openVipAccess(address: string, user = userName()): Promise
     test(announceTestCommand(address)),
   ]);
   const common = { user, announces: readAnnounceTest(address, announcement) };
-  const direct = { run, [Symbol.dispose]() {} };
+  const tables = new OwnedTables();
+  const direct = { run: tables.run, [Symbol.dispose]: () => tables[Symbol.dispose]() };
   // A missing ip(8) is reported elsewhere.
   if (!isDenied(change.stderrTail)) {
     return { ...direct, privileges: { ...common, access: "direct" } };

@@ -10,6 +10,7 @@ import type { AgentContext } from "../../context.ts";
 import { leaseEnd } from "../../../../raft/model/timing.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { type Link, openLink } from "./link.ts";
+import { removeLeftoverTables } from "./nft_tables.ts";
 import { openVipAccess, type VipAccess } from "./privileges.ts";
 import { privilegeFindings, type VipPrivileges } from "../../../diagnosis/checks/vip_privileges.ts";
 import { describe } from "../../../diagnosis/registry/finding.ts";
@@ -43,6 +44,7 @@ export async function openVip(
   hookAccess: VipAccess | null,
 ): Promise<OpenedVip> {
   const { config, self, store, date, log } = context;
+  if (!config.raft.witness) void removeLeftoverTables();
   if (config.vip === null || config.raft.witness) {
     const absent = { vipProbes: null, vipPrivileges: null, readAddress: null };
     return { vip: noVirtualIp, vipMethods: connectionMethods(), ...absent };
@@ -116,6 +118,7 @@ async function openLease(
     },
   });
   resources.use(lease.tracker);
+  resources.defer(() => lease.removeRules());
   await lease.removeAtBoot(options.stays);
   resources.defer(async () => {
     if (!isManaged(store.current.durable)) return;
