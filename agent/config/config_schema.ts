@@ -405,7 +405,7 @@ const webhooks = {
     split: (urls) => urls.split(/[,;]?(?:\s+|$)|[,;](?=https?:\/\/)/i).filter(Boolean),
   }).secret().reload()
     .doc("URLs notified of leader changes.", "At most eight."),
-  healthEvents: flag("health-events", false).reload().shared()
+  healthEvents: flag("health-events", true).reload().shared()
     .doc("Also report reduced failure tolerance and failed backups."),
   secretFile: path("secret-file", "/etc/xenon/webhook.secret").optional().reload()
     .doc("Signing key file, mode 0600."),

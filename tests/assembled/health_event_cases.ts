@@ -27,7 +27,7 @@ function pairTest(
     "raft.witness": number === 3,
     "raft.min-acknowledgements": 0,
     "webhooks.urls": ["http://127.0.0.1:9/events"],
-    "webhooks.health-events": healthEvents,
+    ...!healthEvents && { "webhooks.health-events": false },
   }));
 }
 

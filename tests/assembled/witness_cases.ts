@@ -88,7 +88,7 @@ witnessTest("webhooks report a lowered and a raised wait count once", async (clu
     `redundancy_reduced ${primary.id}`,
     `redundancy_restored ${primary.id}`,
   ]);
-}, { "webhooks.urls": ["http://127.0.0.1:9/events"], "webhooks.health-events": true });
+}, { "webhooks.urls": ["http://127.0.0.1:9/events"] });
 
 witnessTest(
   "an eviction is asynchronous until the server is replaced",

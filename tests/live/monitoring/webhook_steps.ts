@@ -17,7 +17,7 @@ export class Receiver implements AsyncDisposable {
   /** The section of an agent's config that posts to this receiver. */
   get section(): string {
     const url = `http://127.0.0.1:${this.#server.addr.port}/hook?token=s3cret`;
-    return `\n[webhooks]\nurls = "${url}"\nhealth-events = true\n`;
+    return `\n[webhooks]\nurls = "${url}"\n`;
   }
 
   changedTo({ id }: ClusterNode, sinceTerm = 0): Promise<WebhookEvent> {
