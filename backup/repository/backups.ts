@@ -28,7 +28,7 @@ export interface Upload
   readonly facts: BackupFacts;
   /** Rules out a differential backup. */
   readonly full?: boolean | undefined;
-  /** Its innochecksum checks the pages. Without it, they are not checked. */
+  /** Locates innochecksum. Without this field, the pages are not checked. */
   readonly mysqld?: string | undefined;
   readonly onPart: (storedBytes: number) => void;
 }

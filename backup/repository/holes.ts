@@ -5,7 +5,7 @@
 import { unlessMissing } from "../../lib/files.ts";
 import { run, succeeded } from "../../lib/process.ts";
 import { freeBytes } from "../../mysql/server/server_directories.ts";
-import { flagsOffset, pageBytes, pageTypeOffset } from "../physical/pages.ts";
+import { flagsOffset, pageBytes, pageTypeOffset } from "../physical/page_checksum.ts";
 import { blockBytes, type FileObserver, type TarFile } from "./tar_reader.ts";
 
 /** FIL_PAGE_COMPRESSED and FIL_PAGE_COMPRESSED_AND_ENCRYPTED. */

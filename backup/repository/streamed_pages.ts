@@ -2,7 +2,8 @@
  * Checks the pages of the tablespaces in a tar stream, with one innochecksum for each page format. It
  * only confirms sound files: `checkPages` reads the others, and explains what is wrong with them.
  */
-import { encryptionFlag, flagsOffset, pageBytes, tablespaceName } from "../physical/pages.ts";
+import { encryptionFlag, flagsOffset, pageBytes } from "../physical/page_checksum.ts";
+import { tablespaceName } from "../physical/pages.ts";
 import { findTool } from "../physical/tools.ts";
 import { blockBytes, type FileObserver, type TarFile } from "./tar_reader.ts";
 
