@@ -94,6 +94,8 @@ export interface RepositoryCommands {
     state: "on" | "off",
   ): Promise<Outcome>;
   claim(context: CommandContext, flags: RepositoryFlags, cluster: string): Promise<Outcome>;
+  /** The cluster that is archiving into the repository of this configuration now, or null. */
+  findRunningOwner(context: CommandContext, config: Config): Promise<string | null>;
 }
 
 export interface RestoreCommand {

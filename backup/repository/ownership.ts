@@ -7,6 +7,7 @@ import { isFuture } from "./clock_jumps.ts";
 import type { Claim, History, Lease } from "./records.ts";
 
 export const leaseMsMin = 30_000;
+const observeEveryMs = 3_000;
 /** A cluster that seemed lost may only have been stopped, so its objects stay this long. */
 const protectionMs = 7 * 86_400_000;
 
@@ -66,6 +67,35 @@ export async function observedClaim(
     renewalOf(catalog, cluster).renewedAt !== renewedAt
   );
   return renewed ? stillArchiving(renewed.cluster) : claimFor(catalog, cluster, observer.date());
+}
+
+/**
+ * The owner that renews its lease while it is observed, or null. One that stopped long ago needs no
+ * wait, and a long lease is not waited for, because the caller may be recovering from an outage.
+ */
+export async function runningOwner(
+  read: () => Promise<Catalog>,
+  observer: Observer,
+): Promise<string | null> {
+  const startedAt = observer.date();
+  const renewals = (catalog: Catalog) =>
+    ownersOf(catalog).map((owner) => renewalOf(catalog, owner));
+  const first = renewals(await read());
+  const expiresAt = Math.max(...first.map(({ renewedAt, durationMs }) => renewedAt + durationMs));
+  const until = Math.min(expiresAt, startedAt + leaseMsMin);
+  if (until <= startedAt) return null;
+  const seconds = Math.ceil((until - startedAt) / 1_000);
+  observer.report(
+    `Waiting up to ${seconds} s to see whether the original cluster is still running`,
+  );
+  do {
+    await observer.sleep(observeEveryMs);
+    const renewed = renewals(await read()).find(({ cluster, renewedAt }) =>
+      renewedAt !== first.find((earlier) => earlier.cluster === cluster)?.renewedAt
+    );
+    if (renewed !== undefined) return renewed.cluster;
+  } while (observer.date() < until);
+  return null;
 }
 
 function renewalOf(catalog: Catalog, cluster: string): Lease {

@@ -1,5 +1,5 @@
 /** The `xenon backup` commands that open the repository themselves, so they work when the cluster is gone. */
-import { repositorySettings } from "../../agent/config/config_shape.ts";
+import { type Config, repositorySettings } from "../../agent/config/config_shape.ts";
 import { callPeer } from "../../agent/transport/rpc/calls.ts";
 import type { RepositoryStatus } from "../../agent/schemas/backup.ts";
 import { contentsOf } from "../../agent/operations/backup/overview.ts";
@@ -23,7 +23,7 @@ import {
   verifyObjects,
 } from "../../backup/repository/catalog_reader.ts";
 import { type ColdListing, sampleColdData } from "../../backup/repository/cold_storage.ts";
-import { observedClaim } from "../../backup/repository/ownership.ts";
+import { observedClaim, runningOwner } from "../../backup/repository/ownership.ts";
 import { type Drill, keys } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
@@ -182,6 +182,15 @@ export async function claim(
   return success(
     `The cluster ${cluster} owns ${repository.location}. Its retention now applies to all backups there\n`,
   );
+}
+
+export async function findRunningOwner(
+  { env }: CommandContext,
+  config: Config,
+): Promise<string | null> {
+  const options = { catalogOnly: true, withoutMarker: true };
+  const repository = await Repository.open(settingsFor({}, config), options);
+  return await runningOwner(() => readCatalog(repository), env);
 }
 
 export async function verify(context: CommandContext, flags: RepositoryFlags): Promise<Outcome> {

@@ -27,7 +27,12 @@ import { planTls } from "../tls/certificates.ts";
 import { tolerateCarrierLoss } from "./carrier.ts";
 import { placeBeside } from "./private_files.ts";
 import { describeServer, loginError } from "./server.ts";
-import { inheritFromRestore, prepareConfiguredStaging, prepareStaging } from "./staging.ts";
+import {
+  inheritFromRestore,
+  prepareConfiguredStaging,
+  prepareStaging,
+  requireLostOriginal,
+} from "./staging.ts";
 
 export const initCommand = command({
   name: "init",
@@ -149,6 +154,9 @@ async function writeConfig(
     ...tls.settings,
   });
   const toml = render(settings);
+  if (restored !== null && !options.staging) {
+    await requireLostOriginal(context, { path, text: toml });
+  }
   for (const file of files) await file.write();
   // Before the configuration exists, so that the same command can be repeated after a failure.
   if (options.staging) await prepareStaging({ path, text: toml }, { setup, env });

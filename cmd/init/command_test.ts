@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { runningOwner } from "../../backup/repository/ownership.ts";
+import { catalog, day } from "../../tests/fakes/catalog.ts";
 import { acceptedSettings } from "../../agent/operations/backup/recorded_settings.ts";
 import { parseConfig } from "../../agent/config/config.ts";
 import { createFakeEnvironment } from "../../tests/fakes/environment.ts";
@@ -32,6 +34,8 @@ interface Host {
   readonly welcome?: (location: MysqlLocation, login: MysqlLogin) => LoginResult;
   /** Passwords that are typed, one after the other. */
   readonly typed?: readonly string[];
+  /** The owner's lease in the repository, at each time since the start of the command. */
+  readonly lease?: (ms: number) => { readonly renewedAt: number; readonly durationMs?: number };
 }
 
 /** One run on a host with these files; passwords that are asked for are "s3cret". */
@@ -57,12 +61,23 @@ async function init(line: string, host: Host = {}) {
     tryLogin: (location, login) => Promise.resolve(welcome(location, login)),
     prepareStaging: () => Promise.resolve({ disabled: ["`shop`.`mail`"], hasFederated: true }),
   };
+  let waitedMs = 0;
+  const sleep = (ms: number) => Promise.resolve(void (waitedMs += ms));
+  const observer = { date: () => day + waitedMs, sleep, report() {} };
+  const read = () => {
+    const { renewedAt, durationMs = 30_000 } = host.lease?.(waitedMs) ?? { renewedAt: -day };
+    const { cluster } = catalog({}).histories[0]!;
+    return Promise.resolve(
+      catalog({ leases: [{ cluster, renewedAt: day + renewedAt, durationMs }] }),
+    );
+  };
   const services = {
     openAuthority: () => {
       const issue = () => Promise.resolve({ cert: "certificate\n", key: "key\n" });
       return Promise.resolve({ createAuthority: issue, issueCertificate: issue });
     },
     openSetup: () => Promise.resolve(setup),
+    loadRepository: () => Promise.resolve({ findRunningOwner: () => runningOwner(read, observer) }),
     writePrivate: (path: string, text: string, { replace }: { readonly replace: boolean }) => {
       written[path] = text;
       if (replace) replaced.push(path);
@@ -76,7 +91,8 @@ async function init(line: string, host: Host = {}) {
     report: (message) => said.push(message),
   });
   const words = line.split(" ").filter((word) => word !== "");
-  return { written, replaced, asked, said, ...await run(["init", ...words], { env, services }) };
+  const outcome = await run(["init", ...words], { env, services });
+  return { written, replaced, asked, said, waitedMs, ...outcome };
 }
 
 function configOf(written: Readonly<Record<string, string>>, path = "/etc/xenon/xenon.toml") {
@@ -387,6 +403,43 @@ const afterRestore: Host = {
   },
 };
 
+Deno.test("init refuses to replace a cluster that is still archiving, whatever its clock", async () => {
+  for (const aheadMs of [-10_000, 0, 3_600_000]) {
+    const lease = (ms: number) => ({ renewedAt: aheadMs + ms - ms % 10_000 });
+    for (const line of [flags, `${flags} --force`, `${flags} --invite 10.0.0.2`]) {
+      const { code, stderr, written } = await init(line, { ...afterRestore, lease });
+      assert.deepEqual([code, written], [1, {}]);
+      assert.match(stderr, /still running.*--staging/);
+    }
+    assert.equal((await init(`${flags} --staging`, { ...afterRestore, lease })).code, 0);
+  }
+});
+
+Deno.test("a recovery waits for 30 s at most, and needs no readable repository", async () => {
+  const cases = [
+    [0, () => ({ renewedAt: -31_000 })],
+    [9_000, () => ({ renewedAt: -21_000 })],
+    [30_000, () => ({ renewedAt: 3_600_000 })],
+    [30_000, () => ({ renewedAt: 0, durationMs: 3_600_000 })],
+    [0, () => assert.fail("no access")],
+  ] as const;
+  for (const [expectedMs, lease] of cases) {
+    const { code, waitedMs, written } = await init(flags, { ...afterRestore, lease });
+    assert.deepEqual([code, waitedMs, configOf(written).repository.url], [
+      0,
+      expectedMs,
+      "/backup",
+    ]);
+  }
+});
+
+Deno.test("on a terminal, a recovery asks whether the original is gone", async () => {
+  const refused = await init(`${flags} --no-tls`, { ...afterRestore, answers: ["no"] });
+  assert.deepEqual([refused.code, refused.written], [1, {}]);
+  assert.match(refused.stderr, /--staging/);
+  assert.equal((await init(`${flags} --no-tls`, { ...afterRestore, answers: ["yes"] })).code, 0);
+});
+
 Deno.test("init --staging takes everything from a restore except the repository", async () => {
   const { written, said } = await init(`${flags} --staging`, afterRestore);
   assert.deepEqual(configOf(written).mysql.variables, { max_connections: "500" });
@@ -403,8 +456,7 @@ Deno.test("init --staging writes nothing without a restore or a running server",
 });
 
 Deno.test("init --staging starts no agent on a configuration with a repository", async () => {
-  const { written, said } = await init(flags, afterRestore);
-  assert.match(said.join(), /take over the repository \/backup.*--staging/);
+  const { written } = await init(flags, afterRestore);
   const host = { ...afterRestore, files: { ...afterRestore.files, ...written } };
   const { stderr } = await init("--staging --invite 10.0.0.2", host);
   assert.match(stderr, /names the repository \/backup.*--force/s);

@@ -2,10 +2,11 @@
 import type { FoundConfig } from "../../agent/config/config.ts";
 import { withoutControls } from "../../agent/diagnosis/cluster/text.ts";
 import { abbreviateNames } from "../../backup/physical/copy_losses.ts";
-import { plural } from "../../lib/text.ts";
+import { messageOf, plural } from "../../lib/text.ts";
+import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
 import { readConfig } from "../lookup.ts";
-import type { Environment, Setup } from "../ports.ts";
+import type { CommandContext, Environment, Setup } from "../ports.ts";
 import { readRestored, type Restored, restoredPath } from "./restored.ts";
 
 interface Ports {
@@ -36,10 +37,6 @@ export async function inheritFromRestore(
   const { settings } = restored;
   if (!staging) {
     env.report(`Using the login, repository and settings in ${path}`);
-    env.report(
-      `This cluster will take over the repository ${settings["repository.url"]}. ` +
-        "A copy of a cluster that still exists needs --staging instead",
-    );
     return restored;
   }
   env.report(`Using the login and settings in ${path}, without the repository`);
@@ -50,6 +47,38 @@ export async function inheritFromRestore(
   }
   const kept = Object.entries(settings).filter(([key]) => !key.startsWith("repository."));
   return { ...restored, settings: Object.fromEntries(kept) };
+}
+
+/** A recovery runs the original's scheduled events and takes its repository over, which a copy must not. */
+export async function requireLostOriginal(
+  context: CommandContext,
+  found: FoundConfig,
+): Promise<void> {
+  const config = readConfig(found);
+  const { url } = config.repository;
+  const repository = await context.services.loadRepository();
+  // A recovery must also be possible without the repository.
+  const owner = await repository.findRunningOwner(context, config).catch((error) => {
+    context.env.report(
+      `Warning: cannot see whether the original cluster is running: ${messageOf(error)}`,
+    );
+    return null;
+  });
+  const staging = "to make a copy, add --staging";
+  if (owner !== null) {
+    throw new CommandError(
+      `Cannot replace the cluster ${owner}: it is still running, and archives to ${url}. ` +
+        "Both clusters would run its scheduled events",
+      { next: `${staging}; to replace it, stop its agents and servers, and repeat the command` },
+    );
+  }
+  // The original may only be down, or this may be a copy of its repository.
+  await requireConfirmation(context, {
+    question: `This cluster will run the original's scheduled events, and take over ${url}. ` +
+      "Is the original gone for good?",
+    withoutTerminal: "continue",
+    next: staging,
+  });
 }
 
 /** `init --invite` keeps an existing configuration, which may have been written without --staging. */
