@@ -21,7 +21,8 @@
  * is no repository, which would start a backup, so the undo reads the primary's binary log.
  */
 import { parseArgs } from "node:util";
-import { type ClusterNode, outputOf } from "../sandbox/cluster_node.ts";
+import { type ClusterNode, incompleteOutputOf } from "../sandbox/cluster_node.ts";
+import { succeeded } from "../lib/process.ts";
 import { median } from "../sandbox/ledger.ts";
 import { assertSafe, catchUp } from "../sandbox/safety.ts";
 import { stopwatch } from "../lib/real_clock.ts";
@@ -233,7 +234,9 @@ async function runMeasured(primary: ClusterNode, words: readonly string[]) {
   }, sampleMs);
   const elapsed = stopwatch();
   try {
-    const printed = outputOf(await primary.xenon(words, limits));
+    const result = await primary.xenon(words, limits);
+    // An undo may warn of the preceding run's mistake. Its rows are compared afterwards.
+    const printed = succeeded(result) ? result.stdoutTail : incompleteOutputOf(result);
     return { printed, ms: elapsed(), ...peak };
   } finally {
     clearInterval(timer);

@@ -9,7 +9,7 @@ export const exitCodes = {
   ok: 0,
   failed: 1,
   usage: 2,
-  /** Output was printed, but some nodes did not respond, or an undo has left conflicts. */
+  /** The command has a result, which is known to be incomplete. */
   partial: 3,
 } as const;
 
@@ -61,6 +61,20 @@ export function explain(error: unknown): Outcome {
 
 export function success(stdout: string, code: ExitCode = exitCodes.ok): Outcome {
   return { code, stdout, stderr: "" };
+}
+
+/** Keeps the output, and adds exit code 3 if there is a reason why the result is incomplete. */
+export function withIncomplete(
+  outcome: Outcome,
+  subject: string,
+  reasons: readonly string[],
+): Outcome {
+  if (reasons.length === 0) return outcome;
+  const { code, stderr } = failure(
+    exitCodes.partial,
+    `${subject} is incomplete: ${reasons.join("; ")}`,
+  );
+  return { code, stdout: outcome.stdout, stderr: outcome.stderr + stderr };
 }
 
 export function printLines(lines: readonly string[]): Outcome {

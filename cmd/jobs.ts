@@ -10,7 +10,7 @@ import { readMemberNames } from "./calls/host_names.ts";
 import { callLocal } from "./calls/request.ts";
 import { startWhenFree } from "./calls/start_job.ts";
 import { command, group } from "./command.ts";
-import { CommandError, explain, type Outcome, success } from "./exit.ts";
+import { CommandError, explain, type Outcome, success, withIncomplete } from "./exit.ts";
 import type { Table } from "./output/table.ts";
 import type { Cluster, CommandContext } from "./ports.ts";
 import { routineKinds } from "../agent/operations/routine_jobs.ts";
@@ -171,7 +171,10 @@ function linesToShow(
 }
 
 function outcomeOf(job: JobSummary, names: MemberNames): Outcome {
-  if (job.state === "done") return success("");
+  if (job.state === "done") {
+    const reasons = job.incomplete ? ["see the warnings in its output"] : [];
+    return withIncomplete(success(""), `The result of job ${job.number} (${job.kind})`, reasons);
+  }
   const how = job.state === "canceled" ? "was canceled" : "failed";
   const reason = names.inText(job.message);
   const message = `Job ${job.number} (${job.kind}) ${how}: ${reason}`;
@@ -198,7 +201,7 @@ function jobsTable(jobs: readonly JobSummary[]): Table {
     rows: jobs.map((job) => [
       String(job.number),
       job.kind,
-      job.state,
+      job.state === "done" && job.incomplete ? "incomplete" : job.state,
       job.step,
       job.startedAt,
       job.endedAt ?? "",

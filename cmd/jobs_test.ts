@@ -67,6 +67,13 @@ function stage(waits?: number) {
 
 const lines = ["a is the primary", "b is the donor", "Copying", "Caught up", "completed OK!"];
 
+Deno.test("a job with an incomplete result exits with 3", async () => {
+  const { cluster } = agentWith(lines, { state: "done", progress: null, incomplete: true });
+  const { code, stderr } = await followJob(cluster, { number: 7, context: stage().context });
+  assert.equal(code, 3);
+  assert.match(stderr, /job 7 .*incomplete/);
+});
+
 Deno.test("submitJob() shows every line once, and the progress between them", async () => {
   const { cluster, asked } = agentWith(lines, { state: "done", progress: null });
   const { screen, context } = stage();

@@ -308,6 +308,11 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
     return outputOf(await this.xenon(args));
   }
 
+  /** Runs a xenon command that must exit with 3, and returns its output. */
+  async xenonIncomplete(...args: readonly string[]): Promise<string> {
+    return incompleteOutputOf(await this.xenon(args));
+  }
+
   /** One RPC call to the agent. Rejects with the agent's error. */
   async call(method: string, params: unknown = {}): Promise<unknown> {
     const secret = await readSecretFile(this.secretFile(), "rpc.secret-file");
@@ -441,6 +446,14 @@ export class ClusterNode extends AgentClient implements AsyncDisposable {
     const text = Deno.readTextFileSync(sandbox.myCnfPath) + lines.join("\n");
     Deno.writeTextFileSync(sandbox.myCnfPath, editServer?.(text, this) ?? text);
   }
+}
+
+/** The output of a command that must have reported an incomplete result. */
+export function incompleteOutputOf(result: ProcessResult): string {
+  if (result.ended.how === "exit" && result.ended.code === 3) return result.stdoutTail;
+  throw new Error(
+    `Expected exit code 3: ${describeResult(result)}\n${result.stdoutTail}${result.stderrTail}`,
+  );
 }
 
 /** The output of a command that must have succeeded. */

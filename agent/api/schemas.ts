@@ -324,7 +324,8 @@ export type Samples = Body<typeof samplesSchema>;
 /**
  * A long operation, whose `kind` is for example "rebuild" or "backup". `node` and `number` identify
  * it for `api.job()` and `api.cancelJob()`. `state`, `step` and `progress` show how far it is, and
- * `sentence` is its last log line or its error.
+ * `sentence` is its last log line or its error. `incomplete` is true if its result lacks rows, or if
+ * they were not checked.
  */
 export type Job = Bodies["job"];
 

@@ -40,6 +40,8 @@ export const jobSummarySchema = v.object({
   /** The last log line, or the error. */
   sentence: text,
   progress: v.nullable(jobProgressSchema),
+  /** The result lacks rows, or they were not checked. Absent otherwise. */
+  incomplete: v.exactOptional(v.boolean()),
 });
 
 export type JobProgress = Readonly<v.InferOutput<typeof jobProgressSchema>>;

@@ -135,7 +135,9 @@ async function copyAndVerify(
   task.report("Verified all checksums");
   await host.checkPages({ directories: [target], member: null }, task).catch((error) => {
     if (!(error instanceof DamagedPages)) throw error;
-    if (decodeRestoreRequest(task.request).force) return task.report(`warning: ${error.message}`);
+    if (decodeRestoreRequest(task.request).force) {
+      return task.report(`warning: ${error.message}`, "incomplete");
+    }
     throw new Error(`${error.message}: use another backup, or --force to rescue the other tables`);
   });
   await prepareFirstStart(directories, checkpoint, {
@@ -196,7 +198,7 @@ async function refuseIncomplete(
   ].filter((problem) => problem !== false).join("; ");
   if (problems === "") return;
   if (decodeRestoreRequest(task.request).force) {
-    return task.report(`warning: incomplete backup: ${problems}`);
+    return task.report(`warning: incomplete backup: ${problems}`, "incomplete");
   }
   throw new Error(
     `The backup "${checkpoint.backup}" is incomplete: ${problems}. Use --force to restore the rest`,

@@ -379,6 +379,7 @@ function reportExcluded(
   if (excluded.length > 0) {
     task.report(
       `Warning: the backup lacks the rows of ${abbreviateNames(excluded.map(describeTable))}`,
+      "incomplete",
     );
   }
   return excluded;

@@ -64,9 +64,10 @@ export interface CopyProgress {
 
 /**
  * A `detail` records a step that is short and needs nothing from the operator. It is in the job's log,
- * but the command that started the job does not print it.
+ * but the command that started the job does not print it. An `incomplete` line names rows that the result
+ * lacks, or that were not checked. The command then exits with 3.
  */
-export type LineKind = "main" | "detail";
+export type LineKind = "main" | "detail" | "incomplete";
 
 /** Progress reporting and cancellation for a running call. */
 export interface CopyControl {

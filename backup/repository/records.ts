@@ -120,12 +120,17 @@ export const backupSchema = v.object({
   hashes: v.optional(partsOfBackup),
 });
 
+/** Begins the message of a drill that found other rows. Restores recognize it, so it must not change. */
+export const otherRowsFound = "The restored data differs from";
+
 export const drillSchema = v.object({
   endedAt: time,
   node: v.string(),
   ok: v.boolean(),
   seconds: v.number(),
   message: v.string(),
+  /** It has passed without comparing all rows. */
+  incomplete: v.optional(v.boolean()),
   /** The backup that it started from, or its base if that is `unreadable`. */
   backup: v.optional(name),
   /** The full backup that it also read, if it started from a differential one. */

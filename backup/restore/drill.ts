@@ -7,7 +7,7 @@ import { compareChecksums, type ServerChecksums } from "../../mysql/verify/serve
 import { tableLabel } from "../../mysql/verify/table.ts";
 import { piecesOf, recordsWith } from "../archive/pieces.ts";
 import { abbreviateNames } from "../physical/copy_losses.ts";
-import { DamagedObject, type Drill, keys } from "../repository/records.ts";
+import { DamagedObject, type Drill, keys, otherRowsFound } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { firstTransaction, type Plan } from "./plan.ts";
 import { ReplayFailure } from "./replay.ts";
@@ -42,7 +42,7 @@ export async function runDrill(options: DrillOptions): Promise<Drill> {
   let plan = null as Plan | null;
   let failure: unknown = null;
   await removeRestore(directory);
-  const message = await runRestore({
+  const result = await runRestore({
     ...options,
     request: { target: { kind: "latest" }, history, backup: null },
     ...checksums !== null && { gtids: parse(checksums.executed) },
@@ -50,11 +50,11 @@ export async function runDrill(options: DrillOptions): Promise<Drill> {
     singleAttempt: true,
     reporter: { ...options.reporter, planned: (planned) => plan = planned },
   }).then((clientFile) => compareData(options, plan!, clientFile!))
-    .catch((error) => messageOf(failure = error).slice(0, 1_000));
+    .catch((error) => ({ message: messageOf(failure = error).slice(0, 1_000) }));
   const seconds = Math.round(elapsed() / 100) / 10;
   await removeRestore(directory);
   signal.throwIfAborted();
-  const drill = { endedAt: Date.now(), node, seconds, ok: failure === null, message };
+  const drill = { endedAt: Date.now(), node, seconds, ok: failure === null, ...result };
   await repository.write(keys.drill(options.name), {
     ...drill,
     ...plan !== null && {
@@ -75,11 +75,12 @@ async function compareData(
   { checksums, node, signal, reporter }: DrillOptions,
   { backup, transactions, lastKept }: Plan,
   clientFile: string,
-): Promise<string> {
+): Promise<Pick<Drill, "message" | "incomplete">> {
   const restored = `restored ${backup.name} and ${plural(transactions, "transaction")}` +
     (lastKept === null || transactions === 0 ? "" : ` up to ${formatTime(lastKept.at)}`);
   if (checksums === null) {
-    return `${restored} (data not compared: ${node} was too busy for a snapshot)`;
+    const message = `${restored} (data not compared: ${node} was too busy for a snapshot)`;
+    return { message, incomplete: true };
   }
   const excluded = new Set(backup.excluded?.map(tableLabel));
   // This takes hours on large data, and the agent ends a worker that stays silent.
@@ -95,12 +96,15 @@ async function compareData(
   if (skipped.length > 0) reporter.report(`Not compared: ${abbreviateNames(skipped)}`);
   if (differences.length > 0) {
     throw new DataDiffers(
-      `The restored data differs from ${node} in ${plural(differences.length, "table")}`,
+      `${otherRowsFound} ${node} in ${plural(differences.length, "table")}`,
       `${abbreviateNames(differences)}. Compare the members with xenon cluster verify`,
     );
   }
   const rest = skipped.length === 0 ? "" : `, ${skipped.length} not compared`;
-  return `${restored} (equal checksums for ${plural(compared, "table")}${rest})`;
+  return {
+    message: `${restored} (equal checksums for ${plural(compared, "table")}${rest})`,
+    ...skipped.length > 0 && { incomplete: true },
+  };
 }
 
 /** What the failure makes unrecoverable. A problem of this host, such as a full disk, has no effect. */

@@ -44,10 +44,18 @@ import { type ColdData, coldDataIn } from "../repository/cold_storage.ts";
 import { ListedParts } from "../repository/damage_marks.ts";
 import { withPlausibleTimes } from "../repository/clock_jumps.ts";
 import { latestHistory, presentOf, rivalOf } from "../repository/ownership.ts";
-import { DamagedObject, type History, keys } from "../repository/records.ts";
+import {
+  DamagedObject,
+  type Drill,
+  type History,
+  keys,
+  otherRowsFound,
+} from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { ColdObject, retrievalAdvice } from "../repository/store.ts";
+import type { Defect } from "./defects.ts";
 import { failedDrills, untilNow } from "./ranges.ts";
+import { isSelected, nameRule } from "./table_names.ts";
 import { ambiguityOf, type Resolved, resolveTime } from "./time_target.ts";
 import {
   allTables,
@@ -97,6 +105,7 @@ export interface Plan {
   readonly firstLeftOut: ShownTransaction | null;
   /** Why the restored data may be incomplete or different. */
   readonly warnings: readonly string[];
+  readonly defects: readonly Defect[];
 }
 
 /** `fixed` is the set of an interrupted restore, which must not move when the archive has grown since. */
@@ -172,6 +181,7 @@ async function planAround(
   const logBytes = await measure(repository, route.segments, wanted).catch((error) => {
     throw error instanceof DamagedObject ? explain(`${error.key} is missing or damaged`) : error;
   });
+  const drills = failedDrills(catalog, route.backup, subtract(gtids, request.skip ?? emptySet));
   return {
     history: history.number,
     ...route,
@@ -183,9 +193,25 @@ async function planAround(
     warnings: [
       ...repository.markerProblem === null ? [] : [repository.markerProblem],
       ...resolved.cut?.warnings ?? [],
-      ...warningsOf({ catalog, lineage }, { ...route, gtids }, request),
+      ...warningsOf({ drills, lineage }, { ...route, gtids }, request),
     ],
+    defects: defectsOf(route.backup, drills, request),
   };
+}
+
+/** A replica's applier error does not count, because the replay shows whether it recurs. */
+function defectsOf(
+  { excluded = [], settings }: Backup,
+  drills: readonly Drill[],
+  { tables = allTables }: PlanRequest,
+): readonly Defect[] {
+  const rule = nameRule(settings?.lower_case_table_names ?? "0");
+  const found = new Set<Defect>();
+  if (excluded.some((table) => isSelected(rule, tables, table))) found.add("emptyTables");
+  for (const { message, applier } of drills) {
+    if (!applier) found.add(message.startsWith(otherRowsFound) ? "drillDiffered" : "drillFailed");
+  }
+  return [...found];
 }
 
 function refuseCold({ location }: Repository, cold: readonly ColdData[]): void {
@@ -201,7 +227,7 @@ function refuseCold({ location }: Repository, cold: readonly ColdData[]): void {
 }
 
 function warningsOf(
-  { catalog, lineage }: { readonly catalog: Catalog; readonly lineage: Lineage },
+  { drills, lineage }: { readonly drills: readonly Drill[]; readonly lineage: Lineage },
   { backup, gtids }: Pick<Plan, "backup" | "gtids">,
   { skip = emptySet, tables = allTables }: PlanRequest,
 ): readonly string[] {
@@ -220,7 +246,7 @@ function warningsOf(
     ? "INCOMPLETE, empty or unreadable, because the backup has no consistent copy of their rows"
     : "EMPTY, because the backup lacks their rows";
   const selection = describeSelection(tables).join(" ");
-  const drill = failedDrills(catalog, backup, gtids).at(-1);
+  const drill = drills.findLast(({ applier }) => !applier) ?? drills.at(-1);
   const drillRisk = drill?.applier ? "the replay may fail" : "a drill failed";
   return [
     backup.server === undefined &&

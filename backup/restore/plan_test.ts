@@ -150,6 +150,43 @@ Deno.test("a failed drill shortens the ranges until one from the same backup pas
   assert.equal(await archive.route({}), "b2 to 12");
 });
 
+Deno.test("a failed drill is a defect of the restores that replay its transactions", async () => {
+  const limit = { gtids: `${uuid}:10`, at: 9.5 * day };
+  const message = "The restored data differs from a in 1 table; see xenon jobs there";
+  const cases = [
+    [{ limit }, ["drillFailed"]],
+    [{ limit, message }, ["drillDiffered"]],
+    [{ limit, applier: true }, []],
+    [{}, []],
+  ] as const;
+  for (const [drill, defects] of cases) {
+    await using archive = await archived();
+    await archive.drill({ backup: "b8", ...drill });
+    assert.deepEqual((await archive.plan({})).defects, defects);
+    assert.deepEqual((await archive.plan(time(9))).defects, []);
+    assert.deepEqual((await archive.plan({ skip: parse(limit.gtids) })).defects, []);
+  }
+});
+
+Deno.test("other rows in a drill that replayed nothing are a defect of its backup", async () => {
+  await using archive = await archived();
+  const message = "The restored data differs from a in 1 table; see xenon jobs there";
+  await archive.drill({ backup: "b8", message, limit: { gtids: "", at: 8 * day } });
+  assert.deepEqual((await archive.plan({})).defects, ["drillDiffered"]);
+  assert.deepEqual((await archive.plan({ backup: "b2" })).defects, []);
+});
+
+Deno.test("a partial backup is a defect only if the restore includes such a table", async () => {
+  const excluded = [{ schema: "shop", name: "audit", engine: "ARCHIVE" }];
+  await using archive = await archived({ newest: { excluded } });
+  const defects = async (request: Partial<PlanRequest>) => (await archive.plan(request)).defects;
+  const shop = [{ schema: "shop", name: null }];
+  assert.deepEqual(await defects({}), ["emptyTables"]);
+  assert.deepEqual(await defects({ tables: { only: shop, exclude: [] } }), ["emptyTables"]);
+  assert.deepEqual(await defects({ tables: { only: [], exclude: shop } }), []);
+  assert.deepEqual(await defects({ backup: "b2" }), []);
+});
+
 Deno.test("settings change at the right transaction, and an older backup gets those of the host", async () => {
   await using archive = await archived();
   const stages = async (days: number) =>

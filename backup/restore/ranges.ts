@@ -74,8 +74,10 @@ function rangesIn(lineage: Lineage, catalog: Catalog): readonly ListedRange[] {
 
 /** The drills that failed at transactions which a replay from `backup` to `target` also applies. */
 export function failedDrills(catalog: Catalog, backup: Backup, target?: GtidSet): readonly Drill[] {
-  return unresolvedDrills(catalog).filter(({ limit }) => {
+  return unresolvedDrills(catalog).filter(({ limit, backup: name }) => {
     const failed = parse(limit?.gtids ?? "");
+    // The drill replayed nothing, so it found the backup's own rows to differ.
+    if (isEmpty(failed)) return limit !== undefined && name === backup.name;
     return !contains(backup.gtids, failed) && !isEmpty(intersect(failed, target ?? failed));
   });
 }

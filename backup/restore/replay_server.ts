@@ -68,7 +68,7 @@ export function stagesOf(
 export async function startWithSettings(
   start: TemporaryServerOptions,
   settings: ServerSettings,
-  report: Report,
+  warn: Report,
 ): Promise<TemporaryServer> {
   const options = [...start.options, ...startOptions(settings)];
   const wanted = settings.systemTimeZone;
@@ -84,7 +84,7 @@ export async function startWithSettings(
       if (!setAfterStart.includes(name) || await trySet(connection, `GLOBAL ${name}`, value)) {
         continue;
       }
-      report(`Warning: the replay cannot use the primary's ${name} = ${value}`);
+      warn(`the replay cannot use the primary's ${name} = ${value}`);
     }
     return server;
   }

@@ -4,6 +4,7 @@ import { realDirectories } from "../files/real_directories.ts";
 import { killServerIn } from "../temporary/server.ts";
 import { writeAtomically } from "../../lib/files.ts";
 import { locationSchema } from "../files/locations.ts";
+import { defects } from "./defects.ts";
 import { excludedSchema } from "../local/manifest.ts";
 
 export const workName = ".xenon-restore";
@@ -21,6 +22,8 @@ const stateSchema = v.object({
   locations: v.optional(v.pipe(v.array(locationSchema), v.readonly())),
   /** In "done": the tables whose rows the backup lacks. */
   excluded: v.optional(excludedSchema),
+  /** Why the data is known to be incomplete. The warnings of the restore have the details. */
+  defects: v.optional(v.pipe(v.array(v.picklist(defects)), v.readonly())),
   phase: v.picklist(["downloading", "replaying", "moving", "done"]),
 });
 

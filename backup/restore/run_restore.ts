@@ -14,6 +14,7 @@ import { dataName, manifestName } from "../local/manifest.ts";
 import type { Owner } from "../files/directories.ts";
 import { downloadBackup } from "../repository/backups.ts";
 import { reserveForRestore } from "../repository/reservations.ts";
+import type { Defect } from "./defects.ts";
 import type { Plan } from "./plan.ts";
 import {
   assertEmpty,
@@ -53,6 +54,8 @@ export interface RestoreReporter {
   planned(plan: Plan): void;
   report(line: string): void;
   progress(step: "download" | "replay", bytesDone: number, bytesTotal: number): void;
+  /** Called at the end, and also names what an interrupted run of this restore has found. */
+  finished?(defects: readonly Defect[]): void;
 }
 
 /** The restored data of this host's server, before its first start. Changes get no GTID. */
@@ -77,6 +80,8 @@ export interface RestoreOptions extends Destination {
 interface Run extends RestoreOptions {
   readonly work: string;
   readonly owner: Owner;
+  /** Those that this run has found so far. */
+  readonly defects: Set<Defect>;
 }
 
 /** In the working directory: the downloaded parts of the backup, until all are unpacked. */
@@ -94,6 +99,7 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
     directory,
     work: `${directory}/${workName}`,
     owner: await ownerFor(options),
+    defects: new Set<Defect>(),
   };
   let state = await resumable(run);
   if (state?.phase === "moving") return await install(run, state);
@@ -114,8 +120,10 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
   await using connection = await server.connect();
   const stages = stagesOf(plan, host.variables);
   if (continued || stages.length > 1 || run.result === "datadir") {
-    await reportMemoryTables(connection, plan, reporter);
+    await reportMemoryTables(run, connection, plan);
   }
+  const defects = [...new Set([...plan.defects, ...state.defects ?? [], ...run.defects])];
+  state = { ...state, defects };
   if (run.result === "server") {
     await connection.query("SET GLOBAL super_read_only = ON", limits);
     const skipped = formatLine(request.skip ?? emptySet);
@@ -125,6 +133,7 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
       phase: "done",
       excluded: plan.backup.excluded,
     });
+    reporter.finished?.(defects);
     return clientFileOf(server);
   }
   await realDirectories.removeFile(`${run.work}/${dataName}/mysqld-auto.cnf`);
@@ -148,9 +157,9 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
 
 /** The plan has already named those of the backup. */
 async function reportMemoryTables(
+  run: Run,
   connection: Connection,
   { backup }: Plan,
-  reporter: RestoreReporter,
 ): Promise<void> {
   const { tables } = await readInventory((sql) => connection.query(sql, limits));
   const named = new Set(backup.excluded?.map(describeTable));
@@ -159,9 +168,12 @@ async function reportMemoryTables(
   ) => !named.has(name));
   if (names.length === 0) return;
   const emptied = abbreviateNames(names).replace(/\p{Cc}/gu, " ");
-  reporter.report(
-    `Warning: this restore restarts the server, which empties ${emptied}`,
-  );
+  reportDefect(run, "emptyTables", `this restore restarts the server, which empties ${emptied}`);
+}
+
+function reportDefect({ defects, reporter }: Run, defect: Defect, message: string): void {
+  defects.add(defect);
+  reporter.report(`Warning: ${message}`);
 }
 
 function layoutOf({ directory, owner }: Run, locations?: readonly DataLocation[]): Layout {
@@ -234,7 +246,7 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
     into: work,
     signal,
     cache: run.singleAttempt ? undefined : await prepareCache(run, plan),
-    warn: run.allowDamaged ? (message) => reporter.report(`Warning: ${message}`) : undefined,
+    warn: run.allowDamaged ? (message) => reportDefect(run, "damaged", message) : undefined,
     onPart: (bytes) => {
       signal.throwIfAborted();
       reporter.progress("download", bytesDone += bytes, downloadBytes(plan));
@@ -245,7 +257,7 @@ async function download(run: Run, plan: Plan): Promise<RestoreState> {
   await realDirectories.give(`${work}/${dataName}`, owner);
   await checkDownload(run, plan, validFlags);
   await syncDirectory(`${work}/${dataName}`, { deep: true });
-  return await writeState(work, { ...state, phase: "replaying" });
+  return await writeState(work, { ...state, phase: "replaying", defects: [...run.defects] });
 }
 
 /** Backups of xenon 0.4.0 and earlier were not checked. The other tables may be all that is needed. */
@@ -265,9 +277,7 @@ async function checkDownload(
     if (!(error instanceof DamagedPages)) throw error;
     const damage = new DamagedPages(error.file, `The backup ${backup.name}`);
     if (!run.allowDamaged) throw damage;
-    report(
-      `Warning: ${damage.message}. MySQL crashes if it reads that page`,
-    );
+    reportDefect(run, "damaged", `${damage.message}. MySQL crashes if it reads that page`);
   }
 }
 
@@ -305,7 +315,11 @@ async function replayInto(run: Run, plan: Plan, state: RestoreState): Promise<Te
       if (index > 0) {
         reporter.report("Restarting the temporary server, because the primary's settings changed");
       }
-      const server = await startWithSettings(start, settings, reporter.report);
+      const server = await startWithSettings(
+        start,
+        settings,
+        (message) => reportDefect(run, "settings", message),
+      );
       await using connection = await server.connect();
       if (index === 0) {
         await completeGtids(server, plan);
@@ -358,7 +372,7 @@ async function prepareData(
 }
 
 /** Can be repeated after an interruption. */
-async function install(run: Run, { locations }: RestoreState): Promise<null> {
+async function install(run: Run, { locations, defects = [] }: RestoreState): Promise<null> {
   const { work, directory, owner, host, reporter } = run;
   const layout = layoutOf(run, locations);
   await stageCopy(realDirectories, layout);
@@ -374,5 +388,6 @@ async function install(run: Run, { locations }: RestoreState): Promise<null> {
   await Deno.chmod(directory, 0o750);
   await syncDirectory(directory, { deep: false });
   await removeWork(realDirectories, layout);
+  reporter.finished?.(defects);
   return null;
 }

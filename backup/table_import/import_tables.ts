@@ -5,7 +5,7 @@
  */
 import { plural } from "../../lib/text.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
-import { quoteTable } from "../../mysql/facts/engines.ts";
+import { dictionaryScanMs, quoteTable } from "../../mysql/facts/engines.ts";
 import { quoteAccount, quoteIdentifier, quoteString } from "../../mysql/sql/quote.ts";
 import { integer, text } from "../../mysql/sql/rows.ts";
 import { storesRows, tableLabel, type TableName } from "../../mysql/verify/table.ts";
@@ -35,11 +35,12 @@ import {
   computingSettings,
   preparePrimary,
   prepareSource,
+  readBytes,
   runDdl,
   withSettings,
   writeMs,
 } from "./session.ts";
-import type { ForeignKey } from "./sql.ts";
+import { type ForeignKey, fromBytes, splitDefinition } from "./sql.ts";
 
 export type { ImportOptions };
 
@@ -68,6 +69,7 @@ export async function importTables(options: ImportOptions): Promise<readonly str
     // A foreign key restricts the clients of its parent, so those to tables in use come last.
     const keys: (readonly ForeignKey[])[] = [];
     for (const planned of tables) keys.push(await chooseForeignKeys(options, planned, tables));
+    await checkChildren(options, tables);
     lines.push(...await importObjects(importing, ofKind("FUNCTION", "PROCEDURE")));
     await options.progress("Renaming the tables");
     for (const [index, planned] of tables.entries()) {
@@ -231,32 +233,66 @@ async function tryImport(importing: Importing, object: StoredObject): Promise<st
 
 /** Those to tables in use, which an imported table in another schema must not restrict. */
 async function chooseForeignKeys(
-  { primary, report, progress }: ImportOptions,
+  options: ImportOptions,
   { table, target, staging, foreignKeys }: PlannedTable,
   tables: readonly PlannedTable[],
 ): Promise<readonly ForeignKey[]> {
   const chosen: ForeignKey[] = [];
   for (const key of foreignKeys) {
     if (tables.some((other) => isSameTable(other.table, key.parent))) continue;
-    const subject = `the foreign key from ${tableLabel(target)} to ${tableLabel(key.parent)}`;
+    const subject = keyLabel(target, key);
     if (target.schema !== table.schema) {
-      report(`Not copied: ${subject}`);
+      options.report(`Not copied: ${subject}`);
       continue;
     }
-    await progress(`Checking ${subject}`);
-    const orphans = await countOrphans(primary, staging, key);
-    if (orphans > 0) report(`Warning: ${subject} finds no parent for ${plural(orphans, "row")}`);
+    await reportOrphans(options, { subject, child: staging, key });
     chosen.push(key);
   }
   return chosen;
 }
 
-/** The parent may have changed since the restored point. */
-async function countOrphans(
-  primary: TableReader,
-  child: TableName,
-  key: ForeignKey,
-): Promise<number> {
+/** A table in use keeps its foreign key if the parent is dropped with foreign_key_checks off. */
+async function checkChildren(
+  options: ImportOptions,
+  tables: readonly PlannedTable[],
+): Promise<void> {
+  const { primary } = options;
+  for (const [schema, planned] of Map.groupBy(tables, ({ target }) => target.schema)) {
+    const children = await primary.query(
+      "SELECT DISTINCT CONSTRAINT_SCHEMA AS db, TABLE_NAME AS name, REFERENCED_TABLE_NAME AS parent " +
+        "FROM information_schema.REFERENTIAL_CONSTRAINTS " +
+        `WHERE UNIQUE_CONSTRAINT_SCHEMA = ${quoteString(schema)}`,
+      dictionaryScanMs,
+    );
+    for (const row of children) {
+      const parent = planned.find(({ target }) => target.name === text(row, "parent"));
+      if (parent === undefined) continue;
+      const child = { schema: text(row, "db"), name: text(row, "name") };
+      const shown = await readBytes(primary, `SHOW CREATE TABLE ${quoteTable(child)}`);
+      const { foreignKeys } = splitDefinition(fromBytes(shown["Create Table"]!), child.schema);
+      for (const key of foreignKeys) {
+        if (!isSameTable(key.parent, parent.target)) continue;
+        const subject = keyLabel(child, key);
+        await reportOrphans(options, { subject, child, key: { ...key, parent: parent.staging } });
+      }
+    }
+  }
+}
+
+function keyLabel(child: TableName, { parent }: ForeignKey): string {
+  return `the foreign key from ${tableLabel(child)} to ${tableLabel(parent)}`;
+}
+
+/** The table in use may have changed since the restored point. */
+async function reportOrphans(
+  { primary, report, progress }: ImportOptions,
+  { subject, child, key }: {
+    readonly subject: string;
+    readonly child: TableName;
+    readonly key: ForeignKey;
+  },
+): Promise<void> {
+  await progress(`Checking ${subject}`);
   const conditions = key.columns.map((column) => `c.${column} IS NOT NULL`);
   if (await exists(primary, "TABLE", key.parent)) {
     const equal = key.columns.map((column, index) => `c.${column} = p.${key.parentColumns[index]}`);
@@ -266,5 +302,6 @@ async function countOrphans(
   }
   const where = conditions.join(" AND ");
   const sql = `SELECT COUNT(*) AS count FROM ${quoteTable(child)} AS c WHERE ${where}`;
-  return integer((await primary.scan(key.parent, sql))[0] ?? {}, "count");
+  const orphans = integer((await primary.scan(key.parent, sql))[0] ?? {}, "count");
+  if (orphans > 0) report(`Warning: ${subject} finds no parent for ${plural(orphans, "row")}`);
 }

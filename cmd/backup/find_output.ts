@@ -73,9 +73,12 @@ function omissions(logStart: number | null, { since = 0, typedEnd }: Sources, no
 }
 
 function describeArchive(catalog: Catalog | null, now: number) {
-  if (catalog === null) return { history: null, endsAt: 0, notes: [] };
+  if (catalog === null) return { history: null, endsAt: 0, gapEndsAt: 0, notes: [] };
   const history = catalog.histories.at(-1);
-  const gaps = history === undefined ? "" : formatLine(gapsOf(lineageOf(catalog, history)));
+  const lineage = history && lineageOf(catalog, history);
+  const gaps = lineage ? gapsOf(lineage) : emptySet;
+  const afterGaps = lineage?.segments.find(({ before }) => contains(before, gaps));
+  const gapEndsAt = isEmpty(gaps) ? 0 : afterGaps?.firstAt ?? Infinity;
   const present = presentOf(catalog, now);
   const future = catalog.segments.find(({ lastAt }) => isFuture(lastAt, present));
   const endsAt = catalog.segments.reduce(
@@ -84,10 +87,10 @@ function describeArchive(catalog: Catalog | null, now: number) {
     0,
   );
   const notes = [
-    ...gaps === "" ? [] : [`the archive lacks these transactions: ${gaps}`],
+    ...isEmpty(gaps) ? [] : [`the archive lacks these transactions: ${formatLine(gaps)}`],
     ...future === undefined ? [] : [describeJump(future.lastAt)],
   ];
-  return { history: history?.number ?? null, endsAt, notes };
+  return { history: history?.number ?? null, endsAt, gapEndsAt, notes };
 }
 
 export function findOutput(found: Found, sources: Sources, now: number): Output {
@@ -100,6 +103,8 @@ export function findOutput(found: Found, sources: Sources, now: number): Output 
   const reached = summary?.from ?? (limited && since === 0 ? matches[0]?.at ?? 0 : since);
   const isAsked = isCurrent || since > 0;
   const logStart = isAsked && beginsAt !== null && reached <= beginsAt ? beginsAt : null;
+  const complete = damage.length === 0 && (primary === null || isCurrent) &&
+    reached >= archive.gapEndsAt;
   const transactions = matches.map(({ at, gtid, history, statement, rows, isUndo }) => ({
     time: formatTime(at),
     gtid,
@@ -142,9 +147,10 @@ export function findOutput(found: Found, sources: Sources, now: number): Output 
         ? ["there may be earlier matches: use --min-rows, --until or --limit"]
         : [],
     ],
-    complete: damage.length === 0,
+    complete,
     value: {
       transactions,
+      complete,
       limited,
       primarySearched: isCurrent,
       archivedUntil: endsAt === 0 ? null : formatTime(endsAt),

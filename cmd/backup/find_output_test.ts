@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Match } from "../../backup/archive/find.ts";
 import { catalog, day, segment, uuid } from "../../tests/fakes/catalog.ts";
-import { findOutput } from "./find_output.ts";
+import { findOutput, type Sources } from "./find_output.ts";
 
 function update(number: number, updated: number, more: Partial<Match> = {}): Match {
   return {
@@ -30,6 +30,19 @@ function outputOf(matches: readonly Match[], limited = false) {
 function hintsOf(matches: readonly Match[], limited = false) {
   return outputOf(matches, limited).text?.match(/(?<=: )xenon .*/g);
 }
+
+Deno.test("a search is incomplete without the primary, or if its period has a gap", () => {
+  const found = { matches: [], limited: false, damage: [] };
+  const isComplete = (sources: Partial<Sources>) =>
+    findOutput(found, { catalog: null, primary: "searched", ...sources }, 9 * day).complete;
+  assert.equal(isComplete({}), true);
+  assert.equal(isComplete({ catalog: catalog({}), primary: null }), true);
+  assert.equal(isComplete({ primary: { problem: "refused" } }), false);
+  const withGap = catalog({ segments: [segment(2, 3), segment(5, 5), segment(6, 7)] });
+  assert.equal(isComplete({ catalog: withGap }), false);
+  assert.equal(isComplete({ catalog: withGap, since: 4 * day }), false);
+  assert.equal(isComplete({ catalog: withGap, since: 6 * day }), true);
+});
 
 Deno.test("the hint names a transaction only if no other matches", () => {
   const restore = `xenon restore --before ${uuid}:7`;

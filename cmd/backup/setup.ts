@@ -102,6 +102,6 @@ async function firstBackup(
     context,
     names,
   });
-  if (outcome.code === exitCodes.ok) await waitUntilListed(ports);
+  if (outcome.code !== exitCodes.failed) await waitUntilListed(ports);
   return outcome;
 }

@@ -33,6 +33,6 @@ export interface Output {
   readonly value: unknown;
   /** radondb/xenon's JSON, if its keys differ from `value`. */
   readonly exact?: unknown;
-  /** False if some nodes did not respond. */
+  /** False if the result is known to be incomplete, as when a node did not respond. */
   readonly complete?: boolean;
 }

@@ -7,12 +7,32 @@ import {
   checkTargets,
   targetNames,
 } from "../../backup/table_import/checks.ts";
+import { type Defect, describeDefect } from "../../backup/restore/defects.ts";
 import { nameRule } from "../../backup/restore/table_names.ts";
 import type { Backup } from "../../backup/repository/catalog.ts";
 import { openLocalCluster, queryDeadlineMs, readDeadlineMs } from "../calls/connect.ts";
 import { gather } from "../../procedures/gather.ts";
+import { CommandError } from "../exit.ts";
 import type { CommandContext } from "../ports.ts";
 import type { RestoreOptions } from "./options.ts";
+
+/** The import checks for each of its own tables whether the rows are missing. */
+export function defectsOfCopy(defects: readonly Defect[]): readonly Defect[] {
+  return defects.filter((defect) => defect !== "emptyTables");
+}
+
+/** Under their own names, the application would use the tables at once. */
+export function refuseOtherRows(
+  defects: readonly Defect[],
+  { copy = [], into, allowDamaged }: RestoreOptions,
+): void {
+  const isElsewhere = into !== undefined && copy.every(({ schema }) => schema !== into);
+  if (!defects.includes("drillDiffered") || isElsewhere || allowDamaged) return;
+  throw new CommandError(`Cannot copy: ${describeDefect("drillDiffered")}`, {
+    next: "check the rows in another schema with --into, or accept them with --allow-damaged; " +
+      "the drill's job in xenon jobs names the tables",
+  });
+}
 
 /** Throws if the copy would be refused. Returns warnings about what was not checked. */
 export async function checkCopy(

@@ -1,4 +1,5 @@
 /** Runs `xenon restore --copy`. */
+import { describeDefect } from "../../backup/restore/defects.ts";
 import { clientFileOf, connectToRestored } from "../../backup/restore/replay_server.ts";
 import { lockRestoreDirectory, readState, workName } from "../../backup/restore/restore_state.ts";
 import { importTables } from "../../backup/table_import/import_tables.ts";
@@ -6,6 +7,7 @@ import { messageOf, quoteShell } from "../../lib/text.ts";
 import { TableReader } from "../../mysql/verify/table_reader.ts";
 import { openLocalCluster } from "../calls/connect.ts";
 import { CommandError } from "../exit.ts";
+import { defectsOfCopy, refuseOtherRows } from "./check_copy.ts";
 import type { RestoreOptions } from "./options.ts";
 import { connectToPrimary, throttled, whileAllVotersLag, type Writing } from "./primary.ts";
 
@@ -14,10 +16,9 @@ interface Copying extends Writing {
   readonly directory: string;
 }
 
-export async function copyToPrimary(
-  context: Copying,
-  { copy = [], into, jsonAsText }: RestoreOptions,
-) {
+/** `reasons` say why the copy is incomplete. */
+export async function copyToPrimary(context: Copying, options: RestoreOptions) {
+  const { copy = [], into, jsonAsText } = options;
   const { directory, screen } = context;
   const work = `${directory}/${workName}`;
   const state = await readState(work);
@@ -26,6 +27,8 @@ export async function copyToPrimary(
       next: "add --before, --time or --latest, or name its directory with --dir",
     });
   }
+  const { defects = [] } = state;
+  refuseOtherRows(defects, options);
   const clientFile = clientFileOf({ directory: work });
   const stop = `xenon restore --stop --dir ${quoteShell(directory)}`;
   await using resources = new AsyncDisposableStack();
@@ -40,7 +43,7 @@ export async function copyToPrimary(
   const cluster = await openLocalCluster(context);
   screen.line(`Copying to the primary from the restore ${state.request}`);
   try {
-    let isWhole = true;
+    const reasons = new Set(defectsOfCopy(defects).map(describeDefect));
     const [primary] = await connectToPrimary(context, cluster, resources, 1);
     const lines = await importTables({
       source: await TableReader.open(restored),
@@ -50,12 +53,12 @@ export async function copyToPrimary(
       jsonAsText,
       excluded: state.excluded ?? [],
       report(line) {
-        isWhole = false;
+        reasons.add('see the lines that begin with "Not copied" or "Warning"');
         screen.line(line);
       },
       progress: throttled(context, cluster, whileAllVotersLag),
     });
-    return { lines, isWhole, kept: `The restored data is kept until ${stop}` };
+    return { lines, reasons: [...reasons], kept: `The restored data is kept until ${stop}` };
   } catch (error) {
     const option = `--defaults-file=${quoteShell(clientFile)}`;
     throw new CommandError(messageOf(error), {

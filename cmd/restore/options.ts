@@ -48,7 +48,7 @@ export function restoreOptions(line: CommandLine) {
       integerBetween(1, 999_999),
     )
     .option("--backup <name>", "Start from this backup")
-    .option("--allow-damaged", "Continue if the backup has a damaged page")
+    .option("--allow-damaged", "Continue after a damaged page or a failed drill")
     .option("--mysqld <path>", "The MySQL server program")
     .option(
       "--buffer-pool <mb>",

@@ -19,6 +19,7 @@ import {
   planRestore,
   type ShownTransaction,
 } from "../../backup/restore/plan.ts";
+import { type Defect, describeDefect } from "../../backup/restore/defects.ts";
 import { ReplayFailure } from "../../backup/restore/replay.ts";
 import {
   checkHost,
@@ -36,14 +37,14 @@ import { readStartVariables } from "../../mysql/server/server_location.ts";
 import { settingsFor } from "../backup/repository_options.ts";
 import { openCluster, queryDeadlineMs } from "../calls/connect.ts";
 import { findMysqld } from "../demo/find_mysqld.ts";
-import { CommandError, type Outcome, printLines, success } from "../exit.ts";
+import { CommandError, type Outcome, printLines, success, withIncomplete } from "../exit.ts";
 import { readRestored } from "../init/restored.ts";
 import { progressLine } from "../jobs.ts";
 import { newConfigPath, optionalConfig } from "../lookup.ts";
 import type { CommandContext, Environment, Screen } from "../ports.ts";
 import { onSignals, stopSignals } from "../host/terminal.ts";
 import { resolveUnitEnd, resolveWhen } from "../when.ts";
-import { checkCopy } from "./check_copy.ts";
+import { checkCopy, defectsOfCopy, refuseOtherRows } from "./check_copy.ts";
 import { copyToPrimary } from "./copy.ts";
 import { datadirLines } from "./next_steps.ts";
 import type { RestoreOptions } from "./options.ts";
@@ -64,13 +65,15 @@ export async function restore(context: CommandContext, options: RestoreOptions):
   const copy = async (keep: boolean) => {
     using screen = await services.openScreen();
     using interrupt = abortOnSignals();
-    const { lines, isWhole, kept } = await copyToPrimary({
+    const { lines, reasons, kept } = await copyToPrimary({
       ...context,
       directory,
       screen,
       signal: interrupt.signal,
     }, options);
-    if (keep || !isWhole) return printLines([...lines, kept]);
+    if (keep || reasons.length > 0) {
+      return withIncomplete(printLines([...lines, kept]), "The copy", reasons);
+    }
     await removeRestore(directory);
     return printLines(lines);
   };
@@ -90,13 +93,15 @@ export async function restore(context: CommandContext, options: RestoreOptions):
   }
   const run = () => restoreInto(restoring, options, config);
   if (options.copy === undefined) {
-    const clientFile = await run();
+    const { clientFile, defects } = await run();
+    const outcome = (lines: readonly string[]) =>
+      withIncomplete(printLines(lines), "The restore", defects.map(describeDefect));
     if (clientFile === null) {
       const isHandedOver = config === null &&
         await readRestored(env, newConfigPath(context)) !== null;
-      return printLines(datadirLines(directory, isHandedOver));
+      return outcome(datadirLines(directory, isHandedOver));
     }
-    return printLines(serverLines(clientFile, directory === usual ? null : directory));
+    return outcome(serverLines(clientFile, directory === usual ? null : directory));
   }
   if (!isRestored) await run();
   return await copy(false);
@@ -130,6 +135,7 @@ async function dryRun(
   );
   try {
     if (options.copy !== undefined) {
+      refuseOtherRows(plan.defects, options);
       warnings.push(...await checkCopy(context, options, plan.backup));
     }
     if (run !== null) {
@@ -142,11 +148,13 @@ async function dryRun(
     throw new CommandError(messageOf(error), { details: planLines(plan), next });
   }
   const later = "Only the restore shows whether the names of --copy existed at that point.";
-  return printLines([
+  const outcome = printLines([
     ...planLines(plan),
     ...[...warnings, ...typedTimeWarnings(options, plan)].map(warningLine),
     ...options.copy === undefined ? [] : [later],
   ]);
+  const defects = options.copy === undefined ? plan.defects : defectsOfCopy(plan.defects);
+  return withIncomplete(outcome, "The planned result", defects.map(describeDefect));
 }
 
 /** The error of a check that precedes the download. */
@@ -159,7 +167,7 @@ async function restoreInto(
   context: Restoring,
   options: RestoreOptions,
   config: Config | null,
-): Promise<string | null> {
+): Promise<{ readonly clientFile: string | null; readonly defects: readonly Defect[] }> {
   const { env, services, directory, request, settings } = context;
   const host = await hostFor(options, config, env);
   using screen = await services.openScreen();
@@ -172,7 +180,8 @@ async function restoreInto(
       signal,
     });
     const report = (line: string) => screen.line(line);
-    return await runRestore({
+    let defects: readonly Defect[] = [];
+    const clientFile = await runRestore({
       repository,
       // Only root can set up a host.
       onHostData: config === null && Deno.uid() === 0
@@ -181,6 +190,7 @@ async function restoreInto(
       async checkPlan(plan) {
         typedTimeWarnings(options, plan).map(warningLine).forEach(report);
         if (options.copy === undefined) return;
+        refuseOtherRows(plan.defects, options);
         const warnings = await checkCopy(context, options, plan.backup).catch((error) => {
           throw refusal(error);
         });
@@ -193,8 +203,9 @@ async function restoreInto(
       allowDamaged: options.allowDamaged,
       memoryBytes: memoryFor(options),
       signal,
-      reporter: reporterOn(screen, env),
+      reporter: { ...reporterOn(screen, env), finished: (found) => defects = found },
     });
+    return { clientFile, defects };
   } catch (error) {
     // Those of `checkCopy` have their own advice.
     if (error instanceof Refusal) throw error;

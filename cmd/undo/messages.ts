@@ -183,18 +183,15 @@ export function resultOutput(result: UndoResult): Output {
     );
   }
   const counts = ["pending", "restored", "alreadyRestored", "conflicts"] as const;
+  const complete = conflicts + warnings.length + recomputed.length === 0;
   return {
     table: {
       header: ["Table", "Pending", "Restored", "Already restored", "Conflicts"],
       rows: tables.map((table) => [tableLabel(table), ...counts.map((count) => `${table[count]}`)]),
     },
     text: joinLines(lines),
-    value: {
-      ...result,
-      ...timesOf(result),
-      complete: conflicts + warnings.length + recomputed.length === 0,
-    },
-    complete: conflicts === 0,
+    value: { ...result, ...timesOf(result), complete },
+    complete,
   };
 }
 
@@ -219,7 +216,7 @@ export function reviewOutput(
   files: { readonly sqlFile: string; readonly conflictsFile: string | null },
 ): Output {
   const result = { ...review, ...files, dryRun: true };
-  const complete = review.caveats.length === 0;
+  const complete = review.caveats.length + review.warnings.length === 0;
   const lines = [
     ...planLines(review, [], filters),
     `Wrote ${plural(review.statements, "statement")} to ${files.sqlFile}. No row was changed.`,
@@ -229,11 +226,7 @@ export function reviewOutput(
       ? []
       : [`The old values of the conflicts are in ${files.conflictsFile}`],
   ];
-  const value = {
-    ...result,
-    ...timesOf(review),
-    complete: complete && review.warnings.length === 0,
-  };
+  const value = { ...result, ...timesOf(review), complete };
   return { ...resultOutput(result), text: joinLines(lines), value, complete };
 }
 
@@ -281,7 +274,10 @@ export function adviceFor(
     `has finished, or ${other}`;
 }
 
-/** One command for each schema, because tables of different schemas may have the same name. */
+/**
+ * One command for each schema, because tables of different schemas may have the same name. Each exits
+ * with 3 if it leaves out a foreign key or trigger, which must not stop the next.
+ */
 export function restoreAdvice(
   gtid: string,
   tables: readonly TableName[],
@@ -304,6 +300,6 @@ export function restoreAdvice(
     return `${restore} --copy ${quoteShell(copied)} --into ${quoteShell(into)}`;
   });
   const general = `${restore} --copy SCHEMA.TABLE --into ${suffix}`;
-  const copy = commands.join(" && ") || general;
+  const copy = commands.join("; ") || general;
   return `copy the old rows from a backup, if there is one, into another schema: ${copy}`;
 }

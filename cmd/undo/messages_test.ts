@@ -3,8 +3,9 @@ import { withoutValues } from "../../backup/undo/refusal.ts";
 import { unfiltered } from "../../backup/undo/selection.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { explain } from "../exit.ts";
+import { render } from "../output/output.ts";
 import { undoCommandFor } from "./command_text.ts";
-import { planLines, restoreAdvice } from "./messages.ts";
+import { planLines, restoreAdvice, resultOutput, reviewOutput } from "./messages.ts";
 
 Deno.test("names and values cannot control the terminal", () => {
   const text = "a\n\u001b[2J\u009b\u202e";
@@ -66,10 +67,59 @@ Deno.test("the error of a statement shows no row value", () => {
   }
 });
 
+Deno.test("the exit code is 0 only if the JSON says complete", () => {
+  const extent = {
+    gtid: "a:1",
+    firstGtid: "a:1",
+    transactions: 1,
+    committedAt: 0,
+    lastCommittedAt: 0,
+    otherTables: [],
+  };
+  const counts = {
+    inserted: 0,
+    updated: 1,
+    deleted: 0,
+    pending: 0,
+    restored: 1,
+    alreadyRestored: 0,
+    conflicts: 0,
+  };
+  const table = {
+    schema: "shop",
+    name: "t",
+    ...counts,
+    reasons: {},
+    groups: [],
+    addedColumns: [],
+    recomputedColumns: [],
+  };
+  const result = { ...extent, dryRun: false, tables: [table], conflictsFile: null, warnings: [] };
+  const warnings = [{ reason: "after", message: "more", command: null, changes: [] } as const];
+  const review = { ...result, statements: 1, caveats: [] };
+  const files = { sqlFile: "/undo.sql", conflictsFile: null };
+  const outputs = [
+    [0, resultOutput(result)],
+    [3, resultOutput({ ...result, warnings })],
+    [3, resultOutput({ ...result, warnings, dryRun: true })],
+    [3, resultOutput({ ...result, tables: [{ ...table, conflicts: 1 }] })],
+    [3, resultOutput({ ...result, tables: [{ ...table, recomputedColumns: ["day"] }] })],
+    [0, reviewOutput(review, unfiltered, files)],
+    [3, reviewOutput({ ...review, warnings }, unfiltered, files)],
+  ] as const;
+  for (const [expected, output] of outputs) {
+    const { code, stdout } = render(output, {
+      format: "json",
+      env: { color: false, columns: null },
+    });
+    assert.deepEqual([code, JSON.parse(stdout).complete], [expected, expected === 0]);
+  }
+});
+
 Deno.test("the advice copies each schema separately, and quotes names", () => {
   assert.equal(
     restoreAdvice("a:7", [{ schema: "x", name: "t" }, { schema: "y", name: "t,u" }]).split(": ")[1],
-    "xenon restore --before a:7 --copy x.t --into x_before_7 && " +
+    "xenon restore --before a:7 --copy x.t --into x_before_7; " +
       "xenon restore --before a:7 --copy 'y.`t,u`' --into y_before_7",
   );
 });

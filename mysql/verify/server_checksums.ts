@@ -30,7 +30,7 @@ export interface ServerChecksums {
 
 interface Recorded extends TableName {
   readonly definition: Definition;
-  /** Null if DDL changed the table, it is not in the snapshot, or each server has its own rows. */
+  /** Null if DDL changed the table, or it is not in the snapshot. */
   readonly checksum: Checksum | null;
 }
 
@@ -92,7 +92,7 @@ async function* describeAll(reader: TableReader, signal: AbortSignal): AsyncGene
     for (const { schema, name } of page) {
       signal.throwIfAborted();
       const table = await reader.describe({ schema, name });
-      if (table !== null && storesRows(table)) {
+      if (table !== null && storesRows(table) && !isPerServer(table)) {
         yield { schema, name, definition: table.definition, checksum: null };
       }
     }
@@ -113,7 +113,7 @@ async function* withChecksums(
     const inSnapshot = async () =>
       table?.engine === "InnoDB" || (table?.engine !== "MEMORY" && await isAt(reader, executed));
     const isSame = table !== null && sameDefinition(table.definition, recorded.definition);
-    const checksum = isSame && !isPerServer(table) && await inSnapshot()
+    const checksum = isSame && await inSnapshot()
       ? await tableChecksum(reader, table, signal)
       : null;
     if (checksum === null) await reader.query("ROLLBACK TO unlocked");

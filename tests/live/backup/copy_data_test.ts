@@ -162,7 +162,7 @@ const steps: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
     const said = refusal(await fresh.node.xenon(restore));
     assert.match(said, /shop\.old \(MyISAM\).*--force/);
     assert.deepEqual(namesIn(fresh.node.sandbox.dataDirectory).filter((n) => n.includes("ib")), []);
-    const forced = outputOf(await fresh.node.xenon([...restore, "--force"]));
+    const forced = await fresh.node.xenonIncomplete(...restore, "--force");
     assert.match(forced, /warning: incomplete backup: .*shop\.old/);
   },
 };

@@ -10,7 +10,7 @@ import { readCatalog } from "../../../backup/repository/catalog_reader.ts";
 import { findTool } from "../../../backup/physical/tools.ts";
 import { labRestoreHost } from "../../lab/archived_server.ts";
 import { findMysqld, program } from "../../lab/checkout.ts";
-import { outputOf } from "../../../sandbox/cluster_node.ts";
+import { incompleteOutputOf, outputOf } from "../../../sandbox/cluster_node.ts";
 import { run, succeeded } from "../../../lib/process.ts";
 import { connectAsRoot, openForWrites, runStatements } from "../../../sandbox/sandbox.ts";
 import { skippable } from "../../programs.ts";
@@ -38,13 +38,18 @@ async function checkFormats(mysqld: string, encrypts: boolean): Promise<void> {
   const keyring = ["early-plugin-load=keyring_file.so", `keyring_file_data=${keys.path}/keyring`];
   await using server = await LabServer.start(1, encrypts ? keyring : [], mysqld);
   const { sandbox, sandbox: { dataDirectory } } = server;
+  const plainFormats = { ...formats, fast: "COMPRESSION='lz4'" };
   const tables = {
-    ...formats,
+    ...plainFormats,
     ...encrypts && { secret: "ENCRYPTION='Y'", both: "ENCRYPTION='Y' KEY_BLOCK_SIZE=4" },
   };
   await openForWrites(sandbox);
   await runStatements(connectAsRoot(sandbox), ...createTables(tables));
-  const check = async (running = false) => {
+  // There is no innochecksum beside this program.
+  const withoutTool = `${keys.path}/mysqld`;
+  await Deno.writeTextFile(withoutTool, "");
+  const programs = [mysqld, withoutTool];
+  const check = async (mysqld: string, running = false) => {
     const lines: string[] = [];
     const control = { signal, report: (line: string) => void lines.push(line), progress() {} };
     assert.ok(
@@ -57,37 +62,47 @@ async function checkFormats(mysqld: string, encrypts: boolean): Promise<void> {
       lines.join("\n"),
     );
   };
-  await check(true);
+  for (const program of programs) await check(program, true);
   await sandbox.server.shutdown({ termMs: 120_000 });
-  await check();
+  for (const program of programs) await check(program);
   const sound = await streamed(mysqld, dataDirectory, ".");
   const flagsOf = (table: string) =>
     new DataView(Deno.readFileSync(`${dataDirectory}/shop/${table}.ibd`).buffer).getUint32(54);
   for (const table of Object.keys(tables)) {
-    assert.equal(sound.includes(flagsOf(table)), table in formats, table);
+    assert.equal(sound.includes(flagsOf(table)), table in plainFormats, table);
   }
   const places = [
-    ...Object.keys(formats).map((table) =>
+    ...Object.keys(plainFormats).map((table) =>
       [table, table === "zipped" ? 6 * 4_096 + 512 : undefined, 0x5a] as const
     ),
     ...[0, 0x20, 0x5a, 0xff].map((byte) => ["plain", 0, byte] as const),
   ];
   for (const [table, offset, byte] of places) {
     const repair = damage(`${dataDirectory}/shop/${table}.ibd`, offset, byte);
-    await assert.rejects(
-      check,
-      new RegExp(`damaged InnoDB page in shop/${table}.ibd`),
-      `${table} ${offset} ${byte}`,
-    );
+    for (const program of programs) {
+      await assert.rejects(
+        check(program),
+        new RegExp(`damaged InnoDB page in shop/${table}.ibd`),
+        `${table} ${offset} ${byte} ${program}`,
+      );
+    }
     assert.ok(!(await streamed(mysqld, dataDirectory, "shop")).includes(flagsOf(table)), table);
-    if (offset !== 0) await assert.rejects(check(true), new RegExp(`${table}.ibd`));
+    if (offset !== 0) await assert.rejects(check(mysqld, true), new RegExp(`${table}.ibd`));
     repair();
   }
   const tool = (await findTool(mysqld, "innochecksum"))!;
-  outputOf(
-    await run([tool, "--write=innodb", `${dataDirectory}/shop/plain.ibd`], { deadlineMs: 60_000 }),
-  );
-  await check();
+  const files = ["plain", "zipped"].map((table) => `${dataDirectory}/shop/${table}.ibd`);
+  for (const algorithm of ["none", "innodb"]) {
+    for (const file of files) {
+      outputOf(await run([tool, `--write=${algorithm}`, file], { deadlineMs: 60_000 }));
+    }
+    await check(mysqld);
+  }
+  for (const file of files) {
+    const repair = damage(file, 512);
+    await assert.rejects(check(withoutTool), /\(page 0\)/);
+    repair();
+  }
 }
 
 /** The page formats that a stream of these files confirms. */
@@ -137,7 +152,7 @@ Deno.test(
     assert.ok(!succeeded(refused));
     assert.match(refused.stderrTail, /shop\/plain.ibd.*--allow-damaged/s);
     assert.match(
-      outputOf(await restore(...flags, "--allow-damaged")),
+      incompleteOutputOf(await restore(...flags, "--allow-damaged")),
       /Warning: The backup \S+ has a damaged InnoDB page/,
     );
   },

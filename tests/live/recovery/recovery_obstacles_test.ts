@@ -16,7 +16,7 @@ import {
   bootstrapAlone,
   patienceMs,
   repositorySection,
-  restoreOn,
+  restorePartlyOn,
   untilBackups,
   writeArchived,
 } from "./repository_steps.ts";
@@ -57,20 +57,24 @@ Deno.test("backups and restores continue, and report what they leave out", async
     async () => {
       await primary.sql(...insertIntoEach, ...inserts(2), "UPDATE shop.busy SET n = n + 1");
       await writeArchived(primary, "SET GLOBAL div_precision_increment = 12", ...inserts(1));
-      const { printed, checksums } = await restoreOn(primary, "--time", formatTime(Date.now()));
+      const { printed, checksums } = await restorePartlyOn(
+        primary,
+        "--time",
+        formatTime(Date.now()),
+      );
       const [warning = "", ...more] = printed.match(/^Warning: .*/gm) ?? [];
       assert.match(warning, naming("EMPTY", `: ${lacking}.`, `--backup ${complete}`));
       assert.deepEqual(more, []);
       // deno-lint-ignore xenon/no-prose-pattern -- the restart of the temporary server leaves no trace
       assert.match(printed, /the primary's settings changed/);
       const expected = new Map(await tableChecksums(primary));
-      const earlier = await restoreOn(primary, "--latest", "--backup", complete);
+      const earlier = await restorePartlyOn(primary, "--latest", "--backup", complete);
       assert.match(earlier.printed, /Warning: .* empties shop\.in-MEMORY/);
       assert.deepEqual(earlier.checksums, expected.set("`shop`.`in-MEMORY`", empty));
       expected.set("`shop`.`busy`", empty).set("`shop`.`late`", empty);
       assert.deepEqual(checksums, expected);
       assert.match(
-        await primary.xenonOk("backup", "drill"),
+        await primary.xenonIncomplete("backup", "drill"),
         /equal checksums for \d+ tables, 3 not compared/,
       );
     },
@@ -107,11 +111,11 @@ async function backUpMany(primary: ClusterNode): Promise<void> {
   assert.ok(advice, stderrTail);
   await writeArchived(primary, advice);
   assert.match(
-    await primary.xenonOk("backup", "now"),
+    await primary.xenonIncomplete("backup", "now"),
     /Warning: [^(\n]*shop\.in-MEMORY \(MEMORY\)\n/,
   );
   assert.match(
-    (await restoreOn(primary, "--latest")).checksums.get("`legacy`.`t99`") ?? "",
+    (await restorePartlyOn(primary, "--latest")).checksums.get("`legacy`.`t99`") ?? "",
     /^1 rows/,
   );
 }
@@ -129,7 +133,7 @@ async function backUpDuringWrites(cluster: Cluster): Promise<string> {
     ...insertIntoEach,
     create("busy", "MyISAM"),
   );
-  const running = primary.xenonOk("backup", "now");
+  const running = primary.xenonIncomplete("backup", "now");
   const resume = await holdCopyBelow(cluster.directory, patienceMs);
   await primary.sql(
     "INSERT INTO shop.busy VALUES (1)",
@@ -155,7 +159,7 @@ async function failReplay(cluster: Cluster): Promise<void> {
   ];
   const { stderrTail } = await host.xenon(restore);
   const gtid = /add --skip (\S+)/.exec(stderrTail)?.[1] ?? assert.fail(stderrTail);
-  const printed = await host.xenonOk(...restore, "--skip", gtid);
+  const printed = await host.xenonIncomplete(...restore, "--skip", gtid);
   assert.match(printed, naming("Warning: ", gtid));
   assert.match(printed, resumedRestore);
   await host.sandbox.server.start();

@@ -86,10 +86,23 @@ export function repositorySection(directory: string): string {
 }
 
 /** Runs `xenon restore`, reads the table checksums, and removes the temporary server. */
-export async function restoreOn(node: ClusterNode, ...options: readonly string[]) {
+export function restoreOn(node: ClusterNode, ...options: readonly string[]) {
+  return restoreWith("xenonOk", node, options);
+}
+
+/** Like `restoreOn`, for a restore that must exit with 3. */
+export function restorePartlyOn(node: ClusterNode, ...options: readonly string[]) {
+  return restoreWith("xenonIncomplete", node, options);
+}
+
+async function restoreWith(
+  method: "xenonOk" | "xenonIncomplete",
+  node: ClusterNode,
+  options: readonly string[],
+) {
   const directory = `${node.setup.directory}/restore`;
   try {
-    const printed = await node.xenonOk("restore", "--dir", directory, ...options);
+    const printed = await node[method]("restore", "--dir", directory, ...options);
     return { printed, checksums: await tableChecksums(restoredAt(clientFileIn(printed))) };
   } finally {
     await removeRestore(directory);

@@ -161,7 +161,7 @@ async function copySchema({ cluster, replica, restore }: Scene): Promise<void> {
   await primary.sql("DROP DATABASE app");
   await untilArchived(primary);
   assert.match(
-    await replica.xenonOk(...copy, "--into", "side"),
+    await replica.xenonIncomplete(...copy, "--into", "side"),
     /Not copied: .*app.p.*is kept until/s,
   );
   assert.doesNotMatch(await replica.xenonOk(...copy), /Not copied|is kept/);

@@ -54,7 +54,12 @@ Deno.test("an operator undoes a script", async (t) => {
       "2",
     );
     assert.deepEqual([match.rows.inserted, match.archived, more], [500, false, []]);
-    assert.deepEqual(rest, { limited: false, primarySearched: true, archivedUntil: null });
+    assert.deepEqual(rest, {
+      complete: true,
+      limited: false,
+      primarySearched: true,
+      archivedUntil: null,
+    });
     assert.equal(await node.executed(), executed);
   });
 
@@ -167,7 +172,7 @@ async function withPartOfLoop(node: ClusterNode, table: string): Promise<void> {
   await node.sql(...loop(table, 1, 10), "FLUSH BINARY LOGS");
   const gtids = await gtidsOf(node, ...loop(table, 11, 20));
   await node.sql(...loop(table, 21, 30));
-  const printed = await node.xenonOk("undo", gtids, "--yes");
+  const printed = await node.xenonIncomplete("undo", gtids, "--yes");
   assert.doesNotMatch(printed, /is complete/);
   assert.equal(await wrongRows(node, table), 20);
   assert.equal((await undoOn(node, commandIn(printed))).complete, true);

@@ -116,10 +116,13 @@ export async function firstCommand(node: ClusterNode, table: string): Promise<re
   return commandIn(await node.xenonOk("backup", "find", "--table", table));
 }
 
-/** Runs the command, which must exit with 0, and returns its JSON and the reasons of its warnings. */
+/** Runs the command, whose exit code must agree with `complete`, and returns its JSON and the reasons of its warnings. */
 export async function undoOn(node: ClusterNode, words: readonly string[]) {
   const run = await node.xenon([...words, "--yes", "-o", "json"], { deadlineMs: patienceMs });
-  const result: UndoResult & { readonly complete: boolean } = JSON.parse(outputOf(run));
+  const result: UndoResult & { readonly complete: boolean } = JSON.parse(
+    run.stdoutTail || outputOf(run),
+  );
+  assert.deepEqual(run.ended, { how: "exit", code: result.complete ? 0 : 3 }, run.stderrTail);
   return { ...result, reasons: result.warnings.map(({ reason }) => reason) };
 }
 

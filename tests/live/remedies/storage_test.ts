@@ -41,7 +41,8 @@ const steps: Readonly<Record<string, (scene: Scene) => Promise<unknown>>> = {
       method === "DELETE" ? s3Error(403, "AccessDenied") : serve();
     s3.conditionalWrites = "ignored";
     await node.sql("CREATE TABLE shop.m (id INT KEY) ENGINE = MEMORY", "INSERT shop.m VALUES (1)");
-    await backUp(node);
+    await untilRepository(node, ({ running }) => !running);
+    await node.xenonIncomplete("backup", "now", "--full");
     const command = await advised(node, "backup_partial");
     await node.sql("ALTER TABLE shop.m ENGINE = InnoDB");
     await runCommand(node, command);

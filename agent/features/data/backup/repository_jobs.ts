@@ -220,12 +220,13 @@ async function drill(context: JobContext): Promise<string> {
       directoriesOf(new Map(Object.entries(variables)))?.undo ?? directory,
     );
     const drill = { ...params, node: config.server.id, directory, mysqld, variables, checksums };
-    const { ok, message, seconds } = await runInWorker(
+    const { ok, message, seconds, incomplete } = await runInWorker(
       settings,
       { task: "drill", params: drill },
       following(task),
     );
     if (!ok) throw new Error(message);
+    if (incomplete) task.report("Warning: the drill has not compared all rows", "incomplete");
     return `The drill ${message} in ${seconds} s`;
   } catch (error) {
     // A worker that was killed leaves its server running.

@@ -34,6 +34,7 @@ const recordSchema = v.object({
   lines: v.pipe(v.array(v.string()), v.maxLength(jobLinesMax)),
   /** The numbers of the lines that are details, counted from 0 over the whole job. */
   details: v.exactOptional(v.array(v.number())),
+  incomplete: v.exactOptional(v.boolean()),
 });
 
 /** One job in the journal. `request` and `checkpoint` are JSON. */

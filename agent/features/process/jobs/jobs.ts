@@ -304,6 +304,7 @@ export class Jobs {
       lines: lines.slice(dropped),
       linesDropped,
       ...details.length > 0 && { details: details.filter((at) => at >= linesDropped) },
+      ...kind === "incomplete" && { incomplete: true },
     });
     this.#options.log.write("info", line, { job: number, kind: record.kind });
   }
@@ -347,6 +348,7 @@ export class Jobs {
       endedAt,
       message,
       progress: meter && shown(meter, this.#bytesDone),
+      ...record.incomplete && { incomplete: true },
     };
   }
 }

@@ -54,6 +54,25 @@ function untilInterrupted({ signal }: JobTask): Promise<string> {
   });
 }
 
+Deno.test("an incomplete result is still known after a restart of the agent", async () => {
+  const files = memoryFiles();
+  const run = (task: JobTask) => {
+    if (task.number === 1) task.report("Warning: no rows", "incomplete");
+    return Promise.resolve("done");
+  };
+  const jobs = await openJobs({ files, run });
+  for (const _ of [1, 2]) {
+    await jobs.submit("copy", null);
+    await ended(jobs);
+  }
+  await jobs.stop();
+  const listed = (await openJobs({ files, run })).list();
+  assert.deepEqual(listed.map(({ state, incomplete }) => [state, incomplete]), [
+    ["done", undefined],
+    ["done", true],
+  ]);
+});
+
 Deno.test("a job runs to its end and reports its output, step and final message", async () => {
   const jobs = await openJobs({
     run: async (task) => {
