@@ -75,7 +75,7 @@ export async function requireLostOriginal(
   // The original may only be down, or this may be a copy of its repository.
   await requireConfirmation(context, {
     question: `This cluster will run the original's scheduled events, and take over ${url}. ` +
-      "Is the original gone for good?",
+      "Is the original permanently shut down?",
     withoutTerminal: "continue",
     next: staging,
   });
