@@ -60,8 +60,10 @@ function isValidUncompressed(page: Uint8Array): boolean {
   const view = viewOf(page);
   const end = page.length - trailerBytes;
   if (view.getUint32(lsnOffset + 4) !== view.getUint32(end + 4)) return false;
-  const [first, last] = [view.getUint32(0), view.getUint32(end)];
-  const [header, body] = [page.subarray(4, uncheckedOffset), page.subarray(headerBytes, end)];
+  const first = view.getUint32(0);
+  const last = view.getUint32(end);
+  const header = page.subarray(4, uncheckedOffset);
+  const body = page.subarray(headerBytes, end);
   if (first === last && first === noChecksum) return true;
   if (first === last && first === (crc32c(header) ^ crc32c(body)) >>> 0) return true;
   // The default algorithm up to MySQL 5.6.
@@ -162,7 +164,8 @@ function fold(bytes: Uint8Array): number {
 }
 
 function adler32(start: number, bytes: Uint8Array): number {
-  let [low, high] = [start & 0xffff, start >>> 16];
+  let low = start & 0xffff;
+  let high = start >>> 16;
   for (const byte of bytes) {
     low = (low + byte) % 65_521;
     high = (high + low) % 65_521;

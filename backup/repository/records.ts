@@ -120,9 +120,6 @@ export const backupSchema = v.object({
   hashes: v.optional(partsOfBackup),
 });
 
-/** Begins the message of a drill that found other rows. Restores recognize it, so it must not change. */
-export const otherRowsFound = "The restored data differs from";
-
 export const drillSchema = v.object({
   endedAt: time,
   node: v.string(),
@@ -139,6 +136,8 @@ export const drillSchema = v.object({
   applier: v.optional(v.boolean()),
   /** That backup's objects have wrong content. */
   unreadable: v.optional(v.boolean()),
+  /** The replay succeeded, and gave other rows than `node` had. */
+  differs: v.optional(v.boolean()),
   /** The transactions that did not restore correctly, and the last time that does not need them. */
   limit: v.optional(v.object({ gtids: v.string(), at: time })),
 });

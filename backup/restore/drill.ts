@@ -7,7 +7,7 @@ import { compareChecksums, type ServerChecksums } from "../../mysql/verify/serve
 import { tableLabel } from "../../mysql/verify/table.ts";
 import { piecesOf, recordsWith } from "../archive/pieces.ts";
 import { abbreviateNames } from "../physical/copy_losses.ts";
-import { DamagedObject, type Drill, keys, otherRowsFound } from "../repository/records.ts";
+import { DamagedObject, type Drill, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { firstTransaction, type Plan } from "./plan.ts";
 import { ReplayFailure } from "./replay.ts";
@@ -96,7 +96,7 @@ async function compareData(
   if (skipped.length > 0) reporter.report(`Not compared: ${abbreviateNames(skipped)}`);
   if (differences.length > 0) {
     throw new DataDiffers(
-      `${otherRowsFound} ${node} in ${plural(differences.length, "table")}`,
+      `The restored data differs from ${node} in ${plural(differences.length, "table")}`,
       `${abbreviateNames(differences)}. Compare the members with xenon cluster verify`,
     );
   }
@@ -112,14 +112,14 @@ async function effectOf(
   failure: unknown,
   { backup, base, segments, gtids }: Plan,
   repository: Repository,
-): Promise<Pick<Drill, "limit" | "unreadable" | "backup">> {
+): Promise<Pick<Drill, "limit" | "differs" | "unreadable" | "backup">> {
   const replayed = subtract(gtids, backup.gtids);
   if (failure instanceof ReplayFailure) {
     const { gtid, at } = failure.transaction;
     return { limit: { gtids: gtid, at: Math.max(backup.takenAt, at - microsecond) } };
   }
   if (failure instanceof DataDiffers) {
-    return { limit: { gtids: formatLine(replayed), at: backup.takenAt } };
+    return { limit: { gtids: formatLine(replayed), at: backup.takenAt }, differs: true };
   }
   if (failure instanceof DamagedPages) return { unreadable: true };
   if (!(failure instanceof DamagedObject)) return {};

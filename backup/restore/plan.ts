@@ -44,13 +44,7 @@ import { type ColdData, coldDataIn } from "../repository/cold_storage.ts";
 import { ListedParts } from "../repository/damage_marks.ts";
 import { withPlausibleTimes } from "../repository/clock_jumps.ts";
 import { latestHistory, presentOf, rivalOf } from "../repository/ownership.ts";
-import {
-  DamagedObject,
-  type Drill,
-  type History,
-  keys,
-  otherRowsFound,
-} from "../repository/records.ts";
+import { DamagedObject, type Drill, type History, keys } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
 import { ColdObject, retrievalAdvice } from "../repository/store.ts";
 import type { Defect } from "./defects.ts";
@@ -208,8 +202,8 @@ function defectsOf(
   const rule = nameRule(settings?.lower_case_table_names ?? "0");
   const found = new Set<Defect>();
   if (excluded.some((table) => isSelected(rule, tables, table))) found.add("emptyTables");
-  for (const { message, applier } of drills) {
-    if (!applier) found.add(message.startsWith(otherRowsFound) ? "drillDiffered" : "drillFailed");
+  for (const { differs, applier } of drills) {
+    if (!applier) found.add(differs ? "drillDiffered" : "drillFailed");
   }
   return [...found];
 }

@@ -152,10 +152,9 @@ Deno.test("a failed drill shortens the ranges until one from the same backup pas
 
 Deno.test("a failed drill is a defect of the restores that replay its transactions", async () => {
   const limit = { gtids: `${uuid}:10`, at: 9.5 * day };
-  const message = "The restored data differs from a in 1 table; see xenon jobs there";
   const cases = [
     [{ limit }, ["drillFailed"]],
-    [{ limit, message }, ["drillDiffered"]],
+    [{ limit, differs: true }, ["drillDiffered"]],
     [{ limit, applier: true }, []],
     [{}, []],
   ] as const;
@@ -170,8 +169,7 @@ Deno.test("a failed drill is a defect of the restores that replay its transactio
 
 Deno.test("other rows in a drill that replayed nothing are a defect of its backup", async () => {
   await using archive = await archived();
-  const message = "The restored data differs from a in 1 table; see xenon jobs there";
-  await archive.drill({ backup: "b8", message, limit: { gtids: "", at: 8 * day } });
+  await archive.drill({ backup: "b8", differs: true, limit: { gtids: "", at: 8 * day } });
   assert.deepEqual((await archive.plan({})).defects, ["drillDiffered"]);
   assert.deepEqual((await archive.plan({ backup: "b2" })).defects, []);
 });

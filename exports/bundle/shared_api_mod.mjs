@@ -5235,7 +5235,9 @@ var jobSummarySchema = v26.object({
   endedAt: v26.nullable(text6),
   /** The last log line, or the error. */
   sentence: text6,
-  progress: v26.nullable(jobProgressSchema)
+  progress: v26.nullable(jobProgressSchema),
+  /** The result lacks rows, or they were not checked. Absent otherwise. */
+  incomplete: v26.exactOptional(v26.boolean())
 });
 var jobListSchema = v26.object({
   jobs: v26.pipe(v26.array(jobSummarySchema), v26.maxLength(100))

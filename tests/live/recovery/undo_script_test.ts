@@ -54,12 +54,8 @@ Deno.test("an operator undoes a script", async (t) => {
       "2",
     );
     assert.deepEqual([match.rows.inserted, match.archived, more], [500, false, []]);
-    assert.deepEqual(rest, {
-      complete: true,
-      limited: false,
-      primarySearched: true,
-      archivedUntil: null,
-    });
+    const searched = { limited: false, primarySearched: true, archivedUntil: null };
+    assert.deepEqual(rest, { ...searched, complete: true });
     assert.equal(await node.executed(), executed);
   });
 
