@@ -5,6 +5,7 @@ import { parseSpan, withOutput } from "./arguments.ts";
 import { openCluster, queryDeadlineMs } from "./calls/connect.ts";
 import { requestChange, setSwitch } from "./calls/request.ts";
 import { membershipCommand } from "./cluster/change.ts";
+import { requireEqualObjects } from "./cluster/objects.ts";
 import { command, group } from "./command.ts";
 import type { Output } from "./output/formats.ts";
 import type { Cluster } from "./ports.ts";
@@ -44,13 +45,15 @@ export const raftCommand = group({
       name: "trytoleader",
       description: "Make this node the primary and wait until it is writable",
       examples: ["xenon raft trytoleader", "xenon raft trytoleader --timeout 30"],
-      run: (context) =>
-        requestChange(context, {
+      async run(context) {
+        await requireEqualObjects(await openCluster(context));
+        return await requestChange(context, {
           method: "raft.tryToLeader",
           params: {},
           action: "make this node the primary",
           next,
-        }),
+        });
+      },
     }),
     command({
       name: "disable",

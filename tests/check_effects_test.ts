@@ -132,12 +132,9 @@ const onlyInforming: readonly CheckName[] = [
   "archive_not_replayable",
   "backup_partial",
   "external_replica_ahead",
-  "objects_differ",
   "old_site_writable",
   "outsider_acknowledges",
   "restore_drill_failed",
-  "setting_differs",
-  "start_unsafe",
   "unsafe_engines",
 ];
 

@@ -426,6 +426,7 @@ export const impureFiles: readonly string[] = [
   "mysql/server/server_log.ts",
   "mysql/server/server_process.ts",
   "mysql/server/server_service.ts",
+  "mysql/variables/results.ts",
   "mysql/verify/comparison_session.ts",
   "mysql/verify/server_checksums.ts",
   "packaging/",

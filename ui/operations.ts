@@ -18,8 +18,12 @@ export function switchover(cluster: ClusterDocument, to?: string): Action {
     description: "Makes the primary read-only and promotes a replica. Writes pause briefly.",
     path: "/switchover",
     confirm: "Switch over",
-    fields: [{ name: "to", label: "New primary", choices }],
-    body: ({ to }) => to ? { to } : {},
+    fields: [{ name: "to", label: "New primary", choices }, {
+      name: "force",
+      label: "If its accounts or definitions differ",
+      choices: [["", "Refuse"], ["force", "Switch over anyway"]],
+    }],
+    body: ({ to, force }) => ({ ...to && { to }, ...force && { force: true } }),
   };
 }
 

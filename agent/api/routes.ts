@@ -129,7 +129,7 @@ export const routes = {
     ...action,
     path: "/switchover",
     summary: "Promote a replica, by default the best candidate",
-    input: input({ to: v.optional(node), dryRun }),
+    input: input({ to: v.optional(node), force: v.optional(v.boolean(), false), dryRun }),
   },
   pause: {
     ...action,

@@ -76,6 +76,7 @@ export class Node implements RunningNode {
     const { watch, healthChecks, operations, loop, interpreter, leaderProbe } = this.#parts;
     if (!this.#services.protocol.witness) watch.start();
     healthChecks.start();
+    using _variables = this.#parts.variables.start();
     using _links = this.#parts.links.start();
     using _stateDirectory = this.#parts.stateDirectory.start();
     using _safeStart = this.#services.protocol.witness ? null : this.#parts.safeStart.start();
@@ -285,6 +286,7 @@ export class Node implements RunningNode {
       ...this.#parts.standby.methods(),
       ...this.#parts.suspicion.methods(),
       ...this.#parts.links.methods(),
+      ...this.#parts.variables.methods(),
       ...this.#parts.readerWarnings.methods(),
     };
   }
@@ -335,6 +337,7 @@ export class Node implements RunningNode {
       unappliedMs: this.#parts.downtime.observe(this.state, view, at),
       ...reconciler.beforeReport(view, facts),
       ...errants.tracker.view(),
+      objectsDiffer: this.#services.objects.differ(),
       ...this.#parts.reach.observe(view),
       healthWarning: health.heartbeatWarning,
       suspect: this.#parts.suspicion.current !== null || exits.length > 0,

@@ -36,6 +36,7 @@ import { MemberContacts } from "../features/monitoring/checks/member_contacts.ts
 import { HealthProbes } from "../features/monitoring/checks/probes.ts";
 import { type Cooldown, cooldownOf, keepsLossyPrimary } from "../features/mysql/watch/cooldown.ts";
 import type { LeaderEnd } from "../features/mysql/watch/view.ts";
+import { InheritedVariables } from "../features/mysql/settings/inherited_variables.ts";
 import { SafeStart } from "../features/mysql/start/safe_start.ts";
 import { RelayLogSync } from "../features/mysql/watch/relay_log_sync.ts";
 import { Watch } from "../features/mysql/watch/watch.ts";
@@ -83,6 +84,7 @@ export class NodeParts {
   readonly readerWarnings: ReaderWarnings;
   readonly errants: ErrantReconciler;
   readonly safeStart: SafeStart;
+  readonly variables: InheritedVariables;
   readonly watch: Watch;
   readonly relayLogSync: RelayLogSync;
   readonly health: Health;
@@ -118,7 +120,7 @@ export class NodeParts {
     const isLocal = (remote: string) => isFromOwnHost(remote, context.config.server.endpoint.host);
     this.reach = new ClientReach({ ...context, isLocal });
     this.lag = new MemberLag(context);
-    this.reads = new Reads({ ...context, lag: this.lag });
+    this.reads = new Reads({ ...context, lag: this.lag, warnings: () => this.health.warnings });
     this.misdirectedWriters = new MisdirectedWriters({ ...context, managed });
     // The previous agent process may have ended as the leader, or just after a switchover.
     const { votedFor, resigned, term } = store.current.durable;
@@ -131,6 +133,7 @@ export class NodeParts {
     const beforeSkip = (gtids: string) => this.skips.expect(gtids);
     this.errants = new ErrantReconciler({ ...context, beforeSkip });
     this.safeStart = new SafeStart(context);
+    this.variables = new InheritedVariables(context);
     this.watch = this.#createWatch(node);
     this.relayLogSync = new RelayLogSync(context);
     this.health = new Health(context);
@@ -151,6 +154,7 @@ export class NodeParts {
       health,
       reads,
       stateDirectory,
+      variables: this.variables,
     });
     const { replies, answers, checks } = this.exchanges;
     this.interpreter = new Interpreter({

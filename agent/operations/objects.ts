@@ -2,14 +2,18 @@
 import { kinds } from "../../mysql/objects/kinds.ts";
 import { callPeer, isError, type NodeResult, type Peers } from "../transport/rpc/calls.ts";
 import { describe, type Finding } from "../diagnosis/registry/finding.ts";
+import { withTrait } from "../diagnosis/registry/checks.ts";
+import { promotionBlocker } from "../diagnosis/registry/effects.ts";
 import { copiedMax, type ObjectReport, type Start } from "../schemas/objects.ts";
 import {
   type DifferenceGroup,
   differenceGroups,
   extraObjects,
+  findingOf,
   isCopied,
   notCompared,
   objectFindings,
+  obstacleGroups,
   successorWarnings,
 } from "../diagnosis/checks/objects.ts";
 
@@ -23,6 +27,9 @@ export interface Copy extends Pick<DifferenceGroup, "kind" | "state" | "keys"> {
 
 const waitMs = 2_000;
 const copyMs = 60_000;
+/** How long a switchover waits for a comparison, and for one that must confirm a known difference. */
+const successorMs = 6_000;
+const confirmationMs = 14_000;
 
 function ask(peers: Peers, id: string, start: Start, more: { readonly refused?: string[] } = {}) {
   const params = { start, waitMs, ...more };
@@ -63,11 +70,47 @@ export function findingsOfMembers(reports: MemberReports): readonly (Finding & {
 /** The warnings of a member, after a short comparison. Null if it does not answer. */
 export async function currentObjectWarnings(peers: Peers, id: string) {
   const answer = await ask(peers, id, "quick");
+  return "failed" in answer ? null : warningsOf(id, answer.ok);
+}
+
+function warningsOf(id: string, report: ObjectReport) {
+  return successorWarnings(id, report).map((one) => ({ name: one.name, message: describe(one) }));
+}
+
+/**
+ * Compares the target of a planned switchover with the primary. `refusal` has only differences that
+ * this comparison has confirmed, and is null while the primary is failing. Null without an answer.
+ */
+export async function compareSuccessor(peers: Peers, id: string) {
+  const obstacles = (report: ObjectReport, pending: boolean) => {
+    const results = report.results.filter((one) =>
+      !one.failure && (one.pending ?? false) === pending
+    );
+    return obstacleGroups({ ...report, results });
+  };
+  let answer = await ask(peers, id, "successor");
+  for (let ms = waitMs; "ok" in answer && answer.ok.running; ms += waitMs) {
+    const limitMs = obstacles(answer.ok, true).length > 0 ? confirmationMs : successorMs;
+    if (ms >= limitMs) break;
+    answer = await ask(peers, id, "none");
+  }
   if ("failed" in answer) return null;
-  return successorWarnings(id, answer.ok).map((one) => ({
-    name: one.name,
-    message: describe(one),
-  }));
+  const { primary } = answer.ok;
+  const found = obstacles(answer.ok, false).map((group) => findingOf(id, group));
+  const refuses = found.length > 0 && primary !== null && !await isFailing(peers, primary);
+  const causes = [...Map.groupBy(found, ({ fix }) => fix)].map(([fix = null, alike]) =>
+    describe({ message: alike.map(({ message }) => message).join("; "), fix })
+  );
+  const refusal = `${causes.join("; ")}; or accept the difference with "xenon switchover --force"`;
+  return { warnings: warningsOf(id, answer.ok), refusal: refuses ? refusal : null };
+}
+
+async function isFailing(peers: Peers, primary: string): Promise<boolean> {
+  const call = { method: "node.status", params: {}, deadlineMs: waitMs } as const;
+  const answer = await callPeer(peers, primary, call);
+  if ("failed" in answer) return true;
+  const { warnings } = answer.ok;
+  return warnings.some(withTrait("failsPrimary")) || promotionBlocker(warnings) !== undefined;
 }
 
 /** The objects that a rebuild of this member would remove. Its own agent passes `own`. */

@@ -16,7 +16,6 @@ import {
   statusesOf,
 } from "../diagnosis/cluster/gather.ts";
 import { askHistory } from "./history.ts";
-import { currentObjectWarnings } from "./objects.ts";
 import { describePolicy, type Line, oneLine, withoutControls } from "../diagnosis/cluster/text.ts";
 import { assessCluster } from "../diagnosis/cluster/verdict.ts";
 import { switchoverBlocker } from "../diagnosis/registry/effects.ts";
@@ -83,6 +82,8 @@ export async function askCandidates(cluster: Cluster, gathered: ClusterView): Pr
 interface PlanOptions extends Pick<TargetOptions, "preferred" | "asksAll"> {
   /** The only member that may be chosen. */
   readonly target?: string | undefined;
+  /** Accepts a member whose objects differ from the primary's. */
+  readonly force?: boolean | undefined;
   readonly timing: Timing;
 }
 
@@ -138,6 +139,7 @@ export async function assessTargets(
   const targets = await switchoverTargets(cluster, answer.successors, {
     preferred,
     asksAll,
+    objects: options.force ? "warn" : "refuse",
     reported,
   });
   const successors = targets.successors.map((one) => withCause(one, reported(one.id), gathered));
@@ -173,17 +175,12 @@ export async function planSwitchover(
 ): Promise<SwitchoverPlan> {
   const { acceptable, warnings, ...candidates } = await assessTargets(cluster, gathered, options);
   const to = choose(candidates, acceptable, options.target);
-  const [objects, limit] = await Promise.all([
-    currentObjectWarnings(cluster, to),
-    checkConnectionLimit(cluster, { primary: candidates.leader, member: to }),
-  ]);
-  const others = warnings.get(to)?.filter((one) => !objects || !named("objects_differ")(one));
+  const limit = await checkConnectionLimit(cluster, { primary: candidates.leader, member: to });
   return {
     ...candidates,
     to,
     warnings: [
-      ...others ?? [],
-      ...objects ?? [],
+      ...warnings.get(to) ?? [],
       ...limit === null ? [] : [{ name: "setting_differs", message: limit }],
       ...unloggedWarnings(gathered),
       ...zoneWarnings(gathered, to),

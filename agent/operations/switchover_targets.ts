@@ -15,6 +15,7 @@ import { named } from "../diagnosis/registry/problems.ts";
 import type { SuccessorsAnswer } from "../schemas/cluster.ts";
 import { fromReleased } from "../schemas/released_keys.ts";
 import { callPeer, isError, isUnreachable, type Peers } from "../transport/rpc/calls.ts";
+import { compareSuccessor } from "./objects.ts";
 
 export type Successor = SuccessorsAnswer["successors"][number];
 
@@ -31,6 +32,11 @@ export interface TargetOptions {
   readonly asksAll?: boolean;
   /** False omits doctor's checks of each candidate's host, which can take seconds. */
   readonly checksHosts?: boolean;
+  /**
+   * For a planned switchover: compares each member's objects with the primary's before it is accepted.
+   * "warn" only reports what "refuse" would refuse.
+   */
+  readonly objects?: "refuse" | "warn";
   /** The warnings in a member's status, if the caller has them. They give a refusal its name. */
   readonly reported?: (id: string) => readonly SuccessorWarning[];
 }
@@ -53,8 +59,9 @@ const pollMs = 50;
 export async function switchoverTargets(
   peers: Peers,
   ranked: readonly Successor[],
-  { preferred, asksAll = false, checksHosts = true, reported = () => [] }: TargetOptions = {},
+  options: TargetOptions = {},
 ): Promise<Targets> {
+  const { preferred, asksAll = false, checksHosts = true, objects, reported = () => [] } = options;
   const isPreferred = ({ id }: Successor) => Number(id === preferred);
   const order = ranked.toSorted((one, other) => isPreferred(other) - isPreferred(one));
   const acceptable: string[] = [];
@@ -65,13 +72,21 @@ export async function switchoverTargets(
     const known = reported(id);
     const asks = refused === null && (asksAll || acceptable.length === 0) &&
       switchoverBlocker(known) === undefined;
-    const [refusal, onHost] = asks
+    const [ownAnswer, onHost, compared] = asks
       ? await Promise.all([
         ownRefusal(peers, id),
         checksHosts ? hostWarnings(peers, successor) : [],
+        objects && compareSuccessor(peers, id),
       ])
-      : [refused, []];
-    const all = [...known, ...onHost.filter((own) => !known.some(({ name }) => name === own.name))];
+      : [refused, [], null];
+    const differs = objects === "refuse" && compared?.refusal;
+    const refusal = ownAnswer ??
+      (differs ? { message: differs, reasons: [{ name: "objects_differ" }] } : null);
+    const all = [
+      ...known.filter((one) => !compared || !named("objects_differ")(one)),
+      ...onHost.filter((own) => !known.some(({ name }) => name === own.name)),
+      ...compared?.warnings ?? [],
+    ];
     warnings.set(id, all);
     const blocker = switchoverBlocker(all);
     const reasons = [...refused?.reasons ?? [], ...blocker ? [{ name: blocker.name }] : []];
@@ -128,7 +143,7 @@ export function rankedSuccessors({ protocol, clock, state }: LeaderParts): reado
   }));
 }
 
-interface ChoiceOptions extends Pick<TargetOptions, "preferred" | "checksHosts"> {
+interface ChoiceOptions extends Pick<TargetOptions, "preferred" | "checksHosts" | "objects"> {
   /** Limits the choice to some members. */
   readonly among?: (id: string) => boolean;
   /** Waits briefly while the core refuses all of them, as it does right after a failover. */

@@ -57,6 +57,7 @@ export const scheduleParams = v.object({
   at: v.pipe(v.number(), v.finite()),
   to: v.nullable(v.pipe(v.string(), v.maxLength(300))),
   warm: v.exactOptional(v.boolean()),
+  force: v.exactOptional(v.boolean()),
 });
 
 const schedule = v.nullable(v.object({ at: v.string(), to: v.nullable(v.string()) }));

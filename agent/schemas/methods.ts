@@ -129,6 +129,7 @@ export const methods = {
   },
 
   "variables.read": internal(settings.readParams, settings.memberVariablesSchema),
+  "variables.results": internal(none, settings.resultsSchema),
   "variables.check": internal(settings.checkParams, none),
   "variables.write": admin(settings.writeParams, settings.memberVariablesSchema),
 

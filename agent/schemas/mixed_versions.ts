@@ -29,6 +29,7 @@ const betweenVersions: ReadonlySet<string> = new Set<MethodName>([
   "raft.tryToLeader",
   "raft.orderSwitchover",
   "raft.cancelSwitchover",
+  "variables.results",
   "node.visit",
   "node.vipConnections",
   "node.readConnections",

@@ -31,6 +31,7 @@ export const readParams = v.object({
   kind,
   buckets: v.nullable(v.pipe(v.array(natural), v.minLength(1), v.maxLength(bucketCount))),
   after: v.string(),
+  withoutIndexes: v.exactOptional(v.boolean()),
 });
 
 export const readingSchema = v.object({
@@ -42,10 +43,11 @@ export const readingSchema = v.object({
 
 export const compareParams = v.object({
   /**
-   * "all" compares every kind now, and "quick" those that take little time. "soon" compares every
-   * kind, but limits how often slow ones are read. "none" only waits for the running comparison.
+   * "all" compares every kind now, and "quick" those that take little time. "successor" adds to these
+   * the kinds that would prevent a switchover. "soon" compares every kind, but limits how often slow
+   * ones are read. "none" only waits for the running comparison.
    */
-  start: v.picklist(["all", "quick", "soon", "none"]),
+  start: v.picklist(["all", "quick", "successor", "soon", "none"]),
   waitMs: v.pipe(natural, v.maxValue(10_000)),
   /** The kinds of which a copy to this member has just failed. */
   refused: v.exactOptional(v.array(v.string())),
@@ -64,10 +66,13 @@ export const reportSchema = v.object({
       key,
       state,
       setOnPrimary: v.exactOptional(v.boolean()),
+      onlyIndexes: v.exactOptional(v.boolean()),
       /** `doctor --fix` has failed to create it. */
       refused: v.exactOptional(v.boolean()),
     })),
     partial: v.boolean(),
+    /** A newer comparison of this kind is due or running. */
+    pending: v.exactOptional(v.boolean()),
     /** Why the last attempt failed. The differences are then those of an earlier one. */
     failure: v.nullable(v.string()),
   })),

@@ -69,6 +69,7 @@ const unappliedMs = v.exactOptional(count);
 const suspect = v.exactOptional(v.boolean());
 const reachable = v.exactOptional(v.boolean());
 const unrouted = v.exactOptional(v.boolean());
+const objectsDiffer = v.exactOptional(v.boolean());
 const priority = v.exactOptional(count);
 const zone = v.exactOptional(text);
 const warning = v.nullable(id);
@@ -207,6 +208,7 @@ const messageSchema = v.variant("kind", [
     suspect,
     reachable,
     unrouted,
+    objectsDiffer,
     zone,
     pause: pauseNotice,
   }),
@@ -223,6 +225,7 @@ const messageSchema = v.variant("kind", [
     suspect,
     reachable,
     unrouted,
+    objectsDiffer,
     zone,
     pause: pauseNotice,
   }),
@@ -243,6 +246,7 @@ const messageSchema = v.variant("kind", [
     kind: v.literal("vote"),
     suspect,
     unrouted,
+    objectsDiffer,
     term: count,
     consented: v.boolean(),
     membership: membershipSchema,
@@ -270,6 +274,7 @@ const messageSchema = v.variant("kind", [
     suspect,
     reachable,
     unrouted,
+    objectsDiffer,
     zone,
     trouble: warning,
     unfit: reason,

@@ -1,5 +1,6 @@
 /** The RPC methods behind `mysql rotate` and `cluster set`, and what a member stores for them. */
 import * as v from "valibot";
+import type { DeepReadonly } from "../../lib/json.ts";
 
 export const rotatedAccounts = ["admin", "replication"] as const;
 
@@ -59,6 +60,30 @@ export const memberVariablesSchema = v.object({
 });
 
 export type MemberVariables = v.InferOutput<typeof memberVariablesSchema>;
+
+/** See `ResultValues`. */
+const resultValues = {
+  values: variables,
+  zone: v.object({ offsets: v.string(), now: v.string(), host: v.exactOptional(v.string()) }),
+};
+
+export const resultsSchema = v.object({ ...resultValues, isPrimary: v.boolean() });
+
+/** What a voter knows about the variables that a new primary takes over. */
+export const inheritanceSchema = v.object({
+  cluster: v.string(),
+  /** The last reading of its own server. `run` identifies the mysqld process. */
+  own: v.nullable(v.object({ ...resultValues, serverUuid: v.string(), run: v.string() })),
+  primary: v.nullable(v.object({ ...resultValues, id: v.string() })),
+  /** What an operator has changed here, and not on the primary. */
+  changed: v.pipe(v.array(v.string()), v.readonly()),
+  /** For each variable that was set in this run, the value at the start; null if it is unknown. */
+  atStart: v.record(v.string(), v.nullable(v.string())),
+  /** The value of time_zone that was set in place of the last primary's. */
+  substitute: v.exactOptional(v.nullable(v.string())),
+});
+
+export type Inheritance = DeepReadonly<v.InferOutput<typeof inheritanceSchema>>;
 
 /** `stored` is the value for the next start; null if the operator's option files decide it. */
 const values = v.object({ running: v.string(), stored: v.nullable(v.string()) });

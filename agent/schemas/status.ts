@@ -158,6 +158,7 @@ const electionSchema = v.object({
   uncertain: v.boolean(),
   /** The health warning by which the leader ranks it; null if none affects elections. */
   healthWarning: v.nullable(name),
+  objectsDiffer: v.exactOptional(v.boolean()),
   promised: text,
   bound: v.exactOptional(text),
   committed: text,
@@ -200,7 +201,7 @@ export const nodeStatusSchema = v.object({
   readAddress: v.exactOptional(
     v.object({ address: name, held: v.boolean(), obstacle: v.nullable(text) }),
   ),
-  /** "excluded" by `[clients] serve-reads`, or "offline" because of offline_mode. */
+  /** "excluded" by `[clients] serve-reads`, "offline" by offline_mode, or "suspect" data. */
   refusesReads: v.exactOptional(name),
   clients: clientsSchema,
   /** The changed configuration keys that need a restart of the agent; absent if there are none. */

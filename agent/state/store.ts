@@ -20,7 +20,7 @@ import {
   suspicionSchema,
   unloggedSchema,
 } from "../schemas/verify.ts";
-import { appliedSchema } from "../schemas/settings.ts";
+import { appliedSchema, inheritanceSchema } from "../schemas/settings.ts";
 
 export interface Stored {
   readonly durable: Durable;
@@ -61,6 +61,7 @@ const memorySchema = v.object({
       to: v.nullable(v.string()),
       /** False after --no-warm. */
       warm: v.exactOptional(v.boolean()),
+      force: v.exactOptional(v.boolean()),
       /** The term in which it was scheduled. It is dropped when that term ends. */
       term: v.number(),
       /** Why it failed at the scheduled time; null before then. */
@@ -104,6 +105,7 @@ const memorySchema = v.object({
   })),
   /** What "xenon cluster set" has changed on this server, by name. */
   variables: v.exactOptional(v.record(v.string(), appliedSchema)),
+  inheritance: v.exactOptional(inheritanceSchema),
   /** The variables that buffer pool warming may have to restore, by name. */
   temporaryVariables: v.exactOptional(
     v.record(v.string(), v.object({ from: v.string(), to: v.array(v.string()) })),

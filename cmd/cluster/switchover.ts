@@ -71,6 +71,7 @@ function switchoverOptions(line: CommandLine) {
       new Option("--cancel", "Cancel a scheduled switchover").default(false)
         .conflicts(["to", "dryRun"]),
     )
+    .option("--force", "Accept a replica whose accounts or definitions differ", false)
     .option("--no-warm", "Do not warm the new primary's buffer pool first")
     .option("--yes", "Do not ask for confirmation", false)
     .addOption(outputOption());
@@ -89,12 +90,12 @@ async function switchOver(
     const { leader } = await askCandidates(scaled, gathered);
     return await cancelSwitchover(cluster, leader, context);
   }
-  const choice = { target: options.to, timing: env };
+  const choice = { target: options.to, force: options.force, timing: env };
   if (at !== undefined) {
     const candidates = await assessTargets(scaled, gathered, { ...choice, asksAll: true });
     return await scheduleSwitchover(
       cluster,
-      { ...candidates, gathered, to: options.to ?? null, at, warm: options.warm },
+      { ...candidates, gathered, ...options, to: options.to ?? null, at },
       context,
     );
   }
@@ -111,7 +112,7 @@ async function switchOver(
       const message = `Cannot switch over: ${plan.leader} is no longer the primary`;
       throw new CommandError(message, { next: "run xenon status" });
     }
-    plan = await planSwitchover(scaled, now, { target: plan.to, timing: env });
+    plan = await planSwitchover(scaled, now, { ...choice, target: plan.to });
   }
   const { message, downtimeMs } = await runSwitchover(cluster, plan, {
     deadlineMs,
@@ -187,6 +188,7 @@ interface Schedule extends Targets {
   readonly to: string | null;
   readonly at: When;
   readonly warm: boolean;
+  readonly force: boolean;
 }
 
 /** A smaller clock difference is not worth reporting. */
@@ -197,7 +199,7 @@ async function scheduleSwitchover(
   schedule: Schedule,
   context: CommandContext,
 ): Promise<Output> {
-  const { leader, to, at } = schedule;
+  const { leader, to, at, force } = schedule;
   const { env } = context;
   const now = env.date();
   const atMs = resolveAhead(at, now);
@@ -211,7 +213,7 @@ async function scheduleSwitchover(
   const { date } = await callOrRefuse(cluster, {
     ...scheduleCall(leader, context),
     method: "raft.orderSwitchover",
-    params: { at: atMs, to, ...!schedule.warm && { warm: false } },
+    params: { at: atMs, to, ...!schedule.warm && { warm: false }, ...force && { force } },
   });
   const target = to === null ? "the best candidate" : to;
   const aheadMs = date - env.date();

@@ -114,9 +114,9 @@ async function verifyCluster(
   const summary = summarizeReport(report, { node, job: number, endedAt: report.savedAt, finished });
   const withObjects = finished && !options.tables && !options.last && !report.upstream;
   const compared = report.members.filter(({ selected }) => selected && withObjects);
-  const objects = await verifyObjects(cluster, compared.map(({ id }) => id));
+  const objects = await verifyObjects(cluster, compared.map(({ id }) => id), summary.result);
   const { stdout } = render(withFindings(reportOutput(report, summary, names), objects), context);
-  return finished ? success(stdout, codes[summary.result]) : { ...followed, stdout };
+  return finished ? success(stdout, codes[objects.result]) : { ...followed, stdout };
 }
 
 /** The job that the command refers to, which it submits if necessary. */

@@ -39,7 +39,8 @@ export async function offerVariables(
     }
     const set = Object.fromEntries(offered);
     const assignments = formatVariables(set).join(" ");
-    warning = `A failover would change results: run xenon cluster set ${assignments}`;
+    warning =
+      `Reads on the replicas would give other results: run xenon cluster set ${assignments}`;
     if (!yes || offered.flatMap(differing).some(({ id }) => !joined.includes(id))) {
       const question = "Set the primary's values on all members?";
       await requireConfirmation(context, { question, withoutTerminal: "refuse", next: "" });

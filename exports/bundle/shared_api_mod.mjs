@@ -679,6 +679,7 @@ var betweenVersions = /* @__PURE__ */ new Set([
   "raft.tryToLeader",
   "raft.orderSwitchover",
   "raft.cancelSwitchover",
+  "variables.results",
   "node.visit",
   "node.vipConnections",
   "node.readConnections",
@@ -1059,6 +1060,10 @@ var perHost = {
 var behavior = {
   compared: "warning"
 };
+var inherited = {
+  ...behavior,
+  inherited: true
+};
 var results = {
   compared: "results"
 };
@@ -1129,7 +1134,10 @@ var harmless = [
   ],
   [
     "auto_increment_offset",
-    identity
+    {
+      ...identity,
+      inherited: true
+    }
   ],
   [
     `clone_autotune_concurrency clone_block_ddl clone_buffer_size clone_ddl_timeout
@@ -1205,11 +1213,29 @@ var harmless = [
     }
   ],
   [
-    `innodb_default_row_format innodb_ft_enable_stopword innodb_ft_server_stopword_table
-    innodb_ft_user_stopword_table partial_revokes`,
+    `innodb_default_row_format innodb_ft_server_stopword_table innodb_ft_user_stopword_table
+    partial_revokes`,
     {
       replayed: true,
       ...behavior
+    }
+  ],
+  [
+    "innodb_ft_enable_stopword",
+    {
+      replayed: true,
+      ...inherited
+    }
+  ],
+  [
+    `character_set_filesystem cte_max_recursion_depth default_collation_for_utf8mb4
+    enable_cascade_triggers ft_boolean_syntax max_sp_recursion_depth`,
+    inherited
+  ],
+  [
+    "activate_all_roles_on_login updatable_views_with_limit windowing_use_high_precision",
+    {
+      inherited: true
     }
   ],
   [
@@ -1235,12 +1261,10 @@ var harmless = [
   ],
   [
     `binlog_row_image binlog_row_metadata character_set_connection character_set_database
-    character_set_filesystem character_set_system collation_database cte_max_recursion_depth
-    default_collation_for_utf8mb4 default_tmp_storage_engine enable_cascade_triggers
-    ft_boolean_syntax ft_query_extra_word_chars innodb_file_format innodb_ft_ignore_stopwords
+    character_set_system collation_database default_tmp_storage_engine ft_query_extra_word_chars
+    innodb_file_format innodb_ft_ignore_stopwords
     innodb_large_prefix innodb_native_foreign_keys interactive_timeout local_infile
-    log_bin_trust_function_creators
-    max_sp_recursion_depth sql_log_bin sql_log_off sql_notes sql_warnings
+    log_bin_trust_function_creators sql_log_bin sql_log_off sql_notes sql_warnings
     transaction_alloc_block_size transaction_allow_batching transaction_prealloc_size
     transaction_write_set_extraction`,
     behavior
@@ -1298,7 +1322,7 @@ var harmless = [
     }
   ],
   [
-    `activate_all_roles_on_login activate_mandatory_roles avoid_temporal_upgrade big_tables
+    `activate_mandatory_roles avoid_temporal_upgrade big_tables
     binlog_cache_size binlog_ddl_skip_rewrite binlog_direct_non_transactional_updates
     binlog_expire_logs_auto_purge binlog_group_commit_sync_no_delay_count
     binlog_gtid_simple_recovery binlog_max_flush_queue_time
@@ -1430,8 +1454,7 @@ var harmless = [
     thread_pool_max_unused_threads thread_pool_oversubscribe thread_pool_prio_kickup_timer
     thread_pool_query_threads_per_group thread_pool_size thread_pool_stall_limit
     thread_pool_transaction_delay thread_stack thread_statistics time_format timestamp
-    tmp_table_size updatable_views_with_limit use_secondary_engine userstat warning_count
-    windowing_use_high_precision xa_detach_on_prepare`,
+    tmp_table_size use_secondary_engine userstat warning_count xa_detach_on_prepare`,
     {}
   ],
   [
@@ -1498,7 +1521,7 @@ var overridden = [
     "character_set_client character_set_results collation_connection sql_auto_is_null",
     {
       ...misread,
-      ...behavior
+      ...inherited
     }
   ],
   [
@@ -1519,7 +1542,7 @@ var overridden = [
     "completion_type",
     {
       ...uncommitted,
-      ...behavior
+      ...inherited
     }
   ],
   [
@@ -1534,7 +1557,7 @@ var overridden = [
     "foreign_key_checks unique_checks",
     {
       ...unchecked,
-      ...behavior
+      ...inherited
     }
   ],
   [
@@ -1553,15 +1576,22 @@ var overridden = [
     "max_sort_length",
     {
       ...cutShort,
-      ...behavior,
+      ...inherited,
       replayed: true
     }
   ],
   [
-    "max_execution_time max_join_size sql_big_selects sql_safe_updates sql_select_limit",
+    "max_execution_time max_join_size sql_big_selects",
     {
       ...cutShort,
       ...behavior
+    }
+  ],
+  [
+    "sql_safe_updates sql_select_limit",
+    {
+      ...cutShort,
+      ...inherited
     }
   ],
   [
@@ -1614,7 +1644,7 @@ var overridden = [
     "restrict_fk_on_non_standard_key sql_generate_invisible_primary_key sql_require_primary_key",
     {
       ...redefined,
-      ...behavior
+      ...inherited
     }
   ],
   [
@@ -4140,6 +4170,7 @@ var electionSchema = v16.object({
   uncertain: v16.boolean(),
   /** The health warning by which the leader ranks it; null if none affects elections. */
   healthWarning: v16.nullable(name3),
+  objectsDiffer: v16.exactOptional(v16.boolean()),
   promised: text4,
   bound: v16.exactOptional(text4),
   committed: text4,
@@ -4192,7 +4223,7 @@ var nodeStatusSchema = v16.object({
     held: v16.boolean(),
     obstacle: v16.nullable(text4)
   })),
-  /** "excluded" by `[clients] serve-reads`, or "offline" because of offline_mode. */
+  /** "excluded" by `[clients] serve-reads`, "offline" by offline_mode, or "suspect" data. */
   refusesReads: v16.exactOptional(name3),
   clients: clientsSchema,
   /** The changed configuration keys that need a restart of the agent; absent if there are none. */
@@ -4942,7 +4973,8 @@ var successorsSchema = v24.object({
 var scheduleParams = v24.object({
   at: v24.pipe(v24.number(), v24.finite()),
   to: v24.nullable(v24.pipe(v24.string(), v24.maxLength(300))),
-  warm: v24.exactOptional(v24.boolean())
+  warm: v24.exactOptional(v24.boolean()),
+  force: v24.exactOptional(v24.boolean())
 });
 var schedule = v24.nullable(v24.object({
   at: v24.string(),
@@ -5989,6 +6021,7 @@ var tables = [
   }),
   inSchemas("STATISTICS", byTable, {
     ...part,
+    withoutIndexes: "NON_UNIQUE = 0",
     values: names4("INDEX_NAME SEQ_IN_INDEX COLUMN_NAME NON_UNIQUE"),
     details: [
       "SUB_PART",
@@ -6301,7 +6334,8 @@ var readParams3 = v31.object({
   replica: identitySchema,
   kind,
   buckets: v31.nullable(v31.pipe(v31.array(natural), v31.minLength(1), v31.maxLength(bucketCount))),
-  after: v31.string()
+  after: v31.string(),
+  withoutIndexes: v31.exactOptional(v31.boolean())
 });
 var readingSchema = v31.object({
   entries: v31.array(v31.object({
@@ -6314,12 +6348,14 @@ var readingSchema = v31.object({
 });
 var compareParams = v31.object({
   /**
-   * "all" compares every kind now, and "quick" those that take little time. "soon" compares every
-   * kind, but limits how often slow ones are read. "none" only waits for the running comparison.
+   * "all" compares every kind now, and "quick" those that take little time. "successor" adds to these
+   * the kinds that would prevent a switchover. "soon" compares every kind, but limits how often slow
+   * ones are read. "none" only waits for the running comparison.
    */
   start: v31.picklist([
     "all",
     "quick",
+    "successor",
     "soon",
     "none"
   ]),
@@ -6338,10 +6374,13 @@ var reportSchema3 = v31.object({
       key,
       state,
       setOnPrimary: v31.exactOptional(v31.boolean()),
+      onlyIndexes: v31.exactOptional(v31.boolean()),
       /** `doctor --fix` has failed to create it. */
       refused: v31.exactOptional(v31.boolean())
     })),
     partial: v31.boolean(),
+    /** A newer comparison of this kind is due or running. */
+    pending: v31.exactOptional(v31.boolean()),
     /** Why the last attempt failed. The differences are then those of an earlier one. */
     failure: v31.nullable(v31.string())
   })),
@@ -6430,6 +6469,37 @@ var memberVariablesSchema = v32.object({
   problems: variables,
   /** Those of them whose value the server has undone, and does not try again. */
   undone: v32.exactOptional(v32.array(v32.string()))
+});
+var resultValues = {
+  values: variables,
+  zone: v32.object({
+    offsets: v32.string(),
+    now: v32.string(),
+    host: v32.exactOptional(v32.string())
+  })
+};
+var resultsSchema = v32.object({
+  ...resultValues,
+  isPrimary: v32.boolean()
+});
+var inheritanceSchema = v32.object({
+  cluster: v32.string(),
+  /** The last reading of its own server. `run` identifies the mysqld process. */
+  own: v32.nullable(v32.object({
+    ...resultValues,
+    serverUuid: v32.string(),
+    run: v32.string()
+  })),
+  primary: v32.nullable(v32.object({
+    ...resultValues,
+    id: v32.string()
+  })),
+  /** What an operator has changed here, and not on the primary. */
+  changed: v32.pipe(v32.array(v32.string()), v32.readonly()),
+  /** For each variable that was set in this run, the value at the start; null if it is unknown. */
+  atStart: v32.record(v32.string(), v32.nullable(v32.string())),
+  /** The value of time_zone that was set in place of the last primary's. */
+  substitute: v32.exactOptional(v32.nullable(v32.string()))
 });
 var values = v32.object({
   running: v32.string(),
@@ -6620,6 +6690,7 @@ var methods = {
     confidential: true
   },
   "variables.read": internal(readParams4, memberVariablesSchema),
+  "variables.results": internal(none, resultsSchema),
   "variables.check": internal(checkParams2, none),
   "variables.write": admin(writeParams, memberVariablesSchema),
   "objects.identify": internal(none, identitySchema),
@@ -7282,6 +7353,7 @@ var routes = {
     summary: "Promote a replica, by default the best candidate",
     input: input({
       to: v37.optional(node),
+      force: v37.optional(v37.boolean(), false),
       dryRun: dryRun2
     })
   },

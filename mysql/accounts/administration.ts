@@ -34,6 +34,7 @@ import { ErrantServer } from "../errant/errant_server.ts";
 import { replacePassword } from "./passwords.ts";
 import { type Hint, readHint } from "../verify/unlogged_hints.ts";
 import type { CloneDonorParts } from "../operations/clone_donor.ts";
+import { ResultVariables, zoneQuery } from "../variables/results.ts";
 import { samplePreviousGtids } from "../binary_log/previous_gtids.ts";
 
 /** An account as `getuser` shows it. */
@@ -70,6 +71,7 @@ const dumpsQuery = "SELECT PROCESSLIST_ID AS id FROM performance_schema.threads 
 
 export class Administration {
   readonly errant: ErrantServer;
+  readonly results: ResultVariables;
   readonly keepLogNumber = keepLogNumber;
   readonly #parts: AdministrationParts;
   readonly #deletedLogs = new DeletedLogFinder();
@@ -80,6 +82,7 @@ export class Administration {
 
   constructor(parts: AdministrationParts) {
     this.#parts = parts;
+    this.results = new ResultVariables(parts);
     this.errant = new ErrantServer(parts);
   }
 
@@ -139,15 +142,8 @@ export class Administration {
     return new Map(rows.map((row) => [text(row, "Variable_name"), text(row, "Value")]));
   }
 
-  /** The UTC offsets in January and July. The name in system_time_zone depends on the season. */
   async systemZone(): Promise<string> {
-    const offsets = ["01", "07"].map((month) => `CONCAT(YEAR(UTC_DATE()), '-${month}-15 00:00')`)
-      .map((day) =>
-        `TIME_FORMAT(TIMEDIFF(CONVERT_TZ(${day}, '+00:00', 'SYSTEM'), ${day}), '%H:%i')`
-      );
-    const [row = {}] = await this.#parts.sessions.diagnose(
-      `SELECT CONCAT_WS('/', ${offsets}) AS zone`,
-    );
+    const [row = {}] = await this.#parts.sessions.diagnose(zoneQuery("SYSTEM"));
     return text(row, "zone");
   }
 

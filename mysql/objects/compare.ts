@@ -17,6 +17,8 @@ export interface Difference {
   readonly state: typeof differenceStates[number];
   /** For a password: it was equal, and has since been set on the primary alone. */
   readonly setOnPrimary?: boolean;
+  /** For a table: it differs only in indexes that are not unique. */
+  readonly onlyIndexes?: boolean;
 }
 
 export interface KindResult {
@@ -57,6 +59,21 @@ export async function compareKind(
     if (differences.length > 0) return { differences, partial: left.length > 0 };
   }
   return { differences: [], partial: false };
+}
+
+/** Compares the tables, and marks those that differ only in their indexes. */
+export async function compareTables(pair: Pair, known: readonly Difference[]): Promise<KindResult> {
+  const result = await compareKind(pair, "table", known);
+  if (!result.differences.some(({ state }) => state === "changed")) return result;
+  const reader = (side: Side) => (request: ReadRequest) =>
+    pair[side]({ ...request, withoutIndexes: true });
+  const readers = { primary: reader("primary"), replica: reader("replica") };
+  const rest = await compareKind(readers, "table", result.differences);
+  const others = new Set(rest.differences.map(({ key }) => key.join(keySeparator)));
+  const differences = result.differences.map((one) =>
+    others.has(one.key.join(keySeparator)) ? one : { ...one, onlyIndexes: true }
+  );
+  return { ...result, differences };
 }
 
 /** The differences in these buckets that last. */

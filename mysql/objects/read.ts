@@ -31,6 +31,8 @@ export interface ReadRequest {
   readonly buckets: readonly number[] | null;
   /** The transactions that the other server had at its last reading. */
   readonly after: string;
+  /** Ignores the indexes of tables, unless they are unique. */
+  readonly withoutIndexes?: boolean;
 }
 
 /** The server has not committed the transactions that the other one has. */
@@ -97,11 +99,15 @@ export async function waitFor(query: Query, gtids: string, seconds = waitSeconds
   if (flag(row, "late")) throw new BehindError(seconds * 1_000);
 }
 
-async function read(query: Query, scope: Scope, { kind, buckets }: ReadRequest): Promise<Reading> {
+async function read(query: Query, scope: Scope, request: ReadRequest): Promise<Reading> {
+  const { kind, buckets, withoutIndexes } = request;
   const entries = new Map<string, Entry>();
   for (const source of sourcesOf(kind).filter((source) => isComparable(source, scope))) {
     if (source.isPart && entries.size === 0) break;
-    for (const row of await query(checksumQuery(source, scope, buckets))) {
+    const selected = withoutIndexes && source.withoutIndexes
+      ? { ...source, where: `${source.where} AND ${source.withoutIndexes}` }
+      : source;
+    for (const row of await query(checksumQuery(selected, scope, buckets))) {
       const id = text(row, "id");
       const before = entries.get(id);
       // information_schema.COLUMNS also has the columns of views.

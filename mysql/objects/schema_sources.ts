@@ -63,6 +63,7 @@ export const tables = [
   }),
   inSchemas("STATISTICS", byTable, {
     ...part,
+    withoutIndexes: "NON_UNIQUE = 0",
     values: names("INDEX_NAME SEQ_IN_INDEX COLUMN_NAME NON_UNIQUE"),
     details: [
       "SUB_PART",

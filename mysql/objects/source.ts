@@ -10,6 +10,8 @@ export interface Source {
   readonly table: string;
   readonly join?: string;
   readonly where?: string;
+  /** Excludes the rows that affect only speed, for `ReadRequest.withoutIndexes`. */
+  readonly withoutIndexes?: string;
   /** Identifies the object to which a row belongs. */
   readonly key: readonly string[];
   /** What all releases report alike. */

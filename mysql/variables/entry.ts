@@ -49,6 +49,8 @@ export interface Columns {
    * statement reads or writes other data, so status and `join` report it too.
    */
   readonly compared?: "never" | "warning" | "results";
+  /** A new primary takes over the last one's value, as it does for all "results". */
+  readonly inherited?: true;
   /** Doctor and the node details list it even if it is equal on all members. */
   readonly listed?: true;
   /** It changes the result of a replay, and the binary log does not carry it. Never a secret. */
@@ -68,6 +70,7 @@ export type Row = readonly [names: string, columns: Columns];
 
 export const perHost = { compared: "never" } as const;
 export const behavior = { compared: "warning" } as const;
+export const inherited = { ...behavior, inherited: true } as const;
 export const results = { compared: "results" } as const;
 /** Only for variables that the agent sets. */
 export const managed = { unshared: "is managed by xenon" } as const;

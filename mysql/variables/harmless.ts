@@ -3,6 +3,7 @@ import {
   behavior,
   clonePlugin,
   identity,
+  inherited,
   path,
   perHost,
   replicationState,
@@ -26,7 +27,7 @@ export const harmless: readonly Row[] = [
     mysqlx_ssl_key report_password utility_user_password`,
     secret,
   ],
-  ["auto_increment_offset", identity],
+  ["auto_increment_offset", { ...identity, inherited: true }],
   [
     `clone_autotune_concurrency clone_block_ddl clone_buffer_size clone_ddl_timeout
     clone_delay_after_data_drop clone_donor_timeout_after_network_failure clone_enable_compression
@@ -70,21 +71,29 @@ export const harmless: readonly Row[] = [
     { replayed: true, tuning: true, ...behavior },
   ],
   [
-    `innodb_default_row_format innodb_ft_enable_stopword innodb_ft_server_stopword_table
-    innodb_ft_user_stopword_table partial_revokes`,
+    `innodb_default_row_format innodb_ft_server_stopword_table innodb_ft_user_stopword_table
+    partial_revokes`,
     { replayed: true, ...behavior },
+  ],
+  ["innodb_ft_enable_stopword", { replayed: true, ...inherited }],
+  [
+    `character_set_filesystem cte_max_recursion_depth default_collation_for_utf8mb4
+    enable_cascade_triggers ft_boolean_syntax max_sp_recursion_depth`,
+    inherited,
+  ],
+  [
+    "activate_all_roles_on_login updatable_views_with_limit windowing_use_high_precision",
+    { inherited: true },
   ],
   ["ft_query_expansion_limit innodb_rollback_on_timeout", { tuning: true, ...behavior }],
   ["mandatory_roles", { ...security, ...behavior }],
   ["sql_replica_skip_counter", { ...replicationState, ...behavior }],
   [
     `binlog_row_image binlog_row_metadata character_set_connection character_set_database
-    character_set_filesystem character_set_system collation_database cte_max_recursion_depth
-    default_collation_for_utf8mb4 default_tmp_storage_engine enable_cascade_triggers
-    ft_boolean_syntax ft_query_extra_word_chars innodb_file_format innodb_ft_ignore_stopwords
+    character_set_system collation_database default_tmp_storage_engine ft_query_extra_word_chars
+    innodb_file_format innodb_ft_ignore_stopwords
     innodb_large_prefix innodb_native_foreign_keys interactive_timeout local_infile
-    log_bin_trust_function_creators
-    max_sp_recursion_depth sql_log_bin sql_log_off sql_notes sql_warnings
+    log_bin_trust_function_creators sql_log_bin sql_log_off sql_notes sql_warnings
     transaction_alloc_block_size transaction_allow_batching transaction_prealloc_size
     transaction_write_set_extraction`,
     behavior,
@@ -126,7 +135,7 @@ export const harmless: readonly Row[] = [
     unshared: "starts an action and is no setting",
   }],
   [
-    `activate_all_roles_on_login activate_mandatory_roles avoid_temporal_upgrade big_tables
+    `activate_mandatory_roles avoid_temporal_upgrade big_tables
     binlog_cache_size binlog_ddl_skip_rewrite binlog_direct_non_transactional_updates
     binlog_expire_logs_auto_purge binlog_group_commit_sync_no_delay_count
     binlog_gtid_simple_recovery binlog_max_flush_queue_time
@@ -258,8 +267,7 @@ export const harmless: readonly Row[] = [
     thread_pool_max_unused_threads thread_pool_oversubscribe thread_pool_prio_kickup_timer
     thread_pool_query_threads_per_group thread_pool_size thread_pool_stall_limit
     thread_pool_transaction_delay thread_stack thread_statistics time_format timestamp
-    tmp_table_size updatable_views_with_limit use_secondary_engine userstat warning_count
-    windowing_use_high_precision xa_detach_on_prepare`,
+    tmp_table_size use_secondary_engine userstat warning_count xa_detach_on_prepare`,
     {},
   ],
   [

@@ -1,5 +1,5 @@
 /** The rows of the table that xenon overrides in its own sessions, and leaves alone for clients. */
-import { behavior, results, type Row } from "./entry.ts";
+import { behavior, inherited, results, type Row } from "./entry.ts";
 
 const misread = { reason: "xenon's statements mean something else" };
 const uncommitted = { reason: "a term marker does not commit, or its session ends" };
@@ -15,20 +15,21 @@ export const overridden: readonly Row[] = [
   ["time_zone", { ...misread, ...results, listed: true, replayed: true }],
   ["character_set_client character_set_results collation_connection sql_auto_is_null", {
     ...misread,
-    ...behavior,
+    ...inherited,
   }],
   ["character_set_client_handshake", { ...misread, option: true }],
   ["autocommit", { ...uncommitted, ...results }],
-  ["completion_type", { ...uncommitted, ...behavior }],
+  ["completion_type", { ...uncommitted, ...inherited }],
   ["transaction_isolation", { ...unchecked, ...results, listed: true }],
-  ["foreign_key_checks unique_checks", { ...unchecked, ...behavior }],
+  ["foreign_key_checks unique_checks", { ...unchecked, ...inherited }],
   ["innodb_table_locks", unchecked],
   ["group_concat_max_len", { ...cutShort, ...results, replayed: true }],
-  ["max_sort_length", { ...cutShort, ...behavior, replayed: true }],
-  ["max_execution_time max_join_size sql_big_selects sql_safe_updates sql_select_limit", {
+  ["max_sort_length", { ...cutShort, ...inherited, replayed: true }],
+  ["max_execution_time max_join_size sql_big_selects", {
     ...cutShort,
     ...behavior,
   }],
+  ["sql_safe_updates sql_select_limit", { ...cutShort, ...inherited }],
   ["sort_buffer_size", cutShort],
   ["innodb_lock_wait_timeout lock_wait_timeout wait_timeout", { ...timedOut, ...behavior }],
   ["net_read_timeout net_write_timeout", timedOut],
@@ -43,7 +44,7 @@ export const overridden: readonly Row[] = [
   ["explicit_defaults_for_timestamp", { ...redefined, ...results, replayed: true }],
   ["restrict_fk_on_non_standard_key sql_generate_invisible_primary_key sql_require_primary_key", {
     ...redefined,
-    ...behavior,
+    ...inherited,
   }],
   ["old_alter_table", redefined],
   ["thread_pool_high_prio_mode thread_pool_high_priority_connection", {

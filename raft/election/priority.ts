@@ -2,7 +2,7 @@
  * Preference among nodes with equal data; data is always compared first. A node that must stay
  * read-only ranks last (see interim.ts), preceded by nodes whose promotion would fail or not reach the
  * clients, by suspect nodes (see interim.ts), by nodes that a load balancer does not know, and by nodes
- * whose apply backlog would prolong the write downtime.
+ * whose apply backlog would prolong the write downtime. Then come nodes whose objects differ.
  */
 import type { Reason } from "../model/reason.ts";
 import type { Config, Millis, NodeId } from "../model/types.ts";
@@ -22,6 +22,7 @@ export interface Policy {
   readonly suspect?: boolean;
   readonly reachable?: boolean;
   readonly unrouted?: boolean;
+  readonly objectsDiffer?: boolean;
   readonly healthWarning?: string | null;
   readonly priority?: number;
   readonly zone?: string;
@@ -99,7 +100,9 @@ function comparePolicy(one: Policy, other: Policy, zone: string): number {
   const otherZone = (node: Policy) => Number(zone !== "" && node.zone !== zone);
   const { priority: left = PRIORITY_MAX } = one;
   const { priority: right = PRIORITY_MAX } = other;
-  return compareSuspicion(one, other) || right - left || otherZone(one) - otherZone(other);
+  const differs = ({ objectsDiffer = false }: Policy) => Number(objectsDiffer);
+  return compareSuspicion(one, other) || differs(one) - differs(other) || right - left ||
+    otherZone(one) - otherZone(other);
 }
 
 /** The nodes preferred as the next leader. Empty if all rank equally. */
@@ -129,7 +132,7 @@ export function isNeverWritable({ ineligibleName }: { readonly ineligibleName?: 
 /** The message fields that rank this node. */
 export function policyField(
   { priority, superIdle, zone }: Config,
-  { suspect, reachable, unrouted }: ServerView,
+  { suspect, reachable, unrouted, objectsDiffer }: ServerView,
 ): Policy {
   const reported = superIdle ? 0 : priority;
   return {
@@ -138,6 +141,7 @@ export function policyField(
     ...suspect && { suspect },
     ...reachable !== undefined && { reachable },
     ...unrouted && { unrouted },
+    ...objectsDiffer && { objectsDiffer },
   };
 }
 

@@ -147,6 +147,7 @@ export interface HeartbeatReply {
   readonly suspect?: boolean;
   readonly reachable?: boolean;
   readonly unrouted?: boolean;
+  readonly objectsDiffer?: boolean;
   readonly zone?: string;
   readonly pause?: PauseNotice;
 }
@@ -171,6 +172,7 @@ export interface PreVote extends Pick<Durable, "checked"> {
   readonly suspect?: boolean;
   readonly reachable?: boolean;
   readonly unrouted?: boolean;
+  readonly objectsDiffer?: boolean;
   readonly zone?: string;
   readonly pause?: PauseNotice;
 }
@@ -199,6 +201,7 @@ export interface Vote extends Pick<Durable, "checked"> {
   /** Also set if clients cannot reach the candidate. */
   readonly suspect?: boolean;
   readonly unrouted?: boolean;
+  readonly objectsDiffer?: boolean;
   readonly term: number;
   /** The previous leader demoted its server in favor of this candidate. */
   readonly transferGranted: boolean;
@@ -254,6 +257,7 @@ export interface ResignReply {
   readonly suspect?: boolean;
   readonly reachable?: boolean;
   readonly unrouted?: boolean;
+  readonly objectsDiffer?: boolean;
   readonly zone?: string;
   /** See `ServerView`. */
   readonly healthWarning: string | null;

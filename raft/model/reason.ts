@@ -36,6 +36,7 @@ export const fixedMessages = {
   data_suspect: "the data of this server is suspect, or it keeps crashing",
   virtual_ip_unreachable: "clients cannot reach this server at the virtual IP",
   load_balancer_missing: "a load balancer does not check this node",
+  objects_differ: "the accounts or definitions of this server differ from the last primary's",
   suspect_not_replaced: "no other node took over in time, so this one may become the primary",
   server_changed: "the state of MySQL changed during the operation",
   vote_interrupted: "the state of MySQL changed during the election",

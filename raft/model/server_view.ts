@@ -99,6 +99,8 @@ export interface ServerView {
   readonly vipDownSince?: Millis;
   /** A load balancer checks other members, but not this one. */
   readonly unrouted?: boolean;
+  /** It lacks objects of the last primary, such as a trigger, or has other definitions. */
+  readonly objectsDiffer?: boolean;
   /** mysqld has exited repeatedly. Such a server is also suspect. */
   readonly crashing?: boolean;
   /**

@@ -15,7 +15,13 @@ import type { Reason, ReasonName } from "../model/reason.ts";
 import { reasonMessage } from "../model/reason_messages.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
 import type { Vote, VoteReply } from "../model/message.ts";
-import { compareSuspicion, lagClass, type Policy, readOnlyPolicy } from "../election/priority.ts";
+import {
+  compareSuspicion,
+  failsPromotion,
+  lagClass,
+  type Policy,
+  readOnlyPolicy,
+} from "../election/priority.ts";
 import { heartbeats } from "../roles/leader_heartbeat.ts";
 import { resign } from "../roles/resignation.ts";
 
@@ -125,41 +131,53 @@ function successorRefusal(
 // acknowledged transaction still reaches the next primary. Among nodes with equal GTID sets a suspect
 // one ranks last (see priority.ts). If it is elected anyway, it is an interim leader, provided that one
 // of its voters can take over. Otherwise it becomes the primary: suspicion alone never keeps writes down.
-// The same applies to a node that clients would not reach, at the virtual IP or through a load balancer.
+// The same applies to a node that clients would not reach, at the virtual IP or through a load balancer,
+// and to one that lacks objects of the last primary.
 
-function lastChoiceReason({ reachable, suspect, unrouted }: Policy): Reason | null {
+/** A member with equal objects is worth a backlog of this class, which is up to 2 s. */
+const objectsLagClassMax = 2;
+
+function lastChoiceReason({ reachable, suspect, unrouted, objectsDiffer }: Policy): Reason | null {
   if (reachable === false) return { name: "virtual_ip_unreachable" };
   if (suspect) return { name: "data_suspect" };
-  return unrouted ? { name: "load_balancer_missing" } : null;
+  if (unrouted) return { name: "load_balancer_missing" };
+  return objectsDiffer ? { name: "objects_differ" } : null;
 }
 
 function isLastChoice({ name }: Reason): boolean {
-  return ["virtual_ip_unreachable", "data_suspect", "load_balancer_missing"].includes(name);
+  return ["virtual_ip_unreachable", "data_suspect", "load_balancer_missing", "objects_differ"]
+    .includes(name);
 }
 
 /** Whether `node` should take over from an interim leader with this reason. */
 function isBetter(node: Policy, than: ReasonName): boolean {
+  if (than === "objects_differ") return lastChoiceReason(node) === null;
   const leader = than === "load_balancer_missing" ? { unrouted: true } : { suspect: true };
   return compareSuspicion(node, leader) < 0;
 }
 
+type LastChoice = Pick<Vote, "suspect" | "unrouted" | "objectsDiffer">;
+
 /** The fields of a vote request that ask the voters whether they can take over. */
-export function lastChoiceFields(server: Policy): Pick<Vote, "suspect" | "unrouted"> {
+export function lastChoiceFields(server: Policy): LastChoice {
   if (server.suspect || server.reachable === false) return { suspect: true };
-  return server.unrouted ? { unrouted: true } : {};
+  if (server.unrouted) return { unrouted: true };
+  return server.objectsDiffer ? { objectsDiffer: true } : {};
 }
 
 /** The field of a granted vote. */
 export function takeOverField(
   config: Config,
   voter: Follower,
-  candidate: Pick<Vote, "suspect" | "unrouted">,
+  candidate: LastChoice,
 ): Pick<VoteReply, "canTakeOver"> {
   // The clients of other load balancers would have to wait for this backlog.
   if (candidate.unrouted && lagClass(voter.server) > 0) return {};
-  const able = compareSuspicion(voter.server, candidate) < 0 &&
-    ineligibleReason(config, voter) === null;
-  return able ? { canTakeOver: true } : {};
+  const isPreferred = candidate.objectsDiffer
+    ? isBetter(voter.server, "objects_differ") && !failsPromotion(voter.server) &&
+      lagClass(voter.server) <= objectsLagClassMax
+    : compareSuspicion(voter.server, candidate) < 0;
+  return isPreferred && ineligibleReason(config, voter) === null ? { canTakeOver: true } : {};
 }
 
 /** Why the winner of an election stays read-only; null if an operator chose it or paused failovers. */

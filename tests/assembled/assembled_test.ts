@@ -9,6 +9,7 @@ import "./duty_cases.ts";
 import "./forced_cases.ts";
 import "./guarantee_cases.ts";
 import "./health_event_cases.ts";
+import "./inheritance_cases.ts";
 import "./link_cases.ts";
 import "./maintenance_cases.ts";
 import "./operator_cases.ts";

@@ -36,6 +36,7 @@ export type CheckerName =
   | "primaryStays"
   | "leaderStays"
   | "clientsReach"
+  | "equalPrimary"
   | "predicted"
   | "closedStays"
   | "errantStays"

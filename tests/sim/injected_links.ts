@@ -44,6 +44,15 @@ export const linkBugs: readonly InjectedBug[] = [
     ...unreached,
   },
   {
+    name: "a winner that lacks objects does not pass the role on",
+    options: {
+      ...linkProfiles.successorLacksObjects,
+      core: onMessage("vote", ({ objectsDiffer: _, ...vote }) => vote),
+    },
+    foundBy: ["equalPrimary"],
+    seedsMax: 20,
+  },
+  {
     name: "a short loss of the link causes a switchover",
     options: { ...linkProfiles.linkFlaps, flaws: withoutWait },
     ...needless,

@@ -158,6 +158,25 @@ function successorWithoutLink(links: Links): void {
   links.demandElectionsMax(2);
 }
 
+/** The primary fails. Some replicas lack its objects, and often only those have its last writes. */
+function successorLacksObjects(links: Links): void {
+  const { primary, replicas, run: { random, cluster: { network, hosts } } } = links;
+  const equal = random.chance(0.8) ? random.pick(replicas) : null;
+  for (const server of replicas) {
+    server.reach = { reachable: true, objectsDiffer: server !== equal };
+  }
+  links.wait(1_000);
+  if (equal !== null && random.chance(0.5)) network.cut(primary.index, equal.index, "all");
+  links.wait(300);
+  if (random.chance(0.5)) hosts.lose(primary.index);
+  else hosts.stopServer(primary.index, "killed");
+  network.heal();
+  links.demandWrites(observedMs);
+  const wrong = replicas.find((server) => server.writable && server !== (equal ?? server));
+  if (wrong) throw new Violation("equalPrimary", `${nameOf(wrong.index)} lacks objects`);
+  links.demandElectionsMax(equal === null ? 1 : 2);
+}
+
 export const linkProfiles = {
   linkLost: scripted(linkLost),
   linkLostOfFive: scripted(linkLost, 5),
@@ -216,7 +235,8 @@ export const linkProfiles = {
   }),
   successorWithoutLink: scripted(successorWithoutLink),
   successorWithoutLinkOfFive: scripted(successorWithoutLink, 5),
-  /** Links fail, and load balancers forget members, under the general mix. */
+  successorLacksObjects: scripted(successorLacksObjects),
+  /** Links fail, load balancers forget members, and objects differ, under the general mix. */
   linksInMix: {
     forcesFailover: false,
     extend(run) {
@@ -225,7 +245,7 @@ export const linkProfiles = {
       for (const server of servers) {
         const unrouted = random.chance(0.3);
         const from = random.between(0, faultsEndMs);
-        server.reach = { reachable: true, unrouted };
+        server.reach = { reachable: true, unrouted, objectsDiffer: server.index % 2 === 1 };
         clock.after(from, () => cut(run, server));
         clock.after(random.between(from, faultsEndMs), () => restore(server));
       }

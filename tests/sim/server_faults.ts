@@ -20,6 +20,6 @@ export class ServerFaults {
   applierFails = false;
   /** A broken server never starts again, and a crashing one is known to keep exiting. */
   damage: "broken" | "crashing" | null = null;
-  reach: Pick<ServerView, "reachable" | "vipDownSince" | "unrouted"> = {};
+  reach: Pick<ServerView, "reachable" | "vipDownSince" | "unrouted" | "objectsDiffer"> = {};
   tableLocked = false;
 }

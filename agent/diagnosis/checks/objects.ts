@@ -64,6 +64,28 @@ export function successorWarnings(replica: string, report: ObjectReport): readon
     .map((group) => findingOf(replica, group));
 }
 
+/** These act without being named in a statement, so one that only the replica has matters too. */
+const actingKinds: readonly Kind[] = ["trigger", "event", "check_constraint", "unusable_account"];
+
+/**
+ * The differences with which applications would get other results or errors if this replica were the
+ * primary. What an operator adds to the replicas first, such as an index or an account, is not one.
+ */
+export function obstacleGroups(
+  { results, sameSeries }: Pick<ObjectReport, "results" | "sameSeries">,
+): readonly DifferenceGroup[] {
+  const essential = results.filter(({ kind }) => kind !== "optimizer_cost").map((result) => ({
+    ...result,
+    differences: result.differences.filter(({ onlyIndexes }) => !onlyIndexes),
+  }));
+  return differenceGroups({ results: essential, sameSeries }).filter(({ kind, state, isNote }) => {
+    if (isNote) return false;
+    if (state === "extra") return actingKinds.includes(kind);
+    // An upgrade rewrites definitions. A "missing" unusable account fails only on the primary.
+    return state === "changed" ? sameSeries : kind !== "unusable_account";
+  });
+}
+
 /** For status. */
 export function objectWarnings(replica: string, report: ObjectReport): readonly Finding[] {
   return differenceGroups(report).filter(({ isNote }) => !isNote).slice(0, warningsMax)

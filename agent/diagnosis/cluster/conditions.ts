@@ -45,6 +45,9 @@ export function primaryServesClients(gathered: Gathered): string | null {
   if (leader.reasons.some(named("diverged"))) {
     return `${leader.id} has diverged, and stays read-only until another node can take over`;
   }
+  if (leader.reasons.some(named("objects_differ"))) {
+    return `the objects of ${leader.id} differ, so it stays read-only until another node takes over`;
+  }
   if (leader.reasons.some(named("virtual_ip_unreachable", "load_balancer_missing"))) {
     return `clients would not reach ${leader.id}, which stays read-only until another node takes over`;
   }

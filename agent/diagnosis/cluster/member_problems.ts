@@ -301,6 +301,7 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
     "diverged",
     "virtual_ip_unreachable",
     "load_balancer_missing",
+    "objects_differ",
   ];
   if (explained.some((name) => names.has(name))) names.delete("successor_awaited");
   if (view.leader !== "") names.delete("transactions_lost");

@@ -213,6 +213,7 @@ function preferenceOf(node: StatusResult): Preference {
     suspect: suspect !== null || warnings.some(withTrait("suspect")),
     reachable: clients.reachable ?? true,
     unrouted: warnings.some(withTrait("unrouted")),
+    objectsDiffer: node.ok.election?.objectsDiffer ?? false,
     healthWarning: node.ok.election?.healthWarning ?? null,
     unapplied: countIn(positions.subtract(position(received), position(executed))),
   };
@@ -225,7 +226,8 @@ export function drawbackOf(status: NodeStatus): string | null {
   if (isCrashing(status)) return "its MySQL keeps crashing";
   if (suspect) return "its data is suspect";
   if (clients.reachable === false) return "clients could not reach it at the virtual IP";
-  return hasWarning(status, "load_balancer_missing") ? "a load balancer does not check it" : null;
+  if (hasWarning(status, "load_balancer_missing")) return "a load balancer does not check it";
+  return status.election?.objectsDiffer ? "its accounts or definitions differ" : null;
 }
 
 export interface Loss {

@@ -63,7 +63,7 @@ export const settingChecks = {
     title: "MySQL could restart writable, or with unsafe replication",
     details: "See [A safe start](requirements.md#a-safe-start).",
     rows: "lost",
-    unprevented: "not yet",
+    prevents: [{ action: "writable start by the agent", test: "tests/assembled/start_cases.ts" }],
     election: "ignored",
     remedy: "remove the persisted variable, option or statement that the message names",
   },
@@ -95,9 +95,13 @@ export const settingChecks = {
   setting_differs: {
     severity: "warning",
     title: "A global variable differs between members",
-    details: "After a failover, the former primary may have the intended value.",
+    details: "A new primary [takes over](maintenance.md#variables-that-a-new-primary-takes-over) " +
+      "those that change results.",
     rows: "different",
-    unprevented: "not yet",
+    prevents: [{
+      action: "change of results at a promotion",
+      test: "tests/assembled/inheritance_cases.ts",
+    }],
     election: "ignored",
     remedy: 'set one value with "xenon cluster set"',
     command: commands.setVariable("NAME", "VALUE"),
@@ -116,7 +120,10 @@ export const settingChecks = {
     title: "An account, definition or component differs from the primary's",
     details: "See [accounts, definitions and components](../objects.md) for other differences.",
     rows: "different",
-    unprevented: "not yet",
+    prevents: [{
+      action: "planned switchover, election before an equal member",
+      test: "tests/live/objects/equal_successor_test.ts",
+    }],
     election: "ignored",
     remedy: 'run "xenon doctor --fix" to create what is missing',
     command: commands.doctorFix,

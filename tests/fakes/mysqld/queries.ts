@@ -70,7 +70,10 @@ export const queries: readonly Rule[] = [
     /^SELECT (.*) AS times FROM .* AS epoch$/,
     (_, terms) => [{ times: String(terms.match(/\d+(?= SECOND)/g)) }],
   ],
-  [/^SELECT .*CONVERT_TZ.* AS zone$/, () => [{ zone: "00:00/00:00" }]],
+  [
+    /^SELECT .*?CONVERT_TZ.*?'\+00:00', '(?:\+([\d:]+)|SYSTEM)'.* AS zone$/,
+    (_, offset) => [{ now: offset || "00:00", zone: `${offset || "00:00"}/${offset || "00:00"}` }],
+  ],
   [/^(SELECT .*), receiver.RECEIVED_TRANSACTION_SET .* = '(\w*)'$/, relayLogState],
   [/ FROM performance_schema.setup_consumers /, () => [{ records: 1 }]],
   [

@@ -12,6 +12,7 @@ export const defaults: Readonly<Record<string, string>> = {
   binlog_group_commit_sync_no_delay_count: "0",
   binlog_row_image: "FULL",
   default_password_lifetime: "0",
+  div_precision_increment: "4",
   event_scheduler: "ON",
   gtid_purged: "",
   init_connect: "",

@@ -86,7 +86,7 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     assert.deepEqual(await kindsOn(replica), new Set(copied.map(({ kind }) => kind)));
     assert.equal((await advised(cluster, replica, "objects_differ")).fix, "xenon doctor --fix");
     const verified = await primary.xenon(["cluster", "verify"]);
-    assert.ok(succeeded(verified));
+    assert.deepEqual(verified.ended, { how: "exit", code: 1 });
     assert.match(verified.stdoutTail, /lacks .*app\.pairs, app\.v/);
     await fix(replica);
     const definition = `SHOW CREATE USER ${account}`;
@@ -95,7 +95,9 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     assert.match(String(row?.at), /01:00:00/);
   },
 
-  async "a switchover warns, and the advice keeps the former primary's only copies"(cluster) {
+  async "a forced switchover warns, and the advice keeps the former primary's only copies"(
+    cluster,
+  ) {
     const { primary: former, replica: successor } = await cluster.roles();
     const event = "CREATE EVENT app.late ON SCHEDULE EVERY 1 DAY DISABLE DO DO 1";
     await former.sql(
@@ -110,7 +112,14 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
       "GRANT SELECT ON app.* TO late",
       event,
     );
-    const switched = await former.xenonOk("switchover", "--to", successor.id, "-o", "json");
+    const switched = await former.xenonOk(
+      "switchover",
+      "--to",
+      successor.id,
+      "--force",
+      "-o",
+      "json",
+    );
     assert.match(switched, /lacks the component/);
     await cluster.waitHealthy();
     assert.match((await advised(cluster, former, "objects_differ")).message, /the only copy/);
@@ -169,7 +178,7 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     const setPassword = "ALTER USER late IDENTIFIED BY 'Secret-4'";
     await primary.sql(unlogged, setPassword);
     assert.match(
-      await primary.xenonOk("switchover", "--dry-run", "-o", "json"),
+      await primary.xenonOk("switchover", "--dry-run", "--force", "-o", "json"),
       /password of 'late'/,
     );
     assert.deepEqual(await kindsOn(replica), new Set(["password"]));
@@ -177,11 +186,11 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     await primary.sql(setPassword);
   },
 
-  async "switchover --yes warns, and a rebuild keeps the only copy of a procedure"(cluster) {
+  async "switchover --force warns, and a rebuild keeps the only copy of a procedure"(cluster) {
     const { primary: former, replica: successor } = await cluster.roles();
     await former.sql(unlogged, "CREATE PROCEDURE app.single() DO 1");
     assert.deepEqual(await kindsOn(successor), new Set(["procedure"]));
-    const switched = await former.xenon(["switchover", "--to", successor.id, "--yes"]);
+    const switched = await former.xenon(["switchover", "--to", successor.id, "--force"]);
     assert.match(switched.stderrTail, /Warning: .* lacks .*app\.single/);
     await cluster.waitHealthy();
     const refused = await former.xenon(["mysql", "rebuildme", "--discard-old"]);

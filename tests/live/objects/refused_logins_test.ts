@@ -32,7 +32,9 @@ await testWithSeries(
     const { message } = await advised(cluster, replica, "objects_differ");
     assert.match(message, /plugin.*'app'@'%'/);
     assert.ok(message.includes(enabled), message);
-    const dryRun = () => primary.xenonOk("switchover", "--to", replica.id, "--dry-run");
+    const switchover = ["switchover", "--to", replica.id, "--dry-run"];
+    assert.match((await primary.xenon(switchover)).stderrTail, /Cannot switch over.*'app'@'%'/s);
+    const dryRun = () => primary.xenonOk(...switchover, "--force");
     const warnings = await dryRun();
     assert.match(warnings, /plugin.*'app'@'%'/);
     const [, assignment = ""] =

@@ -15,6 +15,10 @@ export interface LeaderChecksOptions extends Pick<Context, "protocol" | "clock" 
   readonly hooks: Pick<Hooks, "check">;
   readonly vip: Pick<VirtualIp, "address">;
   readonly errants: { beforeSwitchover(): Promise<Reason | null> };
+  readonly variables: {
+    beforeSwitchover(): Promise<void>;
+    takeOver(isSwitchover: boolean): Promise<void>;
+  };
 }
 
 /** A check command rejected the operation. */
@@ -67,6 +71,7 @@ export class LeaderChecks {
   /** On a node that requests a switchover to itself: why it is refused, or null. */
   async beforeCampaign(): Promise<Reason | null> {
     const refused = await this.asSuccessor();
+    if (refused === null) await this.#options.variables.beforeSwitchover();
     this.#agreed = refused === null;
     return refused;
   }
@@ -76,12 +81,15 @@ export class LeaderChecks {
     this.#agreed = false;
   }
 
-  /** On the elected node, in parallel with the promotion. Rejects on a veto. */
+  /** On the elected node, in parallel with the promotion, and before any write. Rejects on a veto. */
   async beforePromotion(term: number, signal: AbortSignal): Promise<void> {
-    if (this.#agreed) return;
-    const reason = await this.#options.hooks.check("leader", this.#facts(term), { signal });
-    signal.throwIfAborted();
-    if (reason !== null) throw new Vetoed({ name: "leading_vetoed", cause: reason });
+    const isSwitchover = this.#agreed;
+    if (!isSwitchover) {
+      const reason = await this.#options.hooks.check("leader", this.#facts(term), { signal });
+      signal.throwIfAborted();
+      if (reason !== null) throw new Vetoed({ name: "leading_vetoed", cause: reason });
+    }
+    await this.#options.variables.takeOver(isSwitchover);
   }
 
   #facts(term: number) {

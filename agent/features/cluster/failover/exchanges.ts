@@ -218,7 +218,7 @@ export class Exchanges {
     if (now.role !== "leader") return;
     // Raft refuses the command, with its own reasons.
     if ("reason" in transferCandidate(protocol, now, clock.now())) return;
-    const target = await chooseTarget(this.#options, { waits: true });
+    const target = await chooseTarget(this.#options, { waits: true, objects: "refuse" });
     const later = state();
     if (later.role !== "leader") return;
     if ("reason" in target) {

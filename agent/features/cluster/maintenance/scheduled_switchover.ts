@@ -54,7 +54,7 @@ export class SwitchoverScheduler {
     this.#cancel();
   }
 
-  async #order({ at, to, warm }: Params<"raft.orderSwitchover">) {
+  async #order({ at, to, warm, force }: Params<"raft.orderSwitchover">) {
     const { date, state, store, log } = this.#options;
     const now = state();
     if (now.role !== "leader") throw new RpcError("refused", "this node is not the leader");
@@ -71,7 +71,14 @@ export class SwitchoverScheduler {
     if (to !== null && !rankedSuccessors(this.#options).some(({ id }) => id === to)) {
       throw new RpcError("refused", `${to} is not another voter with a MySQL server`);
     }
-    const order = { at, to, term: now.durable.term, refused: null, ...warm === false && { warm } };
+    const order = {
+      at,
+      to,
+      term: now.durable.term,
+      refused: null,
+      ...warm === false && { warm },
+      ...force && { force },
+    };
     await store.remember({ switchover: order });
     log.write("info", `An operator scheduled a switchover: ${describeSchedule(order)}`, {});
     this.#schedule();
@@ -152,6 +159,7 @@ export class SwitchoverScheduler {
     const target = await chooseTarget(this.#options, {
       preferred: this.#warmed?.order === order ? this.#warmed.id : undefined,
       among: (id) => id === (order.to ?? id),
+      ...!order.force && { objects: "refuse" },
     });
     if ("reason" in target) return target.reason;
     if (store.current.memory.switchover !== order) return "it was cancelled";

@@ -70,7 +70,9 @@ class Stage {
       peers: {
         call: (endpoint: string, { method }: { readonly method: string }) => {
           if (method === "raft.mayLead") return Promise.resolve({ ok: {} });
-          if (method === "node.checkup") return Promise.resolve(errorResult("busy", ""));
+          if (["node.checkup", "objects.compare"].includes(method)) {
+            return Promise.resolve(errorResult("busy", ""));
+          }
           if (method === "warm.start") this.warmed.push(endpoint);
           else if (method !== "warm.progress") this.asked.push(`${endpoint} ${method}`);
           return Promise.resolve(this.answer);

@@ -26,7 +26,9 @@ export interface Leadership {
   /** Whether this node is the leader, in any stage. */
   readonly leads: () => boolean;
   /** The first acceptable target of a switchover, or why there is none. */
-  readonly successor: () => Promise<{ readonly id: string } | { readonly reason: string }>;
+  readonly successor: (
+    force: boolean,
+  ) => Promise<{ readonly id: string } | { readonly reason: string }>;
   /** Whether this node is the only voter. */
   readonly alone: () => boolean;
   /**
@@ -229,7 +231,7 @@ export class ServerCommands {
   async #switchOver(force: boolean, report: (message: string) => void): Promise<boolean> {
     const { leadership, peers } = this.#options;
     if (leadership.alone()) return false;
-    const successor = await leadership.successor();
+    const successor = await leadership.successor(force);
     let reason = "reason" in successor ? successor.reason : "";
     if ("id" in successor) {
       report(`Switching over to ${successor.id}`);

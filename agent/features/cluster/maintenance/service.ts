@@ -52,7 +52,8 @@ export class Operations {
       monitored: () => options.watch.restartsServer,
       leadership: {
         leads: () => options.state().role === "leader",
-        successor: () => chooseTarget(options, { waits: true }),
+        successor: (force) =>
+          chooseTarget(options, { waits: true, ...!force && { objects: "refuse" } }),
         alone: () => this.#alone(),
         leave: options.leave,
         announceStop: () => announceStop(options, options.state()),

@@ -1,10 +1,15 @@
 /**
- * Schedules a replica's comparison of its objects with the primary's, and keeps the result. The
- * findings are only reported: neither an election nor a switchover depends on them.
+ * Schedules a replica's comparison of its objects with the primary's, and keeps the result for
+ * status, elections and switchovers.
  */
 import { atMost } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/text.ts";
-import { compareKind, type KindResult, type Pair } from "../../../../mysql/objects/compare.ts";
+import {
+  compareKind,
+  compareTables,
+  type KindResult,
+  type Pair,
+} from "../../../../mysql/objects/compare.ts";
 import { isReplicated, type Kind, kinds } from "../../../../mysql/objects/kinds.ts";
 import { PasswordComparison } from "../../../../mysql/objects/passwords.ts";
 import { BehindError } from "../../../../mysql/objects/read.ts";
@@ -14,6 +19,7 @@ import {
   differenceGroups,
   notCompared,
   objectWarnings,
+  obstacleGroups,
 } from "../../../diagnosis/checks/objects.ts";
 import type { Context } from "../../context.ts";
 import { remedyOf } from "../../../diagnosis/registry/finding.ts";
@@ -54,6 +60,8 @@ export class ObjectComparison {
   readonly #dueAt = new Map<Kind, number>();
   /** The missing objects that a copy has failed to create, by their keys in JSON. */
   readonly #refused = new Map<Kind, ReadonlySet<string>>();
+  /** The kinds with which clients would be affected. They outlast the primary, for the election. */
+  readonly #obstacles = new Set<Kind>();
   #replica: Replica | null = null;
   #earlier: NonNullable<ObjectReport["earlier"]> = [];
   #passwords = new PasswordComparison();
@@ -62,6 +70,16 @@ export class ObjectComparison {
 
   constructor(options: ComparisonOptions) {
     this.#options = options;
+  }
+
+  /** Whether applications would get other results with this server as the primary. */
+  get differs(): boolean {
+    return this.#obstacles.size > 0;
+  }
+
+  /** This server is the primary, so the others are compared with it. */
+  becamePrimary(): void {
+    this.#obstacles.clear();
   }
 
   /** Compares the kinds that are due. A new primary makes all of them due. Never rejects. */
@@ -89,7 +107,10 @@ export class ObjectComparison {
         this.#publish(this.#replica);
       }
       const isQuick = (this.#lastRuns.get(kind)?.tookMs ?? 0) < quickMs;
-      if (start === "all" || start === "quick" && isQuick) this.#dueAt.set(kind, -Infinity);
+      const isDue = start === "successor"
+        ? isQuick || this.#obstacles.has(kind)
+        : start === "all" || start === "quick" && isQuick;
+      if (isDue) this.#dueAt.set(kind, -Infinity);
       if (start === "soon") this.#schedule(kind, "requested");
     }
     await atMost(waitMs, this.#options.clock, this.runDue());
@@ -138,10 +159,7 @@ export class ObjectComparison {
       try {
         const pair = await (opening ??= openPair(replica.primary));
         this.#sameSeries = pair.sameSeries;
-        const compared = kind === "password"
-          ? await this.#passwords.compare(pair, before.differences)
-          : await compareKind(pair, kind, before.differences);
-        result = { ...compared, failure: null };
+        result = { ...await this.#compareKind(pair, kind, before), failure: null };
       } catch (error) {
         // Waiting puts no load on the servers.
         if (error instanceof BehindError) startedAt += error.waitedMs;
@@ -149,6 +167,7 @@ export class ObjectComparison {
       }
       if (!isCurrent()) return;
       this.#results.set(kind, result);
+      if (result.failure === null) this.#noteObstacles(kind, result);
       const refused = this.#refused.get(kind);
       if (refused && result.failure === null) {
         this.#refused.set(kind, refused.intersection(missingKeys(result)));
@@ -159,6 +178,19 @@ export class ObjectComparison {
       if (result.differences.length > before.differences.length) this.#publish(replica);
     }
     this.#publish(replica);
+  }
+
+  #compareKind(pair: Pair, kind: Kind, { differences }: KindResult): Promise<KindResult> {
+    if (kind === "password") return this.#passwords.compare(pair, differences);
+    return kind === "table"
+      ? compareTables(pair, differences)
+      : compareKind(pair, kind, differences);
+  }
+
+  #noteObstacles(kind: Kind, result: Result): void {
+    const groups = obstacleGroups({ results: [{ ...result, kind }], sameSeries: this.#sameSeries });
+    if (groups.length > 0) this.#obstacles.add(kind);
+    else this.#obstacles.delete(kind);
   }
 
   #publish(compared: Replica | null): void {
@@ -192,7 +224,8 @@ export class ObjectComparison {
         .filter((difference) => (size += JSON.stringify(difference).length) <= room / 2);
       room -= JSON.stringify(differences).length;
       const partial = result.partial || differences.length < result.differences.length;
-      return { ...result, kind, differences, partial };
+      const pending = (this.#dueAt.get(kind) ?? -Infinity) <= this.#options.clock.now();
+      return { ...result, kind, differences, partial, ...pending && { pending } };
     });
     const primary = this.#replica?.primary ?? null;
     const running = this.#running !== null;

@@ -113,3 +113,29 @@ Deno.test("a copy that has failed is not advised again, until the object has exi
   }
   assert.deepEqual(advisesCopy(), [true]);
 });
+
+Deno.test("a difference counts for elections until it is compared again, or this node leads", async () => {
+  const { world, comparison, kindsAfter } = setUp();
+  world.onlyOnPrimary = "optimizer_cost";
+  await kindsAfter(0);
+  assert.equal(comparison.differs, false);
+  world.onlyOnPrimary = "trigger";
+  await comparison.request("successor", 1_000);
+  Object.assign(world, { epoch: "2", isBehind: true });
+  await kindsAfter(0);
+  assert.equal(comparison.differs, true);
+  comparison.becamePrimary();
+  assert.equal(comparison.differs, false);
+});
+
+Deno.test("a switchover compares a slow kind again only if it has differed", async () => {
+  const { world, comparison, kindsAfter } = setUp();
+  Object.assign(world, { tableMs: 2_000, onlyOnPrimary: "table" });
+  await kindsAfter(0);
+  world.onlyOnPrimary = "";
+  await comparison.request("successor", 10_000);
+  assert.equal(comparison.differs, false);
+  const { tableScans } = world;
+  await comparison.request("successor", 10_000);
+  assert.equal(world.tableScans, tableScans);
+});

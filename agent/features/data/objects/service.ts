@@ -16,6 +16,7 @@ import { isReplicated } from "../../../../mysql/objects/kinds.ts";
 import { isSameSeries, type Scope } from "../../../../mysql/objects/source.ts";
 import type { ObjectWriter } from "../../../../mysql/objects/writer.ts";
 import { requireVersion } from "../../../../mysql/version.ts";
+import { isLeading } from "../../../../raft/model/state.ts";
 import { callEach } from "../../../transport/rpc/calls.ts";
 import type { Params } from "../../../schemas/methods.ts";
 import { type Identity, readMs } from "../../../schemas/objects.ts";
@@ -72,8 +73,9 @@ export function openObjects(
   const observe = (): void => {
     const state = node()?.state;
     if (state?.role === "follower" && state.leader?.writable) comparison.observe();
+    if (state && isLeading(state)) comparison.becamePrimary();
   };
-  return { methods, compareSoon, findExtra, observe };
+  return { methods, compareSoon, findExtra, observe, differ: () => comparison.differs };
 }
 
 function membersOf({ store }: AgentContext): readonly string[] {
@@ -85,6 +87,8 @@ function replicaOf({ self, node }: AgentContext): Replica | null {
   const leader = running?.leader();
   const replication = running?.facts?.replication;
   if (!running || !leader || leader.leader === self || !replication) return null;
+  // An interim leader may lack objects of the last primary, with which its successor is to be equal.
+  if (running.state.role === "follower" && running.state.leader?.writable === false) return null;
   return { primary: leader.leader, epoch: `${leader.term} ${running.serverProcess?.pid}` };
 }
 

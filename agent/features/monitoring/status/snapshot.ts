@@ -274,6 +274,7 @@ function electionField(
     needed: votesNeeded(membership),
     uncertain: uncertain !== null,
     healthWarning: server.healthWarning,
+    ...server.objectsDiffer && { objectsDiffer: true },
     promised: config.positions.union(durable.promised, required),
     ...bound !== undefined && { bound },
     committed: inForce(config, durable),

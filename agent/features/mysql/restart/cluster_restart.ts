@@ -228,7 +228,7 @@ class ClusterRestart {
     const { plan } = await this.#retry(async (gathered) => {
       if (gathered.view.leader !== from) return { plan: null };
       try {
-        const options = { preferred: this.#warmed, timing: clock };
+        const options = { preferred: this.#warmed, force: this.#request.force, timing: clock };
         return { plan: await planSwitchover(cluster, gathered, options) };
       } catch (error) {
         if (error instanceof Refusal) return fault(withDetails(error));

@@ -210,7 +210,7 @@ export function variableFindings(own: MemberVariables, primary?: MemberVariables
       return [];
     }
     const message =
-      `${name} is "${here}" here and "${there}" on the primary, so a failover would change results`;
+      `${name} is "${here}" here and "${there}" on the primary, so reads here give other results`;
     const zone = { fix: "give the hosts the same time zone, or set time_zone for the cluster" };
     const { command, fix } = remedy(name, there);
     const either = `${fix}; if this member has the intended value, as a former primary may, ` +

@@ -219,6 +219,7 @@ export type Assessments = Pick<
   | "healthWarning"
   | "reachable"
   | "vipDownSince"
+  | "objectsDiffer"
   | "unrouted"
   | "suspect"
   | "unappliedMs"

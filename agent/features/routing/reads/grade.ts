@@ -16,7 +16,7 @@ export interface Circumstances {
   readonly lagMsMax: Millis;
   /** Both threads run, without a delay. */
   readonly replicates: boolean;
-  /** It has errant transactions that may have changed data. */
+  /** A check that prevents reads has failed. */
   readonly diverged: boolean;
   readonly offline: boolean;
   readonly excluded: boolean;
@@ -40,6 +40,13 @@ export function rate(protocol: Config, state: State, own: Circumstances): Rated 
   return { grade: (own.ageMs ?? 0) <= own.lagMsMax / 2 ? "current" : "behind", reason: null };
 }
 
+/** Such a replica takes no reads by any route. */
+export function mayDiffer(state: State, diverged: boolean): boolean {
+  const isInvalid = state.role === "follower" && state.invalid !== null;
+  return isInvalid || diverged || gtidFault(state.durable) !== null ||
+    state.server.suspect === true;
+}
+
 function serverFault({ server: { health } }: State, own: Circumstances): string | null {
   if (health !== "alive" && health !== "blocked") return "MySQL does not respond";
   return own.offline ? "offline_mode is on" : own.unreachable;
@@ -48,10 +55,7 @@ function serverFault({ server: { health } }: State, own: Circumstances): string 
 function dataFault({ id }: Config, state: State, own: Circumstances): string | null {
   const kind = memberOf(state.durable.membership, id)?.kind;
   if (kind !== "voter" && kind !== "idle") return "it is joining or leaving the cluster";
-  const isInvalid = state.role === "follower" && state.invalid !== null;
-  if (isInvalid || own.diverged || gtidFault(state.durable) !== null || state.server.suspect) {
-    return "its data may differ from the primary's";
-  }
+  if (mayDiffer(state, own.diverged)) return "its data may differ from the primary's";
   if (own.ageMs === null) return "it has not caught up yet";
   return own.ageMs > own.lagMsMax ? "its lag exceeds vip.read-max-lag" : null;
 }

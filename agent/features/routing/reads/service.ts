@@ -6,7 +6,7 @@ import { memberOf } from "../../../../raft/model/quorum.ts";
 import type { ServerView } from "../../../../raft/model/server_view.ts";
 import { isLeading, isManaged } from "../../../../raft/model/state.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
-import { confirmedDiverged } from "../../../schemas/errant_record.ts";
+import { preventing } from "../../../diagnosis/registry/checks.ts";
 import type { ReadsMessage, ReadsReport } from "../../../schemas/reads.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
 import type { NodeStatus } from "../../../schemas/status.ts";
@@ -17,15 +17,16 @@ import type { MemberLag } from "../../monitoring/status/member_lag.ts";
 import type { ReadAddressProbes } from "../vip/reachability.ts";
 import type { ReadAddress } from "../vip/vip.ts";
 import { ReadsCoordinator } from "./coordinator.ts";
-import { rate, type Rated } from "./grade.ts";
+import { mayDiffer, rate, type Rated } from "./grade.ts";
 import { ReadAddressKeeper } from "./keeper.ts";
 import { type Obstacle, ReadAddressReach } from "./reach.ts";
 
 type Options =
   & Pick<Context, "config" | "protocol" | "clock" | "seed" | "log" | "peers" | "query">
-  & Pick<Context, "state" | "store" | "facts" | "reportFindings">
+  & Pick<Context, "state" | "facts" | "reportFindings">
   & {
     readonly lag: MemberLag;
+    readonly warnings: () => readonly Finding[];
     readonly readAddress:
       | { readonly lease: ReadAddress; readonly probes: ReadAddressProbes }
       | null;
@@ -105,6 +106,8 @@ export class Reads {
   status(): Pick<NodeStatus, "readAddress" | "refusesReads"> {
     const { readAddress, config, facts } = this.#options;
     const { lease } = readAddress ?? {};
+    const state = this.#options.state();
+    const isSuspect = !isLeading(state) && mayDiffer(state, this.#isDiverged());
     return {
       ...lease &&
         {
@@ -114,6 +117,7 @@ export class Reads {
             obstacle: this.#rate().reason,
           },
         },
+      ...isSuspect && { refusesReads: "suspect" },
       ...facts()?.offlineMode && { refusesReads: "offline" },
       ...!config.clients.servesReads && { refusesReads: "excluded" },
     };
@@ -159,7 +163,7 @@ export class Reads {
   }
 
   #rate(): Rated {
-    const { protocol, config, clock, lag, facts, store } = this.#options;
+    const { protocol, config, clock, lag, facts } = this.#options;
     const state = this.#options.state();
     // The primary is the last resort, so it keeps trying.
     const failure = isLeading(state) ? null : this.#keeper?.failure;
@@ -167,13 +171,17 @@ export class Reads {
       ageMs: lag.ageMs(),
       lagMsMax: config.vip?.readLagMsMax ?? 0,
       replicates: replicates(facts()),
-      diverged: state.server.errant && confirmedDiverged(store.current.memory) !== "",
+      diverged: this.#isDiverged(),
       offline: facts()?.offlineMode ?? false,
       excluded: !config.clients.servesReads,
       stopping: clock.now() < this.#stop.until &&
         sameRun(this.#stop.incarnation, state.server.incarnation),
       unreachable: this.#obstacle?.message ?? failure ?? null,
     });
+  }
+
+  #isDiverged(): boolean {
+    return this.#options.warnings().some(preventing("reads"));
   }
 
   /** 0 for a member that never becomes the primary. */

@@ -48,11 +48,11 @@ async function act(
 }
 
 export const actions = {
-  switchover: (context, { to, dryRun }) =>
+  switchover: (context, { to, force, dryRun }) =>
     act(context, dryRun, async (gathered) => {
       const { cluster, clock } = context;
       if (to !== undefined) requireMember(gathered, to);
-      const options = { target: to, asksAll: dryRun, timing: clock };
+      const options = { target: to, force, asksAll: dryRun, timing: clock };
       const plan = await planSwitchover(cluster, gathered, options);
       const warnings = plan.warnings.map(({ message }) => `Warning for ${plan.to}: ${message}`);
       if (dryRun) {
