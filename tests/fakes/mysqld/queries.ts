@@ -55,6 +55,8 @@ export const queries: readonly Rule[] = [
   // The only binary log has no predecessor.
   [/^SHOW BINLOG EVENTS IN \S+ LIMIT 3$/, () => [{ Event_type: "Previous_gtids", Info: "" }]],
   [/^SHOW PROCESSLIST$/, ({ server }) => processList(server)],
+  // No client names its driver.
+  [/^SELECT .* FROM performance_schema.session_connect_attrs .*'_connector_name'/, () => []],
   [/^SHOW PLUGINS$/, ({ server }) => Array.from(server.storage.plugins, (Name) => ({ Name }))],
   [
     /^SHOW GRANTS$/,
