@@ -192,6 +192,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/mysql/restart/service.ts",
   "agent/features/mysql/server/",
   "agent/features/mysql/settings/",
+  "agent/features/mysql/start/own_options.ts",
   "agent/features/mysql/start/safe_start.ts",
   "agent/features/mysql/start/start_files.ts",
   "agent/features/mysql/warm/local_pool.ts",

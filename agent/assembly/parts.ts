@@ -321,6 +321,7 @@ export class NodeParts {
       describeImpact: (change) => describeChangeImpact(membership(), change),
       entryOf: (id) => membership()?.members.find((member) => member.id === id),
       member: () => memberOf(membership(), protocol.id) !== undefined,
+      admissionBlocker: () => this.safeStart.admissionBlocker(),
       deadlineMs: protocol.transferMs,
     });
   }

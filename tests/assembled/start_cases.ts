@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { clusterTest, layoutTest } from "./cluster.ts";
 import type { Member } from "./member.ts";
+import { waitFor } from "./wait.ts";
 
 function addOptions({ mysql: { paths } }: Member, ...lines: string[]): void {
   Deno.writeTextFileSync(paths.defaultsFile, `${lines.join("\n")}\n`, { append: true });
@@ -15,6 +16,20 @@ clusterTest("start_unsafe: a later file turns the read-only start off", async (c
   assert.match(message, /add "super_read_only = ON" .* remove other values/);
   assert.match((await replica.run("status")).stdout, /olerates 1 failure/);
   replica.writeFile("later.cnf", "[mysqld]\n");
+});
+
+clusterTest("the agent writes the options that MySQL does not persist", async ({ replica }) => {
+  const directory = `${replica.host.root}/conf.d`;
+  Deno.mkdirSync(directory);
+  const lines = [
+    "persisted_globals_load = OFF",
+    "super_read_only = OFF",
+    "skip_replica_start = OFF",
+  ];
+  addOptions(replica, ...lines, `!includedir ${directory}`);
+  await waitFor(() => replica.log().includes("zz-xenon.cnf"), "the file is not written");
+  const text = Deno.readTextFileSync(`${directory}/zz-xenon.cnf`);
+  assert.match(text, /^skip_replica_start = ON\nsuper_read_only = ON$/m);
 });
 
 clusterTest("start_unsafe: a former primary's unit is not started writable", async (cluster) => {

@@ -63,7 +63,10 @@ export const settingChecks = {
     title: "MySQL could restart writable, or with unsafe replication",
     details: "See [A safe start](requirements.md#a-safe-start).",
     rows: "lost",
-    prevents: [{ action: "writable start by the agent", test: "tests/assembled/start_cases.ts" }],
+    prevents: [
+      { action: "writable start by the agent", test: "tests/assembled/start_cases.ts" },
+      { action: "admission of a 5.7 server", test: "tests/live/failover/start_old_test.ts" },
+    ],
     election: "ignored",
     remedy: "remove the persisted variable, option or statement that the message names",
   },

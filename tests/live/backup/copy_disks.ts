@@ -95,6 +95,7 @@ async function copy(from: string, to: string): Promise<void> {
 }
 
 async function ended(node: NamespaceNode): Promise<void> {
+  node.killWatcher();
   await node.stopAgent("SIGKILL");
   await node.signalServer("SIGTERM");
   await node.serverGone();

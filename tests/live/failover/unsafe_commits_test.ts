@@ -113,6 +113,7 @@ const steps: Steps = {
   },
 
   async "it also crashes before the next poll"({ cluster, primary, advised }) {
+    primary.killWatcher();
     await primary.stopAgent("SIGKILL");
     await writeUnlogged(primary, 3_000_000);
     await primary.signalServer("SIGKILL");

@@ -64,6 +64,7 @@ const steps: Steps = {
   },
   async transactions_extra({ cluster, primary, follow }) {
     await primary.sql("CREATE TABLE shop.old (id INT KEY) ENGINE = MyISAM");
+    primary.killWatcher();
     await primary.stopAgent("SIGKILL");
     await cluster.waitForPrimary({ except: primary });
     const unacknowledged = assert.rejects(primary.sql("INSERT shop.old VALUES (1)"), DatabaseError);

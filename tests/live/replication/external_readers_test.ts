@@ -183,6 +183,7 @@ async function crashWithReadersAhead(
   primary: ClusterNode,
   received: () => Promise<true | null>,
 ): Promise<void> {
+  primary.killWatcher();
   await primary.stopAgent("SIGKILL");
   await disconnectReplicas(primary);
   const waiting = assert.rejects(primary.sql("CREATE DATABASE rewound"), { kind: "lost" });

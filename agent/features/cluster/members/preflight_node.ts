@@ -21,6 +21,8 @@ export interface PreflightCallsOptions {
   readonly source: { readonly host: string; readonly port: number };
   /** Whether this node belongs to a cluster. */
   readonly member: () => boolean;
+  /** Why its server must not become a member, or null. */
+  readonly admissionBlocker?: () => Promise<string | null>;
 }
 
 export type LoginProbeTarget = Input<"node.visit">["nodes"][number];
@@ -49,6 +51,8 @@ export class PreflightCalls {
   async admit({ existing }: { readonly existing: boolean }): Promise<Admission> {
     const { temporaryAccounts, source: { host, port }, member, clock } = this.#options;
     if (temporaryAccounts === null) return { host, port, user: null, listenAddress: null };
+    const blocker = member() ? null : await this.#options.admissionBlocker?.();
+    if (blocker) throw new Error(blocker);
     const user = await temporaryAccounts.create({ member: member(), existing });
     // The timer starts first, so that the account is dropped even if the next query is slow.
     if (user !== null) clock.after(dismissAfterMs, () => void this.dismiss(user).catch(() => {}));

@@ -187,7 +187,7 @@ function namesIn(directory: string): readonly string[] | null {
 }
 
 /** False if the agent may not write there; the lines are then left to the operator. */
-async function writeOwnFile(
+export async function writeOwnFile(
   path: string,
   lines: readonly { readonly name: string; readonly value: string }[],
 ): Promise<boolean> {

@@ -2,8 +2,8 @@
  * Keeps the next start of a member's mysqld read-only and without replication, whoever starts it.
  *
  * The agent restores its own persisted variables, and reports every value that it replaces. It leaves
- * an operator's read_only = OFF in place where a later super_read_only overrides it. It only warns
- * about option files, arguments and init_file.
+ * an operator's read_only = OFF in place where a later super_read_only overrides it. What MySQL cannot
+ * persist goes to xenon's own option file. It only warns about other files, arguments and init_file.
  */
 import { persistedSettings } from "../../../../backup/files/first_start.ts";
 import { atMost } from "../../../../lib/clock.ts";
@@ -21,6 +21,7 @@ import {
   persistedOff,
   readOnlyOffWins,
 } from "../../../../mysql/server/next_start.ts";
+import { readSupervisors } from "../../../../mysql/server/running_servers.ts";
 import { versionOf } from "../../../../mysql/server/server.ts";
 import type { Version } from "../../../../mysql/version.ts";
 import { isManaged } from "../../../../raft/model/state.ts";
@@ -35,10 +36,12 @@ import {
   checkStart,
   startsWritable,
 } from "./findings.ts";
+import { completeOptions, staysWritable } from "./own_options.ts";
 import { type StartFacts, StartFiles } from "./start_files.ts";
 
 type Options = Pick<
   Context,
+  | "config"
   | "clock"
   | "date"
   | "log"
@@ -71,6 +74,8 @@ export class SafeStart {
   readonly #queued = serialQueue();
   /** The files for which statements were last run, and their error. */
   #tried: { facts: StartFacts; at: number; failure: Finding | null } | null = null;
+  /** The files for which the options were last completed. */
+  #completed: StartFacts | null = null;
   /** Whether the agent's entries have been seen, so that their absence is an operator's change. */
   #wasSafe = false;
   /** The version of mysqld while its start is refused, so that each attempt need not run it again. */
@@ -100,7 +105,8 @@ export class SafeStart {
     if (!isManaged(state().durable)) return null;
     try {
       const version = this.#refusedVersion ?? await versionOf(location.mysqld);
-      const facts = await this.#queued(() => this.#files.read(version, null, intervalMs));
+      const read = () => this.#files.read(version, null, intervalMs);
+      const facts = await this.#queued(() => this.#completeOptions(read));
       await this.#correctFile(facts);
       const refuses = !requested && startsWritable(facts, mysqlServer.startsReadOnly) &&
         this.#isReplaced();
@@ -112,6 +118,40 @@ export class SafeStart {
       log.write("warning", `Cannot check that MySQL starts read-only: ${messageOf(error)}`, {});
       return null;
     }
+  }
+
+  /**
+   * Why this server must not become a member, or null: another program would restart it writable, and
+   * the agent cannot prevent that. A member that is in this state only gets a warning.
+   */
+  async admissionBlocker(): Promise<string | null> {
+    const { config, facts: polled, node, location, mysqlServer } = this.#options;
+    const version = polled()?.version;
+    const pid = node()?.serverProcess?.pid;
+    if (version === undefined || pid === undefined || has(version, "SET PERSIST")) return null;
+    const facts = await this.#queued(() => this.#files.read(version, pid, 0));
+    const { pidFile } = await mysqlServer.paths();
+    const starter = location.service !== null
+      ? "systemd"
+      : (await readSupervisors({ pid, pidFile }, null)).find(({ isCertain }) => isCertain)?.name;
+    const start = location.service !== null ? facts.own : facts.repeated ?? facts.own;
+    if (starter === undefined || !await staysWritable(config, start, facts)) return null;
+    return `${starter} would restart MySQL ${version.text} writable, and it could then ` +
+      `${acceptsWrites}: add "super_read_only = ON" to [mysqld] in ${location.defaultsFile}, ` +
+      "and remove other values of it; MySQL needs no restart";
+  }
+
+  /** Returns the files after the change. */
+  async #completeOptions(read: () => Promise<StartFacts>): Promise<StartFacts> {
+    const { config, state, log } = this.#options;
+    const facts = await read();
+    // A release gives the options back to the operator.
+    if (facts === this.#completed || !isManaged(state().durable)) return facts;
+    this.#completed = facts;
+    const message = await completeOptions(config, facts).catch(() => null);
+    if (message === null) return facts;
+    log.write("warning", message, {});
+    return await read();
   }
 
   /**
@@ -147,7 +187,7 @@ export class SafeStart {
     this.#promotionSince = null;
     const { version } = server;
     const read = () => this.#files.read(version, node()?.serverProcess?.pid ?? null, argumentsMs);
-    let facts = await read();
+    let facts = await this.#completeOptions(read);
     const { persisted } = facts;
     const removes = removesReadOnly && persisted?.has("read_only") === true;
     if (persisted === null || !has(version, "SET PERSIST")) this.#tried = null;

@@ -1,0 +1,109 @@
+/** Starts of MySQL 5.7, which cannot persist super_read_only and runs overdue events before it applies. */
+import assert from "node:assert/strict";
+import { dirname } from "node:path";
+import { readIfPossible } from "../../../lib/files.ts";
+import { startDetached } from "../../../lib/process.ts";
+import { signalServer } from "../../../mysql/server/server.ts";
+import { livingProcess } from "../../../mysql/server/server_process.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { assertSafe } from "../../../sandbox/safety.ts";
+import { killSandbox } from "../../../sandbox/sandbox.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { testWithSeries } from "../support/series.ts";
+
+await testWithSeries("starts of MySQL 5.7", { series: ["5.7"] }, async (test, [mysqld = ""]) => {
+  const serverLines = ["event_scheduler=ON"];
+  await using cluster = await startCluster({ mysqld, serverLines, bootstrap: false });
+  const steps = {
+    "a server that mysqld_safe would restart writable is not added": admission,
+    "the agent adds super_read_only to a member's options": memberOptions,
+    "an event that runs at a start stays on that member, which serves no readers": eventAtStart,
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    if (!await test.step(name, () => step(cluster))) return;
+  }
+});
+
+function removeOption({ sandbox: { myCnfPath } }: ClusterNode): void {
+  const text = Deno.readTextFileSync(myCnfPath);
+  Deno.writeTextFileSync(myCnfPath, text.replace("super_read_only=ON\n", ""));
+}
+
+async function admission(cluster: Cluster): Promise<void> {
+  const [first, node] = cluster.nodes;
+  assert.ok(first && node);
+  const { mysqld, myCnfPath, errorLog } = node.sandbox;
+  await killSandbox(node.sandbox);
+  removeOption(node);
+  const programs = dirname(mysqld);
+  const command = [
+    `${programs}/mysqld_safe`,
+    `--defaults-file=${myCnfPath}`,
+    `--ledir=${programs}`,
+  ];
+  const wrapper = livingProcess(await startDetached(command, { outputFile: errorLog }));
+  assert.ok(wrapper);
+  try {
+    await node.waitForServer();
+    await node.sql("SET GLOBAL super_read_only = ON");
+    await cluster.startAgents();
+    const add = ["cluster", "add", cluster.nodes.map(({ id }) => id).join(), "--wait"];
+    const { stdoutTail, stderrTail } = await first.xenon(add);
+    assert.match(stdoutTail + stderrTail, /mysqld_safe[^]*"super_read_only\s+=\s+ON"/);
+    assert.equal((await node.status())?.cluster ?? null, null);
+    node.configureServer("super_read_only=ON");
+    await first.xenonOk(...add);
+  } finally {
+    signalServer(wrapper, "SIGKILL");
+  }
+  await (await cluster.waitHealthy()).sql("CREATE DATABASE shop", "CREATE TABLE shop.t (n INT)");
+}
+
+async function memberOptions(cluster: Cluster): Promise<void> {
+  const { primary } = await cluster.roles();
+  const { mysqld, myCnfPath, errorLog, directory } = primary.sandbox;
+  removeOption(primary);
+  Deno.mkdirSync(`${directory}/conf.d`);
+  Deno.writeTextFileSync(myCnfPath, `!includedir ${directory}/conf.d\n`, { append: true });
+  await cluster.waitFor(() => readIfPossible(`${directory}/conf.d/zz-xenon.cnf`));
+  assert.equal(await cluster.waitHealthy(), primary);
+  await primary.kill();
+  await startDetached([mysqld, `--defaults-file=${myCnfPath}`], { outputFile: errorLog });
+  await primary.waitForServer();
+  await assert.rejects(primary.sql("INSERT shop.t VALUES (1)"), { errno: 1290 });
+  await primary.startAgent();
+  await cluster.waitHealthy();
+}
+
+async function eventAtStart(cluster: Cluster): Promise<void> {
+  const { primary: former } = await cluster.roles();
+  await former.sql(
+    "SET GLOBAL event_scheduler = OFF",
+    "CREATE EVENT shop.once ON SCHEDULE AT NOW() + INTERVAL 2 SECOND ON COMPLETION PRESERVE " +
+      "DO INSERT shop.t VALUES (2)",
+  );
+  await cluster.waitApplied();
+  await former.kill();
+  const next = await cluster.waitForPrimary({ except: former });
+  const overdue = "SELECT 1 FROM information_schema.EVENTS WHERE EXECUTE_AT < NOW()";
+  await cluster.waitFor(async () => (await next.sql(overdue)).length > 0);
+  await former.startAgent();
+  await former.waitUntilReady();
+  await next.sql("INSERT shop.t VALUES (3)");
+  const ran = async (node: ClusterNode) =>
+    (await node.sql("SELECT 1 FROM shop.t WHERE n = 2")).length > 0;
+  // It is a race within mysqld, which the event usually wins.
+  if (!await ran(former)) return;
+  await former.waitForStatus(({ role, troubles }) =>
+    role === "INVALID" || troubles.some(({ name }) => name.startsWith("errant"))
+  );
+  for (const path of ["replica", "reader", "primary"]) {
+    const response = await fetch(`http://${former.id}/${path}`);
+    await response.body?.cancel();
+    assertSafe(response.status === 503, `/${path} returns ${response.status}`);
+  }
+  for (const node of cluster.nodes.filter((node) => node !== former)) {
+    assertSafe(!await ran(node), `the event's row has reached ${node.id}`);
+  }
+}
