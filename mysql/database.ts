@@ -187,6 +187,11 @@ export class MysqlDatabase implements AsyncDisposable {
     }
   }
 
+  /** From the next poll on, the shutdown guard does not wait for the replicas to disconnect. */
+  expectLossOfReplicas(): void {
+    this.#executor.guard.expectsLoss = true;
+  }
+
   /**
    * Waits up to `untilMs` to receive the GTID set `until`, stops the receiver, and returns the
    * executed plus retrieved GTID set. Fences a writable server first.

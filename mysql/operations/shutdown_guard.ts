@@ -35,6 +35,8 @@ const failuresMax = 3;
 const retryMs = 5_000;
 
 export class ShutdownGuard {
+  /** Opens the sessions even while the replicas are connected. */
+  expectsLoss = false;
   readonly #settings: DatabaseSettings;
   readonly #sessions: Sessions;
   /** The running dumps, with the file at which each started. */
@@ -82,7 +84,7 @@ export class ShutdownGuard {
   update(facts: ServerFacts, pollBegunAt: number): void {
     if (pollBegunAt < this.#plannedAt) return;
     const now = this.#plannedAt = performance.now();
-    const plan = planGuard(this.#plan, facts, now);
+    const plan = planGuard(this.#plan, facts, now, this.expectsLoss);
     this.#plan = this.#settings.isMember?.() ? plan : { ...plan, sessions: 0 };
     const backsOff = this.#failures >= failuresMax && now - this.#failedAt < retryMs;
     if (backsOff && this.#plan.sessions > 0) return;

@@ -22,7 +22,12 @@ export interface GuardPlan {
 const stalledMs = 200;
 
 /** The polls must not overlap, and their client counts must exclude the guard's sessions. */
-export function planGuard(before: GuardPlan | null, facts: ServerFacts, at: number): GuardPlan {
+export function planGuard(
+  before: GuardPlan | null,
+  facts: ServerFacts,
+  at: number,
+  expectsLoss = false,
+): GuardPlan {
   const { enabled, waitNoReplica, timeoutMs, waitPoint, ...source } = facts.semiSyncSource;
   const lossless = enabled && waitNoReplica && timeoutMs === semiSyncTimeoutMs &&
     waitPoint === "AFTER_SYNC";
@@ -31,7 +36,8 @@ export function planGuard(before: GuardPlan | null, facts: ServerFacts, at: numb
     before.facts.semiSyncSource.waitSessions > 0 && facts.executed === before.facts.executed &&
     source.clients <= before.facts.semiSyncSource.clients;
   const progressAt = stalled ? before.progressAt : at;
-  const atRisk = source.clients < source.waitForCount || at - progressAt >= stalledMs;
+  const atRisk = expectsLoss || source.clients < source.waitForCount ||
+    at - progressAt >= stalledMs;
   return {
     sessions: lossless && !facts.readOnly && atRisk ? source.waitForCount : 0,
     file: before === null ? "" : safeFile(before, facts),

@@ -107,6 +107,8 @@ export interface Flaws {
   readonly shutdownUnguarded?: boolean;
   /** No watcher outlives an agent. */
   readonly agentUnwatched?: boolean;
+  /** A watcher opens the guard sessions only after it has seen the replicas leave. */
+  readonly watcherAwaitsLoss?: boolean;
   /** A watcher does not wait for the agent's restart. */
   readonly watcherFencesAtOnce?: boolean;
   /** super_read_only is turned off for the term marker in a read-only cluster too. */

@@ -232,6 +232,12 @@ const bugs: readonly ProfileBug[] = [
     foundBy: lostWrite,
   },
   {
+    name: "the watcher guards a primary only after the election",
+    profile: "shutdownAtElection",
+    flaws: { watcherAwaitsLoss: true },
+    foundBy: lostWrite,
+  },
+  {
     name: "the watcher fences a primary whose agent restarts",
     profile: "agentRestart",
     flaws: { watcherFencesAtOnce: true },

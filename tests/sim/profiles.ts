@@ -411,6 +411,16 @@ export const profiles = {
     faultsEndMs: 20_000,
   },
 
+  /** The same, just as the election stops the receivers. */
+  shutdownAtElection: scripted((random) => [
+    ...on([a], "agentCrash", [4000, 11_500]),
+    ...on([a], "serverShutdown", [0]).map((shutdown) => ({
+      ...shutdown,
+      when: { at: 4000, on: "promoteStep", count: 1, afterMs: random.between(5, 100) } as const,
+    })),
+    ...on([a], "powerLoss", [9000, 11_500]),
+  ]),
+
   /** The primary's agent is restarted after its watcher has begun to poll. */
   agentRestart: {
     ...scripted((random) => on([a], "agentCrash", [6000, random.between(6400, 6600)])),

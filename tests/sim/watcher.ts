@@ -1,5 +1,6 @@
 /** The watcher of a dead agent: the real plan and fence, in the loop of agent/features/cluster/watcher/. */
 import {
+  expectsElection,
   needsWatcher,
   newWatcherMemory,
   planWatcher,
@@ -34,22 +35,21 @@ export function startWatcher(watching: Watching): () => void {
 function* watch({ config: protocol, disk, site, date }: Watching): Procedure {
   const { server, clock, flaws } = site;
   const { process } = server;
+  let memory = newWatcherMemory(clock.now);
   yield startMs;
   const agent = { disk, pausedUntil: 0 };
   const fencer = new SimFencer(agent, () => site, { frozen: false });
-  for (let memory = newWatcherMemory(clock.now); server.alive && server.process === process;) {
+  while (server.alive && server.process === process) {
     const poll = pollOf(server);
-    const step = planWatcher(memory, poll, {
-      protocol,
-      durable: disk,
-      at: clock.now,
-      date: date(),
-    });
+    const moment = { protocol, durable: disk, at: clock.now, date: date() };
+    const step = planWatcher(memory, poll, moment);
     memory = step.memory;
     if (step.action === "exit") break;
     if (poll.kind === "answered") {
       fencer.real.setWritable(true);
-      server.guardSessions = poll.lacksReplicas ? server.semiSync.k : 0;
+      const guards = poll.lacksReplicas ||
+        expectsElection(memory, moment) && !flaws.watcherAwaitsLoss;
+      server.guardSessions = guards ? server.semiSync.k : 0;
     }
     if (step.action === "fence" || flaws.watcherFencesAtOnce) {
       yield* fencer.fence({ name: "quorum_silent", ms: clock.now - memory.startedAt });

@@ -7,5 +7,5 @@ export const watcherShell: Program = async (_, process) => {
   // The pipe was closed by another process.
   await new Promise<void>((resolve) => process.after(0, resolve));
   const last = process.stdin.text.split("\n").at(-2);
-  return last ? await runWatcher(last) : 0;
+  return last ? await runWatcher(last, 0) : 0;
 };

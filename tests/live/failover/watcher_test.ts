@@ -41,6 +41,20 @@ const steps: Record<string, (cluster: Cluster, primary: ClusterNode) => Promise<
     await client.query(insert, { deadlineMs });
   },
 
+  async "a primary keeps committing while no agent runs"(cluster, primary) {
+    await using client = await primary.root();
+    const { replicas } = await cluster.roles();
+    await Promise.all([...replicas, primary].map((node) => node.stopAgent("SIGKILL")));
+    await cluster.waitFor(async () => await sessions(primary, /^Binlog Dump$/) === 1);
+    // More than the buffers of the guard's session take.
+    const large = "INSERT watched.t (body) VALUES (REPEAT('x', 1000000))";
+    for (let count = 0; count < 12; count++) await client.query(large, { deadlineMs });
+    await cluster.startAgents([primary]);
+    await cluster.startAgents(replicas);
+    assert.equal(await cluster.waitHealthy(), primary);
+    await client.query(insert, { deadlineMs });
+  },
+
   async "it makes an idle former primary read-only, and exits"(cluster, primary) {
     await primary.stopAgent("SIGKILL");
     await cluster.waitForPrimary({ except: primary });
@@ -52,7 +66,7 @@ const steps: Record<string, (cluster: Cluster, primary: ClusterNode) => Promise<
 Deno.test("the watcher", async (test) => {
   await using cluster = await startCluster();
   await (await cluster.waitForPrimary())
-    .sql("CREATE DATABASE watched", "CREATE TABLE watched.t (id SERIAL)");
+    .sql("CREATE DATABASE watched", "CREATE TABLE watched.t (id SERIAL, body LONGBLOB)");
   for (const [name, step] of Object.entries(steps)) {
     const passed = await test.step(name, async () => {
       const { primary } = await cluster.roles();
@@ -101,6 +115,9 @@ async function assertNoneConfirmed(
   // On a slow machine, the fence can come first.
   await shutDownLater().catch(async (error) => assert.ok(await primary.serverGone(), error));
   const confirmed = (await commits).filter(({ status }) => status === "fulfilled");
-  assertSafe(confirmed.length === 0, `${confirmed.length} commits were confirmed`);
+  assertSafe(
+    confirmed.length === 0,
+    `${confirmed.length} commits were confirmed: ${primary.logTail()}`,
+  );
   assert.ok(await primary.serverGone());
 }

@@ -22,6 +22,7 @@ export type WatcherPoll =
   | { readonly kind: "failed" };
 
 export interface WatcherMemory {
+  /** When the agent ended. */
   readonly startedAt: number;
   /** Since when every poll has shown too few replicas. */
   readonly lackingSince: number | null;
@@ -52,14 +53,26 @@ export function needsWatcher(id: string, durable: Durable, process: Incarnation 
     process !== null && sameRun(durable.incarnation, process);
 }
 
+/**
+ * Whether the shutdown guard's sessions are needed although the replicas are connected. An election
+ * stops their receivers, and a poll shows that too late for a shutdown that follows at once.
+ */
+export function expectsElection({ startedAt }: WatcherMemory, moment: WatcherMoment): boolean {
+  return allowsFailover(moment) && moment.at - startedAt >= moment.protocol.electionMs;
+}
+
+function allowsFailover({ durable: { membership, pause }, date }: WatcherMoment): boolean {
+  return membership !== null && othersCanElect(membership) &&
+    (pause === null || date >= pause.until);
+}
+
 export function planWatcher(
   before: WatcherMemory,
   poll: WatcherPoll,
-  { protocol: { electionMs, restartMs }, durable, at, date }: WatcherMoment,
+  moment: WatcherMoment,
 ): WatcherStep {
-  const { membership, pause } = durable;
-  const mayFailOver = membership !== null && othersCanElect(membership) &&
-    (pause === null || date >= pause.until);
+  const { protocol: { electionMs, restartMs }, at } = moment;
+  const mayFailOver = allowsFailover(moment);
   if (poll.kind === "failed") return { memory: { ...before, lackingSince: null }, action: "wait" };
   if (poll.kind === "refused") {
     // An election stops the receivers, so a shutdown can lose its replicas at any moment.

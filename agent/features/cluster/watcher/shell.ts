@@ -26,9 +26,13 @@ export const inputVariable = "XENON_WATCHER";
 const command = "__watcher";
 const restartMs = 5_000;
 
-/** The last complete line counts. It may contain a password, so it is no argument. */
+/**
+ * The last complete line counts. It may contain a password, so it is no argument. On a busy host, the
+ * watcher needs the agent's priority to start before the election; see agent/host/priority.ts.
+ */
 const script = `trap '' HUP INT QUIT TERM; while read -r line; do last=$line; done; ` +
-  `[ -n "$last" ] || exit 0; trap - INT QUIT TERM; export ${inputVariable}="$last"; exec "$@"`;
+  `[ -n "$last" ] || exit 0; trap - INT QUIT TERM; ` +
+  `{ echo -10 >/proc/$$/autogroup; } 2>/dev/null; export ${inputVariable}="$last"; exec "$@"`;
 
 export class WatcherShell implements Disposable {
   readonly #options: WatcherShellOptions;

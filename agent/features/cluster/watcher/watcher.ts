@@ -21,19 +21,31 @@ import { incarnationOf } from "../../mysql/watch/view.ts";
 import { LogRing } from "../../process/log/log_ring.ts";
 import { flushMs, openAgentLog } from "../../process/log/open.ts";
 import { Fencer } from "../failover/fencer.ts";
-import { needsWatcher, newWatcherMemory, planWatcher, type WatcherPoll } from "./plan.ts";
+import {
+  expectsElection,
+  needsWatcher,
+  newWatcherMemory,
+  planWatcher,
+  type WatcherPoll,
+} from "./plan.ts";
 import { inputVariable, type WatcherInput } from "./shell.ts";
 
 /** An overloaded server is slower still at a new login. */
 const pollMsMax = 120_000;
 
-/** Runs `xenon __watcher`, and returns the exit code. */
-export async function runWatcher(text = takeInput()): Promise<number> {
+/** Runs `xenon __watcher`, and returns the exit code. `startMs` is the time that its start has taken. */
+export async function runWatcher(text = takeInput(), startMs = performance.now()): Promise<number> {
+  const clock = createClock();
+  const endedAt = clock.now() - startMs;
   const { found, holder }: WatcherInput = JSON.parse(text);
   const config = await configOf(found);
   using log = openAgentLog(config, { node: () => null, ring: new LogRing() });
   try {
-    await watch({ config, log }, () => readHolder(config.raft.stateDirectory) === holder);
+    await watch(
+      { config, log, clock },
+      endedAt,
+      () => readHolder(config.raft.stateDirectory) === holder,
+    );
     return 0;
   } catch (error) {
     log.write("error", `The agent has ended, and its watcher has failed: ${messageOf(error)}`, {});
@@ -62,10 +74,10 @@ async function configOf(found: FoundConfig): Promise<RunningConfig> {
 }
 
 async function watch(
-  { config, log }: Pick<Context, "config" | "log">,
+  { config, log, clock }: Pick<Context, "config" | "log" | "clock">,
+  endedAt: number,
   isInCharge: () => boolean,
 ): Promise<void> {
-  const clock = createClock();
   const { durable } = await readStored(config);
   if (!isInCharge() || !needsWatcher(config.server.id, durable, durable.incarnation)) return;
   const server = serverPort(openServer(config, await readServerLocation(config), null));
@@ -95,14 +107,11 @@ async function watch(
   if (wasPromoted && !isReadOnly(durable)) fencer.setWritable(true);
   const protocol = protocolConfig(config);
   const continues = () => isInCharge() && server.checkProcess(identity) !== "dead";
-  for (let memory = newWatcherMemory(clock.now()); continues();) {
+  const moment = () => ({ protocol, durable, at: clock.now(), date: Date.now() });
+  for (let memory = newWatcherMemory(endedAt); continues();) {
+    if (expectsElection(memory, moment())) database.expectLossOfReplicas();
     const poll = summarize(await database.poll(pollMsMax));
-    const step = planWatcher(memory, poll, {
-      protocol,
-      durable,
-      at: clock.now(),
-      date: Date.now(),
-    });
+    const step = planWatcher(memory, poll, moment());
     memory = step.memory;
     if (step.action === "exit" || !continues()) return;
     if (poll.kind === "answered") fencer.setWritable(true);
