@@ -74,8 +74,28 @@ function nextOf(path: string): string {
   return path.replace(/\d+$/, (number) => String(Number(number) + 1).padStart(number.length, "0"));
 }
 
-/** The applier deletes the files that it has applied. */
+const calls = {
+  open: { parameters: ["buffer", "i32"], result: "i32", nonblocking: true },
+  fsync: { parameters: ["i32"], result: "i32", nonblocking: true },
+  close: { parameters: ["i32"], result: "i32", nonblocking: true },
+} as const;
+const readOnlyClosedOnExec = 0o2000000;
+
+/**
+ * Uses libc, because Deno closes files on the main thread. If the applier has deleted a file meanwhile,
+ * that call frees up to a gigabyte, and would delay heartbeats.
+ */
 async function syncPath(path: string): Promise<void> {
-  using file = await unlessMissing(Deno.open(path));
-  await file?.syncData();
+  const library = Deno.dlopen("libc.so.6", calls);
+  using _loaded = { [Symbol.dispose]: () => library.close() };
+  const { open, fsync, close } = library.symbols;
+  const handle = await open(new TextEncoder().encode(`${path}\0`), readOnlyClosedOnExec);
+  if (handle < 0) {
+    // The error number is lost on the other thread, so a second attempt finds the cause.
+    using file = await unlessMissing(Deno.open(path));
+    return await file?.sync();
+  }
+  const result = await fsync(handle);
+  await close(handle);
+  if (result < 0) throw new Error(`fsync failed for ${path}`);
 }
