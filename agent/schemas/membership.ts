@@ -41,6 +41,7 @@ const accessSchema = v.object({
   former: v.exactOptional(upstreamSchema),
   replacedBy: v.exactOptional(id),
   diverged: v.exactOptional(accessReason),
+  dump: v.exactOptional(v.picklist(["loaded", "compared"])),
   verified: v.exactOptional(
     v.object({
       result: v.picklist(["equal", "different", "incomplete"]),

@@ -43,6 +43,9 @@ const hashCharacters = 10;
 /** Replicas may connect from any host. */
 export const anyHost = "%";
 
+/** Matches the account of a member of any cluster. */
+export const anyMemberAccountPattern = `_[0-9a-f]{${hashCharacters}}$`;
+
 /** The account name for a membership: the configured name and ten hexadecimal digits. */
 export function replicationAccount(user: string, { id, since }: ReplicaName): string {
   const whole = since === 0 ? id : `${id} ${since}`;
@@ -58,7 +61,9 @@ export function isReplicationAccount(user: string, name: string): boolean {
 
 /** An SQL condition: the column has the name of a member's account for this `replication.user`. */
 export function isMemberAccountSql(column: string, user: string): string {
-  return `${column} LIKE ${quotePrefix(prefixOf(user))} AND ${column} RLIKE '_[0-9a-f]{10}$'`;
+  return `${column} LIKE ${
+    quotePrefix(prefixOf(user))
+  } AND ${column} RLIKE '${anyMemberAccountPattern}'`;
 }
 
 /** MySQL's limit for SOURCE_PASSWORD. An account itself may have a longer one. */

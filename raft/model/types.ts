@@ -142,6 +142,8 @@ export interface Access {
   readonly replacedBy?: string;
   /** Why the data no longer matches the upstream's history. Only a new seed ends that. */
   readonly diverged?: string;
+  /** The data was loaded by hand. "compared": a verification has since found all of the upstream's rows. */
+  readonly dump?: "loaded" | "compared";
   /** The last result of `cluster verify --upstream` for this data. */
   readonly verified?: {
     readonly result: "equal" | "different" | "incomplete";

@@ -107,7 +107,7 @@ async function loadAgain(setup: Setup): Promise<void> {
   await expectCommand(site, follow, follows);
   const dryRun = (output: RegExp) =>
     expectCommand(site, [...promote, "--dry-run"], { code: 1, output });
-  await dryRun(/definers owner@%.*privileges of .*owner@% on shop/);
+  await dryRun(/loaded by hand.*privileges of .*owner@% on shop.*definers owner@%/);
   await source.sql(...ownerSql);
   await Promise.all([
     insertRows(source, 1_000, 500),
@@ -115,6 +115,10 @@ async function loadAgain(setup: Setup): Promise<void> {
   ]);
   await assertSameData([source, leader]);
   assert.doesNotMatch(await dryRun(/: equal/), /owner|incomplete/);
+  // The service's administrator is not needed here, but only an operator can know that.
+  await source.sql("SET GLOBAL super_read_only = ON");
+  await expectCommand(site, promote, { code: 1, output: /lacks the accounts admin@%.*--force/ });
+  await source.sql("SET GLOBAL read_only = OFF");
 }
 
 async function forceAfterLock({ site, source, leader, follow }: Setup): Promise<void> {

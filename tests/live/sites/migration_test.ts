@@ -52,6 +52,8 @@ await testWithSeries("a plain 8.0 server is migrated to an 8.4 cluster from a du
     "DROP TABLE xenon_demo.forgotten",
     `DELETE FROM ${probesName}`,
   );
+  await expectCommand(site, ["cluster", "promote"], { code: 1, output: /loaded by hand/ });
+  await expectCommand(site, ["cluster", "verify", "--upstream"], { output: /equal/ });
   await migrate(plain, source, site);
 });
 

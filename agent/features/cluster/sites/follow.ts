@@ -26,6 +26,7 @@ import { endPause, startPause } from "../../../operations/pause.ts";
 import { isPrimary, primaryState, type SiteContext } from "./context.ts";
 import { findExtra } from "./extra.ts";
 import { planFollow, readSummary, type ServerSummary } from "./follow_plan.ts";
+import { refuseManagedSource } from "./managed_source.ts";
 import { missingTables } from "./missing_tables.ts";
 import { seedOptions, seedRequest } from "./seed.ts";
 import { decodeSiteAccess, sitePeers } from "./site_peers.ts";
@@ -37,11 +38,11 @@ import {
   readMs,
   sourceServer,
 } from "./source.ts";
-import { refuseErase, refuseLoop } from "./refusals.ts";
+import { dumpProblems, refuseErase, refuseLoop } from "./refusals.ts";
 import { findReused } from "./reused_gtids.ts";
 import { onlyCopy } from "./divergence.ts";
 import { missingObjects } from "./missing_objects.ts";
-import { dataNotes, notesForSource, ownOrigins } from "./own_data.ts";
+import { dataNotes, isDump, notesForSource, ownOrigins } from "./own_data.ts";
 import { filterProblems } from "./source_writers.ts";
 import { readJobToEnd, requireDone } from "../../../operations/job_pages.ts";
 import { pauseMsMax } from "../../../schemas/cluster.ts";
@@ -87,9 +88,12 @@ export class FollowJob {
           messageOf,
         );
       if (missing !== null) task.report(`warning: the copy may be incomplete: ${missing}`);
-      const warnings = checked.leader
-        ? []
-        : await missingObjects(this.#context.query, query, this.#request.user);
+      const { problems, warnings } = await missingObjects(
+        this.#context.query,
+        query,
+        checked.leader ? null : this.#request.user,
+      );
+      for (const problem of problems) task.report(`warning: ${problem}`);
       for (const warning of warnings) task.report(warning);
     }
     if (checked?.leader === null) {
@@ -156,6 +160,9 @@ export class FollowJob {
     const sourceMembers = leader && peers && await readMemberStatuses(peers, leader.members);
     const local = await readSummary(context.query);
     const source = await readSummary(sourceServer(mysql, request).query);
+    if (leader === null && !request.erase) {
+      await refuseManagedSource(sourceServer(mysql, request).query, mysql);
+    }
     const role = leader ? `, the primary of cluster ${leader.cluster}` : "";
     report(`Source: MySQL ${source.version.text} at ${mysql}${role}`);
     const { extra, accounts } = await findExtra(context, local, {
@@ -336,7 +343,7 @@ export class FollowJob {
       throw new Error(`The primary has changed: run "xenon cluster switchover --to ${self}"`);
     }
     const { leader, mysql } = await this.#findSource();
-    const { standby, access, record, version } = primaryState(this.#context);
+    const { standby, access, cluster, record, version } = primaryState(this.#context);
     if (this.#request.erase) return void await access.set({ readOnly: false, reason: "" }, version);
     if (!record?.readOnly) {
       throw new Error("The cluster was made writable: cancel this job and repeat the command");
@@ -346,9 +353,10 @@ export class FollowJob {
     const source = await readSummary(sourceServer(mysql, this.#request).query);
     const accepted = [...subtract(local.executed, source.executed).sources.keys()];
     const own = [...new Set([...ownOrigins(this.#context), ...accepted])].slice(0, ownMax);
+    const dump = isDump(record, cluster, source.executed) && { dump: "loaded" } as const;
     await standby.follow(
       { ...this.#request, cluster: leader?.cluster ?? null, addresses, own },
-      { expected: version, notes: seeded ? {} : notesForSource(record, addresses) },
+      { expected: version, notes: seeded ? {} : { ...notesForSource(record, addresses), ...dump } },
     );
   }
 
@@ -361,6 +369,8 @@ export class FollowJob {
       }
       return channel?.state !== "connecting";
     });
+    const { access } = this.#context.store.current.durable.membership ?? {};
+    for (const problem of dumpProblems(access)) this.#task.report(`Before a promotion: ${problem}`);
     return `This cluster is a read-only standby of ${this.#request.address}`;
   }
 

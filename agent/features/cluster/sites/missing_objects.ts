@@ -1,5 +1,6 @@
 /** Finds what the source's applications may use, and a dump of their schemas does not contain. */
 import { messageOf } from "../../../../lib/text.ts";
+import { anyMemberAccountPattern } from "../../../../mysql/accounts/replication_account.ts";
 import { type Query, text } from "../../../../mysql/sql/rows.ts";
 import { systemSchemasSql } from "../../../../mysql/facts/tables.ts";
 
@@ -14,6 +15,7 @@ const grants = (table: string, on: string) =>
   "WHERE PRIVILEGE_TYPE IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE', 'EXECUTE', 'TRIGGER', 'EVENT')";
 
 const accountsSql = "SELECT CONCAT(User, '@', Host) AS name FROM mysql.user";
+/** The source lists triggers and events only to an account with those privileges. */
 const stored = { TRIGGERS: "TRIGGER", VIEWS: "TABLE", ROUTINES: "ROUTINE", EVENTS: "EVENT" };
 const accountKinds = {
   accounts: [accountsSql],
@@ -23,13 +25,7 @@ const accountKinds = {
     grants("TABLE_PRIVILEGES", "TABLE_SCHEMA, '.', TABLE_NAME"),
   ],
 };
-/** The source lists triggers and events only to an account with those privileges. */
-const otherKinds = {
-  ...Object.fromEntries(
-    Object.entries(stored).map((
-      [table, prefix],
-    ) => [table.toLowerCase(), [objects(table, prefix)]]),
-  ),
+const installedKinds = {
   "loadable functions": ["SELECT name FROM mysql.func"],
   plugins: [
     "SELECT PLUGIN_NAME AS name FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' " +
@@ -38,39 +34,50 @@ const otherKinds = {
   ],
   "time zones in": ["SELECT 'mysql.time_zone_name' AS name FROM mysql.time_zone_name LIMIT 1"],
 };
-/** The accounts of MySQL itself and of managed services. */
-const serviceAccount = /^(mysql\.|rds(admin|repladmin|_)|AWS_|azure_|cloudsql|cloudiam)/;
+/** The accounts of MySQL itself, of xenon and of managed services. */
+const serviceAccount =
+  /^(mysql\.|xenon_(agent|clone|copy|trial)|rds(admin|repladmin|_)|AWS_|azure_|cloudsql|cloudiam)/;
+const memberAccount = new RegExp(anyMemberAccountPattern);
 const shownMax = 20;
 
-/** Returns warnings. `user` is the standby's account, which is not needed here. */
-export async function missingObjects(
-  local: Query,
-  source: Query,
-  user: string,
-): Promise<readonly string[]> {
+/**
+ * `problems` prevent a promotion. `warnings` name what belongs to the installation, and what is not
+ * known. `user` is the standby's account on a plain server. Another cluster needs it here too, to
+ * follow this one after a switch.
+ */
+export async function missingObjects(local: Query, source: Query, user: string | null) {
+  const problems: string[] = [];
   const warnings: string[] = [];
-  const check = async (kind: string, find: () => Promise<readonly string[]>) => {
+  const check = async (kind: string, repair: string | null, find: () => Promise<string[]>) => {
     try {
       const names = [...new Set(await find())];
+      if (names.length === 0) return;
       const shown = names.slice(0, shownMax).join(", ");
       const more = names.length > shownMax ? ` and ${names.length - shownMax} more` : "";
-      const advice = kind in otherKinds
-        ? ""
-        : ": on the source, repeat CREATE USER IF NOT EXISTS and GRANT while this cluster follows";
-      if (names.length > 0) {
-        warnings.push(`warning: this cluster lacks the ${kind} ${shown}${more}${advice}`);
-      }
+      const lack = `this cluster lacks the ${kind} ${shown}${more}`;
+      if (repair === null) warnings.push(`warning: ${lack}`);
+      else problems.push(`${lack}: on the source, ${repair} while this cluster follows`);
     } catch (error) {
       warnings.push(`warning: the comparison with the source is incomplete: ${messageOf(error)}`);
     }
   };
-  await check("definers", () => missingDefiners(local));
-  for (const [kind, queries] of Object.entries({ ...accountKinds, ...otherKinds })) {
-    const isNeeded = (name: string) =>
-      kind in otherKinds || !(serviceAccount.test(name) || name.startsWith(`${user}@`));
-    await check(kind, async () => (await onlyOn(source, local, queries)).filter(isNeeded));
+  // The source may lack such an account too. Otherwise it is among the missing accounts.
+  await check("definers", null, () => missingDefiners(local));
+  const isNeeded = (name: string) =>
+    !serviceAccount.test(name) && (user === null || !name.startsWith(`${user}@`)) &&
+    !memberAccount.test(name.slice(0, name.indexOf("@")));
+  for (const [kind, queries] of Object.entries(accountKinds)) {
+    const find = async () => (await onlyOn(source, local, queries)).filter(isNeeded);
+    await check(kind, "repeat CREATE USER IF NOT EXISTS and GRANT", find);
   }
-  return warnings;
+  for (const [table, prefix] of Object.entries(stored)) {
+    const find = () => onlyOn(source, local, [objects(table, prefix)]);
+    await check(table.toLowerCase(), "run DROP ... IF EXISTS and CREATE for each", find);
+  }
+  for (const [kind, queries] of Object.entries(installedKinds)) {
+    await check(kind, null, () => onlyOn(source, local, queries));
+  }
+  return { problems, warnings };
 }
 
 async function onlyOn(source: Query, local: Query, queries: readonly string[]): Promise<string[]> {
@@ -84,7 +91,7 @@ async function onlyOn(source: Query, local: Query, queries: readonly string[]): 
 }
 
 /** Replicated rows run no triggers, so these fail only after the promotion, with error 1449. */
-async function missingDefiners(local: Query): Promise<readonly string[]> {
+async function missingDefiners(local: Query): Promise<string[]> {
   const accounts = new Set((await local(accountsSql)).map((row) => text(row, "name")));
   const missing = new Map<string, string>();
   for (const [table, prefix] of Object.entries(stored)) {

@@ -13,7 +13,8 @@ function server(tables: Readonly<Record<string, readonly Row[] | Error>>): Query
 const named = (...names: string[]) => names.map((name) => ({ name }));
 
 async function warnings(local: Query, source: Query): Promise<string> {
-  return (await missingObjects(local, source, "standby")).join("\n");
+  const { problems, warnings } = await missingObjects(local, source, "standby");
+  return [...warnings, ...problems].join("\n");
 }
 
 Deno.test("missing accounts are named, except those of the standby and of managed services", async () => {
@@ -33,4 +34,15 @@ Deno.test("a missing definer is named although both servers have the trigger", a
 Deno.test("an unreadable table is reported, and the other objects are still compared", async () => {
   const source = server({ user: new Error("denied"), ROUTINES: named("shop.total") });
   assert.match(await warnings(server({}), source), /denied\n.*shop\.total/);
+});
+
+Deno.test("missing accounts and stored programs prevent a promotion, unlike parts of the installation", async () => {
+  const source = server({
+    user: named("app@%", "repl_0123456789@%", "xenon_clone@%"),
+    VIEWS: named("shop.sales"),
+    func: named("fnv_64"),
+  });
+  const { problems, warnings } = await missingObjects(server({}), source, "standby");
+  assert.match(problems.join("\n"), /^.* accounts app@%: .*\n.* views shop.sales: .*$/);
+  assert.match(warnings.join("\n"), /^warning: .* fnv_64$/);
 });

@@ -8,7 +8,7 @@ import { failedCheck, type Finding } from "../../../diagnosis/registry/finding.t
 import type { Params } from "../../../schemas/methods.ts";
 import type { AgentContext } from "../../context.ts";
 
-export type DataNotes = Pick<Access, "diverged" | "verified">;
+export type DataNotes = Pick<Access, "diverged" | "dump" | "verified">;
 
 const skipLengthMax = 200;
 
@@ -20,8 +20,8 @@ export function ownOrigins({ store }: Pick<AgentContext, "store">): readonly str
 }
 
 /** What is known about the data. It stays in the record until a seed replaces the data. */
-export function dataNotes({ diverged, verified }: Partial<Access> = {}): DataNotes {
-  return { ...diverged && { diverged }, ...verified && { verified } };
+export function dataNotes({ diverged, dump, verified }: Partial<Access> = {}): DataNotes {
+  return { ...diverged && { diverged }, ...dump && { dump }, ...verified && { verified } };
 }
 
 /** For data that is kept while it follows `addresses`. Equal rows prove nothing about another source. */
@@ -30,6 +30,22 @@ export function notesForSource(record: Partial<Access>, addresses: readonly stri
   const stays = addresses.some((address) => record.upstream?.addresses.includes(address));
   const holds = verified && (stays || verified.result === "different");
   return { ...notes, ...holds && { verified } };
+}
+
+/** Whether kept data was loaded by hand. A source with this cluster's term markers has been its standby. */
+export function isDump(record: Partial<Access>, cluster: string, source: GtidSet): boolean {
+  return record.upstream === undefined && !source.sources.has(cluster);
+}
+
+/** The replicas are physical copies of the primary, so one that is down or delayed does not matter. */
+export function provesDump(
+  { partial, differing, uncompared }: Pick<
+    Params<"site.verified">,
+    "partial" | "differing" | "uncompared"
+  >,
+  primary: string,
+): boolean {
+  return !partial && differing.length === 0 && !uncompared.includes(primary);
 }
 
 /** It counts as a difference, which prevents a planned promotion. */

@@ -2,7 +2,14 @@ import assert from "node:assert/strict";
 import { formatLine, parse } from "../../../../mysql/gtid.ts";
 import { purposeUuid } from "../../../../mysql/sql/empty_transaction.ts";
 import { gtids, plainUpstream, uuid } from "../../../../tests/fakes/standby.ts";
-import { foreignGtids, notesForSource, skipNote, verificationToStore } from "./own_data.ts";
+import {
+  foreignGtids,
+  isDump,
+  notesForSource,
+  provesDump,
+  skipNote,
+  verificationToStore,
+} from "./own_data.ts";
 
 const equal = { result: "equal", endedAt: 1 } as const;
 const different = { result: "different", endedAt: 1 } as const;
@@ -39,4 +46,20 @@ Deno.test("a skip ends only with an equal comparison that began after it", () =>
   const result = { result: "equal", partial: false, endedAt: 9 } as const;
   assert.equal(verificationToStore(verified, { ...result, startedAt: 4 }), null);
   assert.equal(verificationToStore(verified, { ...result, startedAt: 6 })?.result, "equal");
+});
+
+Deno.test("kept data counts as a dump, unless the cluster is a standby or has been the upstream", () => {
+  const source = parse(gtids("a:1-9"));
+  assert.equal(isDump({}, uuid("b"), source), true);
+  assert.equal(isDump({}, uuid("a"), source), false);
+  assert.equal(isDump({ upstream: plainUpstream }, uuid("b"), source), false);
+  assert.deepEqual(notesForSource({ dump: "loaded" }, ["north:3306"]), { dump: "loaded" });
+});
+
+Deno.test("a dump is proven by a complete comparison of the primary, also if a replica was left out", () => {
+  const result = { partial: false, differing: [], uncompared: ["b"] };
+  assert.equal(provesDump(result, "a"), true);
+  assert.equal(provesDump(result, "b"), false);
+  assert.equal(provesDump({ ...result, partial: true }, "a"), false);
+  assert.equal(provesDump({ ...result, differing: ["c"] }, "a"), false);
 });

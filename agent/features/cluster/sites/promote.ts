@@ -32,7 +32,13 @@ import { followsAnother } from "./demote.ts";
 import { readHistory } from "./divergence.ts";
 import { missingObjects } from "./missing_objects.ts";
 import { readWriters } from "./source_writers.ts";
-import { refuseCleartext, refuseDamaged, refuseReadOnly, refuseSkip } from "./refusals.ts";
+import {
+  dumpProblems,
+  refuseCleartext,
+  refuseDamaged,
+  refuseReadOnly,
+  refuseSkip,
+} from "./refusals.ts";
 import { describeVerification, ownOrigins } from "./own_data.ts";
 
 type Promoted = Result<"site.promote">;
@@ -101,21 +107,24 @@ async function promoteFromServer(promotion: Promotion): Promise<Promoted> {
   const queryOf = (server: string) => (sql: string) =>
     sourceServer(server, { ...upstream, ...standby.secrets(upstream) }).query(sql);
   const read = () => readWriters(address, queryOf, [context.store.current.durable.origin]);
-  const missing = () => missingObjects(context.query, queryOf(address), upstream.user);
   const { executed: until, problems, warnings } = await read();
   await standby.checkHistory();
-  if (problems.length > 0 && !dryRun) throw new Error(problems.join("; "));
+  if (problems.length > 0 && !dryRun) {
+    throw new Error([...dumpProblems(record), ...problems].join("; "));
+  }
   const waiting = {
     done: false,
     messages: [`Applying the last transactions of ${address} and its sources`, ...problems],
   };
   if (!await catchesUp(context, until)) return waiting;
   const unread = await refuseIncomplete(promotion, queryOf(address));
+  const missing = await findMissing(promotion, queryOf(address));
+  const notes = [...warnings, ...unread, ...missing.warnings];
+  if (problems.length + missing.problems.length > 0) {
+    const all = [...problems, ...missing.problems, describeVerification(record), ...notes];
+    throw new Error(all.join("; "));
+  }
   if (dryRun) {
-    const notes = [...warnings, ...unread, ...await missing()];
-    if (problems.length > 0) {
-      throw new Error([...problems, describeVerification(record), ...notes].join("; "));
-    }
     return {
       done: true,
       messages: [`Would stop following ${address}, and accept writes`, ...notes],
@@ -174,10 +183,13 @@ async function switchSites(promotion: Promotion): Promise<Promoted> {
       ? applying
       : { done: false, messages: [`Waiting to catch up with ${other}, which is unchanged`] };
   }
-  const unread = await refuseIncomplete(
-    promotion,
-    sourceServer(leader.mysql.endpoint, { ...upstream, password }).query,
-  );
+  const source = sourceServer(leader.mysql.endpoint, { ...upstream, password }).query;
+  const unread = await refuseIncomplete(promotion, source);
+  // A clone has all objects. Once the old site is read-only, a refusal would leave no writable one.
+  if (promotion.record?.dump !== undefined && !leader.upstream) {
+    const { problems } = await findMissing(promotion, source);
+    if (problems.length > 0) throw new Error(problems.join("; "));
+  }
   const [own = {}] = await context.query("SELECT @@GLOBAL.gtid_purged AS purged");
   const skip = minus(text(own, "purged"), leader.mysql.executed);
   refuseCleartext(decodeSiteAccess(context, site), context.config.tls);
@@ -288,6 +300,18 @@ async function refuseIncomplete(
   throw new Error(
     `${missing}. Unless that is new, seed it again, or stop the source's writes and accept that with --force`,
   );
+}
+
+/** What a dump may have left out, apart from whole tables. */
+async function findMissing({ context, upstream, record }: Promotion, source: Query) {
+  const user = upstream.cluster === null ? upstream.user : null;
+  const { problems, warnings } = await missingObjects(context.query, source, user);
+  const waiver =
+    "to do without them, stop the source's writes, wait until the lag is 0, and use --force";
+  return {
+    problems: [...dumpProblems(record), ...problems, ...problems.length > 0 ? [waiver] : []],
+    warnings,
+  };
 }
 
 /** Only after a promotion: until then, the other site needs its old token to take the writes back. */

@@ -66,6 +66,15 @@ export function refuseDamaged(
   }
 }
 
+/** The GTID set of a dump claims all of the source's transactions, whichever rows it has. */
+export function dumpProblems({ dump }: DataNotes = {}): readonly string[] {
+  if (dump !== "loaded") return [];
+  return [
+    "this cluster's data was loaded by hand, and may be incomplete or inconsistent: " +
+    'run "xenon cluster verify --upstream" until it finds equal data',
+  ];
+}
+
 /** After a switch, the old site calls this one, which has the settings `tls`. */
 export function refuseCleartext(
   { ca, cleartext = true }: SiteAccess,

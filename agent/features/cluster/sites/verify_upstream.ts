@@ -4,7 +4,7 @@ import { upstreamOf } from "../../../../raft/sites/standby.ts";
 import type { Params } from "../../../schemas/methods.ts";
 import type { UpstreamReference } from "../../data/verify/job.ts";
 import { primaryState, type SiteContext } from "./context.ts";
-import { verificationToStore } from "./own_data.ts";
+import { provesDump, verificationToStore } from "./own_data.ts";
 import { sitePeers } from "./site_peers.ts";
 import { findLeader, sourceServer } from "./source.ts";
 import { describeDivergence } from "./divergence.ts";
@@ -33,6 +33,8 @@ export async function upstreamReference(context: SiteContext): Promise<UpstreamR
 export async function recordVerification(context: SiteContext, params: Params<"site.verified">) {
   const { record, standby } = primaryState(context);
   const verified = verificationToStore(record?.verified, params);
-  if (verified !== null) await standby.note({ verified });
+  const proven = record?.dump === "loaded" && provesDump(params, context.self);
+  if (verified === null && !proven) return {};
+  await standby.note({ ...verified && { verified }, ...proven && { dump: "compared" } });
   return {};
 }
