@@ -119,6 +119,10 @@ export interface JobView {
   readonly controlReason: string | null;
   /** Why the server must not be started or stopped while a job replaces its data, or null. */
   readonly lockReason: string | null;
+  /** A rebuild has provided the server's data. */
+  readonly rebuilt?: boolean;
+  /** A job other than a background job is running. */
+  readonly isRunning?: boolean;
 }
 
 /** A structured log. `facts` are appended to the message as key=value. */

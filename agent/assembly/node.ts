@@ -341,6 +341,7 @@ export class Node implements RunningNode {
       ...this.#parts.reach.observe(view),
       healthWarning: health.heartbeatWarning,
       suspect: this.#parts.suspicion.current !== null || exits.length > 0,
+      startedEmpty: this.#parts.suspicion.current?.startedEmpty === true,
       crashing: exits.length > 0,
       unmanagedAcknowledger: health.warnings.some(({ name }) => name === "outsider_acknowledges"),
     });

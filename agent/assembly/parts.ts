@@ -189,6 +189,7 @@ export class NodeParts {
       ...context,
       watch,
       adopting: database.adopting,
+      suspicion: this.suspicion,
       deliverLocally: (envelope) => exchanges.ask(envelope),
     });
     this.links = new LinkWatch({

@@ -257,8 +257,6 @@ function* repository({ config: { repository } }: RuleInput): Findings {
 function* verify({ config: { verify: { schedule, timeZone } } }: RuleInput): Findings {
   const invalid = (key: string, expected: string) =>
     problem(key, [key], `${key} must be ${expected}`);
-  // The default needs no check, which would load the time zone database.
-  if (schedule === "" && timeZone === "UTC") return;
   if (!isTimeZone(timeZone)) return yield invalid("verify.time-zone", timeZoneFormat);
   const reason = scheduleProblem({ cron: schedule, timeZone });
   if (reason !== null) yield invalid("verify.schedule", `${cronFormat}: ${reason}`);

@@ -375,8 +375,9 @@ const repository = {
 };
 
 const verify = {
-  schedule: text("schedule", "", cronFormat).reload().shared().doc(
+  schedule: text("schedule", "0 3 * * 6", cronFormat).reload().shared().doc(
     "Cron schedule of `cluster verify`.",
+    "An empty one turns it off.",
   ),
   timeZone: text("time-zone", "UTC", timeZoneFormat).reload().shared().doc("Zone of the schedule."),
   maxLagMs: ms("max-lag", 1_000, [1, lagMsMax]).reload("next_job").shared()

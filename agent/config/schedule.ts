@@ -30,7 +30,9 @@ export function scheduleWarning({ cron }: Schedule): string | null {
 
 export function nextRun({ cron, timeZone }: Schedule, after: number): number | null {
   if (cron === "") return null;
-  return new Cron(cron, { timezone: timeZone }).nextRun(new Date(after))?.getTime() ?? null;
+  // A named zone loads the time zone database.
+  const zone = timeZone === "UTC" ? { utcOffset: 0 } : { timezone: timeZone };
+  return new Cron(cron, zone).nextRun(new Date(after))?.getTime() ?? null;
 }
 
 /** The newest scheduled time in (`last`, `now`]; null if there is none. */

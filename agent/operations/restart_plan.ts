@@ -226,8 +226,8 @@ export async function runningJobs(
   const answers = await callEach(cluster, statusesOf(nodes).map(({ id }) => id), call);
   return answers.flatMap(({ id: node, ...answer }) =>
     "ok" in answer ? answer.ok.jobs.map((job) => ({ ...job, node })) : []
-  ).filter(({ node, number, state }) =>
-    state === "running" && !(node === cluster.local && number === ownJob)
+  ).filter(({ node, number, state, background }) =>
+    state === "running" && !background && !(node === cluster.local && number === ownJob)
   );
 }
 

@@ -21,6 +21,8 @@ export const stepSchema = v.variant("step", [
   }),
   /** On any node: the transactions that its server has and the primary lacks. */
   step("errant", { gtids: v.string() }),
+  /** On a server that joins a primary with data, before it replicates from it. */
+  step("uncompared", { empty: v.boolean() }),
   step("tables", {}),
   step("mark", { k: count, cluster: id }),
   /** On the primary, when every node has stored the member list. */

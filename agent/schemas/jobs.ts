@@ -42,6 +42,8 @@ export const jobSummarySchema = v.object({
   progress: v.nullable(jobProgressSchema),
   /** The result lacks rows, or they were not checked. Absent otherwise. */
   incomplete: v.exactOptional(v.boolean()),
+  /** It has started by itself, and no other job waits for it. Absent otherwise. */
+  background: v.exactOptional(v.boolean()),
 });
 
 export type JobProgress = Readonly<v.InferOutput<typeof jobProgressSchema>>;

@@ -218,6 +218,8 @@ export const methods = {
   "verify.close": inspect(verify.closeParams, none),
   "verify.report": inspect(verify.reportParams, verify.reportSchema),
   "verify.record": admin(verify.recordParams, none),
+  "verify.request": internal(none, verify.requestResult),
+  "verify.waive": admin(none, none),
 
   "copy.size": internal(none, v.object({ bytes: v.nullable(v.pipe(v.number(), v.minValue(0))) })),
   "copy.settings": internal(none, fixedSettingsSchema),

@@ -70,6 +70,8 @@ export const requestSchema = v.object({
   maxLagMs: v.optional(v.nullable(between(1, lagMsMax)), null),
   /** The number of an unfinished job on this node, whose tables and nodes then apply. */
   resume: v.optional(v.nullable(count), null),
+  /** No operator has started it. */
+  background: v.exactOptional(v.boolean()),
 });
 
 const differenceSchema = v.object({
@@ -168,6 +170,8 @@ export const suspicionSchema = v.object({
   extraRows: v.exactOptional(v.boolean()),
   /** The beginning of the GTID set that an operator skipped last. */
   skipped: v.exactOptional(text),
+  /** It has only the rows that are in the binary logs, and is never promoted. */
+  startedEmpty: v.exactOptional(v.boolean()),
 });
 
 /** How far a replica's binary log has been searched for skipped transactions. */
@@ -203,7 +207,11 @@ export const recordParams = v.object({
   extraRows: v.exactOptional(v.boolean()),
   /** The start of a complete run that found no difference on any member. */
   equalSince: v.exactOptional(count),
+  /** This member need not ask for another run. */
+  settled: v.exactOptional(v.boolean()),
 });
+
+export const requestResult = v.object({ started: v.boolean() });
 
 export const upstreamResultParams = v.object({
   ...summarySchema.entries,

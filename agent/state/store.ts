@@ -124,6 +124,8 @@ const memorySchema = v.object({
   unloggedSince: v.exactOptional(v.nullable(v.number())),
   /** When the mysqld started whose crash recovery would read redo log without checksums. */
   uncheckedRedo: v.exactOptional(v.nullable(v.number())),
+  /** The UUID of this server, while it waits for the first comparison of its rows. */
+  awaitsComparison: v.exactOptional(v.nullable(v.string())),
   /** The last result of "xenon cluster verify". */
   verification: v.exactOptional(summarySchema),
   /** Who stopped the replication threads; null before the first poll. */

@@ -135,7 +135,7 @@ async function chooseJob(
     const agent = createCluster(cluster, node);
     return { node, number: await startJob(agent, { kind: "verify", request }, context) };
   };
-  if (last?.state === "running") {
+  if (last?.state === "running" && !(last.background && action === "start")) {
     if (action !== "start") return last;
     throw new CommandError(`A verification is already running on ${last.node}`, {
       next: "follow it with xenon cluster verify --last, or stop it with --cancel",

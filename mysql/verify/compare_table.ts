@@ -34,15 +34,30 @@ export interface Comparison {
   /** Called repeatedly while a replica lags. Throwing ends the comparison. */
   readonly onLag: (replica: string, waitedMs: number) => void;
   readonly now: () => number;
+  /**
+   * Makes writers wait only for the locks on a few rows. A large table is then left out if its reading
+   * would block them: DDL waits for a table that is read by one query, and outside InnoDB every write does.
+   */
+  readonly limits?: { readonly isLarge: boolean };
 }
 
-/** "missing" and "extra" refer to the whole table. "busy": writes prevented the comparison. */
-export const differenceKinds = ["missing", "extra", "definition", "rows", "busy"] as const;
+/**
+ * "missing" and "extra" refer to the whole table. "busy": writes prevented the comparison. "spared":
+ * the `limits` did.
+ */
+export const differenceKinds = [
+  "missing",
+  "extra",
+  "definition",
+  "rows",
+  "busy",
+  "spared",
+] as const;
 
 export interface Difference {
   readonly replica: string;
   readonly kind: typeof differenceKinds[number];
-  /** For "rows" and "busy". */
+  /** Absent if it refers to the whole table. */
   readonly range?: KeyRange & { readonly primaryRows: number; readonly replicaRows: number };
 }
 
@@ -113,6 +128,10 @@ async function* compareVersion(
       ? "pt-table-checksum writes different rows on each server"
       : `the engine ${engine} stores no rows`;
     return yield { ...withoutRows, rowsOmitted };
+  }
+  if (comparison.limits?.isLarge && (key.length === 0 || engine !== "InnoDB")) {
+    const spared = replicas.map(({ id }) => ({ replica: id, kind: "spared" } as const));
+    return yield { ...withoutRows, differences: [...differences, ...spared] };
   }
   const rows = new RowComparison({ ...comparison, replicas }, { schema, name, layout }, engine);
   let after = from?.layout === layout ? from.after : null;
@@ -291,7 +310,9 @@ class RowComparison {
   async #resolve(first: Unequal): Promise<Difference[]> {
     let reading: Reading = first;
     const undecided = () => !reading.conclusive && reading.unequal.length > 0;
-    const rowLocks = this.#transactional && first.primaryRows <= wideRows;
+    const { limits } = this.#comparison;
+    const rowLocks = this.#transactional && first.primaryRows <= (limits ? narrowRows : wideRows);
+    const mayLock = rowLocks || limits === undefined;
     if (this.#isSmall(first) && rowLocks && undecided()) {
       reading = await this.#readLocked(reading, "rowsNoWait");
     }
@@ -301,16 +322,17 @@ class RowComparison {
     if (parts.length > 0) {
       return await this.#resolveAll(await this.#read(parts, reading.unequal), first.depth + 1);
     }
-    for (let attempt = 0; attempt < attemptsMax && undecided(); attempt++) {
+    for (let attempt = 0; attempt < attemptsMax && mayLock && undecided(); attempt++) {
       // Writes must not be blocked for a replica that lags.
       await startSnapshots(this.#comparison, visibleGtids);
       reading = await this.#readLocked(reading, rowLocks ? "rows" : "table");
     }
     const { range, primaryRows, unequal, conclusive } = reading;
     if (unequal.length > 0) this.#differingRanges++;
+    const unproven = mayLock ? "busy" : "spared";
     return unequal.map(({ id, rows: replicaRows }) => ({
       replica: id,
-      kind: conclusive ? "rows" : "busy",
+      kind: conclusive ? "rows" : unproven,
       range: { ...range, primaryRows, replicaRows },
     }));
   }

@@ -162,3 +162,27 @@ Deno.test("rows that are stored elsewhere or differ by design are not compared",
     assert.ok(chunks[0]?.rowsOmitted?.includes(table.engine ?? "pt-table-checksum"));
   }
 });
+
+Deno.test("with limits, a hot table without a key or snapshots is spared instead of locked", async () => {
+  for (const changes of [{ key: [] }, { engine: "MyISAM" }]) {
+    const { primary, update, comparison } = comparedServers(500, changes);
+    primary.afterSnapshot = primary.afterChecksums = () => update(7);
+    const { found } = await compare({ ...comparison, limits: { isLarge: false } });
+    assert.deepEqual([new Set(found), primary.requestedLocks], [
+      new Set(["b spared", "c spared"]),
+      [],
+    ]);
+  }
+});
+
+Deno.test("with limits, a large table is read only in ranges and snapshots", async () => {
+  const limits = { isLarge: true };
+  for (const changes of [{ key: [] }, { engine: "MyISAM" }]) {
+    const { found, rows } = await compare({ ...comparedServers(5, changes).comparison, limits });
+    assert.deepEqual([found, rows], [["b spared", "c spared"], 0]);
+  }
+  const { primary, b, update, comparison } = comparedServers(500);
+  primary.afterSnapshot = () => update(7);
+  b.rows.delete(8);
+  assert.deepEqual((await compare({ ...comparison, limits })).found, ["b rows"]);
+});

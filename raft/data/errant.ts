@@ -10,7 +10,7 @@ import type { Leader } from "../model/state.ts";
 import { type Config, EMPTY_POSITION, type Position } from "../model/types.ts";
 import type { ServerView } from "../model/server_view.ts";
 
-type View = Pick<ServerView, "errants">;
+type View = Pick<ServerView, "errants" | "startedEmpty">;
 
 /**
  * Every GTID that a node has. Use it to compute what the node lacks: other servers may already have
@@ -34,9 +34,11 @@ export function skipField(skip: Position = EMPTY_POSITION): { readonly skip?: Po
   return skip === EMPTY_POSITION ? {} : { skip };
 }
 
-/** Why this server must stay read-only; null unless it has diverged. */
-export function divergedBy({ id }: Config, { errants }: View): Reason | null {
-  if (errants === undefined || errants.diverged === EMPTY_POSITION) return null;
+/** Why this server must stay read-only; null unless it has diverged, or may be an incomplete copy. */
+export function divergedBy({ id }: Config, { errants, startedEmpty }: View): Reason | null {
+  if (errants === undefined || errants.diverged === EMPTY_POSITION) {
+    return startedEmpty ? { name: "rows_unverified", node: id } : null;
+  }
   return { name: "diverged", node: id, transactions: errants.diverged };
 }
 

@@ -131,6 +131,7 @@ export interface Facts {
   transactions_skipped: Transactions;
   transactions_uncertain: WithCause;
   diverged: Node & Transactions;
+  rows_unverified: Node;
   freeze_failed: WithCause;
   promotion_failed: WithCause;
   last_promotion_failed: WithCause;

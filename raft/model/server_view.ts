@@ -93,6 +93,8 @@ export interface ServerView {
   readonly healthWarning: string | null;
   /** Its data may differ although its GTID set does not; see interim.ts. */
   readonly suspect?: boolean;
+  /** It got all its data from binary logs, and has not been compared with a complete copy since. */
+  readonly startedEmpty?: boolean;
   /** Whether clients of the virtual IP would reach it as the primary; absent if that is unknown. */
   readonly reachable?: boolean;
   /** Since when the virtual IP has had no link, or could not be renewed. */

@@ -83,7 +83,7 @@ function bestOf(config: Config, state: State, succession: Succession): NodeId | 
   if (state.server.health === "dead" && !coversReduction(membership.reduced, answered)) return null;
   const able = answered.filter((id) => {
     const reply = succession.replies[id];
-    if (reply?.ineligibleName === "diverged") return true;
+    if (["diverged", "rows_unverified"].includes(reply?.ineligibleName ?? "")) return true;
     return reply?.ineligible === null || (reply !== undefined && isNeverWritable(reply));
   });
   const complete = able.filter((id) => {

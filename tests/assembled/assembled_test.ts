@@ -25,6 +25,7 @@ import "./stored_cases.ts";
 import "./switchover_cases.ts";
 import "./thread_cases.ts";
 import "./variable_cases.ts";
+import "./verification_cases.ts";
 import "./version_cases.ts";
 import "./watcher_cases.ts";
 import "./witness_cases.ts";

@@ -48,6 +48,9 @@ export function primaryServesClients(gathered: Gathered): string | null {
   if (leader.reasons.some(named("objects_differ"))) {
     return `the objects of ${leader.id} differ, so it stays read-only until another node takes over`;
   }
+  if (leader.reasons.some(named("rows_unverified"))) {
+    return `${leader.id} may lack rows, and stays read-only until another node can take over`;
+  }
   if (leader.reasons.some(named("virtual_ip_unreachable", "load_balancer_missing"))) {
     return `clients would not reach ${leader.id}, which stays read-only until another node takes over`;
   }
@@ -294,7 +297,11 @@ export function nodesVote(ids: readonly string[]): Condition {
     const without = ids.find((id) => !voters.includes(id) && id !== witness);
     if (without !== undefined) return `${without} is not a voter yet`;
     const promotion = ids.includes(leader) ? primaryServesClients(gathered) : null;
-    return replicate(ids, gathered) ?? acknowledge(ids, gathered) ?? promotion;
+    const unverified = statusesOf(gathered.nodes).find(({ id, suspect }) =>
+      ids.includes(id) && suspect?.startedEmpty
+    );
+    const comparison = unverified && `the rows of ${unverified.id} are not verified yet`;
+    return replicate(ids, gathered) ?? acknowledge(ids, gathered) ?? comparison ?? promotion;
   };
 }
 
@@ -381,6 +388,7 @@ const minorBlockers: readonly string[] = [
   "priority_zero",
   "super_idle",
   "diverged",
+  "rows_unverified",
 ] satisfies ReasonName[];
 
 /** Whether the node can be the target of `cluster failover`. */

@@ -299,6 +299,7 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
   // The health warning of such an interim leader has the remedy, which is unrelated to priorities.
   const explained: readonly ProblemName[] = [
     "diverged",
+    "rows_unverified",
     "virtual_ip_unreachable",
     "load_balancer_missing",
     "objects_differ",
@@ -328,6 +329,11 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
     remedies.committed_missing = {
       message: "wait until it has received them from the new primary",
     };
+  }
+  if (["", id].includes(view.leader)) {
+    const what = "it joined empty, and may lack rows that are in no binary log. Start another " +
+      "server; only if all others are lost, accept its data as it is";
+    remedies.rows_unverified = remedy(what, `xenon errant accept ${id} --force`);
   }
   remedies.state_file_new = lostStateRemedy(status, view, needsRebuild);
   return [...names].flatMap((name) => remedies[name] ? [{ name, ...remedies[name] }] : []);

@@ -20,6 +20,7 @@ const causes = {
   committed_missing: "Lacks transactions that the former primary committed",
   replication_held: "Replication was stopped by an operator",
   replica_delayed: "A delayed replica is not promoted",
+  rows_unverified: "Joined empty, and is not promoted before a verification",
   replica_lagging: "Replication lags",
   paused: "The pause prevents a failover",
   state_file_new: "The state file is lost",

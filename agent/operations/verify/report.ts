@@ -26,11 +26,12 @@ export const differenceLabels: Readonly<Record<Found["kind"], string>> = {
   definition: "the definition differs",
   rows: "rows differ",
   busy: "not compared, because it changed at every attempt and could not be locked",
+  spared: "not compared, because that could block writes: only a run by hand does that",
   unreadable: "not compared, because a member could not read it",
 };
 
 export function isProven({ kind }: Pick<Found, "kind">): boolean {
-  return kind !== "busy" && kind !== "unreadable";
+  return !["busy", "spared", "unreadable"].includes(kind);
 }
 
 export function isCompared({ selected, skipped }: Member): boolean {

@@ -24,6 +24,8 @@ const emptyTable = new RegExp(
 
 const tables: Readonly<Record<string, (server: FakeServer) => readonly Row[]>> = {
   "mysql.user": ({ storage }) => [...storage.accounts.rows.values()],
+  "information_schema.schemata": ({ storage }) =>
+    storage.hasSchema ? [{ schema_name: "shop" }] : [],
   "information_schema.processlist": (server) => processList(server, (name) => name.toLowerCase()),
   "performance_schema.threads": (server) =>
     processList(server, (name) => `processlist_${name.toLowerCase()}`),
@@ -65,6 +67,7 @@ export const queries: readonly Rule[] = [
   [/^SHOW (?:GLOBAL )?(VARIABLES|STATUS)(.*)/, show],
   [/^(XA RECOVER|SHOW REPLICAS)$/, () => []],
   [new RegExp(`(?<!LEFT) JOIN (\\(SELECT [\\w, ]+ FROM )?(${emptyTable.source})`, "i"), () => []],
+  [/^SELECT TABLE_SCHEMA AS db, .* AS bytes, /, ({ server }) => server.storage.tablesListed],
   // The comparison of objects finds none.
   [/^SELECT CRC32\(/, () => []],
   // The system time zone is UTC.

@@ -30,6 +30,10 @@ export class Storage {
   readonly writes = new Set<string>();
   /** Where each transaction starts, and where the log ends. */
   readonly positions = [header.length];
+  /** Whether it has a schema of an application, which has no tables. */
+  hasSchema = false;
+  /** A verification waits for this when it lists the tables. */
+  tablesListed = Promise.resolve();
   readonly #gtids = new Set<string>();
 
   constructor(readonly directory: string) {

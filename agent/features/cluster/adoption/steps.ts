@@ -13,6 +13,7 @@ import type { Database } from "../../../ports.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
 import { RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
 import type { VirtualIp } from "../../routing/vip/vip.ts";
+import type { SuspicionTracker } from "../../data/verify/suspicion.ts";
 import type { Watch } from "../../mysql/watch/watch.ts";
 import {
   type AdoptionJournal,
@@ -30,7 +31,9 @@ export interface AdoptingServer {
   readonly replica: Pick<AdoptingReplica, keyof AdoptingReplica>;
 }
 
-export interface StepsOptions extends Pick<Context, "clock" | "log" | "store" | "administration"> {
+export interface StepsOptions
+  extends Pick<Context, "clock" | "log" | "store" | "administration" | "jobs"> {
+  readonly suspicion: Pick<SuspicionTracker, "expectComparison">;
   readonly protocol: Pick<Config, "id" | "witness">;
   readonly adopting: AdoptingServer;
   readonly database: Pick<Database, "fence" | "prepare">;
@@ -100,7 +103,7 @@ export class AdoptionSteps {
     if (protocol.witness) return {};
     if (isManaged(store.current.durable)) {
       // Another command has completed the same cluster meanwhile.
-      if (step.step === "fence" || step.step === "errant" || step.step === "restore") return {};
+      if (["fence", "errant", "uncompared", "restore"].includes(step.step)) return {};
       throw new Error("it has joined a cluster meanwhile");
     }
     const answer = await this.#change(step);
@@ -129,6 +132,12 @@ export class AdoptionSteps {
           position(step.gtids),
         );
         return await store.remember({ errant });
+      }
+      case "uncompared": {
+        const { jobs, suspicion } = this.#options;
+        // A physical copy has every row of its donor.
+        if (!step.empty && jobs().rebuilt) return;
+        return await suspicion.expectComparison((await this.#poll()).serverUuid, step.empty);
       }
       case "mark":
         return await primary.mark(step.k, { cluster: step.cluster, term: ADOPTED_TERM });

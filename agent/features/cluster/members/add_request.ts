@@ -96,4 +96,6 @@ export interface Joiner {
   /** It has no source, so it may lack data that is not in the binary logs. */
   readonly standalone: boolean;
   readonly obstacle: string | null;
+  /** Null if the primary has no data that it could lack. */
+  readonly comparison: { readonly empty: boolean } | null;
 }

@@ -4,7 +4,11 @@ import type { Clock } from "../../../ports.ts";
 import { callPeer, isError, type Peers } from "../../../transport/rpc/calls.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
 import { wait } from "../../../../lib/clock.ts";
-import { collectTopology, type Topology } from "../../../diagnosis/cluster/topology.ts";
+import {
+  collectTopology,
+  type Topology,
+  type TopologyServer,
+} from "../../../diagnosis/cluster/topology.ts";
 import type { NodeReplication } from "../../../schemas/replication.ts";
 import type { AdoptionStep } from "../../../schemas/adoption.ts";
 import type { Result } from "../../../schemas/methods.ts";
@@ -55,6 +59,20 @@ export async function runAdoptionStep(
   if ("ok" in answer) return answer.ok;
   const { message } = answer.failed;
   throw new (isError(answer.failed, "busy") ? NotCaughtUp : Error)(`${id}: ${message}`);
+}
+
+/** Null if the primary has no data that `node` could lack. */
+export function comparisonOf(node: TopologyServer, primary: TopologyServer) {
+  return node !== primary && primary.server.hasData ? { empty: !node.server.hasData } : null;
+}
+
+/** Makes the node ask for a verification once it is a member. An empty one is not promoted before that. */
+export async function requireComparison(
+  caller: Caller,
+  id: string,
+  comparison: ReturnType<typeof comparisonOf>,
+): Promise<void> {
+  if (comparison !== null) await runAdoptionStep(caller, id, { step: "uncompared", ...comparison });
 }
 
 /**

@@ -3,7 +3,7 @@ import type { AddOptions, Joiner } from "./add_request.ts";
 import type { NodeInfo } from "../../../schemas/cluster.ts";
 import { gtidPositions } from "../../../schemas/positions.ts";
 import { descendsFrom, positionOfServer, transactionsBeyond } from "./choose_primary.ts";
-import { readTopology, runAdoptionStep } from "./node_calls.ts";
+import { comparisonOf, readTopology, requireComparison, runAdoptionStep } from "./node_calls.ts";
 import { cannotCatchUp } from "./start_plan.ts";
 import { topologyLines } from "../../../diagnosis/cluster/topology_text.ts";
 import { callEach } from "../../../transport/rpc/calls.ts";
@@ -33,6 +33,7 @@ export async function readJoiners(
         isReplica: descendsFrom(topology, node, primary) && !isAhead,
         standalone: node.sources.length === 0,
         obstacle: cannotCatchUp(node, primary),
+        comparison: comparisonOf(node, primary),
       };
     });
   return { joiners, report: topologyLines(topology) };
@@ -49,6 +50,7 @@ export async function withCurrentSet(
 
 /** Sets super_read_only without ending a session, and records the errant transactions. */
 export async function prepareJoiner(options: AddOptions, joiner: Joiner): Promise<void> {
+  await requireComparison(options, joiner.id, joiner.comparison);
   await runAdoptionStep(options, joiner.id, { step: "replica", source: null, acknowledge: false });
   await runAdoptionStep(options, joiner.id, { step: "errant", gtids: joiner.extra });
 }

@@ -4,8 +4,10 @@ import { bootstrapCluster, type BootstrapConflict, reserveAndStore } from "./boo
 import type { AddOptions, AddResult } from "./add_request.ts";
 import type { NodeInfo } from "../../../schemas/cluster.ts";
 import {
+  comparisonOf,
   NotCaughtUp,
   readTopology,
+  requireComparison,
   runAdoptionStep,
   untilCaughtUp,
   verifyTables,
@@ -87,6 +89,7 @@ async function bootstrap(
   const before = () =>
     Promise.all([{ node: primary, errant: "" }, ...replicas].map(async ({ node, errant }) => {
       await runAdoptionStep(options, node.id, { step: "fence" });
+      await requireComparison(options, node.id, comparisonOf(node, primary));
       if (errant !== "") await runAdoptionStep(options, node.id, { step: "errant", gtids: errant });
     }));
   try {
@@ -123,6 +126,9 @@ async function attachAndLead(
   plan: StartPlan,
 ): Promise<AddResult | BootstrapConflict> {
   const { primary: { id: primary }, k } = plan;
+  for (const { node } of plan.replicas) {
+    await requireComparison(options, node.id, comparisonOf(node, plan.primary));
+  }
   await attach(options, plan);
   await recordErrant(options, plan);
   const stored = await reserveAndStore(options, nodes, {
@@ -135,7 +141,9 @@ async function attachAndLead(
   const messages = [
     `Adopted ${nodes.map(({ id }) => id).join(", ")} as cluster ${cluster}`,
     `${primary} is still the primary and was writable throughout`,
-    'Equal GTID sets do not prove equal data: run "xenon cluster verify" to find earlier drift',
+    ...plan.replicas.length > 0 && plan.primary.server.hasData
+      ? ['The rows are compared in the background: see "xenon cluster verify --last"']
+      : [],
   ];
   return { kind: "done", messages };
 }

@@ -253,7 +253,7 @@ export class BackupScheduler {
     await Promise.all(
       members.filter(({ status }) => status !== null).map(async ({ id }) => {
         const job = (await this.#options.jobsOf(id))?.find(({ state }) => state === "running");
-        if (job !== undefined) jobs.set(id, job);
+        if (job !== undefined && !job.background) jobs.set(id, job);
       }),
     );
     return jobs;

@@ -33,11 +33,14 @@ import type { Checkpoint, VerifySummary } from "../../../schemas/verify.ts";
 import type { Context } from "../../context.ts";
 import { callPeer } from "../../../transport/rpc/calls.ts";
 import type { ComparedServer } from "../../../../mysql/verify/compared_server.ts";
+import { isDisplaced } from "../../process/jobs/jobs.ts";
 import { statusOrNull } from "../../peer_calls.ts";
 
 export interface VerifyOptions extends Pick<Context, "clock" | "date"> {
   readonly cluster: Cluster;
   readonly maxLagMs: number;
+  /** No operator has chosen the time, so the run must not disturb the applications. */
+  readonly background: boolean;
   /** Rejects unless the cluster is a standby. */
   readonly upstream: () => Promise<UpstreamReference>;
 }
@@ -61,6 +64,11 @@ const lagMs = 1_800_000;
 const lagCheckMs = 30_000;
 /** A job keeps only its last lines, and the differences matter more. */
 const omittedNamesMax = 20;
+/** A background run rests as long as it has worked, within these bounds. */
+const workMsMin = 250;
+const restMsMax = 2_000;
+/** The largest table that it reads with one query, or without a snapshot. */
+const wholeBytesMax = 128 * 2 ** 20;
 
 class ReplicaLags extends Error {
   constructor(readonly id: string) {
@@ -79,6 +87,7 @@ export class VerifyJob {
   #failures = 0;
   #omitted = 0;
   #savedAt = -Infinity;
+  #restedAt = 0;
   #progressAt: number;
   readonly #lagReportedAt = new Map<string, number>();
 
@@ -105,6 +114,7 @@ export class VerifyJob {
       if (error instanceof BadSelection) throw error;
       await this.#save();
       if (!this.#task.signal.aborted || this.#upstream !== null) await this.#end(false);
+      else if (this.#options.background) await this.#withdrawRequests();
       throw error;
     }
     await this.#save();
@@ -166,7 +176,7 @@ export class VerifyJob {
   }
 
   async #compareTables(): Promise<void> {
-    const { cluster, clock, date, maxLagMs } = this.#options;
+    const { cluster, clock, date, maxLagMs, background } = this.#options;
     const { report, finished } = this.#checkpoint;
     this.#table = null;
     await using sessions = new AsyncDisposableStack();
@@ -195,15 +205,17 @@ export class VerifyJob {
     };
     const bytesTotal = all.bytes;
     let bytesDone = bytesTotal - left.bytes;
+    this.#restedAt = clock.now();
     for await (const batch of list.batchesAfter(finished)) {
       // After a failure, tables are read one by one to find the one that causes it.
       const equal = await equalSmallTables(comparison, this.#failures === 0 ? batch : []);
       for (const listed of batch) {
         const { bytes, rows, ...table } = listed;
         this.#table = table;
+        const limits = background && { limits: { isLarge: bytes > wholeBytesMax } };
         const chunks = equal.has(listed)
           ? [{ first: true, key: [], rows: equal.get(listed)!, differences: [], cursor: null }]
-          : compareTable(comparison, table, this.#cursorOf(table));
+          : compareTable({ ...comparison, ...limits }, table, this.#cursorOf(table));
         for await (const chunk of chunks) {
           await this.#add(table, chunk);
           const share = Math.min(
@@ -211,6 +223,7 @@ export class VerifyJob {
             (this.#checkpoint.current?.rows ?? Infinity) / Math.max(1, rows),
           );
           this.#task.progress({ bytesDone: bytesDone + Math.round(bytes * share), bytesTotal });
+          if (background) await this.#rest();
         }
         bytesDone += bytes;
         this.#table = null;
@@ -306,6 +319,28 @@ export class VerifyJob {
     this.#task.signal.throwIfAborted();
   }
 
+  async #rest(): Promise<void> {
+    const { clock } = this.#options;
+    const workedMs = clock.now() - this.#restedAt;
+    if (workedMs < workMsMin) return;
+    await waitUnless(this.#task.signal, clock, Math.min(workedMs, restMsMax));
+    this.#restedAt = clock.now();
+  }
+
+  /** Otherwise the members that have asked for a run would start the canceled one again. */
+  async #withdrawRequests(): Promise<void> {
+    if (this.#task.agentIsStopping() || isDisplaced(this.#task.signal)) return;
+    await Promise.all(
+      this.#checkpoint.report.members.map(({ id, serverUuid, suspectSince }) =>
+        callPeer(this.#options.cluster, id, {
+          method: "verify.record",
+          params: { serverUuid, suspectSince, verdict: "unknown", summary: null, settled: true },
+          deadlineMs: callMs,
+        })
+      ),
+    );
+  }
+
   async #save(): Promise<void> {
     this.#savedAt = this.#options.clock.now();
     const report = { ...this.#checkpoint.report, savedAt: this.#options.date() };
@@ -338,7 +373,8 @@ export class VerifyJob {
       const verdict = verdictOf(report, member, finished);
       if (summary === null && verdict === "unknown") return;
       const onlyCopy = onlyCopyResult(report, member, finished);
-      const params = { serverUuid, suspectSince, verdict, summary, ...onlyCopy };
+      const settled = finished && report.selection.length === 0 && isCompared(member);
+      const params = { serverUuid, suspectSince, verdict, summary, settled, ...onlyCopy };
       const call = { method: "verify.record", params, deadlineMs: callMs } as const;
       const answer = await callPeer(this.#options.cluster, id, call);
       if ("ok" in answer || verdict === "unknown") return;

@@ -1,6 +1,7 @@
 /**
  * Whether this server is suspect: it has replicated with a setting that skips changes, an operator
  * has skipped a transaction, a verification found a difference, or its donor was suspect. That lasts until it is verified or rebuilt.
+ * A server that joined empty is suspect too, and is not even the last choice as the primary.
  * A damaged page lasts until a rebuild or a sound copy, because a verification does not read every page.
  */
 import { messageOf, truncate } from "../../../../lib/text.ts";
@@ -15,7 +16,10 @@ import { text } from "../../../../mysql/sql/rows.ts";
 import { recordUnlogged, unloggedOf } from "./unlogged_record.ts";
 import { commands } from "../../../diagnosis/registry/commands.ts";
 
-export type SuspicionOptions = Pick<Context, "reportFindings" | "date" | "log" | "store" | "query">;
+export type SuspicionOptions = Pick<
+  Context,
+  "reportFindings" | "date" | "log" | "store" | "query" | "jobs"
+>;
 
 const skippedByHand = "a skipped transaction";
 const skippedLengthMax = 200;
@@ -53,7 +57,11 @@ export class SuspicionTracker {
   observe(facts: ServerFacts | null): void {
     if (facts !== null) {
       this.#serverUuid = facts.serverUuid;
-      Promise.all([this.#recordSettings(facts), this.#redo.observe(facts)]).catch((error) =>
+      Promise.all([
+        this.#recordNewServer(facts),
+        this.#recordSettings(facts),
+        this.#redo.observe(facts),
+      ]).catch((error) =>
         this.#options.log.write("error", `Cannot write the state file: ${messageOf(error)}`, {})
       );
     }
@@ -67,7 +75,24 @@ export class SuspicionTracker {
   methods(): RpcMethods {
     return serve({
       "verify.record": (result) => this.record(result).then(() => ({})),
+      "verify.waive": () => this.#waive().then(() => ({})),
     });
+  }
+
+  /** Nothing shows yet that this server, which is about to join, has the primary's rows. */
+  async expectComparison(serverUuid: string, startedEmpty: boolean): Promise<void> {
+    this.#serverUuid = serverUuid;
+    if (startedEmpty) await this.#change(serverUuid, { startedEmpty });
+    await this.#options.store.remember({ awaitsComparison: serverUuid });
+  }
+
+  /** An operator lets it become the primary as it is. It stays suspect. */
+  async #waive(): Promise<void> {
+    const { current } = this;
+    if (!current?.startedEmpty) return;
+    await this.#change(current.serverUuid, { startedEmpty: false });
+    const message = "An operator accepted the data of this server, which joined empty";
+    this.#options.log.write("warning", `${message}, without verification`, {});
   }
 
   async recordPages(damaged: string | null): Promise<void> {
@@ -76,7 +101,8 @@ export class SuspicionTracker {
       await this.#change(this.#serverUuid, { damaged });
     } else if (damaged === null && current?.damaged !== undefined) {
       const { damaged: _, ...rest } = current;
-      const remains = rest.differs || rest.settings.length > 0 || rest.donor !== undefined;
+      const remains = rest.differs || rest.settings.length > 0 || rest.donor !== undefined ||
+        rest.startedEmpty !== undefined;
       await this.#options.store.remember({ suspicion: remains ? rest : null });
     }
     this.observe(null);
@@ -98,8 +124,12 @@ export class SuspicionTracker {
     }
     if (verdict === "verified" && current?.changedAt === suspectSince) {
       const remains = current.skipping || current.damaged !== undefined;
-      await store.remember({ suspicion: remains ? { ...current, differs: false } : null });
+      const { startedEmpty: _, ...rest } = current;
+      await store.remember({ suspicion: remains ? { ...rest, differs: false } : null });
       if (!remains) log.write("info", "This server is verified and no longer suspect", {});
+    }
+    if (result.settled && store.current.memory.awaitsComparison) {
+      await store.remember({ awaitsComparison: null });
     }
     this.observe(null);
   }
@@ -114,6 +144,15 @@ export class SuspicionTracker {
   inherit(serverUuid: string, donor: string): Promise<void> {
     this.#serverUuid = serverUuid;
     return this.#change(serverUuid, { donor });
+  }
+
+  /** A member whose data directory was initialized again by hand would replicate from the start. */
+  async #recordNewServer({ serverUuid, executed }: ServerFacts): Promise<void> {
+    const { origin, membership } = this.#options.store.current.durable;
+    if (executed !== "" || ["", serverUuid].includes(origin) || this.current !== null) return;
+    // `cluster follow --erase` empties all members.
+    if ((membership?.members.length ?? 0) < 2 || this.#options.jobs().isRunning) return;
+    await this.expectComparison(serverUuid, true);
   }
 
   async #recordSettings(facts: ServerFacts) {
@@ -155,7 +194,8 @@ function findingOf(suspicion: Suspicion, hasOnlyCopy: boolean): Finding {
     ? 'see "xenon cluster verify --last", and save the rows that only this server has; ' +
       "then rebuild it, or repair it and verify again"
     : `${skipping ? "remove the setting, then " : ""}run "xenon cluster verify"`;
-  const message = `this server is suspect and is promoted last, because ${causeOf(suspicion)}`;
+  const effect = suspicion.startedEmpty ? "not promoted" : "promoted last";
+  const message = `this server is suspect and is ${effect}, because ${causeOf(suspicion)}`;
   // `unlogged_writes` has the remedy.
   if (differs && hasOnlyCopy) return { name: "data_suspect", message };
   if (differs && extraRows) {
@@ -168,8 +208,11 @@ function findingOf(suspicion: Suspicion, hasOnlyCopy: boolean): Finding {
   return { name: "data_suspect", message, fix, command };
 }
 
-function causeOf({ differs, settings, donor, skipped }: Suspicion): string {
+function causeOf({ differs, settings, donor, skipped, startedEmpty }: Suspicion): string {
   if (differs) return "a verification found differing data";
+  if (settings.length === 0 && startedEmpty !== undefined) {
+    return "it joined empty, and lacks any rows that are in no binary log";
+  }
   if (settings.length === 0 && donor !== undefined) {
     return `it was rebuilt from ${donor}, which was suspect`;
   }

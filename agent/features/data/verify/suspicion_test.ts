@@ -9,6 +9,14 @@ const strict = followerWith({});
 const skipSettings = skipSettingsOf(strict.version, { exec_mode: "IDEMPOTENT" });
 const skipping = { ...strict, skipSettings };
 
+const idleJobs = {
+  backupState: "NONE",
+  lastError: "",
+  lastBackup: null,
+  controlReason: null,
+  lockReason: null,
+};
+
 let innodbStatus = "";
 
 /** Starts an agent on `disk` and gives it these polls. */
@@ -24,6 +32,7 @@ async function trackerAfter(polls: readonly ServerFacts[], disk = new Map<string
     log: { write() {} },
     date: () => 0,
     reportFindings() {},
+    jobs: () => idleJobs,
     query: () => Promise.resolve([{ Status: innodbStatus }]),
   });
   for (const facts of polls) tracker.observe(facts);

@@ -222,6 +222,7 @@ export type Assessments = Pick<
   | "objectsDiffer"
   | "unrouted"
   | "suspect"
+  | "startedEmpty"
   | "unappliedMs"
   | "unmanagedAcknowledger"
 >;

@@ -5,6 +5,8 @@
  *
  * If the agent stops during a job, the next agent process runs the job again from its last
  * checkpoint. The job then continues or rolls back, and reports which.
+ *
+ * A background job prevents no other one: it is canceled when another is submitted.
  */
 import type { CopyProgress, LineKind } from "../../../../backup/physical/copy_method.ts";
 import type { Json } from "../../../../lib/json.ts";
@@ -24,11 +26,17 @@ import type { JobTask } from "../../../../backup/job/ports.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
 
-/** Why a job's signal was aborted: an operator cancelled it, or the agent is stopping. */
+const interrupts = {
+  canceled: "An operator canceled the job",
+  displaced: "Interrupted for another job; it continues afterwards",
+  agentIsStopping: "The agent is stopping",
+};
+
+/** Why a job's signal was aborted. */
 class JobInterrupt extends Error {
   override readonly name = "JobInterrupt";
-  constructor(readonly why: "canceled" | "agentIsStopping") {
-    super(why === "canceled" ? "An operator canceled the job" : "The agent is stopping");
+  constructor(readonly why: keyof typeof interrupts) {
+    super(interrupts[why]);
   }
 }
 
@@ -93,6 +101,8 @@ export class Jobs {
       controlReason: running?.controlReason ?? this.#stuck?.controlReason ?? null,
       lockReason: holdOf(running ?? this.#stuck),
       lastBackup: this.#lastBackup(),
+      ...ended?.kind === "rebuild" && ended.state === "done" && { rebuilt: true },
+      ...running && !isBackground(running) && { isRunning: true },
     };
   }
 
@@ -132,8 +142,13 @@ export class Jobs {
     const { kinds, date } = this.#options;
     const found = Object.hasOwn(kinds, kind) ? kinds[kind] : undefined;
     if (found === undefined) throw new Error(`Unknown job kind ${JSON.stringify(kind)}`);
-    this.#refuseSecond();
+    if (!this.current?.background) this.#refuseSecond();
     const accepted = found.accept(request);
+    if (this.current?.background && !isBackground({ request: accepted })) {
+      this.#running?.abort.abort(new JobInterrupt("displaced"));
+      await this.#running?.ended;
+    }
+    this.#refuseSecond();
     const record: JobRecord = {
       number: (this.#records.at(-1)?.number ?? 0) + 1,
       kind,
@@ -254,7 +269,7 @@ export class Jobs {
       await this.#end(number, { state: "done", message, controlReason: null });
     } catch (error) {
       if (interruptOf(signal) === "agentIsStopping") return;
-      const state = interruptOf(signal) === "canceled" ? "canceled" : "failed";
+      const state = interruptOf(signal) === null ? "failed" : "canceled";
       // A complete rollback clears `controlReason`, so a remaining value means that the rollback failed.
       const { controlReason } = this.#find(number);
       await this.#end(number, { state, message: messageOf(error), controlReason });
@@ -349,12 +364,22 @@ export class Jobs {
       message,
       progress: meter && shown(meter, this.#bytesDone),
       ...record.incomplete && { incomplete: true },
+      ...isBackground(record) && { background: true },
     };
   }
 }
 
 function isDryRun({ request }: JobRecord): boolean {
   return (request as { readonly dryRun?: unknown } | null)?.dryRun === true;
+}
+
+function isBackground({ request }: Pick<JobRecord, "request">): boolean {
+  return (request as { readonly background?: unknown } | null)?.background === true;
+}
+
+/** Whether a background job must end because another job was submitted. */
+export function isDisplaced(signal: AbortSignal): boolean {
+  return interruptOf(signal) === "displaced";
 }
 
 /** Which job controls the server, and how to end it. A rebuild controls it from its first check. */
@@ -374,7 +399,7 @@ function stuckAt({ number, kind }: JobRecord): string {
 }
 
 /** Why a job's signal was aborted, or null. */
-function interruptOf(signal: AbortSignal): "canceled" | "agentIsStopping" | null {
+function interruptOf(signal: AbortSignal): keyof typeof interrupts | null {
   if (!signal.aborted) return null;
   return signal.reason instanceof JobInterrupt ? signal.reason.why : "canceled";
 }
