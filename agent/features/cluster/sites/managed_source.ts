@@ -7,7 +7,7 @@ import type { Query } from "../../../../mysql/sql/rows.ts";
 
 /** An agent outside a cluster creates no accounts, and a copy of a member has no agent. */
 const evidence = [
-  `SELECT 1 FROM mysql.user WHERE User RLIKE ${quoteString(anyMemberAccountPattern)} LIMIT 1`,
+  `SELECT 1 FROM mysql.user WHERE User REGEXP ${quoteString(anyMemberAccountPattern)} LIMIT 1`,
   "SELECT 1 FROM performance_schema.session_connect_attrs " +
   `WHERE ATTR_NAME = 'program_name' AND ATTR_VALUE = ${quoteString(programName)} LIMIT 1`,
 ];
