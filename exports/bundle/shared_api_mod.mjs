@@ -2887,6 +2887,10 @@ var accessSchema = v5.object({
   former: v5.exactOptional(upstreamSchema),
   replacedBy: v5.exactOptional(id),
   diverged: v5.exactOptional(accessReason),
+  dump: v5.exactOptional(v5.picklist([
+    "loaded",
+    "compared"
+  ])),
   verified: v5.exactOptional(v5.object({
     result: v5.picklist([
       "equal",
@@ -2952,6 +2956,10 @@ var stepSchema = v6.variant("step", [
   /** On any node: the transactions that its server has and the primary lacks. */
   step("errant", {
     gtids: v6.string()
+  }),
+  /** On a server that joins a primary with data, before it replicates from it. */
+  step("uncompared", {
+    empty: v6.boolean()
   }),
   step("tables", {}),
   step("mark", {
@@ -3432,7 +3440,8 @@ var differenceKinds = [
   "extra",
   "definition",
   "rows",
-  "busy"
+  "busy",
+  "spared"
 ];
 
 // agent/schemas/verify.ts
@@ -3543,7 +3552,9 @@ var requestSchema = v11.object({
   /** Null uses the configuration. */
   maxLagMs: v11.optional(v11.nullable(between(1, lagMsMax)), null),
   /** The number of an unfinished job on this node, whose tables and nodes then apply. */
-  resume: v11.optional(v11.nullable(count2), null)
+  resume: v11.optional(v11.nullable(count2), null),
+  /** No operator has started it. */
+  background: v11.exactOptional(v11.boolean())
 });
 var differenceSchema = v11.object({
   node: text2,
@@ -3649,7 +3660,9 @@ var suspicionSchema = v11.object({
   /** With `differs`: it has rows that no other member has. */
   extraRows: v11.exactOptional(v11.boolean()),
   /** The beginning of the GTID set that an operator skipped last. */
-  skipped: v11.exactOptional(text2)
+  skipped: v11.exactOptional(text2),
+  /** It has only the rows that are in the binary logs, and is never promoted. */
+  startedEmpty: v11.exactOptional(v11.boolean())
 });
 var skipSearchSchema = v11.object({
   serverUuid: text2,
@@ -3683,7 +3696,12 @@ var recordParams = v11.object({
   /** This replica has rows that no other member has. */
   extraRows: v11.exactOptional(v11.boolean()),
   /** The start of a complete run that found no difference on any member. */
-  equalSince: v11.exactOptional(count2)
+  equalSince: v11.exactOptional(count2),
+  /** This member need not ask for another run. */
+  settled: v11.exactOptional(v11.boolean())
+});
+var requestResult = v11.object({
+  started: v11.boolean()
 });
 var upstreamResultParams = v11.object({
   ...summarySchema.entries,
@@ -5269,7 +5287,9 @@ var jobSummarySchema = v26.object({
   sentence: text6,
   progress: v26.nullable(jobProgressSchema),
   /** The result lacks rows, or they were not checked. Absent otherwise. */
-  incomplete: v26.exactOptional(v26.boolean())
+  incomplete: v26.exactOptional(v26.boolean()),
+  /** It has started by itself, and no other job waits for it. Absent otherwise. */
+  background: v26.exactOptional(v26.boolean())
 });
 var jobListSchema = v26.object({
   jobs: v26.pipe(v26.array(jobSummarySchema), v26.maxLength(100))
@@ -5778,6 +5798,10 @@ var disableBinaryLog = statement(setLogBin(false), "disable binary logging for t
 // mysql/accounts/passwords.ts
 var exemptFromPolicy = "PASSWORD EXPIRE NEVER /*!80003 PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY */";
 var samePasswordAgain = `IDENTIFIED BY '<its password>' ${exemptFromPolicy}`;
+
+// mysql/accounts/replication_account.ts
+var hashCharacters = 10;
+var anyMemberAccountPattern = `_[0-9a-f]{${hashCharacters}}$`;
 
 // mysql/objects/source.ts
 var bucketCount = 1024;
@@ -6790,6 +6814,8 @@ var methods = {
   "verify.close": inspect(closeParams, none),
   "verify.report": inspect(reportParams, reportSchema),
   "verify.record": admin(recordParams, none),
+  "verify.request": internal(none, requestResult),
+  "verify.waive": admin(none, none),
   "copy.size": internal(none, v34.object({
     bytes: v34.nullable(v34.pipe(v34.number(), v34.minValue(0)))
   })),

@@ -61,9 +61,8 @@ export function isReplicationAccount(user: string, name: string): boolean {
 
 /** An SQL condition: the column has the name of a member's account for this `replication.user`. */
 export function isMemberAccountSql(column: string, user: string): string {
-  return `${column} LIKE ${
-    quotePrefix(prefixOf(user))
-  } AND ${column} RLIKE '${anyMemberAccountPattern}'`;
+  const prefix = quotePrefix(prefixOf(user));
+  return `${column} LIKE ${prefix} AND ${column} RLIKE '${anyMemberAccountPattern}'`;
 }
 
 /** MySQL's limit for SOURCE_PASSWORD. An account itself may have a longer one. */

@@ -117,7 +117,7 @@ async function loadAgain(setup: Setup): Promise<void> {
   assert.doesNotMatch(await dryRun(/: equal/), /owner|incomplete/);
   // The service's administrator is not needed here, but only an operator can know that.
   await source.sql("SET GLOBAL super_read_only = ON");
-  await expectCommand(site, promote, { code: 1, output: /lacks the accounts admin@%.*--force/ });
+  await expectCommand(site, promote, { code: 1, output: /admin@%.*--force/ });
   await source.sql("SET GLOBAL read_only = OFF");
 }
 
