@@ -146,6 +146,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/cluster/sites/credentials.ts",
   "agent/features/cluster/sites/demote.ts",
   "agent/features/cluster/sites/follow.ts",
+  "agent/features/cluster/sites/managed_source.ts",
   "agent/features/cluster/sites/promote.ts",
   "agent/features/cluster/sites/replicator.ts",
   "agent/features/cluster/sites/reused_gtids.ts",

@@ -13,7 +13,6 @@ import type { Database } from "../../../ports.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
 import { RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
 import type { VirtualIp } from "../../routing/vip/vip.ts";
-import type { SuspicionTracker } from "../../data/verify/suspicion.ts";
 import type { Watch } from "../../mysql/watch/watch.ts";
 import {
   type AdoptionJournal,
@@ -33,7 +32,9 @@ export interface AdoptingServer {
 
 export interface StepsOptions
   extends Pick<Context, "clock" | "log" | "store" | "administration" | "jobs"> {
-  readonly suspicion: Pick<SuspicionTracker, "expectComparison">;
+  readonly suspicion: {
+    expectComparison(serverUuid: string, startedEmpty: boolean): Promise<void>;
+  };
   readonly protocol: Pick<Config, "id" | "witness">;
   readonly adopting: AdoptingServer;
   readonly database: Pick<Database, "fence" | "prepare">;
