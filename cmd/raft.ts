@@ -60,11 +60,12 @@ export const raftCommand = group({
       description: "Stop voting and acknowledging commits; a primary switches over first",
       examples: ["xenon raft disable", "xenon raft disable --for 30m"],
       options: (line) =>
-        line.option("--for <duration>", "Enable the node again after this time", parseSpan),
-      run: (context, { for: span }) =>
+        line.option("--for <duration>", "Enable the node again after this time", parseSpan)
+          .option("--force", "Disable the node even if that stops all writes"),
+      run: (context, { for: span, force }) =>
         requestChange(context, {
           method: "raft.disable",
-          params: span === undefined ? {} : { forMs: span.ms },
+          params: { ...span && { forMs: span.ms }, ...force && { force } },
           action: "disable this node",
           next,
         }),

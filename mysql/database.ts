@@ -241,12 +241,14 @@ export class MysqlDatabase implements AsyncDisposable {
     this.#events.forget();
     this.#replicaEvents.forget();
     this.#hasOldChannel = true;
+    this.#executor.outsiders.k = request.k;
     const { patience } = request;
     const statementMs = Math.max(this.#settings.statementMs, patience?.ms ?? 0);
     await this.#executor.change("promote", { commitTimeout, scope, patience }, async (runner) => {
       await this.#maintenance.stop();
       const work = await this.#sessions.get("work", statementMs);
       const run = () => this.#executor.readFacts("work", statementMs);
+      const poll = () => runner.guarded(work, { what: "read the server status", run });
       await runPromotion({
         ...request,
         runner,
@@ -266,7 +268,8 @@ export class MysqlDatabase implements AsyncDisposable {
         },
         accounts: this.#accounts,
         lastFacts: this.#executor.lastFacts,
-        poll: () => runner.guarded(work, { what: "read the server status", run }),
+        poll,
+        firstPoll: () => this.#executor.outsiders.known(poll),
         statementMs,
       });
     });
@@ -372,6 +375,7 @@ export class MysqlDatabase implements AsyncDisposable {
    * term markers. Fences a server that keeps committing without acknowledgements.
    */
   async reconcilePrimary(wanted: PrimaryGoal, facts: ServerFacts): Promise<Round> {
+    this.#executor.outsiders.k = wanted.k;
     this.#hasOldChannel &&= facts.replication !== null;
     this.#maintenance.notePrimary(facts);
     const goal = { ...wanted, hasOldChannel: this.#hasOldChannel };
@@ -410,6 +414,7 @@ export class MysqlDatabase implements AsyncDisposable {
    */
   async setWaitCount(request: WaitCountChange, scope: LeaderScope): Promise<void> {
     const commitTimeout: CommitTimeout = { kind: "unbounded", progress: () => {} };
+    this.#executor.outsiders.k = request.k;
     await this.#executor.change("set the wait count", { commitTimeout, scope }, async (runner) => {
       if (request.revoked !== null) this.#accounts.forget();
       await changeWaitCount(this.#executor, runner, request, this.#accounts);
@@ -418,6 +423,7 @@ export class MysqlDatabase implements AsyncDisposable {
 
   /** Bypasses the queue, because the commit that it releases may be the one that blocks the queue. */
   lowerWaitCount(k: number, scope: LeaderScope): Promise<void> {
+    this.#executor.outsiders.k = k;
     return lowerWaitCount(this.#executor, scope, k);
   }
 

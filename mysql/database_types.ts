@@ -5,6 +5,7 @@ import type { Endpoint } from "./client/client.ts";
 import type { DatabaseErrorKind } from "./client/client_error.ts";
 import type { ServerFacts } from "./facts/facts.ts";
 import type { FenceStage, Waiting } from "./plans/plan_fence.ts";
+import type { OutsiderRules } from "./replication/acknowledgers.ts";
 import type { ReplicaName } from "./accounts/replication_account.ts";
 import type { SourceTransport } from "./replication/source_tls.ts";
 import type { Sysvars } from "./sql/sysvars.ts";
@@ -36,6 +37,8 @@ export interface DatabaseSettings extends SessionSettings {
   readonly now: () => number;
   /** Whether this node leads a read-only cluster, whose primary keeps super_read_only on. */
   readonly leadsReadOnly?: () => boolean;
+  /** Which semi-sync sessions raise the wait count. Without it, none do. */
+  readonly outsiders?: OutsiderRules;
   /** The value of an option in the option files as they are now; undefined if they lack it. */
   readonly writtenOption?: (name: string) => string | null | undefined;
   /** Called with the duration of each statement. */

@@ -30,9 +30,9 @@ export function withoutReinstalled({ nodes, view }: Gathered): Gathered {
   return { view, nodes: nodes.filter((node) => !("ok" in node && hasLostState(node.ok))) };
 }
 
-/** Whether commits would stop waiting for a replica if these members were removed. */
-export function becomesAsynchronous(view: NodeStatus, removed: readonly string[]): boolean {
+/** Whether the removal of these members would end automatic failover, or semi-sync in a pair. */
+export function leavesTooFewVoters(view: NodeStatus, removed: readonly string[]): boolean {
   const { voters, witness, quorum } = view;
   const votes = removed.filter((id) => voters.includes(id) || id === witness).length;
-  return fullCount(view) > 0 && quorumOf(quorum.n - votes).k === 0;
+  return votes > 0 && fullCount(view) > 0 && quorumOf(quorum.n - votes).k === 0;
 }

@@ -224,7 +224,9 @@ function sinceOf({ since }: Replica): string {
 /** Formats a message as one line, omitting nested objects and default values. */
 function describeMessage(message: Message): string {
   const shown = Object.entries(message).filter(([key, value]) =>
-    !["kind", "refusedName", "ineligibleName", "minAcknowledgements", "origin"].includes(key) &&
+    !["kind", "refusedName", "ineligibleName", "minAcknowledgements", "origin", "inPair"].includes(
+      key,
+    ) &&
     (typeof value !== "object" || value === null) &&
     (!["errant", "transferGranted"].includes(key) || value === true) &&
     (!["unapplied", "applyingMs"].includes(key) || value !== 0) &&

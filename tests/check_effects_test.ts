@@ -133,7 +133,6 @@ const onlyInforming: readonly CheckName[] = [
   "backup_partial",
   "external_replica_ahead",
   "old_site_writable",
-  "outsider_acknowledges",
   "restore_drill_failed",
   "unsafe_engines",
 ];

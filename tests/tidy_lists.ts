@@ -401,6 +401,7 @@ export const impureFiles: readonly string[] = [
   "mysql/operations/executor.ts",
   "mysql/operations/fence.ts",
   "mysql/operations/lock_queue.ts",
+  "mysql/operations/outsiders.ts",
   "mysql/operations/primary.ts",
   "mysql/operations/promote.ts",
   "mysql/operations/replica.ts",

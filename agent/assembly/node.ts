@@ -177,6 +177,7 @@ export class Node implements RunningNode {
       mysqlEndpoint: formatEndpoint(config.mysql.advertised),
       serverRuns: watch.identity !== null,
       serverIsRestarting: this.#serverIsRestarting(),
+      serverIsStopping: this.#parts.operations.server.stopping,
       startAwaitsLeader: this.#parts.rewind.delaysStart,
       serverLacksData: watch.lacksData,
       monitor: watch.restartsServer,

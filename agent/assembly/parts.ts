@@ -319,7 +319,9 @@ export class NodeParts {
       leader: () => leaderOf(protocol, this.loop.state),
       change: (change) =>
         this.exchanges.operator((request, at) => ({ kind: "changeMember", at, request, change })),
-      describeImpact: (change) => describeChangeImpact(membership(), change),
+      minimum: () => protocol.minAcknowledgements,
+      describeImpact: (change) =>
+        describeChangeImpact(membership(), change, protocol.minAcknowledgements),
       entryOf: (id) => membership()?.members.find((member) => member.id === id),
       member: () => memberOf(membership(), protocol.id) !== undefined,
       admissionBlocker: () => this.safeStart.admissionBlocker(),

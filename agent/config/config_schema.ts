@@ -78,9 +78,9 @@ const raft = {
   lagMsMax: ms("max-lag", 3000, [0]).reload().shared()
     .doc("Maximum apply lag of a switchover target."),
   minAcknowledgements: count("min-acknowledgements", 1, [0, 31]).reload().shared().doc(
-    "Lowest semi-sync wait count with a witness.",
+    "Lowest semi-sync wait count with a witness, or with two voters.",
     "With 0, one of two servers continues alone, and new writes are then on one disk.",
-    "It never raises the count, which follows from the number of voters.",
+    "With three or more voters, it never raises the count.",
   ),
   downtimeBudgetMs: ms("downtime-budget", 0, [0, dayMs]).accepts(
     (ms) => ms === "0" || Number(ms) >= 300,

@@ -9,13 +9,7 @@ import type {
 } from "../schemas/restart.ts";
 import type { NodeStatus } from "../schemas/status.ts";
 import { type Cluster, Refusal } from "../transport/rpc/agents.ts";
-import {
-  canAcknowledge,
-  isAcknowledging,
-  primaryServesClients,
-  receiverRuns,
-  unhealthy,
-} from "../diagnosis/cluster/conditions.ts";
+import { primaryServesClients, unhealthy } from "../diagnosis/cluster/conditions.ts";
 import { gatherCluster, type Gathered, statusesOf } from "../diagnosis/cluster/gather.ts";
 import { type MemberJob, routineKinds } from "./routine_jobs.ts";
 import { listed, oneLine } from "../diagnosis/cluster/text.ts";
@@ -23,7 +17,7 @@ import { readRemovals } from "./upgrade_checks.ts";
 import { assessCluster } from "../diagnosis/cluster/verdict.ts";
 import { commands } from "../diagnosis/registry/commands.ts";
 import { requireSameVersion } from "./versions.ts";
-import { continueAloneHint } from "./wait_count.ts";
+import { committingServers, shortageWithout } from "./last_replica.ts";
 
 /** The keys appear in JSON output. */
 export interface RestartPlan {
@@ -183,25 +177,13 @@ export function writeOutage(
   id: string,
   expected: readonly string[] = [],
 ): string | null {
-  const { role, leader, quorum, voters } = gathered.view;
-  const runs = (status: NodeStatus) => {
-    // With k = 0, no replica acknowledges.
-    if (status.id === leader || quorum.k === 0) return receiverRuns(status);
-    return status.id === id ? canAcknowledge(status) : isAcknowledging(status);
-  };
-  const running = statusesOf(gathered.nodes).filter((status) =>
-    voters.includes(status.id) && (expected.includes(status.id) || runs(status))
-  );
+  const { role, leader } = gathered.view;
+  const running = committingServers(gathered, id, expected);
   if (role !== "LEADER" || !running.some((status) => status.id === id)) return null;
   const outage = `Writes stop while MySQL on ${id} restarts, because`;
   if (id === leader && !hasSuccessor(gathered)) return `${outage} no replica can take over`;
-  // One of the others is the primary.
-  const replicas = running.length - 2;
-  const primaries = id === leader ? running.filter((status) => status.id !== id) : [gathered.view];
-  const needed = Math.max(0, ...primaries.map(({ lowestCount }) => lowestCount ?? quorum.k));
-  if (replicas >= needed) return null;
-  const hint = needed > 0 ? continueAloneHint(gathered) : "";
-  return `${outage} too few replicas remain to acknowledge${hint}`;
+  const shortage = shortageWithout(gathered, id, running);
+  return shortage === null ? null : `${outage} ${shortage}`;
 }
 
 /** Whether the configuration of any reachable replica allows it to become the primary. */

@@ -17,15 +17,15 @@ const raising = { everyMs: 500, limitMs: 60_000 };
 /** The fence of a busy primary, an election and a promotion. */
 const suspending = { everyMs: 250, limitMs: 120_000 };
 
-interface Waiting {
+export interface Waiting {
   readonly cluster: Cluster;
   readonly clock: Parameters<typeof pollUntil>[0];
 }
 
 /** An addition to a warning that writes will stop. Empty unless the setting would prevent that. */
-export function continueAloneHint({ nodes, view: { witness, quorum } }: Gathered): string {
+export function continueAloneHint({ nodes, view: { witness, quorum, pair } }: Gathered): string {
   const isSupported = statusesOf(nodes).every(({ lowestCount }) => lowestCount !== undefined);
-  return isSupported && witness !== null && quorum.n === 3
+  return isSupported && (pair || witness !== null && quorum.n === 3)
     ? ` (after "${continueAloneCommand}", one server continues alone)`
     : "";
 }

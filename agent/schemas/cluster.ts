@@ -20,6 +20,7 @@ const refusal = v.nullable(
 /** A null `forMs` disables the node until an operator enables it. */
 export const disableParams = v.object({
   forMs: v.optional(v.nullable(v.pipe(v.number(), v.finite(), v.minValue(1))), null),
+  force: v.optional(v.boolean(), false),
 });
 
 /** The highest `number` wins; a `forMs` of 0 ends the pause. */

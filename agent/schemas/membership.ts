@@ -65,6 +65,7 @@ export const membershipSchema = v.object({
   unsettled: v.exactOptional(v.boolean()),
   newVoter: v.exactOptional(id),
   vacancy: v.exactOptional(v.literal(true)),
+  pairWaits: v.exactOptional(v.literal(true)),
   override: v.exactOptional(overrideSchema),
   adoptedPrimary: v.exactOptional(id),
   ownAccounts: v.exactOptional(v.literal(true)),

@@ -171,7 +171,7 @@ export const methods = {
   "mysql.errorLog": inspect(none, v.object({ path: v.string(), lines: v.array(v.string()) })),
   "mysql.start": change(none, renamed(mysql.workPageSchema)),
   "mysql.shutdown": change(mysql.shutdownParams, renamed(mysql.workPageSchema)),
-  "mysql.kill": change(none, report),
+  "mysql.kill": change(mysql.shutdownParams, report),
   "mysql.hold": change(mysql.holdParams, report),
   "mysql.release": change(mysql.releaseParams, report),
   "mysql.prestop": admin(mysql.prestopParams, report),

@@ -179,6 +179,8 @@ const messageSchema = v.variant("kind", [
     epoch: count,
     unsettled: v.exactOptional(v.boolean()),
     reduced: v.exactOptional(v.literal(true)),
+    inPair: v.exactOptional(v.literal(true)),
+    origin: v.exactOptional(text),
     // Without a default, a leader would take an agent that is too old for a dead one, and resign.
     minAcknowledgements: v.optional(count, membersMax),
     heard: v.exactOptional(text),

@@ -228,6 +228,8 @@ export const nodeStatusSchema = v.object({
   lowestCount: count,
   /** The layout allows a lower wait count, whatever `min-acknowledgements` is. */
   reducible: v.boolean(),
+  /** The voters are two servers, whose wait count is the primary's `min-acknowledgements`. */
+  pair: v.exactOptional(v.literal(true)),
   /** The failure tolerance, and the reasons why it is not higher. */
   margin: v.object({ losses: count, sentence: text, reasons: toleranceReasons }),
   /** The predicted write downtime if the primary's host or (`crashMs`) its mysqld failed now. */
@@ -321,6 +323,8 @@ export const nodeStatusSchema = v.object({
     commitsBlocked: v.exactOptional(v.boolean()),
     /** MySQL is restarting, and the node will vote again once it is up. */
     restarting: v.boolean(),
+    /** An operator's stop has been requested, so other members must not rely on this server. */
+    stopping: v.exactOptional(v.boolean()),
     /** It was the primary, and its agent delays the start until a new leader allows a rewind. */
     awaitsLeader: v.exactOptional(v.boolean()),
     /** Its data directory is empty, so the agent does not start it. */

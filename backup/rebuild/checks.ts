@@ -269,9 +269,10 @@ async function gtidModeProblems(
 
 function blockedProblem(donor: string, cluster: ClusterState): string {
   const alone = continueAloneRemedy(cluster);
+  const restore = cluster.voters.length > 2 ? 'restore it with "xenon join --replace", or ' : "";
   const remedy = alone === null
     ? 'bring another replica back, or see "xenon why"'
-    : `restore it with "xenon join --replace", or ${alone}`;
+    : restore + alone;
   return `Commits on ${donor} are waiting for a replica, which blocks any copy of it: ${remedy}`;
 }
 

@@ -30,7 +30,9 @@ export function clusterProblems(
   );
   const matters = request.automatic ||
     ((local.follows || local.acknowledges) && voters.includes(host.self) && !request.force);
-  if (matters && others.length < quorum) {
+  // The primary of two voters needs no quorum, so only the acknowledgements of its replica matter.
+  const isSecond = voters.length === 2 && others.length === 1 && !request.automatic;
+  if (matters && others.length < quorum && !isSecond) {
     problems.push(
       `Only ${plural(others.length, "other voter is", "other voters are")} healthy, but ` +
         `an election needs ${quorum}: bring the other nodes back first, or use --force, ` +
@@ -59,12 +61,12 @@ export function clusterProblems(
 
 export const continueAloneCommand = "xenon config set raft.min-acknowledgements 0 --cluster";
 
-/** Null unless the setting would keep two servers with a witness writable. */
+/** Null unless the setting would keep one of two servers writable. */
 export function continueAloneRemedy(
   { members, voters, lowestCount }: Omit<ClusterState, "member">,
 ): string | null {
   const hasWitness = members.some(({ status }) => status?.role === "WITNESS");
-  return hasWitness && voters.length === 3 && lowestCount === 1
+  return voters.length === (hasWitness ? 3 : 2) && lowestCount === 1
     ? `let the primary continue alone with "${continueAloneCommand}"`
     : null;
 }
@@ -72,13 +74,13 @@ export function continueAloneRemedy(
 /** Whether too few other voters acknowledge commits. */
 export function commitsNeed(
   self: string,
-  { members, voters, quorum, lowestCount = Infinity }: Omit<ClusterState, "member">,
+  { members, voters, quorum, lowestCount = voters.length - quorum }: Omit<ClusterState, "member">,
 ): boolean {
   const receivers = members.filter(({ id, status }) =>
     id !== self && voters.includes(id) && status?.role === "FOLLOWER" && status.alive &&
     status.acknowledges
   );
-  return voters.includes(self) && receivers.length < Math.min(lowestCount, voters.length - quorum);
+  return voters.includes(self) && receivers.length < lowestCount;
 }
 
 /** Whether this voter can vote and, if this node acknowledges commits now, can take that over. */

@@ -8,7 +8,7 @@ import {
 } from "../../agent/transport/rpc/calls.ts";
 import { callError, callOrRefuse } from "../../procedures/calls.ts";
 import { gatherForChange, waitUntil } from "../../procedures/gather.ts";
-import { becomesAsynchronous } from "../../procedures/members.ts";
+import { leavesTooFewVoters } from "../../procedures/members.ts";
 import {
   type Condition,
   hasLostState,
@@ -117,7 +117,9 @@ export function membershipCommand(
       )
         .option("--wait", waitHelp[name], false);
       if (name === "add") addOptions(line);
-      if (name === "remove") line.option("--yes", "Do not ask before commits become asynchronous");
+      if (name === "remove") {
+        line.option("--yes", "Do not ask before leaving fewer than three voters");
+      }
       return shared;
     },
     run: (context, options, [nodes]) => runChange(context, name, { ...options, nodes }),
@@ -186,13 +188,15 @@ async function confirmRemoval(
 ): Promise<void> {
   if (!(await context.services.openSetup()).interactive) return;
   const { view, nodes: members } = await gatherForChange(cluster, changeDeadlineMs(context));
-  // The removal of a reinstalled member keeps the wait count.
-  const kept = statusesOf(members).filter(hasLostState).map(({ id }) => id);
-  if (view === null || !becomesAsynchronous(view, nodes.filter((id) => !kept.includes(id)))) return;
+  // The removal of a reinstalled member leaves a vacancy, except in a pair.
+  const kept = view?.pair ? [] : statusesOf(members).filter(hasLostState).map(({ id }) => id);
+  if (view === null || !leavesTooFewVoters(view, nodes.filter((id) => !kept.includes(id)))) return;
+  const cost = view.voters.filter((id) => !nodes.includes(id)).length > 1
+    ? "there is no automatic failover, and writes stop while either server is down, unless " +
+      "min-acknowledgements is 0"
+    : "commits no longer wait for a replica, so a failure of the primary can lose writes";
   await requireConfirmation(context, {
-    question:
-      `Without ${nodes.join(", ")}, commits no longer wait for a replica, so a failure of ` +
-      "the primary can lose writes. Remove anyway?",
+    question: `Without ${nodes.join(", ")}, ${cost}. Remove anyway?`,
     withoutTerminal: "continue",
     next: "replace a dead host without that risk with xenon invite and xenon join --replace",
   });

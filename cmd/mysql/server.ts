@@ -3,19 +3,14 @@ import { callPeer, isUnreachable } from "../../agent/transport/rpc/calls.ts";
 import type { Input, Result } from "../../agent/schemas/methods.ts";
 import { restartKinds } from "../../agent/schemas/restart.ts";
 import { callError, callOrRefuse } from "../../procedures/calls.ts";
-import { gatherCluster } from "../../agent/diagnosis/cluster/gather.ts";
-import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
-import { isLastAcknowledger } from "../../agent/diagnosis/cluster/prediction.ts";
 import { type CommandLine, integerBetween, parseReason, spanUpTo } from "../arguments.ts";
-import { openCluster, readDeadlineMs } from "../calls/connect.ts";
+import { openCluster } from "../calls/connect.ts";
 import { printReport, requestChange, setSwitch } from "../calls/request.ts";
 import { command } from "../command.ts";
-import { requireConfirmation } from "../confirm.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import { submitJob } from "../jobs.ts";
 import { findConfig } from "../lookup.ts";
-import type { Cluster, CommandContext } from "../ports.ts";
-import { continueAloneHint } from "../../agent/operations/wait_count.ts";
+import type { CommandContext } from "../ports.ts";
 
 const pingMs = 3_000;
 /** A host is busy while its MySQL starts. */
@@ -39,8 +34,9 @@ export const serverCommands = [
     name: "kill",
     description: "Kill mysqld with SIGKILL; the agent restarts it",
     examples: ["xenon mysql kill"],
-    run: (context) =>
-      requestChange(context, { method: "mysql.kill", params: {}, action: "kill mysqld", next }),
+    options: (line) => line.option("--force", "Kill a replica even if that stops all writes"),
+    run: (context, params) =>
+      requestChange(context, { method: "mysql.kill", params, action: "kill mysqld", next }),
   }),
   command({
     name: "startmonitor",
@@ -150,7 +146,6 @@ export async function startOrStopServer(
 ): Promise<Outcome> {
   const { env } = context;
   const cluster = await openCluster(context);
-  if (verb === "shutdown") await warnOfLastReplica(cluster, params, context);
   const endsAt = env.now() + (context.timeoutMs ?? Infinity);
   const ask = (method: `mysql.${typeof verb | "work"}`) =>
     callOrRefuse(cluster, {
@@ -182,29 +177,6 @@ export async function startOrStopServer(
     }
     await env.sleep(pollMs);
   }
-}
-
-/** Asks only at a terminal, and never prevents a stop because the other members do not respond. */
-async function warnOfLastReplica(
-  cluster: Cluster,
-  { force }: Input<"mysql.shutdown">,
-  context: CommandContext,
-): Promise<void> {
-  const gathered = await gatherCluster(cluster, readDeadlineMs(context));
-  if (gathered.view === null || gathered.view.role !== "LEADER") return;
-  if (!isLastAcknowledger(gathered, cluster.local)) return;
-  const primary = memberNamesOf(gathered).of(gathered.view.id);
-  context.env.report(
-    `Warning: ${primary} needs this replica's acknowledgements, so all writes stop with this server` +
-      continueAloneHint(gathered),
-  );
-  if (force) return;
-  await requireConfirmation(context, {
-    question: "Stop it anyway?",
-    withoutTerminal: "continue",
-    declined: "mysqld keeps running",
-    next: "bring another replica back first; xenon why shows how",
-  });
 }
 
 /** Below the 90 s that systemd allows a stop command by default. */

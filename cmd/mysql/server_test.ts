@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
 import { type CallResult, errorResult, type RpcRequest } from "../../agent/transport/rpc/calls.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
-import { createFakeCluster } from "../../tests/fakes/cluster.ts";
 import { contextOf, runLine } from "../../tests/fakes/commands.ts";
-import { degradedClusters } from "../../tests/fakes/degraded.ts";
 import { exitCodes } from "../exit.ts";
-import type { Cluster, Setup } from "../ports.ts";
+import type { Cluster } from "../ports.ts";
 import { startOrStopServer } from "./server.ts";
 
 const local = "192.168.0.109:8801";
@@ -111,28 +109,4 @@ Deno.test("kill and sysvar print what the agent did, or why not", async () => {
     (await runLine("mysql sysvar read_only=0", contextOf(refusing.cluster))).stderr,
     /Cannot set global variables: the agent alone decides read_only/,
   );
-});
-
-Deno.test("stopping the last replica that acknowledges warns, and asks at a terminal", async () => {
-  /** Without an answer, there is no terminal. */
-  async function stop(state: keyof typeof degradedClusters, options: string, answer?: string) {
-    const cluster = createFakeCluster(degradedClusters[state]);
-    const reported: string[] = [];
-    const { env, services } = contextOf(cluster, { report: (line) => reported.push(line) });
-    const setup = { interactive: answer !== undefined, ask: () => Promise.resolve(answer) };
-    const openSetup = () => Promise.resolve(setup as unknown as Setup);
-    await cluster.finish(
-      runLine(`mysql stop${options}`, { env, services: { ...services, openSetup } }),
-    );
-    return {
-      warns: /^Warning: db3 needs this replica.*all writes stop/.test(reported.join()),
-      stops: cluster.calls.some(({ method }) => method === "mysql.shutdown"),
-    };
-  }
-  assert.deepEqual(await stop("a lost host", "", "no"), { warns: true, stops: false });
-  assert.deepEqual(await stop("a lost host", "", "yes"), { warns: true, stops: true });
-  assert.deepEqual(await stop("a lost host", " --force", "no"), { warns: true, stops: true });
-  assert.deepEqual(await stop("a lost host", ""), { warns: true, stops: true });
-  assert.deepEqual(await stop("healthy", "", "no"), { warns: false, stops: true });
-  assert.deepEqual(await stop("no quorum", "", "no"), { warns: false, stops: true });
 });

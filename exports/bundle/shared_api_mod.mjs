@@ -2916,6 +2916,7 @@ var membershipSchema = v5.object({
   unsettled: v5.exactOptional(v5.boolean()),
   newVoter: v5.exactOptional(id),
   vacancy: v5.exactOptional(v5.literal(true)),
+  pairWaits: v5.exactOptional(v5.literal(true)),
   override: v5.exactOptional(overrideSchema),
   adoptedPrimary: v5.exactOptional(id),
   ownAccounts: v5.exactOptional(v5.literal(true)),
@@ -4276,6 +4277,8 @@ var nodeStatusSchema = v16.object({
   lowestCount: count5,
   /** The layout allows a lower wait count, whatever `min-acknowledgements` is. */
   reducible: v16.boolean(),
+  /** The voters are two servers, whose wait count is the primary's `min-acknowledgements`. */
+  pair: v16.exactOptional(v16.literal(true)),
   /** The failure tolerance, and the reasons why it is not higher. */
   margin: v16.object({
     losses: count5,
@@ -4391,6 +4394,8 @@ var nodeStatusSchema = v16.object({
     commitsBlocked: v16.exactOptional(v16.boolean()),
     /** MySQL is restarting, and the node will vote again once it is up. */
     restarting: v16.boolean(),
+    /** An operator's stop has been requested, so other members must not rely on this server. */
+    stopping: v16.exactOptional(v16.boolean()),
     /** It was the primary, and its agent delays the start until a new leader allows a rewind. */
     awaitsLeader: v16.exactOptional(v16.boolean()),
     /** Its data directory is empty, so the agent does not start it. */
@@ -4960,7 +4965,8 @@ var refusal = v24.nullable(v24.object({
   })), v24.readonly())
 }));
 var disableParams = v24.object({
-  forMs: v24.optional(v24.nullable(v24.pipe(v24.number(), v24.finite(), v24.minValue(1))), null)
+  forMs: v24.optional(v24.nullable(v24.pipe(v24.number(), v24.finite(), v24.minValue(1))), null),
+  force: v24.optional(v24.boolean(), false)
 });
 var pauseParams = v24.object({
   number: v24.pipe(v24.number(), v24.safeInteger(), v24.minValue(1)),
@@ -6761,7 +6767,7 @@ var methods = {
   })),
   "mysql.start": change(none, renamed(workPageSchema)),
   "mysql.shutdown": change(shutdownParams, renamed(workPageSchema)),
-  "mysql.kill": change(none, report),
+  "mysql.kill": change(shutdownParams, report),
   "mysql.hold": change(holdParams, report),
   "mysql.release": change(releaseParams, report),
   "mysql.prestop": admin(prestopParams, report),

@@ -8,12 +8,7 @@
 
 import { mayBeLocked } from "../client/client_error.ts";
 import { type AccountPlan, type AccountRequest, planAccount, shownAccount } from "./users.ts";
-import {
-  type Acknowledger,
-  acknowledgersOf,
-  acknowledgersQuery,
-  missingAcknowledgers,
-} from "../replication/acknowledgers.ts";
+import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 import type { Connection } from "../client/client.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import type { Statement } from "../plans/plan.ts";
@@ -151,12 +146,6 @@ export class Administration {
   async changeReplication(plan: (facts: ServerFacts) => readonly Statement[]): Promise<void> {
     const statements = plan(await this.#parts.facts());
     await this.namingLocks(this.#parts.queued("change replication", statements));
-  }
-
-  /** The sessions that currently acknowledge commits, whether or not they are members. */
-  async acknowledgers(): Promise<readonly Acknowledger[]> {
-    const query = await this.#dumpQueries();
-    return acknowledgersOf(await query(acknowledgersQuery), this.#parts.replicationUser);
   }
 
   /** See `Sessions.makeRoom`. */

@@ -120,6 +120,17 @@ export interface SemiSyncSourceFacts {
    * is turned off, and with each commit that does not wait. Absent if the plugin is not installed.
    */
   readonly counters?: { readonly requests: number; readonly bypasses: number };
+  /** Only on a leader's server, and only if there are any. */
+  readonly outsiders?: OutsiderFacts;
+}
+
+/** The semi-sync sessions that are not a voter's own. */
+export interface OutsiderFacts {
+  /** By how much they raise the wait count. */
+  readonly surplus: number;
+  readonly sessions: number;
+  /** Those that have been connected for some seconds. */
+  readonly lasting: readonly Readonly<Record<"user" | "host" | "serverUuid", string>>[];
 }
 
 /**

@@ -10,6 +10,7 @@ import type { Sessions } from "../client/sessions.ts";
 import type { DatabaseSettings, LeaderScope } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { isReadOnlyForClients, pollServer } from "../facts/read_facts.ts";
+import { OutsiderCount } from "./outsiders.ts";
 import { ReplicaReadOnly } from "./replica_read_only.ts";
 import { SchedulerPause } from "./scheduler_pause.ts";
 import { ShutdownGuard } from "./shutdown_guard.ts";
@@ -27,6 +28,7 @@ export class Executor {
   readonly replicaReadOnly: ReplicaReadOnly;
   readonly log: BinaryLogEnd;
   readonly guard: ShutdownGuard;
+  readonly outsiders: OutsiderCount;
   readonly settings: DatabaseSettings;
   readonly sessions: Sessions;
   /** The queue's change counter at the time each set of facts was read. */
@@ -40,6 +42,7 @@ export class Executor {
     this.replicaReadOnly = new ReplicaReadOnly(sessions, this.request);
     this.log = new BinaryLogEnd(sessions);
     this.guard = new ShutdownGuard(settings, sessions);
+    this.outsiders = new OutsiderCount(settings, sessions);
   }
 
   /** The most recent result of `readFacts`. */
@@ -97,7 +100,7 @@ export class Executor {
     const from = { connection, log: this.log, sessions: this.sessions };
     const pollMs = deadlineMs ?? this.settings.statementMs;
     const poll = () => this.guard.excludeFrom(pollServer(from, pollMs), connection, pollMs);
-    const read = await this.replicaReadOnly.read(poll);
+    const read = await this.outsiders.observe(() => this.replicaReadOnly.read(poll));
     const current = name !== "work" && this.queue.workedSince(readAt)
       ? isReadOnlyForClients(read)
       : read;

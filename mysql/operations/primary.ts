@@ -184,6 +184,9 @@ export async function changeWaitCount(
   if (plan.kind === "refuse") {
     throw new Error(`Cannot set the semi-sync wait count: ${plan.reason}`);
   }
+  const statements = plan.kind === "run" ? plan.statements : [];
+  // Without another replica, nothing would acknowledge the revocation.
+  if (k === 0) await runner.run(statements);
   if (revoked !== null) {
     const run = (statements: readonly Statement[]) => runner.run(statements);
     const hasOtherPassword = () => accounts.sharedHasOtherPassword();
@@ -193,7 +196,7 @@ export async function changeWaitCount(
       run: () => revokeReplica(parts, revoked),
     });
   }
-  if (plan.kind === "run") await runner.run(plan.statements);
+  if (k > 0) await runner.run(statements);
   const purpose = purposeUuid(facts.serverUuid);
   const number = await unusedNumber(executor, purpose);
   await runner.run(emptyTransaction(purpose, number, "verify that commits are acknowledged"));
@@ -222,7 +225,9 @@ export async function lowerWaitCount(
   const { sessions, log, settings: { statementMs } } = executor;
   const connection = sessions.openNow("release") ?? sessions.anyOpen() ??
     await sessions.get("release");
-  const facts = await pollServer({ connection, log }, statementMs);
+  const facts = await executor.outsiders.observe(() =>
+    pollServer({ connection, log }, statementMs)
+  );
   await using runner = executor.runner(scope);
   for (const { sql, what } of lowerCount(facts, k)) {
     const send = () => connection.query(sql, { deadlineMs: deadlinesMs.thread });

@@ -58,6 +58,8 @@ export interface PromotionParts {
   readonly onWritable?: (() => void) | undefined;
   readonly lastFacts: ServerFacts | null;
   readonly poll: () => Promise<ServerFacts>;
+  /** Replaces the first call of `poll`. */
+  readonly firstPoll?: () => Promise<ServerFacts>;
   readonly progress: (message: string) => void;
   readonly statementMs: number;
 }
@@ -76,7 +78,10 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
   let awaitsReadOnly = parts.replicaReadOnly.waiting !== null;
   // The voters are already connecting, so this cannot wait for a poll.
   if (parts.lastFacts !== null) await rotate(parts, parts.lastFacts);
-  const [first, present] = await Promise.all([parts.poll(), withPresentAccounts(parts)]);
+  const [first, present] = await Promise.all([
+    (parts.firstPoll ?? parts.poll)(),
+    withPresentAccounts(parts),
+  ]);
   let facts = first;
   let goal = await withPendingXa(parts, { facts, goal: withGivenPasswords(parts, facts, present) });
   let drained = false;

@@ -237,9 +237,10 @@ function semiSyncUnverified(facts: ServerFacts, k: number): readonly string[] {
   }
   const reasons: string[] = [];
   if (!current.enabled || !current.status) reasons.push("source semi-sync is OFF and must be ON");
-  if (current.waitForCount !== k) {
+  const count = k + (current.outsiders?.surplus ?? 0);
+  if (current.waitForCount !== count) {
     reasons.push(
-      `the semi-sync wait count is ${current.waitForCount} and must be ${k}`,
+      `the semi-sync wait count is ${current.waitForCount} and must be ${count}`,
     );
   }
   if (!current.waitNoReplica || current.timeoutMs !== semiSyncTimeoutMs) {

@@ -56,9 +56,10 @@ export function semiSync(facts: ServerFacts, k: number): readonly Statement[] {
       set(names.waitPoint, "'AFTER_SYNC'", "set the semi-sync wait point to AFTER_SYNC"),
     );
   }
-  if (!current.installed || current.waitForCount !== k) {
+  const count = k + (current.outsiders?.surplus ?? 0);
+  if (!current.installed || current.waitForCount !== count) {
     statements.push(
-      set(names.waitCount, k, `require ${plural(k, "acknowledgement")} per commit`),
+      set(names.waitCount, count, `require ${plural(count, "acknowledgement")} per commit`),
     );
   }
   if (!current.enabled) {

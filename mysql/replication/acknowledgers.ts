@@ -3,7 +3,7 @@
  * waits for its acknowledgement the server blocks all logins, including that of the replica it
  * waits for. Such a change is therefore started only if enough replicas are connected.
  */
-import type { SemiSyncSourceFacts } from "../facts/facts.ts";
+import type { OutsiderFacts, SemiSyncSourceFacts, ServerFacts } from "../facts/facts.ts";
 import { plural } from "../../lib/text.ts";
 import { isReplicationAccount } from "../accounts/replication_account.ts";
 import { integer, rowsOf, text } from "../sql/rows.ts";
@@ -23,6 +23,16 @@ export function missingAcknowledgers(
     `bring ${missing === 1 ? "a replica" : `${missing} replicas`} back first`;
 }
 
+/** The server's wait count and its semi-sync sessions, without what outsiders add to them. */
+export function countsOfVoters(
+  { waitForCount, clients, outsiders }: SemiSyncSourceFacts,
+): Pick<SemiSyncSourceFacts, "waitForCount" | "clients"> {
+  return {
+    waitForCount: Math.max(0, waitForCount - (outsiders?.surplus ?? 0)),
+    clients: Math.max(0, clients - (outsiders?.sessions ?? 0)),
+  };
+}
+
 /** A session whose acknowledgements count. */
 export interface Acknowledger {
   /** The session ID. */
@@ -33,6 +43,27 @@ export interface Acknowledger {
   readonly serverUuid: string;
   /** It uses one of the cluster's replication accounts. */
   readonly ofCluster: boolean;
+  /** It has not been sent the whole binary log. */
+  readonly isBehind: boolean;
+}
+
+/** Decides which sessions are not a voter's own. That needs the member list and the voters' replies. */
+export interface OutsiderRules {
+  /** Null unless the server is the leader's. `k` is the count that was last requested. */
+  poll(
+    facts: ServerFacts,
+    at: { readonly begunAt: number; readonly k: number | null },
+  ): OutsiderStep | null;
+  read(sessions: readonly Acknowledger[]): void;
+  readonly current: OutsiderFacts;
+}
+
+export interface OutsiderStep {
+  readonly k: number;
+  /** The sessions to end. */
+  readonly ended: readonly Pick<Acknowledger, "id" | "user" | "host">[];
+  readonly readsSessions: boolean;
+  readonly onRead: () => void;
 }
 
 /** Replicas request semi-sync with the value 1, and the shutdown guard with this one. */
@@ -49,6 +80,7 @@ const announced = (names: readonly string[]) =>
  */
 export const acknowledgersQuery = "SELECT thread.PROCESSLIST_ID AS id, " +
   "thread.PROCESSLIST_USER AS user, thread.PROCESSLIST_HOST AS host, " +
+  "MAX(thread.PROCESSLIST_STATE) AS state, " +
   `${announced(["replica_uuid", "slave_uuid"])} AS uuid, ` +
   `${announced(["rpl_semi_sync_replica", "rpl_semi_sync_slave"])} AS semi ` +
   "FROM performance_schema.threads AS thread STRAIGHT_JOIN " +
@@ -68,6 +100,7 @@ export function acknowledgersOf(rows: unknown, replicationUser: string): readonl
       host: text(row, "host", ""),
       serverUuid: text(row, "uuid", "").toLowerCase(),
       ofCluster: isReplicationAccount(replicationUser, user),
+      isBehind: !/^$|has sent all binlog/.test(text(row, "state", "")),
     };
   });
 }

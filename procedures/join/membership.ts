@@ -11,7 +11,7 @@ import {
 } from "../../agent/operations/wait_count.ts";
 import { callOrRefuse } from "../calls.ts";
 import { gather, waitUntil } from "../gather.ts";
-import { becomesAsynchronous, withoutReinstalled } from "../members.ts";
+import { leavesTooFewVoters, withoutReinstalled } from "../members.ts";
 import { isEmptyServer, readServers } from "./data.ts";
 import type { Joining, MemberChange } from "./ports.ts";
 
@@ -66,7 +66,7 @@ export async function enterCluster(joining: Joining, members: Gathered): Promise
     joining.steps.changeMembers(view.id, verb, [node]);
   // With three voters, the dead one stays until its successor has been accepted. During a shortage of
   // servers, only a vacancy lets the successor vote.
-  const addsFirst = dead !== undefined && becomesAsynchronous(view, [dead]) && !view.reduced &&
+  const addsFirst = dead !== undefined && leavesTooFewVoters(view, [dead]) && !view.reduced &&
     !lacksServers(members);
   if (addsFirst) await change("add", local);
   // The leader itself removes a witness that a new one replaces.

@@ -55,7 +55,8 @@ export function decideReplacement(members: Gathered, { local, request, state }: 
     return { kind: "agent_running", dead };
   }
   if (hasVacancy(view) && view.voters.includes(dead)) return { kind: "vacancy_open", dead };
-  if (!lacksServers(present)) return { kind: "possible", dead };
+  const needed = view.pair ? view.lowestCount : fullCount(view);
+  if (!lacksServers(present, needed)) return { kind: "possible", dead };
   // A host that already votes cannot replace another voter during a shortage. The dead member would
   // be removed, and no server would take its place.
   if (view.voters.includes(local) && dead !== local) return { kind: "already_voter", dead };
@@ -137,6 +138,16 @@ export async function planReplacement(joining: Joining, members: Gathered): Prom
   // `idle` also lists learners, such as the host of a replacement that has failed.
   const idle = view.idle.includes(dead) && !view.learners?.includes(dead);
   await progress.update({ replace: dead, idle });
+  if (kind === "too_few_servers" && view.pair && view.role === "LEADER") {
+    // The removal of a host whose agent runs would be refused.
+    const alone = dead === local
+      ? "xenon config set raft.min-acknowledgements 0 (and 1 afterwards)"
+      : `xenon cluster remove ${dead}`;
+    throw new Refusal(`Cannot replace ${dead}: commits wait for it, which blocks the copy`, {
+      next:
+        `to let the primary continue alone meanwhile, run ${alone} there, and repeat xenon join`,
+    });
+  }
   if (kind === "too_few_servers") {
     throw new Refusal(`Cannot replace ${dead}: too few of the other servers respond`, {
       details: failuresIn(nodes),

@@ -12,7 +12,7 @@ import {
   type NodeId,
   type Position,
 } from "../model/types.ts";
-import { acknowledges, hasAnswered } from "../roles/peer_status.ts";
+import { acknowledges, hasAnswered, pairMustWait } from "../roles/peer_status.ts";
 import { isNeverWritable } from "../election/priority.ts";
 import { ackers, otherVoters, quorum } from "../model/quorum.ts";
 import type { ServerView } from "../model/server_view.ts";
@@ -66,7 +66,8 @@ function othersSuffice(config: Config, state: Leader, at: Millis): boolean {
     if (!mayCount(reply)) return false;
     return connecting || (acknowledges(config, state, id) && (reply.caughtUp || !replaces));
   };
-  return others.filter(counts).length >= quorum(membership).k;
+  const needed = Math.max(quorum(membership).k, Number(pairMustWait(config, state)));
+  return others.filter(counts).length >= needed;
 }
 
 /** The wait protects no relay log once every held member acknowledges, and would only stop writes. */

@@ -47,6 +47,8 @@ import {
   voters,
   waitCount,
   wasEvicted,
+  withoutWaiting,
+  withPairWaiting,
   withVersion,
   witnessOf,
 } from "../model/quorum.ts";
@@ -65,18 +67,19 @@ export function changeMember(
   wanted: { readonly change: MemberChange; readonly request: number; readonly at: Millis },
 ): Step {
   const { change, request, at } = wanted;
-  const membership = state.durable.membership;
+  const basis = beforeChange(state, change);
+  const membership = basis.durable.membership;
   const busy = pendingOperation(state, change);
   if (busy !== null) {
     return [state, [{ kind: "answer", request, refused: busy, temporary: true }]];
   }
   // An interrupted replacement repeats its removal.
   const isDone = change.kind === "remove" && change.replaced && !memberOf(membership, change.id);
-  const refused = isDone ? null : changeRefusal(config, state, change);
+  const refused = isDone ? null : changeRefusal(config, basis, change);
   if (isDone || refused !== null || membership === null) {
     return [state, [{ kind: "answer", request, refused }]];
   }
-  const short = tooFewAckers(config, state, wanted);
+  const short = tooFewAckers(config, basis, wanted);
   if (short !== null) {
     const answer = { kind: "answer", request, refused: short, temporary: true } as const;
     const [next, effects] = mayLowerFor(config, state, change)
@@ -93,7 +96,15 @@ export function changeMember(
     return [state, [{ kind: "answer", request, refused: unreachable, temporary: true }]];
   }
   const replaced = change.kind === "remove" && change.replaced === true;
-  return storeList(config, state, { members, replaced, target: change.id, request, at });
+  return storeList(config, basis, { members, replaced, target: change.id, request, at });
+}
+
+/** A single voter cannot wait for a replica, so the removal of the second one ends that first. */
+function beforeChange(state: Leader, change: MemberChange): Leader {
+  const { durable, durable: { membership } } = state;
+  const endsPair = change.kind === "remove" && memberOf(membership, change.id)?.kind === "voter";
+  if (!endsPair || !membership?.pairWaits || membership.unsettled) return state;
+  return { ...state, durable: { ...durable, membership: withoutWaiting(membership) } };
 }
 
 /** Whether a replacement can proceed as soon as a shortage has lowered the count. */
@@ -156,13 +167,14 @@ export function storeList(
   const { override, access } = wanted;
   const epoch = current.epoch + 1;
   const { reduced } = current;
-  const list = withVacancy(current, {
+  const changed = withVacancy(current, {
     ...withVersion(current, term, epoch),
     ...reduced && { reduced: { ...reduced, servers: serversOf({ ...current, members }) } },
     ...override && { override },
     ...access && { access: { ...access, version: `${term}.${epoch}` } },
     members,
   }, wanted.replaced);
+  const list = withPairWaiting(changed, config.minAcknowledgements > 0 && quorum(current).k > 0);
   // If the voters are unchanged, every quorum of one list intersects every quorum of the other.
   const membership = sameVoters(current, list)
     ? list
@@ -547,7 +559,7 @@ export function tooFewToStore(
   const { before, after, at } = wanted;
   const stays = voters(after).map(({ id }) => id);
   for (const list of [before, after]) {
-    const { n, k } = quorum(list);
+    const { n, k } = list.pairWaits ? quorumOf(2) : quorum(list);
     // A node that the new list removes is not counted.
     const others = otherVoters(list, config.id).filter((id) => stays.includes(id));
     const unreachable = others.filter((id) => !hasAnswered(config, state, { id, at }));

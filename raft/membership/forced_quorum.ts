@@ -40,6 +40,7 @@ import {
   replicaOf,
   voters,
   wasEvicted,
+  withPairWaiting,
   withVersion,
 } from "../model/quorum.ts";
 import { defeatOf } from "../election/election.ts";
@@ -344,7 +345,9 @@ export function listWithout(
     shut,
     ...byChoice && { asynchronousByChoice: byChoice },
   };
-  return { ...withVersion(before, term, epoch), members, unsettled: true, override };
+  const list = { ...withVersion(before, term, epoch), members, unsettled: true, override };
+  // A leader with a minimum of 0 drops the mark after its election.
+  return withPairWaiting(list, quorum(membership).k > 0);
 }
 
 /**

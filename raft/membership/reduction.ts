@@ -52,7 +52,9 @@ function nextStep(config: Config, state: Leader, membership: Membership, at: Mil
   if (k === null || !isShort(config, state, at)) {
     // The term marker had k acknowledgements, and so had every commit since.
     const isObsolete = reduced && hasMarker(state);
-    return isObsolete ? store(config, state, { ...membership, reduced: null }, at) : [state, []];
+    return isObsolete
+      ? storeVersion(config, state, { ...membership, reduced: null }, at)
+      : [state, []];
   }
   if (reduced?.term === state.durable.term) {
     return isConfirmed(config, state, membership) ? lower(config, state, reduced, at) : [state, []];
@@ -66,7 +68,7 @@ function nextStep(config: Config, state: Leader, membership: Membership, at: Mil
     since: reduced?.since ?? Math.round(at + state.wallClockOffset),
   };
   // A membership change repeats its step after the record is dropped.
-  return store(config, { ...state, change: null }, { ...membership, reduced: record }, at);
+  return storeVersion(config, { ...state, change: null }, { ...membership, reduced: record }, at);
 }
 
 /** The version of a voter's list does not prove that it has the record; see `lacksReduction`. */
@@ -122,12 +124,18 @@ export function onReductionStep(config: Config, state: Leader, event: OperationD
   }
   const { loweredTerm: _, asynchronousTerm: __, ...durable } = state.durable;
   const raised = { ...idle, durable, server: { ...state.server, waitsFor: k + 1 } };
-  const [next, effects] = store(config, raised, { ...membership, reduced: null }, event.at);
+  const [next, effects] = storeVersion(config, raised, { ...membership, reduced: null }, event.at);
   const message = `commits wait for ${counted(k + 1, "acknowledgement")} again`;
   return [next, [...effects, { kind: "log", message }]];
 }
 
-function store(config: Config, state: Leader, list: Membership, at: Millis): Step {
+/** Stores and sends a list with the same members. */
+export function storeVersion(
+  config: Config,
+  state: Leader,
+  list: Membership,
+  at: Millis,
+): readonly [Leader, Step[1]] {
   const membership = withVersion(list, state.durable.term, list.epoch + 1);
   const next: Leader = { ...state, durable: { ...state.durable, membership } };
   return [next, [persisting(next.durable), ...heartbeats(config, next, at)]];

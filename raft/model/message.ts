@@ -93,8 +93,12 @@ export interface HeartbeatReply {
   readonly unsettled?: boolean;
   /** The stored list has a `Reduction`. */
   readonly reduced?: true;
+  /** The stored list is that of a pair, in which this member acknowledges. 0.9.0 omits it. */
+  readonly inPair?: true;
   /** See `Config`. */
   readonly minAcknowledgements: number;
+  /** The server_uuid, by which the leader recognizes this member's session. Omitted if unknown. */
+  readonly origin?: string;
   /**
    * The member's heard record, if that has commits of the leader that the heartbeat lacked; see
    * evidence.ts.

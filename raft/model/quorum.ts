@@ -25,7 +25,25 @@ export function counted(count: number, singular: string, many = `${singular}s`):
 /** Sizes for a member list; a leaving member still votes. */
 export function quorum(membership: Membership): Quorum {
   const sizes = quorumOf(voters(membership).length);
-  return isVacant(membership) ? { ...sizes, k: sizes.k + 1 } : sizes;
+  return isVacant(membership) || membership.pairWaits ? { ...sizes, k: sizes.k + 1 } : sizes;
+}
+
+/** Whether the voters are two servers, and neither a witness nor a replacement belongs to them. */
+export function isPair(membership: Membership | null): boolean {
+  if (membership === null || membership.vacancy || membership.reduced) return false;
+  const all = voters(membership);
+  return all.length === 2 && all.every(({ kind }) => kind === "voter");
+}
+
+/** Sets `pairWaits` in a changed list, which has it only if its voters are a pair. */
+export function withPairWaiting({ pairWaits: _, ...list }: Membership, waits: boolean): Membership {
+  return waits && isPair(list) ? { ...list, pairWaits: true } : list;
+}
+
+/** The list of a pair whose operator has chosen asynchronous commits. */
+export function withoutWaiting({ pairWaits: _, ...list }: Membership): Membership {
+  const { override } = list;
+  return override ? { ...list, override: { ...override, asynchronousByChoice: true } } : list;
 }
 
 /** Whether a voter has left, and its replacement has no vote yet. */
@@ -66,12 +84,13 @@ export function waitCount(durable: Durable): number {
 
 /**
  * Whether a fence releases waiting commits, instead of killing the server so that they can be
- * rewound. A rewind needs another primary, and two cases make that unlikely. If this node has
- * lowered its count to 0, every election needs its vote. If it suspends writes, it has no replica
- * that could take over.
+ * rewound. A rewind needs another primary, and two cases make that unlikely. In a pair, or if this
+ * node has lowered its count to 0, every election needs its vote. If it suspends writes, it has no
+ * replica that could take over.
  */
 export function releasesCommits(durable: Durable): boolean {
-  return isLowered(durable) && waitCount(durable) === 0 || isSuspended(durable);
+  return isLowered(durable) && waitCount(durable) === 0 || isSuspended(durable) ||
+    durable.membership?.pairWaits === true;
 }
 
 /** Whether writes are suspended until a replica is restored; see `suspension.ts`. */
@@ -91,6 +110,14 @@ export function reducedCount({ membership }: Durable, minimum: number): number |
     override !== undefined && override.shut < override.former.length;
   const hasOneWitness = serversOf(membership).length === n - 1;
   return !isChanging && hasOneWitness && (n % 2 === 1 || vacancy) && k > minimum ? k - 1 : null;
+}
+
+/** The lowest wait count that a leader with this minimum would use. */
+export function lowestCount(durable: Durable, minimum: number): number {
+  const { membership } = durable;
+  if (membership === null) return 0;
+  const { k } = quorum(membership);
+  return isPair(membership) ? Math.min(k, minimum) : reducedCount(durable, minimum) ?? k;
 }
 
 /**

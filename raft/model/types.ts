@@ -94,6 +94,8 @@ export interface Membership {
    * a new voter takes its place.
    */
   readonly vacancy?: true;
+  /** The voters are two servers, and commits wait for the replica; see `pair.ts`. */
+  readonly pairWaits?: true;
   /** The last forced failover. Every later list keeps it. */
   readonly override?: Override;
   /** The node whose running primary was adopted, see `adoption.ts`. Every later list keeps it. */
@@ -218,7 +220,7 @@ export interface Config {
   readonly transferMs: Millis;
   /** A switchover is refused if the target needs longer than this to apply its backlog. */
   readonly lagMsMax: Millis;
-  /** The lowest wait count with which this node continues as the primary; see reduction.ts. */
+  /** The lowest wait count with which this node continues as the primary; see reduction.ts and pair.ts. */
   readonly minAcknowledgements: number;
   readonly witness: boolean;
   /** From 0 to 100; see priority.ts. */

@@ -13,7 +13,7 @@ import {
   type Source,
 } from "../model/types.ts";
 import { isSpare } from "../data/held.ts";
-import { ackers, memberOf, quorum, quorumOf, replicaOf } from "../model/quorum.ts";
+import { ackers, isPair, memberOf, quorum, quorumOf, replicaOf } from "../model/quorum.ts";
 import type { Cause, Reason } from "../model/reason.ts";
 import { reportedRefusal } from "../model/reason_messages.ts";
 import { electionTimer } from "../model/timing.ts";
@@ -143,13 +143,13 @@ export function pointAt<S extends State>(
 
 /**
  * Whether the primary waits, or soon will wait, for acknowledgements. With k = 0 semi-sync is off.
- * If a learner is about to raise k, replicas must already acknowledge, or the verifying commit
- * would wait forever.
+ * If a learner or the leader of a pair is about to raise k, replicas must already acknowledge, or the
+ * verifying commit would wait forever.
  */
 function willWait(membership: Membership): boolean {
   const { n, k } = quorum(membership);
   const grows = membership.members.some((member) => member.kind === "learner");
-  return k > 0 || (grows && quorumOf(n + 1).k > 0);
+  return k > 0 || isPair(membership) || (grows && quorumOf(n + 1).k > 0);
 }
 
 /** Stops replication from any source. */

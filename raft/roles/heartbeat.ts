@@ -38,7 +38,7 @@ import { lostOwn, markInvalid } from "../data/lost.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
 import { pauseField } from "../maintenance/pause.ts";
 import { applyingMsOf, policyField } from "../election/priority.ts";
-import { isNewer, isSame, lacksReduction, memberOf, wasEvicted } from "../model/quorum.ts";
+import { isNewer, isPair, isSame, lacksReduction, memberOf, wasEvicted } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { reportedIneligibility, reportedRefusal } from "../model/reason_messages.ts";
 import { checkedBy } from "../data/diverged.ts";
@@ -321,7 +321,9 @@ export function heartbeatReply(
       epoch: durable.membership?.epoch ?? 0,
       ...durable.membership?.unsettled ? { unsettled: true } : {},
       ...durable.membership?.reduced && { reduced: true },
+      ...isPair(durable.membership) && { inPair: true },
       minAcknowledgements: config.minAcknowledgements,
+      ...server.origin !== "" && { origin: server.origin },
       ...evidenceForLeader(config, durable, heard.heartbeat),
       ...resignedField(state, heard),
       ...reportedRefusal(heard.refused),

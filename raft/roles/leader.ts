@@ -31,7 +31,7 @@ import {
 import { interim, suspectInterim, transferFromInterim } from "../switchover/interim.ts";
 import { invariant } from "../model/invariant.ts";
 import { sincePause } from "../maintenance/pause.ts";
-import { isNewer, memberOf, quorum, storedBy, withVersion } from "../model/quorum.ts";
+import { isNewer, isPair, memberOf, quorum, storedBy, withVersion } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { withoutBound, withUnsafeSettings } from "../data/uncertain.ts";
 import { checkedBy } from "../data/diverged.ts";
@@ -46,6 +46,7 @@ import { heartbeats } from "./leader_heartbeat.ts";
 import { fenceServer, resign, staysLeaderInPause } from "./resignation.ts";
 import type { ServerView } from "../model/server_view.ts";
 import { onReductionStep, reductionProgress } from "../membership/reduction.ts";
+import { onPairStep, pairProgress } from "../membership/pair.ts";
 import { endSuspension } from "../membership/suspension.ts";
 
 /** Starts the promotion and announces the election result. */
@@ -141,8 +142,8 @@ export function leaderTick(config: Config, state: Leader, at: Millis): Step {
   if (after.role !== "leader") return [after, effects];
   const sends = [...heartbeats(config, after, at), ...effects];
   // With no other member, no heartbeat reply can advance a membership change.
-  if (after.durable.membership?.members.length !== 1) return [after, sends];
-  const [last, more] = advance(config, after, at);
+  const isAlone = after.durable.membership?.members.length === 1;
+  const [last, more] = (isAlone ? advance : pairProgress)(config, after, at);
   return [last, [...sends, ...more]];
 }
 
@@ -327,7 +328,9 @@ export function leaderOperation(config: Config, state: Leader, event: OperationD
   if (event.op === state.transfer?.demoteOp) return transferDemoted(config, state, event);
   if (event.op !== state.change?.op) return [state, []];
   const { stage } = state.change;
-  if (stage === "lowering" || stage === "raising") return onReductionStep(config, state, event);
+  if (stage === "lowering" || stage === "raising") {
+    return (isPair(state.durable.membership) ? onPairStep : onReductionStep)(config, state, event);
+  }
   return state.change.access === undefined
     ? changeWaitCountSet(config, state, event)
     : onReadOnlySet(config, state, event);

@@ -9,7 +9,7 @@ import {
   type NodeId,
   type Position,
 } from "../model/types.ts";
-import { ackers, isNewer, otherVoters, storedBy, votesNeeded } from "../model/quorum.ts";
+import { ackers, isNewer, isPair, otherVoters, storedBy, votesNeeded } from "../model/quorum.ts";
 import type { Heartbeat } from "../model/message.ts";
 import { isNeverWritable, preferred } from "../election/priority.ts";
 import type { Reason } from "../model/reason.ts";
@@ -32,6 +32,16 @@ export function hasStored(
   list: Membership,
 ): boolean {
   return id === config.id || !isNewer(list, storedBy(replies[id]));
+}
+
+/** Whether the commits of this pair must wait, now or once the replica has caught up. */
+export function pairMustWait(config: Config, state: Leader): boolean {
+  const { membership } = state.durable;
+  if (membership === null || !isPair(membership) || config.minAcknowledgements === 0) return false;
+  // The replica of 0.9.0 would never acknowledge.
+  const isOlder = (id: NodeId) =>
+    hasStored(config, state, id, membership) && state.replies[id]?.inPair !== true;
+  return !otherVoters(membership, config.id).some(isOlder);
 }
 
 /**

@@ -16,10 +16,10 @@ import {
 import {
   ackers,
   coversReduction,
+  lowestCount,
   othersCanElect,
   otherVoters,
   quorum,
-  reducedCount,
   votesNeeded,
   waitCount,
 } from "../model/quorum.ts";
@@ -175,7 +175,7 @@ function couldLead(
 ): boolean {
   const { membership } = durable;
   if (membership === null) return false;
-  const { n, k } = quorum(membership);
+  const { n } = quorum(membership);
   const certain = voters.filter((voter) => voter.ineligibleName !== "transactions_uncertain");
   const elected = voters.length === n ||
     certain.includes(successor) && certain.length >= votesNeeded(membership) &&
@@ -184,7 +184,7 @@ function couldLead(
     (id === successor.id || ineligibleName !== "transactions_extra") &&
     ackers(membership).some((member) => member.id === id)
   );
-  const needed = reducedCount(durable, successor.minAcknowledgements) ?? k;
+  const needed = lowestCount(durable, successor.minAcknowledgements);
   return elected && servers.includes(successor) && servers.length > needed;
 }
 

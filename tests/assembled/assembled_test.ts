@@ -13,6 +13,7 @@ import "./inheritance_cases.ts";
 import "./link_cases.ts";
 import "./maintenance_cases.ts";
 import "./operator_cases.ts";
+import "./pair_cases.ts";
 import "./power_cases.ts";
 import "./reading_cases.ts";
 import "./replace_cases.ts";

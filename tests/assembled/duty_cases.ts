@@ -20,7 +20,7 @@ const commandsOf = (heading: string) => codeBlocks("duty.md", heading).join("").
 /** The page is read before the cases start, because they see the files of fake hosts. */
 const tasks = {
   patch: commandsOf("Patch and reboot a host"),
-  patchPair: commandsOf("Patch two servers with a witness"),
+  patchPair: commandsOf("Patch one of two servers"),
   replace: commandsOf("Replace a dead host"),
   add: commandsOf("Add a member"),
   move: commandsOf("Move the cluster to new hosts"),

@@ -64,13 +64,35 @@ async function keepsCount(cluster: AssembledCluster, lowest: number, work: () =>
 }
 
 const counts: readonly (readonly [Layout, server: number, witness?: number])[] = [
-  ["2", 0],
   ["3", 1],
   ["4", 1],
   ["5", 2],
   ["1+1+witness", 0, 1],
   ["2+2+witness", 2, 2],
 ];
+
+for (const isInPlace of [false, true]) {
+  const host = isInPlace ? "its own" : "a new";
+  layoutTest("2", `the way out lets ${host} host replace the only replica`, async (cluster) => {
+    const { primary, replica } = cluster;
+    if (isInPlace) await loseState(replica);
+    else {
+      replica.host.losePower();
+      cluster.retire(replica);
+    }
+    const joiner = isInPlace ? replica : await newHost(cluster, replica);
+    const join = `join --replace ${replica.id} --yes`;
+    const refusal = await joiner.refusal(join);
+    assert.equal(await primary.waitCount(), 1);
+    const [, command] = /run xenon (cluster remove \S+|config set \S+ 0)/.exec(refusal) ?? [];
+    await primary.xenon(`${command ?? assert.fail(refusal)} --yes`);
+    await cluster.write();
+    await joiner.xenon(join);
+    if (isInPlace) await primary.xenon("config set raft.min-acknowledgements 1 --cluster --yes");
+    await primary.xenon("status --wait");
+    assert.equal(await primary.waitCount(), 1);
+  });
+}
 
 for (const [layout, ...lowest] of counts) {
   for (const [kind, count] of [["server", lowest[0]], ["witness", lowest[1]]] as const) {
@@ -270,6 +292,24 @@ layoutTest("2+witness", "the reports describe suspended writes", async (cluster)
   assert.match(stdout, /writes_suspended/);
   assert.doesNotMatch(stdout, /read-write|may exist only/);
   await joining;
+});
+
+layoutTest("2+witness", "status --wait fails while one server is left", async (cluster) => {
+  const { primary, replica, retire } = cluster;
+  replica.host.losePower();
+  retire(replica);
+  const host = await newHost(cluster, replica);
+  void host.run(`join --replace ${replica.id} --yes`);
+  await primary.waitForStatus(({ members }) => !members.includes(replica.id));
+  host.host.losePower();
+  retire(host);
+  await primary.run(`cluster remove ${host.id}`);
+  await primary.waitForStatus(({ members, readOnly }) =>
+    members.length === 2 && readOnly?.suspended
+  );
+  await primary.refusal("status --wait --timeout 10");
+  await (await newHost(cluster, replica)).xenon("join --yes");
+  await primary.xenon("status --wait");
 });
 
 layoutTest("2+witness", "already_voter: a new host replaces the dead server", async (cluster) => {

@@ -4,20 +4,29 @@ import { type AssembledCluster, clusterTest, layoutTest } from "./cluster.ts";
 import type { Member } from "./member.ts";
 import { waitFor } from "./wait.ts";
 
-layoutTest("2", "two servers are restarted, and with a witness only if forced", async (cluster) => {
-  const { primary } = cluster;
-  await cluster.startWorkload();
-  const { term } = await primary.waitForStatus(Boolean);
-  await xenon(primary, "cluster restart");
-  assert.equal((await primary.status())?.term, term + 1);
-  const witness = await cluster.startHost({ "raft.witness": true });
-  await primary.xenon(`cluster add ${witness.id} --wait`);
-  assert.match(await xenon(witness, "cluster restart", 1), /Writes stop .* --force/);
-  assert.match(await xenon(primary, "mysql restart", 1), /Writes stop .* --force/);
-  const before = processes(cluster);
-  assert.match(await xenon(witness, "cluster restart --force"), /Restarted 2 servers/);
-  assert.ok(processes(cluster).every((one) => one !== null && !before.includes(one)));
-});
+layoutTest(
+  "2",
+  "two servers are restarted only if forced, or with a minimum of 0",
+  async (cluster) => {
+    const { primary } = cluster;
+    await cluster.startWorkload();
+    const { term } = await primary.waitForStatus(Boolean);
+    assert.match(await xenon(primary, "cluster restart", 1), /Writes stop .*acknowledgements 0/);
+    await xenon(primary, "config set raft.min-acknowledgements 0 --cluster --yes");
+    await xenon(primary, "cluster restart");
+    assert.equal((await primary.status())?.term, term + 1);
+    await xenon(primary, "config set raft.min-acknowledgements 1 --cluster --yes");
+    await cluster.healthy();
+    assert.match(await xenon(primary, "cluster restart --force"), /Restarted 2 servers/);
+    const witness = await cluster.startHost({ "raft.witness": true });
+    await primary.xenon(`cluster add ${witness.id} --wait`);
+    assert.match(await xenon(witness, "cluster restart", 1), /Writes stop .* --force/);
+    assert.match(await xenon(primary, "mysql restart", 1), /Writes stop .* --force/);
+    const before = processes(cluster);
+    assert.match(await xenon(witness, "cluster restart --force"), /Restarted 2 servers/);
+    assert.ok(processes(cluster).every((one) => one !== null && !before.includes(one)));
+  },
+);
 
 clusterTest("a read-only cluster stays read-only in a restart", async (cluster) => {
   const { primary, members } = cluster;

@@ -32,7 +32,8 @@ for (const [command, undo] of commands) {
     const { primary, replica, other, replicas, writable } = cluster;
     await assertPreferred(cluster, replica);
     await replica.stopAgent("SIGKILL");
-    await primary.xenon(command);
+    // The former primary is the only replica that its successor can have.
+    await primary.xenon(undo === undefined ? command : `${command} --force`);
     assert.equal((await writable(replicas)).id, other.id);
     await replica.startAgent();
     if (undo !== undefined) await primary.xenon(undo);

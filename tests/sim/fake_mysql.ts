@@ -92,7 +92,9 @@ export class FakeServer extends ServerFaults {
   /** The agent's dump sessions that never acknowledge. */
   guardSessions = 0;
   semiSync = { on: false, k: 0 };
-  /** Only reported: the acknowledgements of such a replica are outside the guarantees. */
+  /** What outsiders add to the wait count. */
+  #surplus = 0;
+  /** Only reported; `count_profiles.ts` has the acknowledgements of such a replica. */
   unmanagedAcknowledger = false;
   /** Until the process ends, commits get no GTID, or do not wait for acknowledgements. */
   commitFault: "unlogged" | "unacknowledged" | null = null;
@@ -219,6 +221,11 @@ export class FakeServer extends ServerFaults {
     if (on && !this.semiSync.on) this.#acknowledged.clear();
     // wait_for_replica_count = 0 silently becomes 1.
     this.semiSync = { on, k: Math.max(1, k) };
+    this.#release();
+  }
+
+  setSurplus(surplus: number): void {
+    this.#surplus = surplus;
     this.#release();
   }
 
@@ -374,7 +381,7 @@ export class FakeServer extends ServerFaults {
     this.hung = this.shuttingDown = false;
     this.exposure = "none";
     this.openedFor = this.commitFault = null;
-    this.guardSessions = 0;
+    this.guardSessions = this.#surplus = 0;
     this.upstream = null;
     this.downstream.clear();
   }
@@ -538,7 +545,7 @@ export class FakeServer extends ServerFaults {
 
   #acknowledgedPlace(): number {
     const places = [...this.#acknowledged.values()].sort((left, right) => right - left);
-    return Math.min(places[this.semiSync.k - 1] ?? 0, this.binlog.length);
+    return Math.min(places[this.semiSync.k + this.#surplus - 1] ?? 0, this.binlog.length);
   }
 
   #settleSuperReadOnly(): void {

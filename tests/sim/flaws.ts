@@ -1,6 +1,7 @@
 /**
  * Bugs that can be injected into the model's servers and procedures. The simulator must find each.
  */
+import type { Outsiders } from "../../raft/data/outsiders.ts";
 import type { State } from "../../raft/model/state.ts";
 import type { Config } from "../../raft/model/types.ts";
 
@@ -16,6 +17,8 @@ export interface Flaws {
   readonly bootsReplicating?: boolean;
   /** Changes what decides the switchover from a primary that clients cannot reach. */
   readonly switchoverRuleSees?: (given: RuleInput) => RuleInput;
+  /** Changes what the leader remembers of the semi-sync sessions. */
+  readonly outsiders?: (memory: Outsiders) => Outsiders;
   /** The vote does not stop the receiver. */
   readonly freezeLeavesReceiver?: boolean;
   /** The reported GTID set omits received but unapplied transactions. */

@@ -250,7 +250,7 @@ export const ruleBugs: readonly InjectedBug[] = [
     options: {
       core: movesVoteFirst,
       aim: slowGrowth,
-      shape: { hosts: 3, founders: 2, idle: [] },
+      shape: { hosts: 3, founders: 2, idle: [], minAcknowledgements: 0 },
     },
     foundBy: ["acknowledgedIsKept", "oneAcknowledger"],
     seedsMax: 1500,
@@ -260,7 +260,7 @@ export const ruleBugs: readonly InjectedBug[] = [
     options: {
       core: movesVoteFirst,
       aim: (random) => slowGrowth(random, "addWitness"),
-      shape: { hosts: 3, founders: 2, idle: [], lateWitnesses: [2] },
+      shape: { hosts: 3, founders: 2, idle: [], minAcknowledgements: 0, lateWitnesses: [2] },
     },
     foundBy: ["acknowledgedIsKept", "oneAcknowledger"],
     seedsMax: 1500,
@@ -365,7 +365,7 @@ export const ruleBugs: readonly InjectedBug[] = [
     options: {
       flaws: { arrangesNothing: true },
       aim: slowGrowth,
-      shape: { hosts: 3, founders: 2, idle: [] },
+      shape: { hosts: 3, founders: 2, idle: [], minAcknowledgements: 0 },
     },
     foundBy: ["acknowledgedIsKept", "oneAcknowledger"],
     seedsMax: 1000,

@@ -112,7 +112,12 @@ const revertedAfterResignation: RunOptions = {
 
 /** The primary of two voters continues from a snapshot of its memory, and must stop its writes. */
 const revertedOfTwo: RunOptions = {
-  ...{ ...plain, shape: { hosts: 2, founders: 2, idle: [] }, faults: [], lossless: true },
+  ...{
+    ...plain,
+    shape: { hosts: 2, founders: 2, idle: [], minAcknowledgements: 0 },
+    faults: [],
+    lossless: true,
+  },
   ...{ faultsEndMs: 1_000, rebuilds: false },
   afterRecovery(cluster) {
     const { clock, servers } = cluster;

@@ -16,6 +16,7 @@ import { forcePromotion, type SitesRun, switchOverStandby, switchSites } from ".
 import { Sites, type SitesOptions } from "./sites.ts";
 import { PlainUpstream } from "./plain_upstream.ts";
 import { zoneProfiles } from "./zone_profiles.ts";
+import { countProfiles } from "./count_profiles.ts";
 import { lossProfiles } from "./loss_profiles.ts";
 import { replacementProfiles } from "./replacements.ts";
 import { revertProfiles } from "./reverts.ts";
@@ -479,6 +480,7 @@ export const profiles = {
   isolatedAmongFaster,
   ...linkProfiles,
   ...zoneProfiles,
+  ...countProfiles,
   ...replacementProfiles,
   ...revertProfiles,
   ...lossProfiles,

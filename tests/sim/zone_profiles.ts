@@ -45,7 +45,7 @@ export function within(
   }
 }
 
-function demandWrites(cluster: SimCluster): void {
+export function demandWrites(cluster: SimCluster): void {
   const { clock, checkers } = cluster;
   const since = clock.now + 200;
   within(cluster, 8, "the next write", () => checkers.lastAcknowledgedAt > since);

@@ -2,13 +2,14 @@
  * Compares nodes with each other: what must match, and what must be unique. `cluster add`, status
  * and doctor all use this. A value that a node does not report never counts against it. Pure.
  */
-import type { Acknowledger } from "../../../mysql/replication/acknowledgers.ts";
+import type { ServerFacts } from "../../../mysql/facts/facts.ts";
+import { plural } from "../../../lib/text.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { isLoopback, parseEndpoint } from "../../config/endpoint.ts";
 import type { Fingerprint } from "../../schemas/cluster.ts";
 import { compareClientKeys } from "./client_keys.ts";
 import type { Durations } from "./durations.ts";
-import { describe, failedCheck, type Finding, passed, remedyOf } from "../registry/finding.ts";
+import { describe, failedCheck, type Finding, passed } from "../registry/finding.ts";
 import type { Diagnostics } from "../../schemas/checks.ts";
 import { remedies } from "./remedies.ts";
 import { compareVariables } from "./variable_differences.ts";
@@ -186,28 +187,15 @@ export function checkUpgrade(
   }];
 }
 
-/**
- * MySQL counts an acknowledgement from any semi-sync replica, so an unmanaged one can confirm a
- * commit that no member has. `members` holds their server UUIDs, with null for an unknown one.
- */
-export function checkAcknowledgers(
-  sessions: readonly Acknowledger[],
-  members: readonly (string | null)[],
-  { durations, at }: { readonly durations: Durations<number>; readonly at: number },
-): readonly Finding[] {
-  const unmanaged = sessions.filter(({ serverUuid, ofCluster }) =>
-    !members.includes(serverUuid) && !(ofCluster && members.includes(null))
+/** The primary waits for one more acknowledgement for each of these; see `raft/data/outsiders.ts`. */
+export function checkAcknowledgers({ semiSyncSource: source }: ServerFacts): readonly Finding[] {
+  return (source.enabled ? source.outsiders?.lasting ?? [] : []).map(({ user, host, serverUuid }) =>
+    failedCheck(
+      "outsider_acknowledges",
+      `the unmanaged replica ${host} (login ${user}, server_uuid ${serverUuid || "unknown"}) ` +
+        `uses semi-sync, so commits wait for ${plural(source.waitForCount, "acknowledgement")}`,
+    )
   );
-  const since = durations.update(unmanaged.map(({ id }) => id), at);
-  // A member may have just changed its UUID. If it lost power first, its old session (with a
-  // cluster account) stays for about 15 minutes, until TCP times out.
-  return unmanaged.filter(({ id, ofCluster }) => at - since(id) >= (ofCluster ? 1_200_000 : 5_000))
-    .map(({ user, host, serverUuid }) => ({
-      name: "outsider_acknowledges",
-      message: `the unmanaged replica ${host} (login ${user}, server_uuid ` +
-        `${serverUuid || "unknown"}) acknowledges commits, so a failover can lose them`,
-      ...remedyOf("outsider_acknowledges"),
-    }));
 }
 
 export interface Member {

@@ -28,7 +28,7 @@ export interface Rating {
   readonly message: string;
 }
 
-/** With fewer voters, the loss of a host stops writes or replication is asynchronous. */
+/** With fewer voters, there is no automatic failover. */
 const recommendedVoters = 3;
 
 /** The verdict, and everything that needs an operator's attention, in the order in which to do it. */
@@ -160,7 +160,7 @@ export function rateReplication(gathered: ClusterView, node: StatusResult): Rati
   if (state !== "ALIVE" || view?.role !== "LEADER") return rating("bad", "Not replicating");
   if (!receiverRunning) return rating("bad", "Receiver stopped");
   if (!applierRunning) return rating("bad", "Applier stopped");
-  const mode = semiSync.replica ? "Semi-sync" : "Async";
+  const mode = semiSync.replica && !(view.pair && view.quorum.k === 0) ? "Semi-sync" : "Async";
   const seconds = secondsBehind === "" ? null : Number(secondsBehind);
   return isDelayed(node.ok)
     ? rating("ok", `Delayed, ${formatLag(seconds)}`)

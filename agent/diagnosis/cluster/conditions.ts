@@ -19,7 +19,7 @@ import type { ReasonName } from "../../../raft/model/reason.ts";
 import { contains, countIn, parse } from "../../../mysql/gtid.ts";
 import { type CheckName, withTrait } from "../registry/checks.ts";
 import { named } from "../registry/problems.ts";
-import { fullCount } from "./redundancy.ts";
+import { fullCount, hasVacancy } from "./redundancy.ts";
 
 export type Condition = (gathered: Gathered) => string | null;
 
@@ -156,7 +156,24 @@ export function clusterIsHealthy(gathered: Gathered): string | null {
   const ids = gathered.nodes.map(({ id }) => id);
   return tooOldMessage(gathered) ?? clientsReachPrimary(gathered) ?? replicate(ids, gathered) ??
     fullTolerance(gathered) ??
-    acknowledge(ids, gathered) ?? lagging(gathered) ?? readLockOf(gathered.view);
+    acknowledge(ids, gathered) ?? fullRedundancy(gathered) ?? lagging(gathered) ??
+    readLockOf(gathered.view);
+}
+
+/** Fewer than three voters tolerate no failure at best, so their tolerance shows none of this. */
+function fullRedundancy({ view }: Gathered): string | null {
+  if (view.readOnly?.suspended) return "writes are suspended until a replica acknowledges";
+  if (hasVacancy(view)) return "a replacement has not ended yet";
+  if (commitsWait(view)) return "too few replicas acknowledge commits";
+  const usual = named("one_voter", "asynchronous", "data_suspect");
+  const isImpaired = view.tolerance.reasons.some((one) => !usual(one) && !isIntended(one.name));
+  return isImpaired ? view.tolerance.message : null;
+}
+
+/** The primary of a pair lets commits wait only after its replica has caught up. */
+function pairWaits({ view: { pair, tolerance } }: Gathered): string | null {
+  const isRaising = pair && tolerance.reasons.some(named("redundancy_reduced"));
+  return isRaising ? "commits do not wait for the replica yet" : null;
 }
 
 /** The warning about a global read lock on the primary, or null. */
@@ -301,7 +318,8 @@ export function nodesVote(ids: readonly string[]): Condition {
       ids.includes(id) && suspect?.startedEmpty
     );
     const comparison = unverified && `the rows of ${unverified.id} are not verified yet`;
-    return replicate(ids, gathered) ?? acknowledge(ids, gathered) ?? comparison ?? promotion;
+    return replicate(ids, gathered) ?? acknowledge(ids, gathered) ?? comparison ?? promotion ??
+      pairWaits(gathered);
   };
 }
 

@@ -140,7 +140,7 @@ function unblockCommits(cluster: Gathered): readonly Advice[] {
   const { view, nodes } = cluster;
   // During maintenance, agents may be stopped on purpose while their servers acknowledge.
   const isImpaired = view.reduced || !mayAcceptWrites(cluster);
-  if (pauseOf(nodes) !== null && !reachesQuorum(cluster) && isImpaired) {
+  if (pauseOf(nodes) !== null && !reachesQuorum(cluster) && isImpaired && !view.pair) {
     const what = "it has no quorum, and stays the primary only during the pause. If the other " +
       "voters are permanently lost, a forced failover evicts them. It needs the pause to end, " +
       "which stops writes";
@@ -151,7 +151,7 @@ function unblockCommits(cluster: Gathered): readonly Advice[] {
   const k = view.reducible && reachesQuorum(cluster) ? view.lowestCount : view.quorum.k;
   if (!lacksAcknowledgers(cluster, k) || mayAcceptWrites(cluster)) return [];
   const lower = fullCount(view) - 1;
-  if (!canLowerCount(cluster)) {
+  if (!canLowerCount(cluster) && !view.pair) {
     const forced = rebuildsHelp(cluster, k) ? [] : lastResorts(cluster, view, "servers_gone");
     return [...cancelJobs(cluster), ...forced];
   }
@@ -161,7 +161,17 @@ function unblockCommits(cluster: Gathered): readonly Advice[] {
       "(and again with --cluster once all members are back)",
     `xenon config set raft.min-acknowledgements ${lower}`,
   );
-  return [{ node: view.id, name: "servers_gone", ...setting }];
+  const lost = view.pair ? nodes.filter((node) => "failed" in node) : [];
+  return [
+    { node: view.id, name: "servers_gone", ...setting },
+    ...lost.filter(({ id }) => view.voters.includes(id)).map(({ id }) => removalFromPair(view, id)),
+  ];
+}
+
+function removalFromPair({ id }: NodeStatus, lost: string): Advice {
+  const what = `if ${lost} is permanently lost, remove it instead. Commits then wait again as ` +
+    'soon as a new host has caught up after "xenon join"';
+  return { node: id, name: "host_replacement", ...remedy(what, `xenon cluster remove ${lost}`) };
 }
 
 /** Whether the rebuilds that can run now would give the leader `k` acknowledgements. */
@@ -275,7 +285,7 @@ function lastResorts(cluster: Gathered, target: NodeStatus, name: ProblemName): 
     unfetched.length > 0 && `loses the transactions that only ${listed(unfetched, "or")} has`,
     discards && "discards what this node's failed applier has not applied",
     gainsVote && "makes this member a voter",
-    target.voters.filter((id) => !evicted.includes(id)).length + Number(gainsVote) < 3 &&
+    target.voters.filter((id) => !evicted.includes(id)).length + Number(gainsVote) < 2 &&
     "leaves replication asynchronous",
   ].filter((cost) => cost !== false);
   // A dry run starts no server, and has no plan without the target's GTID set.

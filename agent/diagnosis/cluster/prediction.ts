@@ -8,7 +8,12 @@ import { countIn } from "../../../mysql/gtid.ts";
 import { answering } from "../../../raft/describe.ts";
 import { type Defeat, defeatOf, type Elector } from "../../../raft/election/election.ts";
 import { gapToOthers } from "../../../raft/switchover/followable.ts";
-import { acknowledges, isNeverPrimary, unreplicableSet } from "../../../raft/roles/peer_status.ts";
+import {
+  acknowledges,
+  isNeverPrimary,
+  pairMustWait,
+  unreplicableSet,
+} from "../../../raft/roles/peer_status.ts";
 import {
   compareSuccessors,
   type Preference,
@@ -370,8 +375,11 @@ export function failureTolerance(
     return none(`${asynchronous}only the leader knows the failure tolerance`);
   }
   if (loose) return none(loose, "semi_sync_loose");
-  if (warnings?.some(({ name }) => name === "outsider_acknowledges")) {
-    const message = "An unmanaged replica acknowledges commits; a failover could lose them";
+  const outsiders = warnings?.filter(named("outsider_acknowledges")).length ?? 0;
+  // With a higher wait count, MySQL can confirm a commit after two acknowledgements.
+  if (outsiders > 0 && k + outsiders > 2) {
+    const message =
+      "Unmanaged replicas raise the wait count above 2; a failover could lose commits";
     return none(message, "outsider_acknowledges");
   }
   const present = answering(config, state).filter((id) => !hasExited(state, id));
@@ -399,7 +407,10 @@ export function failureTolerance(
   const acknowledging = Math.min(reported, clients ?? reported);
   const extra = extraVotes(state, present);
   const unsettled = extra > 0 ? [{ name: "list_unsettled", node: null }] : [];
-  const reduced = membership.reduced ? [{ name: "redundancy_reduced", node: null }] : [];
+  const isRaising = k === 0 && pairMustWait(config, state);
+  const reduced = membership.reduced || isRaising
+    ? [{ name: "redundancy_reduced", node: null }]
+    : [];
   if (acknowledging < k || membership.reduced) {
     const needed = plural(awaitedCount(state), "acknowledgement");
     const usual = awaitedCount(state) < k ? ` instead of ${k}` : "";
@@ -422,12 +433,14 @@ export function failureTolerance(
       limited ? writers : left,
       servers - 1 - (commonLowerCount(config, state) ?? k),
     );
-  const note = extra > 0 ? " (the member list is not settled yet)" : "";
+  const note = (extra > 0 ? " (the member list is not settled yet)" : "") +
+    (isRaising ? " (commits wait for the replica once it has caught up)" : "");
   return {
     losses: Math.max(0, limited ? writers : left),
     message: `${asynchronous}${health}; ${tolerates}${note}`,
     reasons: [
       ...k === 0 ? [{ name: "asynchronous", node: null }] : [],
+      ...reduced,
       ...unsettled,
       ...unable,
       ...limited ? passedOver : [],

@@ -203,7 +203,8 @@ Deno.test("the failure tolerance counts the extra vote while any voter has an un
   assert.deepEqual([even.losses, even.reasons], [1, []]);
 });
 
-Deno.test("no failure is tolerated while an unmanaged replica acknowledges", () => {
-  const { losses, reasons } = toleranceWith({ b: {}, c: {} }, { unmanaged: true });
+Deno.test("no failure is tolerated while an unmanaged replica raises the count above two", () => {
+  assert.equal(toleranceWith({ b: {}, c: {} }, { unmanaged: true }).losses, 1);
+  const { losses, reasons } = toleranceWith({ b: {}, c: {}, d: {}, e: {} }, { unmanaged: true });
   assert.deepEqual([losses, reasons], [0, [{ name: "outsider_acknowledges", node: null }]]);
 });

@@ -34,6 +34,7 @@ const openKeys = [
     "reduced",
     "lowestCount",
     "reducible",
+    "pair",
     "priority",
     "zone",
     "zones",

@@ -39,6 +39,7 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     reduced: null,
     lowestCount: 1,
     reducible: false,
+    pair: true,
     zones: {},
     election: {
       votes: true,

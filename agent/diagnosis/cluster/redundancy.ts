@@ -19,7 +19,7 @@ export function describeQuorum({ n, q, k }: Pick<NodeStatus["quorum"], "n" | "q"
 
 /** Whether a voter has been removed for a replacement, which has no vote yet. */
 export function hasVacancy(view: NodeStatus): boolean {
-  return fullCount(view) > quorumOf(view.quorum.n).k;
+  return !view.pair && fullCount(view) > quorumOf(view.quorum.n).k;
 }
 
 /** The record in the newest member list. A member that was cut off has an older list. */

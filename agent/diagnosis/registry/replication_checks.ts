@@ -176,7 +176,10 @@ export const replicationChecks = {
     severity: "error",
     title: "An unmanaged replica acknowledges commits",
     rows: "lost",
-    unprevented: "not yet",
+    prevents: [{
+      action: "a commit without one more acknowledgement",
+      test: "tests/assembled/guarantee_cases.ts",
+    }],
     election: "unhealthy",
     remedy: "disable the semi-sync replica plugin there, also in my.cnf, and restart its receiver",
   },

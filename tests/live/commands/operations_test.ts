@@ -236,7 +236,7 @@ async function shutdowns(test: Deno.TestContext, cluster: Cluster): Promise<void
   await test.step("without a successor a leader's server is stopped only by force", async () => {
     const leader = await cluster.waitForPrimary();
     const followers = await followersOf(cluster);
-    await Promise.all(followers.map((node) => succeed(node, ["mysql", "shutdown"])));
+    await Promise.all(followers.map((node) => succeed(node, ["mysql", "shutdown", "--force"])));
     const refused = await xenon(leader, ["mysql", "shutdown"]);
     assert.match(failureOf(refused), /"xenon mysql stop --force"/);
     assert.ok(await leader.isWritable(), "the primary is still writable");

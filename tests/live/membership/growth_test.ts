@@ -4,13 +4,14 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { describeResult } from "../../../lib/process.ts";
 import { naming } from "../support/reports.ts";
+import { startCommit, untilWaitCount, waitCountOf } from "../support/wait_count.ts";
 import { fixedMessages } from "../../../raft/model/reason.ts";
 import { isRefused } from "./removed_member.ts";
 
 const statementMs = 10_000;
 /**
  * Less than the second for which a server is unresponsive while semi-sync is turned off, which
- * happens when two voters are left.
+ * happens when one voter is left.
  */
 const impatient = {
   edit: (config: string) =>
@@ -45,13 +46,14 @@ Deno.test("two nodes grow to three and shrink again without blocking a write", a
   // Its server would keep acknowledging without its agent.
   await leader.waitForStatus((status) => status.members.length === 2);
   await write(leader, "CREATE DATABASE of_two_again");
-  assert.doesNotMatch(leader.log(), /hung|not responding/);
+  assert.equal(await waitCountOf(leader), 1);
   await isRefused(third);
 
   const again = await second.xenon(["cluster", "remove", third.id]);
   assert.deepEqual(again.ended, { how: "exit", code: 1 });
   assert.match(again.stderrTail, naming(fixedMessages.member_unknown));
   await loseSecond(leader, second, third);
+  assert.doesNotMatch(leader.log(), /hung|not responding/);
 });
 
 /** The second of two voters is permanently lost: it is removed and replaced. */
@@ -62,10 +64,12 @@ async function loseSecond(
 ): Promise<void> {
   await second.stopAgent("SIGKILL");
   await second.signalServer("SIGKILL");
-  await write(leader, "CREATE DATABASE beside_a_dead_one");
+  const waiting = await startCommit(leader, "CREATE DATABASE beside_a_dead_one");
+  await waiting.assertWaits();
   const removed = await leader.xenon(["cluster", "remove", second.id]);
   assert.match(removed.stdoutTail, new RegExp(`^${second.id} leaves`), describeResult(removed));
   await leader.waitForStatus((status) => status.members.length === 1);
+  await waiting.done;
   await write(leader, "CREATE DATABASE of_one");
 
   await next.startAgent();
@@ -73,6 +77,7 @@ async function loseSecond(
   await leader.xenonOk("cluster", "add", next.id);
   await leader.waitForStatus((status) => status.voters.length === 2);
   await next.waitForStatus((status) => status.role === "FOLLOWER" && status.voters.length === 2);
+  await untilWaitCount(leader, 1);
   await write(leader, "CREATE DATABASE of_two_at_last");
 }
 

@@ -48,7 +48,7 @@ async function testWaitCount(t: Deno.TestContext, mysqld?: string): Promise<void
         // The agent's own diagnosis of blocked commits waits for an account change.
         const diagnoses = [
           database.administration.locks("primary"),
-          database.administration.acknowledgers(),
+          database.administration.readers(),
           database.administration.globals(["port"]),
         ];
         await Promise.all([database.lowerWaitCount(k, scope), ...waiting, ...diagnoses]);

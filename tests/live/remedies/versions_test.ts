@@ -58,7 +58,8 @@ await testWithSeries(
       mysqld,
       size: 2,
       timing: "guide",
-      edit: (config) => config.replace(/^socket = .*\n/m, ""),
+      edit: (config) =>
+        config.replace(/^socket = .*\n/m, "").replace("[raft]\n", "$&min-acknowledgements = 0\n"),
       editServer: withNameResolution,
     });
     for (const [index, [name, step]] of Object.entries(steps).entries()) {

@@ -79,7 +79,7 @@ Deno.test("replicas move from the shared account to their own, and unused accoun
       await a.facts(),
     );
     const { serverUuid } = await b.facts();
-    const theirs = await a.database.administration.acknowledgers();
+    const theirs = await a.database.administration.readers();
     const ofB = theirs.find((one) => one.serverUuid === serverUuid);
     assert.deepEqual([ofB?.user, ofB?.ofCluster], [userOf(b), true], JSON.stringify(theirs));
     const stranger = { replica: b.replica, staying: [c.replica] };

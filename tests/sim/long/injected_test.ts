@@ -21,6 +21,7 @@ import { profiles } from "../profiles.ts";
 import { shortTrace } from "../trace.ts";
 import { run } from "../world.ts";
 import { replacementBugs } from "../injected_replacements.ts";
+import { countBugs } from "../injected_counts.ts";
 import { zoneBugs } from "../injected_zones.ts";
 
 const bugs = [
@@ -37,6 +38,7 @@ const bugs = [
   ...slownessBugs,
   ...rebuildBugs,
   ...zoneBugs,
+  ...countBugs,
   ...replacementBugs,
   ...revertBugs,
 ];
@@ -99,6 +101,8 @@ const bugByFile = {
   leader: "a leader whose server was restarted keeps leading",
   lost: "a server that lost its own transactions follows as usual",
   operator: "a restart forgets that the node is disabled",
+  outsiders: "an outsider does not raise the wait count",
+  pair: "a pair stays asynchronous although its minimum is 1",
   pause: "a new leader forgets that the former leader was heard in a pause",
   quorum: "an election is won with one vote less than a majority",
   readmission: "a lone primary without its state file stays outside the cluster",

@@ -23,6 +23,8 @@ import { decodeEnvelope, encodeEnvelope } from "../../../schemas/raft.ts";
 import { RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
 import type { Params, Report } from "../../../schemas/methods.ts";
 import { chooseTarget } from "../../../operations/switchover_targets.ts";
+import { requireSpare } from "../../../operations/last_replica.ts";
+import { createCluster } from "../../../transport/rpc/agents.ts";
 import { serve } from "../../../transport/rpc/serve.ts";
 import type { Context } from "../../context.ts";
 import { announceStop, prepareStop } from "./planned_stop.ts";
@@ -196,13 +198,15 @@ export class Exchanges {
     return done;
   }
 
-  async #disable({ forMs }: Params<"raft.disable">): Promise<Report> {
+  async #disable({ forMs, force }: Params<"raft.disable">): Promise<Report> {
+    const { protocol: { id: self }, clock, peers, state } = this.#options;
+    const cluster = createCluster(peers, self);
+    if (!force) await requireSpare({ cluster, clock }, "xenon raft disable");
     await this.#prepareSwitchover();
     const lowered = await announceStop(this.#options, this.#options.state());
     // Scheduled first, so that a crash cannot leave the node disabled permanently. Enabling twice is harmless.
     await this.#autoEnable.plan(forMs);
     await this.#command((request, at) => ({ kind: "disable", at, request }), "");
-    const { protocol: { id: self }, clock, peers, state } = this.#options;
     const { membership } = state().durable;
     const span = forMs === null ? "" : `for ${formatDuration(forMs)}, or `;
     const said =

@@ -38,6 +38,8 @@ export interface Leadership {
   readonly leave: () => Promise<string | null>;
   /** Lets the leader prepare for the stop of this replica. Returns a message if it had to. */
   readonly announceStop: () => Promise<string | null>;
+  /** Rejects if commits need this server. The error advises `command` with --force. */
+  readonly requireSpare: (command: string) => Promise<void>;
 }
 
 /** The parts of the server monitor that these commands use. */
@@ -87,6 +89,7 @@ export class ServerCommands {
   readonly #options: ServerCommandsOptions;
   readonly #work: ServerWork;
   #restarting = false;
+  #stopping = false;
 
   constructor(options: ServerCommandsOptions) {
     this.#options = options;
@@ -99,17 +102,21 @@ export class ServerCommands {
       "mysql.shutdown": ({ force }) => {
         // A start whose process exists only waits for it.
         if (this.#options.watch.identity !== null) this.#work.cancel("start");
-        return this.#begin("shutdown", (report) => this.#stopServer(force, report));
+        return this.#begin("shutdown", (report) => this.#shutDown(force, report));
       },
       "mysql.prestop": async ({ pid }) => ({ messages: [await this.#prestop(pid)] }),
       "mysql.work": () => this.#work.page,
-      "mysql.kill": () => this.#kill(),
+      "mysql.kill": ({ force }) => this.#kill(force),
       "mysql.setGlobal": ({ statement }) => this.#setGlobal(statement),
     });
   }
 
   get restarting(): boolean {
     return this.#restarting;
+  }
+
+  get stopping(): boolean {
+    return this.#stopping;
   }
 
   async restart({ force, report }: StopOptions, steps: RestartSteps): Promise<void> {
@@ -183,6 +190,17 @@ export class ServerCommands {
   #ended(): string {
     const again = this.#options.monitored() ? "; the monitor will retry" : "";
     return `mysqld exited during startup${again}; ${this.#options.server.whyItDied()}`;
+  }
+
+  /** The status shows the stop before the check, so of two that start at once, one sees the other. */
+  async #shutDown(force: boolean, report: (message: string) => void): Promise<string> {
+    this.#stopping = true;
+    try {
+      if (!force) await this.#options.leadership.requireSpare("xenon mysql stop");
+      return await this.#stopServer(force, report);
+    } finally {
+      this.#stopping = false;
+    }
   }
 
   async #stopServer(force: boolean, report: (message: string) => void): Promise<string> {
@@ -315,9 +333,12 @@ export class ServerCommands {
     return identity;
   }
 
-  async #kill(): Promise<Report> {
+  async #kill(force: boolean): Promise<Report> {
     this.#needFreeServer();
-    const { server, log, store } = this.#options;
+    const { server, log, store, leadership } = this.#options;
+    // A kill is also how an operator ends a slow stop, or tests a failover.
+    const isExempt = force || this.#stopping || this.#restarting || leadership.leads();
+    if (!isExempt) await leadership.requireSpare("xenon mysql kill");
     const identity = await this.#findServer();
     if (identity === null) return { messages: ["mysqld is not running"] };
     log.write("warning", `Killing mysqld: ${killReason({ kind: "requested" })}`, {

@@ -142,6 +142,7 @@ class World {
       leads: () => this.leads,
       successor: () => Promise.resolve(this.candidate),
       announceStop: () => Promise.resolve(null),
+      requireSpare: () => Promise.resolve(),
       alone: () => false,
       leave: () => {
         this.done.push("leave");

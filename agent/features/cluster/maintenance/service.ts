@@ -20,6 +20,8 @@ import { chooseTarget, rankedSuccessors } from "../../../operations/switchover_t
 import { serve } from "../../../transport/rpc/serve.ts";
 import type { Context, RunningNode } from "../../context.ts";
 import { switchMethods } from "./switches.ts";
+import { requireSpare } from "../../../operations/last_replica.ts";
+import { createCluster } from "../../../transport/rpc/agents.ts";
 import { announceStop } from "../failover/planned_stop.ts";
 
 export interface OperationsOptions extends Context, Pick<RunningNode, "reads"> {
@@ -40,7 +42,8 @@ export class Operations {
   readonly #methods: RpcMethods;
 
   constructor(options: OperationsOptions) {
-    const { protocol } = options;
+    const { protocol, peers, clock } = options;
+    const cluster = createCluster(peers, protocol.id);
     this.#options = options;
     this.#purge = new BinlogPurger(options);
     this.#switchover = new SwitchoverScheduler(options);
@@ -57,6 +60,7 @@ export class Operations {
         alone: () => this.#alone(),
         leave: options.leave,
         announceStop: () => announceStop(options, options.state()),
+        requireSpare: (command) => requireSpare({ cluster, clock }, command),
       },
     });
     this.#methods = {

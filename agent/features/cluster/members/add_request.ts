@@ -26,6 +26,8 @@ export interface AddOptions extends Pick<Context, "newUuid" | "peers" | "self"> 
   readonly checkNodes: (nodes: PreflightNodes) => Promise<readonly string[]>;
   readonly clock: Pick<Clock, "after">;
   readonly deadlineMs: number;
+  /** `min-acknowledgements`, which decides whether a new cluster of two servers uses semi-sync. */
+  readonly minimum: () => number;
 }
 
 /** The result of `cluster add`. */

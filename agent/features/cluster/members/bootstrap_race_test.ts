@@ -90,6 +90,7 @@ class Nodes {
       newUuid: () => `uuid-${++this.#uuids}`,
       clock: { after: (ms, call) => this.#later(ms, call) },
       deadlineMs: 1_000,
+      minimum: () => 1,
     };
   }
 

@@ -4,6 +4,7 @@
 import type { BootstrapMessage, Envelope, Message } from "../../../../raft/model/message.ts";
 import type { Bootstrap, Member, Membership, NodeId } from "../../../../raft/model/types.ts";
 import type { AddOptions, AddResult } from "./add_request.ts";
+import { startsWaitingPair } from "./start_plan.ts";
 import type { NodeInfo } from "../../../schemas/cluster.ts";
 import { askMember } from "./ask_member.ts";
 
@@ -72,6 +73,7 @@ export async function reserveAndStore(
     epoch: 1,
     members: nodes.map(memberOf),
     ...adoptedPrimary === undefined ? {} : { adoptedPrimary },
+    ...startsWaitingPair(nodes, options.minimum()) && { pairWaits: true },
     ownAccounts: true,
   };
   const store = { kind: "bootstrapStore", membership, begun: begun !== undefined } as const;

@@ -115,7 +115,7 @@ Deno.test("the survey reports the unreachable members, the last leader and the n
   assert.ok(told !== null);
   assert.deepEqual(told.silent.map(({ id }) => id), [a, b, e]);
   assert.deepEqual([told.refused, told.electable, told.lastLeader], [null, [], { id: a, term: 5 }]);
-  assert.deepEqual(told.next, { members: [c, d], n: 2, q: 2, k: 0 });
+  assert.deepEqual(told.next, { members: [c, d], n: 2, q: 2, k: 1 });
 });
 
 Deno.test("the new list is stored here first, then by the others, before the election", async () => {

@@ -31,6 +31,7 @@ function options(
     newUuid: () => "c",
     clock: { after: () => () => {} },
     deadlineMs: 1_000,
+    minimum: () => 1,
   };
 }
 

@@ -116,6 +116,7 @@ class Leader {
     return {
       self,
       deadlineMs,
+      minimum: () => 1,
       leader: () => this.leader,
       change: (change) => {
         this.asked.push(change);

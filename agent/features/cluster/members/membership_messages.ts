@@ -9,9 +9,10 @@ export type KnownChange = MemberChange & { readonly witness?: boolean };
 export function describeChangeImpact(
   membership: Membership | null,
   change: KnownChange,
+  minimum: number,
 ): readonly string[] {
   if (membership === null) return [];
-  if (change.kind === "remove") return removalImpact(membership, change);
+  if (change.kind === "remove") return removalImpact(membership, change, minimum);
   return change.witness === true ? witnessImpact(membership) : [];
 }
 
@@ -33,17 +34,20 @@ function witnessImpact(membership: Membership): readonly string[] {
 function removalImpact(
   membership: Membership,
   change: MemberChange & { readonly kind: "remove" },
+  minimum: number,
 ): readonly string[] {
   const votes = voters(membership).filter(({ kind }) => kind !== "leaving");
   const stay = votes.filter(({ id }) => id !== change.id);
   if (memberOf(membership, change.id) === undefined || stay.length === votes.length) return [];
   const { n, k } = quorumOf(stay.length);
   if (k > 0 || n === 0) return [];
-  if (n === 1) return ["One voter is left: there is no replica and no failover"];
+  if (n === 1) {
+    return ["One voter is left: commits wait for no replica, and there is no failover"];
+  }
   if (membership.reduced) return [];
   if (change.replaced) return ["Until a third voter joins, commits need both remaining voters"];
-  return [
-    "Two voters are left: commits no longer wait for acknowledgements, so a failure " +
-    "of the primary can lose writes, and an election needs both nodes",
-  ];
+  const commits = minimum > 0
+    ? "writes stop while either is down"
+    : "commits no longer wait for acknowledgements, so a failure of the primary can lose writes";
+  return [`Two voters are left: ${commits}, and an election needs both nodes`];
 }

@@ -11,25 +11,27 @@ function listOf(...kinds: readonly string[]): Membership {
 }
 
 Deno.test("a removal that leaves two voters or one warns about the impact", () => {
-  const [two = ""] = describeChangeImpact(listOf("voter", "voter", "voter"), remove);
-  assert.match(two, /^Two voters .*no longer wait for acknowledgements.*can lose writes/);
-  const [one = ""] = describeChangeImpact(listOf("voter", "voter", "idle"), remove);
-  assert.match(one, /^One voter .*no replica and no failover/);
+  const [two = ""] = describeChangeImpact(listOf("voter", "voter", "voter"), remove, 1);
+  assert.match(two, /^Two voters .*writes stop while either is down/);
+  const [loose = ""] = describeChangeImpact(listOf("voter", "voter", "voter"), remove, 0);
+  assert.match(loose, /^Two voters .*no longer wait for acknowledgements.*can lose writes/);
+  const [one = ""] = describeChangeImpact(listOf("voter", "voter", "idle"), remove, 1);
+  assert.match(one, /^One voter .*no replica.*no failover/);
 });
 
 Deno.test("a removal that keeps three voters gives no warning", () => {
-  assert.deepEqual(describeChangeImpact(listOf("voter", "voter", "voter", "voter"), remove), []);
-  assert.deepEqual(describeChangeImpact(listOf("voter", "idle", "voter"), remove), []);
-  assert.deepEqual(describeChangeImpact(null, remove), []);
+  assert.deepEqual(describeChangeImpact(listOf("voter", "voter", "voter", "voter"), remove, 1), []);
+  assert.deepEqual(describeChangeImpact(listOf("voter", "idle", "voter"), remove, 1), []);
+  assert.deepEqual(describeChangeImpact(null, remove, 1), []);
 });
 
 const add = { kind: "add", id: "d", member: "", idle: false, witness: true } as KnownChange;
 
 Deno.test("a witness that joins warns if it replaces another, or adds no tolerance", () => {
-  assert.deepEqual(describeChangeImpact(listOf("voter", "voter"), add), []);
-  assert.deepEqual(describeChangeImpact(listOf("voter", "voter", "voter", "voter"), add), []);
-  const [replaced = ""] = describeChangeImpact(listOf("voter", "voter", "witness"), add);
+  assert.deepEqual(describeChangeImpact(listOf("voter", "voter"), add, 1), []);
+  assert.deepEqual(describeChangeImpact(listOf("voter", "voter", "voter", "voter"), add, 1), []);
+  const [replaced = ""] = describeChangeImpact(listOf("voter", "voter", "witness"), add, 1);
   assert.match(replaced, /^c is no longer the witness, and leaves/);
-  const [vain = ""] = describeChangeImpact(listOf("voter", "voter", "voter"), add);
+  const [vain = ""] = describeChangeImpact(listOf("voter", "voter", "voter"), add, 1);
   assert.match(vain, /^4 voters tolerate no more failures than 3/);
 });

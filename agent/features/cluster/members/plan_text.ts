@@ -43,12 +43,11 @@ function primaryBefore(plan: StartPlan): readonly string[] {
   ];
 }
 
-function semiSyncBefore({ primary, k }: StartPlan): readonly string[] {
+function semiSyncBefore({ primary, replicas, k }: StartPlan): readonly string[] {
   const { semiSyncSource } = primary.server;
   if (k === 0) {
-    return semiSyncSource?.enabled
-      ? ["turn semi-sync off: fewer than three nodes do not use it"]
-      : [];
+    const reason = replicas.length === 0 ? "there is no replica" : "min-acknowledgements is 0";
+    return semiSyncSource?.enabled ? [`turn semi-sync off, because ${reason}`] : [];
   }
   const load = semiSyncSource === null ? "load the semi-sync source plugin and " : "";
   return [`${load}set the semi-sync timeout to ${adoptionTimeoutMs} ms during the adoption`];
@@ -99,8 +98,11 @@ export function warningLines(plan: StartPlan, nodes: readonly NodeInfo[]): reado
       `Warning: the unmanaged replica or reader at ${host} (account ${user}) is not moved to ` +
       "the new primary after a failover"
     ),
-    ...k === 0 && plan.kind === "adopt"
+    ...nodes.length < 3 && plan.kind === "adopt"
       ? ["Warning: automatic failover needs three nodes, or two and a witness"]
+      : [],
+    ...nodes.length === 2 && k > 0
+      ? ["Warning: commits wait for the only replica, so writes stop while it is down"]
       : [],
   ];
 }

@@ -37,7 +37,7 @@ export async function readPlan(
   );
   const reason = unread.map(({ id, error }) => `${id}: ${error}`);
   if (reason.length > 0) return { report, kind: "refused", reason };
-  const plan = planStart(topology, nodes, given);
+  const plan = planStart(topology, nodes, { ...given, minimum: options.minimum() });
   const begun = nodes.find((node) => node.adoptedPrimary !== undefined)?.adoptedPrimary;
   const differs = plan.kind !== "refused" && (plan.kind !== "adopt" || plan.primary.id !== begun);
   if (begun === undefined || !differs) return { report, ...plan };

@@ -41,7 +41,7 @@ export type Planned = StartPlan | { readonly kind: "refused"; readonly reason: r
 export function planStart(
   topology: Topology,
   nodes: readonly NodeInfo[],
-  options: StartOptions,
+  options: StartOptions & { readonly minimum: number },
 ): Planned {
   const choice = choosePrimary(topology, nodes, options.primary);
   if (choice.kind === "refused") return choice;
@@ -52,7 +52,8 @@ export function planStart(
     stopped: descendsFrom(topology, node, primary) &&
       node.sources.some(({ channel }) => [channel.receiver, channel.applier].includes("stopped")),
   }));
-  const plan = { kind, primary, replicas, k: quorumOf(nodes.length).k };
+  const k = startsWaitingPair(nodes, options.minimum) ? 1 : quorumOf(nodes.length).k;
+  const plan = { kind, primary, replicas, k };
   const reason = [
     ...nodes.flatMap((node) => needsRestart(node, plan)),
     ...replicas.flatMap(({ node }) => cannotCatchUp(node, primary) ?? []),
@@ -62,6 +63,11 @@ export function planStart(
       : [],
   ];
   return reason.length > 0 ? { kind: "refused", reason } : plan;
+}
+
+/** Whether these are two servers whose commits will wait for the replica. */
+export function startsWaitingPair(nodes: readonly NodeInfo[], minimum: number): boolean {
+  return minimum > 0 && nodes.length === 2 && !nodes.some(({ witness }) => witness);
 }
 
 /** Wrong settings that need a restart. An adopted primary may keep them until a switchover. */

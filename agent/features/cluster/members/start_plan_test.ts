@@ -30,7 +30,7 @@ interface Given extends StartOptions {
 /** "adopt db2:8801", with the errant sets after it, or the reasons of a refusal. */
 function planned(answers: readonly NodeReplication[], given: Given = {}): string {
   const nodes = answers.map(({ id }) => nodeInfoOf(id, given.of?.[id]));
-  const plan = planStart(topologyOf(answers), nodes, given);
+  const plan = planStart(topologyOf(answers), nodes, { minimum: 1, ...given });
   if (plan.kind === "refused") return plan.reason.join("\n");
   const errant = plan.replicas.map(({ errant }) => errant).filter((set) => set !== "");
   return [plan.kind, plan.primary.id, ...errant].join(" ");
@@ -111,7 +111,7 @@ Deno.test("an adoption warns of errant transactions, stopped replication and a l
     replica(3, { gtidExecuted: `${history},${three}:1` }),
   ];
   const nodes = answers.map(({ id }) => nodeInfoOf(id));
-  const plan = planStart(topologyOf(answers), nodes, {});
+  const plan = planStart(topologyOf(answers), nodes, { minimum: 1 });
   assert.ok(plan.kind === "adopt", JSON.stringify(plan));
   const unrestarted = nodes.map((info) => ({ ...info, needRestart: ["a setting differs"] }));
   const [errant = "", stopped = "", restart = ""] = warningLines(plan, unrestarted);

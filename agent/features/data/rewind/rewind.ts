@@ -139,8 +139,8 @@ export function mayStart(protocol: Config, state: State, situation: Others & Wai
   if (lastLeader.term < (membership.override?.term ?? 0)) return "start";
   if (gtidFault(state.durable) !== null) return "start";
   const { q } = quorum(membership);
-  // Without semi-sync there are no unacknowledged transactions.
-  if (waitCount(state.durable) === 0) return "start";
+  // Without semi-sync there are no unacknowledged transactions, and a pair's election needs this server.
+  if (waitCount(state.durable) === 0 || membership.pairWaits) return "start";
   // The leader need not be writable yet: with a witness, its promotion needs this server.
   if (laterLeader(protocol, state, situation.later ?? null) !== null) return "rewind";
   const others = otherVoters(membership, protocol.id);

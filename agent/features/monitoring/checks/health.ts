@@ -1,4 +1,5 @@
 /** The health warnings of one node: the current findings of all checks that its agent evaluates. */
+import { checkAcknowledgers } from "../../../diagnosis/checks/members.ts";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { isApplierHeld, isReceiverHeld } from "../../../../mysql/replication/operator_holds.ts";
 import type { Server } from "../../../ports.ts";
@@ -102,6 +103,7 @@ export class Health {
       ...checkServer(withoutClosedLog(facts, state), now - since("installing") > installMs),
       ...isLeading(state) && now - state.since > cleanupMs ? checkForeignChannel(facts) : [],
       ...this.#replication.history(facts, now),
+      ...checkAcknowledgers(facts),
       ...facts.readOnlyPending ? [readOnlyPending] : [],
     ]);
     const recent = state.role === "leader" && now - since("lacking") < inTransitMs;

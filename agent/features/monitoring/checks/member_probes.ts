@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Administration } from "../../../ports.ts";
 import type { Context } from "../../context.ts";
-import { memberOf, quorum, wasEvicted } from "../../../../raft/model/quorum.ts";
+import { memberOf, wasEvicted } from "../../../../raft/model/quorum.ts";
 import { leaderOf } from "../status/snapshot.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { EMPTY_POSITION, type Membership } from "../../../../raft/model/types.ts";
@@ -18,18 +18,14 @@ import { isTooOld, statusesOf, type StatusResult } from "../../../diagnosis/clus
 import { statusMessage } from "../../../diagnosis/cluster/text.ts";
 import { callEach } from "../../../transport/rpc/calls.ts";
 import { statusOrNull } from "../../peer_calls.ts";
-import {
-  checkAcknowledgers,
-  checkUpgrade,
-  ownConflicts,
-} from "../../../diagnosis/checks/members.ts";
+import { checkUpgrade, ownConflicts } from "../../../diagnosis/checks/members.ts";
 import { membersMax, type NodeStatus } from "../../../schemas/status.ts";
 import type { MemberContacts } from "./member_contacts.ts";
 
 export interface MemberProbesOptions
   extends Pick<Context, "protocol" | "clock" | "peers" | "state" | "log"> {
   readonly nodeInfo: () => NodeInfo;
-  readonly administration: Pick<Administration, "acknowledgers" | "readers">;
+  readonly administration: Pick<Administration, "readers">;
   readonly store: Pick<Store, "current" | "remember">;
   readonly contacts?: MemberContacts;
   /** Receives the statuses of the other members that responded. */
@@ -48,7 +44,6 @@ const statusCall = { method: "node.status", params: {}, deadlineMs: 2_000 } as c
 export class MemberProbes {
   readonly #options: MemberProbesOptions;
   readonly #conflicts = new Durations<string>();
-  readonly #acknowledgers = new Durations<number>();
   /** Consecutive runs in which this server lacked transactions that the primary has purged. */
   #lacking = 0;
   readonly #readers = new ReaderTracker();
@@ -60,7 +55,7 @@ export class MemberProbes {
   }
 
   async run(found: (findings: readonly Finding[]) => void): Promise<void> {
-    const { protocol, clock, peers, state, nodeInfo, administration } = this.#options;
+    const { protocol, clock, peers, state, nodeInfo } = this.#options;
     const { membership } = state().durable;
     if (membership === null || memberOf(membership, protocol.id) === undefined) return found([]);
     // Most evicted hosts never respond, so the other checks do not wait for them.
@@ -76,9 +71,6 @@ export class MemberProbes {
     const others = nodes.filter((node) => node !== null).filter(({ id }) => id !== protocol.id);
     const uuids = nodes.filter((_, index) => membership.members[index]?.kind !== "witness")
       .map((node) => node?.server?.uuid ?? null);
-    const waitsForAcks = state().role === "leader" && quorum(membership).k > 0;
-    // A server that does not respond is reported elsewhere.
-    const sessions = waitsForAcks ? await administration.acknowledgers().catch(() => []) : [];
     const responded = statusesOf(statuses.filter(({ id }) => others.some((one) => one.id === id)));
     this.#options.onStatuses?.(responded);
     const self = nodeInfo();
@@ -89,7 +81,6 @@ export class MemberProbes {
       ...checkReachable(protocol.id, responded),
       ...checkUpgrade(self, others, primary),
       ...this.#checkPurged(self, others.find(({ id }) => id === primary)),
-      ...checkAcknowledgers(sessions, uuids, { durations: this.#acknowledgers, at }),
     ]);
     await this.#trackReaders(uuids);
     await this.#options.contacts?.record(membership.members.map(({ id }, index) => ({

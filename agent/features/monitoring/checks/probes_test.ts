@@ -113,7 +113,6 @@ Deno.test("a replica reports transactions that the primary purged, until it has 
     state: () => state,
     nodeInfo: () => introduction("b:1", held, ""),
     administration: {
-      acknowledgers: () => Promise.reject(new Error("only a leader is asked")),
       readers,
     },
     store,
@@ -133,45 +132,6 @@ Deno.test("a replica reports transactions that the primary purged, until it has 
   await clock.advance(5_000);
   await probes.run((findings) => reported = findings.map(({ name }) => name));
   assert.deepEqual(reported, []);
-});
-
-Deno.test("the leader reports an unmanaged semi-sync replica while it is connected", async () => {
-  const clock = new FakeClock();
-  let reported: readonly string[] = [];
-  const members = ["a:1", "b:1", "c:1"].map((id) => ({ id, member: id, kind: "voter" }));
-  const state = {
-    role: "leader",
-    server: { errant: false },
-    durable: { membership: { cluster: "c", epoch: 1, members } },
-  } as unknown as State;
-  const fingerprint = { serverId: 1, version: "9.7.4", dataFolder: "/d", lowerCaseTableNames: 0 };
-  const of = (id: string) => ({
-    ...introduction(id, "", ""),
-    server: { ...fingerprint, uuid: `uuid of ${id}`, serverId: id.charCodeAt(0) },
-  });
-  const session = (id: number, serverUuid: string) => {
-    return { id, user: "report", host: "10.0.0.9", serverUuid, ofCluster: false };
-  };
-  let sessions = [session(1, "uuid of b:1"), session(2, "uuid of nobody")];
-  const probes = new MemberProbes({
-    log: { write: () => assert.fail("no member is too old") },
-    protocol: { id: "a:1" as NodeId, positions: gtidPositions } as Config,
-    clock,
-    peers: { call: (id: string) => Promise.resolve({ ok: of(id) }) } as Peers,
-    state: () => state,
-    nodeInfo: () => of("a:1"),
-    administration: { acknowledgers: () => Promise.resolve(sessions), readers },
-    store,
-  });
-  const round = async () => {
-    await clock.advance(5_000);
-    await probes.run((findings) => reported = findings.map(({ name }) => name));
-    return reported;
-  };
-  assert.deepEqual(await round(), []);
-  assert.deepEqual(await round(), ["outsider_acknowledges"]);
-  sessions = [session(1, "uuid of b:1")];
-  assert.deepEqual(await round(), []);
 });
 
 Deno.test("only a lasting read lock is reported, also if its session is unknown", () => {

@@ -1,4 +1,5 @@
 /** Builds the node's status record from the last poll of MySQL and the Raft state. */
+import { countsOfVoters } from "../../../../mysql/replication/acknowledgers.ts";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { isOperatorDelay } from "../../../../mysql/plans/plan_throttle.ts";
 import { receivesOrRestarts } from "../../../../mysql/plans/plan_follow.ts";
@@ -10,6 +11,8 @@ import { readOnlyPolicy } from "../../../../raft/election/priority.ts";
 import { describe, reasonOf } from "../../../../raft/describe.ts";
 import { pauseRefusal } from "../../../../raft/maintenance/pause.ts";
 import {
+  isPair,
+  lowestCount,
   memberOf,
   quorum,
   quorumOf,
@@ -62,6 +65,7 @@ export interface SnapshotContext {
   readonly serverRuns: boolean;
   /** MySQL is restarting, and the host has not rebooted. */
   readonly serverIsRestarting: boolean;
+  readonly serverIsStopping?: boolean;
   readonly startAwaitsLeader?: boolean;
   readonly serverLacksData?: boolean;
   readonly monitor: boolean;
@@ -216,14 +220,15 @@ function hasServerAsReason(config: Config, state: State): boolean {
 function countsOf(
   config: Config,
   state: State,
-): Pick<NodeStatus, "quorum" | "reduced" | "lowestCount" | "reducible"> {
+): Pick<NodeStatus, "quorum" | "reduced" | "lowestCount" | "reducible" | "pair"> {
   const { membership } = state.durable;
   const sizes = membership === null ? quorumOf(0) : quorum(membership);
   return {
     quorum: state.role === "leader" ? { ...sizes, k: awaitedCount(state) } : sizes,
     reduced: membership?.reduced ?? null,
-    lowestCount: reducedCount(state.durable, config.minAcknowledgements) ?? sizes.k,
+    lowestCount: lowestCount(state.durable, config.minAcknowledgements),
     reducible: reducedCount(state.durable, 0) !== null,
+    ...isPair(membership) && { pair: true },
   };
 }
 
@@ -235,7 +240,7 @@ function zonesOf(config: Config, state: State): Pick<NodeStatus, "zones"> {
 
 function toleranceOf(context: SnapshotContext): NodeStatus["tolerance"] {
   const { state, facts } = context;
-  const clients = facts?.semiSyncSource.clients;
+  const clients = facts === null ? undefined : countsOfVoters(facts.semiSyncSource).clients;
   return failureTolerance({ ...context, clients, loose: looseSemiSync(state, facts) });
 }
 
@@ -345,6 +350,7 @@ function mysqldOf(context: SnapshotContext): NodeStatus["mysqld"] {
     ...health === "unknown" && inaccessible && { inaccessible },
     ...facts?.privileges.skipsGrantTables && { skipsGrantTables: true },
     ...health === "blocked" && { commitsBlocked: true },
+    ...context.serverIsStopping && { stopping: true },
     ...context.startAwaitsLeader && !context.serverRuns && { awaitsLeader: true },
     ...context.serverLacksData && !context.serverRuns && { noData: true },
     monitor: context.monitor && context.jobs.controlReason === null ? "ON" : "OFF",
@@ -382,8 +388,8 @@ function mysqlOf(context: SnapshotContext): NodeStatus["mysql"] {
     semiSync: {
       source: facts.semiSyncSource.enabled,
       replica: facts.semiSyncReplica.enabled,
-      k: facts.semiSyncSource.waitForCount,
-      clients: facts.semiSyncSource.clients,
+      k: countsOfVoters(facts.semiSyncSource).waitForCount,
+      clients: countsOfVoters(facts.semiSyncSource).clients,
     },
   };
 }

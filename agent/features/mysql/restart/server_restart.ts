@@ -9,7 +9,8 @@ import { describe } from "../../../diagnosis/registry/finding.ts";
 import { isRestart, type RestartPhase } from "../../../schemas/restart.ts";
 import { checkOptionErrors } from "../../../diagnosis/checks/variables.ts";
 import type { Cluster } from "../../../transport/rpc/agents.ts";
-import { gatherCluster, statusesOf } from "../../../diagnosis/cluster/gather.ts";
+import { gatherCluster } from "../../../diagnosis/cluster/gather.ts";
+import { gatherSettled } from "../../../operations/last_replica.ts";
 import {
   describeJob,
   restartCallMs,
@@ -140,7 +141,7 @@ async function refuseUnsafe(
   const problems = await hostProblems(options, upgrade);
   problems.push(...await accessProblems(options, task.signal));
   if (problems.length === 0) await waitUntilUpOrDown(options, task);
-  const gathered = await gatherSettled(options, task.signal);
+  const gathered = await gatherSettled(options, { deadlineMs: restartCallMs, signal: task.signal });
   if (gathered.view === null) throw new Error("Cannot read the cluster's status: run xenon why");
   const jobs = await runningJobs(cluster, gathered, number);
   // A rebuild may be copying from this server.
@@ -164,15 +165,6 @@ async function accessProblems(context: AgentContext, signal: AbortSignal): Promi
   if (await pollUntil(context.clock, polling, () => !node.status().mysqld.inaccessible)) return [];
   const next = 'correct that, or run "xenon mysql stop" and "xenon mysql start"';
   return [`its agent cannot connect to it (${node.status().message}): ${next}`];
-}
-
-/** Waits for receivers that are restarting, because writes will need their acknowledgements. */
-async function gatherSettled({ cluster, clock }: ServerRestartOptions, signal: AbortSignal) {
-  const polling = { everyMs: pollMs, limitMs: restartCallMs, signal };
-  return await pollUntil(clock, polling, async () => {
-    const gathered = await gatherCluster(cluster, restartCallMs);
-    return statusesOf(gathered.nodes).every((one) => one.acknowledges !== "restarting") && gathered;
-  }) ?? await gatherCluster(cluster, restartCallMs);
 }
 
 /** Unlike a stop, this wait for a starting server can be canceled. */

@@ -13,6 +13,7 @@ import type { Waiting } from "../../../../mysql/plans/plan_fence.ts";
 import { memberOf, releasesCommits } from "../../../../raft/model/quorum.ts";
 import type { Durable } from "../../../../raft/model/types.ts";
 import type { Context } from "../../context.ts";
+import { outsiderRules } from "./outsiders.ts";
 import { read } from "../../../host/files.ts";
 import { isTranslated } from "../../../host/own_route.ts";
 import { Store, type Stored } from "../../../state/store.ts";
@@ -22,9 +23,11 @@ const loginMs = 15_000;
 /** A stalled disk delays a START or STOP of the replication threads by at most this long. */
 const recordMsMax = 1_000;
 
-export interface DatabaseOptions
-  extends
-    Pick<Context, "config" | "secrets" | "self" | "clock" | "date" | "log" | "store" | "node"> {
+export interface DatabaseOptions extends
+  Pick<
+    Context,
+    "config" | "protocol" | "secrets" | "self" | "clock" | "date" | "log" | "store" | "node"
+  > {
   /** Reads the MySQL password again. Returns true if it has changed. */
   readonly renewPassword: () => Promise<boolean>;
 }
@@ -56,6 +59,15 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
       const state = node()?.state;
       return state?.role === "leader" && state.readOnly;
     },
+    outsiders: outsiderRules({
+      protocol: options.protocol,
+      leader() {
+        const state = node()?.state;
+        return state?.role === "leader" && store.current.memory.semiSyncCheck ? state : null;
+      },
+      now: clock.now,
+      replicationUser: replication.user,
+    }),
     writtenOption: (name) => node()?.writtenOption?.(name),
     threads: new ReplicationThreads(threadMemory(options)),
     replication: {

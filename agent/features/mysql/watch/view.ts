@@ -1,4 +1,5 @@
 /** Reduces a poll of the server to the `ServerView` that the Raft core needs. Pure. */
+import { countsOfVoters } from "../../../../mysql/replication/acknowledgers.ts";
 import { isLaterLog } from "../../../../mysql/binary_log/log_file.ts";
 import {
   applierHasFailed,
@@ -72,7 +73,7 @@ export function serverViewOf(facts: ServerFacts, context: ViewContext): ServerVi
     caughtUp: context.caughtUp,
     unapplied: Number(count(left)),
     waitsFor: acknowledgementsAwaited(facts),
-    semiSyncClients: facts.semiSyncSource.clients,
+    semiSyncClients: countsOfVoters(facts.semiSyncSource).clients,
     binlogClosed: facts.binlogClosed === true,
     applying: applyingNow(left, context),
     inTransaction: ownsForeignGtid(facts),
@@ -121,7 +122,7 @@ function ineligibility(facts: ServerFacts, own: Reason | null): Cause | null {
 function acknowledgementsAwaited({ semiSyncSource: source }: ServerFacts): number {
   const lossless = source.enabled && source.status && source.waitPoint === "AFTER_SYNC" &&
     source.waitNoReplica && source.timeoutMs === semiSyncTimeoutMs;
-  return lossless ? source.waitForCount : 0;
+  return lossless ? countsOfVoters(source).waitForCount : 0;
 }
 
 function relayLogOf(facts: ServerFacts): RelayLog | null {
