@@ -170,7 +170,7 @@ async function switchover({ cluster, page, home }: Scene) {
   assert.equal(await cluster.primary(), primary);
   await assertAccessible(page, "switchover");
   await page.getByLabel("New primary").focus();
-  for (const key of ["Tab", "Tab", "Enter"]) await page.keyboard.press(key);
+  for (const key of ["Tab", "Tab", "Tab", "Enter"]) await page.keyboard.press(key);
   await page.getByText("Done", { exact: true }).waitFor();
   await page.keyboard.press("Escape");
   await showsPrimary(page, replica);

@@ -32,23 +32,27 @@ Deno.test("only an equal member takes over the primary's writes and reads", asyn
     await primary.sql(...statements);
   });
 
-  await test.step("a trigger and a constraint prevent each planned switchover", async () => {
-    await primary.sql(unlogged, trigger, "CREATE UNIQUE INDEX once ON app.t (n)");
-    assert.match(await refusal(primary, "switchover"), /app\.t\b.*app\.doubles.*--force/s);
-    await primary.sql(unlogged, "DROP INDEX once ON app.t");
-    assert.match(await refusal(primary, "mysql stop"), /app\.doubles/);
-    assert.match(await refusal(primary, "raft disable"), /app\.doubles/);
-    assert.match(await refusal(replica, "raft trytoleader"), /app\.doubles.*doctor --fix/s);
-    assert.match(await refusal(primary, "cluster verify"), /app\.doubles/);
-    await primary.xenonOk("switchover", "--dry-run", "--no-warm", "--force");
-  });
+  const isRefused =
+    await test.step("a trigger and a constraint prevent each planned switchover", async () => {
+      await primary.sql(unlogged, trigger, "CREATE UNIQUE INDEX once ON app.t (n)");
+      assert.match(await refusal(primary, "switchover"), /app\.t\b.*app\.doubles.*--force/s);
+      await primary.sql(unlogged, "DROP INDEX once ON app.t");
+      assert.match(await refusal(primary, "mysql stop"), /app\.doubles/);
+      assert.match(await refusal(primary, "raft disable"), /app\.doubles/);
+      assert.match(await refusal(replica, "raft trytoleader"), /app\.doubles.*doctor --fix/s);
+      assert.match(await refusal(primary, "cluster verify"), /app\.doubles/);
+      await primary.xenonOk("switchover", "--dry-run", "--no-warm", "--force");
+    });
 
+  if (!isRefused) return;
   // Among equal members, the one with the lower address would be chosen.
   const [lacking, equal] = replica.id < other.id ? [replica, other] : [other, replica];
 
   await test.step("a failover prefers the member that has the trigger", async () => {
-    await equal.xenon(["doctor", "--here", "--fix", "--yes"]);
-    await equal.waitForStatus(({ troubles }) => troubles.length === 0);
+    await writeOnReplica(equal, unlogged, trigger);
+    const plan = await primary.xenonOk("switchover", "--dry-run", "--no-warm", "-o", "json");
+    assert.equal(JSON.parse(plan).to, equal.id);
+    await cluster.waitHealthy();
     await waitForWarning(lacking, "objects_differ");
     await primary.signalServer("SIGKILL");
     await cluster.waitFor(async () => await lacking.isWritable() || await equal.isWritable());

@@ -49,6 +49,7 @@ const pauses = {
 };
 const pauseMsMax = 3_600_000;
 const quickMs = 1_000;
+const successorMs = 3_000;
 /** Keeps the report within the size of a response. */
 const reportCharactersMax = 600_000;
 
@@ -56,6 +57,8 @@ export class ObjectComparison {
   readonly #options: ComparisonOptions;
   readonly #results = new Map<Kind, Result>();
   readonly #lastRuns = new Map<Kind, { readonly endedAt: number; readonly tookMs: number }>();
+  /** How long a kind usually takes. One run under load, or with differences, adds only 1 s. */
+  readonly #usualMs = new Map<Kind, number>();
   /** A kind has no entry while it is being compared, so that a request made meanwhile is kept. */
   readonly #dueAt = new Map<Kind, number>();
   /** The missing objects that a copy has failed to create, by their keys in JSON. */
@@ -108,7 +111,7 @@ export class ObjectComparison {
       }
       const isQuick = (this.#lastRuns.get(kind)?.tookMs ?? 0) < quickMs;
       const isDue = start === "successor"
-        ? isQuick || this.#obstacles.has(kind)
+        ? !this.#isSlow(kind) || this.#obstacles.has(kind)
         : start === "all" || start === "quick" && isQuick;
       if (isDue) this.#dueAt.set(kind, -Infinity);
       if (start === "soon") this.#schedule(kind, "requested");
@@ -122,8 +125,13 @@ export class ObjectComparison {
       const now = this.#options.clock.now();
       const due = kinds.filter((kind) => (this.#dueAt.get(kind) ?? now) <= now);
       if (due.length === 0) return;
-      await this.#compare(replica, due);
+      const slow = due.filter((kind) => this.#isSlow(kind));
+      await this.#compare(replica, [...due.filter((kind) => !slow.includes(kind)), ...slow]);
     }
+  }
+
+  #isSlow(kind: Kind): boolean {
+    return (this.#usualMs.get(kind) ?? 0) >= successorMs;
   }
 
   /** Sets aside results that refer to another primary or server. */
@@ -172,7 +180,9 @@ export class ObjectComparison {
       if (refused && result.failure === null) {
         this.#refused.set(kind, refused.intersection(missingKeys(result)));
       }
-      this.#lastRuns.set(kind, { endedAt: clock.now(), tookMs: clock.now() - startedAt });
+      const tookMs = clock.now() - startedAt;
+      this.#lastRuns.set(kind, { endedAt: clock.now(), tookMs });
+      this.#usualMs.set(kind, Math.min(tookMs, (this.#usualMs.get(kind) ?? Infinity) + quickMs));
       this.#schedule(kind, pauseAfter(kind, result));
       if (result.failure === null) this.#earlier = this.#earlier.filter((one) => one.kind !== kind);
       if (result.differences.length > before.differences.length) this.#publish(replica);
@@ -215,7 +225,10 @@ export class ObjectComparison {
 
   #report(): ObjectReport {
     let room = reportCharactersMax;
-    const results = [...this.#results].map(([kind, result]) => {
+    const inOrder = [...this.#results].sort(([one], [other]) =>
+      kinds.indexOf(one) - kinds.indexOf(other)
+    );
+    const results = inOrder.map(([kind, result]) => {
       // Each kind leaves half of the room to the later ones.
       let size = 0;
       const refused = this.#refused.get(kind);

@@ -130,7 +130,7 @@ Deno.test("a difference counts for elections until it is compared again, or this
 
 Deno.test("a switchover compares a slow kind again only if it has differed", async () => {
   const { world, comparison, kindsAfter } = setUp();
-  Object.assign(world, { tableMs: 2_000, onlyOnPrimary: "table" });
+  Object.assign(world, { tableMs: 4_000, onlyOnPrimary: "table" });
   await kindsAfter(0);
   world.onlyOnPrimary = "";
   await comparison.request("successor", 10_000);
@@ -138,4 +138,14 @@ Deno.test("a switchover compares a slow kind again only if it has differed", asy
   const { tableScans } = world;
   await comparison.request("successor", 10_000);
   assert.equal(world.tableScans, tableScans);
+});
+
+Deno.test("one slow comparison does not keep a switchover from repeating it", async () => {
+  const { world, comparison, kindsAfter } = setUp();
+  await kindsAfter(0);
+  world.tableMs = 8_000;
+  await comparison.request("all", 10_000);
+  Object.assign(world, { tableMs: 0, onlyOnPrimary: "table" });
+  await comparison.request("successor", 10_000);
+  assert.equal(comparison.differs, true);
 });
