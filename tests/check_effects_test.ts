@@ -129,11 +129,9 @@ Deno.test("the core knows exactly the checks that block a promotion", () => {
 
 /** The checks that mean lost or different rows, and about which xenon can do nothing. */
 const onlyInforming: readonly CheckName[] = [
-  "archive_not_replayable",
   "backup_partial",
   "external_replica_ahead",
   "old_site_writable",
-  "restore_drill_failed",
   "unsafe_engines",
 ];
 

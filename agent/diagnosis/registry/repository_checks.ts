@@ -92,7 +92,10 @@ export const repositoryChecks = {
     severity: "warning",
     title: "An archived transaction has stopped a replica's applier",
     rows: "lost",
-    unprevented: "not yet",
+    prevents: [{
+      action: "waiting for the next scheduled backup",
+      test: "agent/features/data/backup/scheduler_test.ts",
+    }],
     election: "ignored",
     remedy: 'wait for the next backup, or run "xenon backup now"',
   },
@@ -123,7 +126,10 @@ export const repositoryChecks = {
     severity: "warning",
     title: "The last restore drill failed",
     rows: "lost",
-    unprevented: "not yet",
+    prevents: [{
+      action: "exit code 0 of a restore of those transactions",
+      test: "backup/restore/plan_test.ts",
+    }],
     election: "ignored",
     remedy: 'correct the cause, and run "xenon backup drill"',
   },
