@@ -110,6 +110,8 @@ export interface PromoteRequest {
   readonly beforeWrites?: () => void;
   /** Replaces the usual statement timeouts. */
   readonly patience?: Patience;
+  /** Receives the executed set just before the term marker is written. */
+  readonly beforeMarker?: (executed: string) => void;
   /** Called once clients can write, before the final verification. */
   readonly onWritable?: () => void;
   /** Receives one message per step. */

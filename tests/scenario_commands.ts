@@ -45,6 +45,14 @@ export function readWords(line: string): Words {
   return { name, at: Number(at ?? 0), given: new Map(pairs) };
 }
 
+/** `starts=4:b:b1` says that b had b1 when it began term 4. */
+function termStarts(words: Words) {
+  const [term, origin = "", own = ""] = words.given.get("starts")?.split(":") ?? [];
+  if (term === undefined) return {};
+  const set = positionOf({ ...words, given: new Map([["own", own]]) }, "own");
+  return { starts: [{ term: Number(term), origin, own: set }] };
+}
+
 /** The event of a command in `state`. Throws a RangeError for an unknown command. */
 export function toEvent(words: Words, state: State): Event {
   const { name, at, given } = words;
@@ -292,6 +300,7 @@ function toMessage(words: Words, state: State): Message {
         ...{ term, membership, source, sentAt: words.at, base, loaded, writable },
         ...words.given.has("interim") ? { interim: true } : {},
         ...optionalSet(words, "record"),
+        ...termStarts(words),
         ...words.given.has("spare") ? { forHeld: { spare: true, purged: loaded } } : {},
         ...first === undefined ? {} : { first: first.split(",") as NodeId[] },
       };

@@ -76,6 +76,9 @@ const warning = v.nullable(id);
 const sourceSchema = v.object({ id, host: id, port: count });
 const lastLeaderSchema = v.nullable(v.object({ term: count, id }));
 const checked = v.pipe(v.array(v.object({ term: count, id, origin: text })), v.readonly());
+const starts = v.exactOptional(
+  v.pipe(v.array(v.object({ term: count, origin: text, own: text })), v.readonly()),
+);
 const bootstrapSchema = v.object({
   cluster: id,
   founder: id,
@@ -98,6 +101,7 @@ const storedDurableSchema = v.object({
   heard: v.exactOptional(stored),
   lastLeader: lastLeaderSchema,
   checked: v.optional(checked, []),
+  starts,
   resigned: count,
   resumable: v.exactOptional(v.object({ term: count, attempts: count })),
   promotingTerm: v.exactOptional(count),
@@ -161,6 +165,7 @@ const messageSchema = v.variant("kind", [
     skip: v.exactOptional(text),
     committed: v.exactOptional(text),
     record: v.exactOptional(text),
+    starts,
     logEnd: reason,
     opened: v.boolean(),
     interim: v.exactOptional(v.boolean()),

@@ -55,6 +55,7 @@ export interface PromotionParts {
   readonly allowed?: Promise<void> | undefined;
   readonly currentCount?: (() => number) | undefined;
   readonly beforeWrites?: (() => void) | undefined;
+  readonly beforeMarker?: ((executed: string) => void) | undefined;
   readonly onWritable?: (() => void) | undefined;
   readonly lastFacts: ServerFacts | null;
   readonly poll: () => Promise<ServerFacts>;
@@ -104,6 +105,7 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
       await parts.allowed;
       parts.beforeWrites?.();
     }
+    if (hasStep(plan, "commitEmpty")) parts.beforeMarker?.(facts.executed);
     if (!isWaiting(plan)) rounds++;
     if (hasStep(plan, "stopReplica") && await startRollback(parts, facts)) {
       goal = { ...goal, applierKilled: true };

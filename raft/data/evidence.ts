@@ -18,11 +18,12 @@ import { inForce } from "./committed.ts";
 import { isUnchecked } from "./diverged.ts";
 import { withErrant } from "./errant.ts";
 import { heardInForce } from "./heard.ts";
+import { lostBeforeStart } from "./term_starts.ts";
 
 /**
  * On a voter: the transactions with the candidate's server_uuid that the candidate lacks, although
- * this node has received them or heard of them. This node's executed set is no evidence, because an
- * operator can commit any GTID on a replica.
+ * this node has received them or heard of them. An operator can commit any GTID on a replica, so the
+ * executed set counts only if the relay log may no longer show what was received.
  */
 export function evidenceForCandidate(
   config: Config,
@@ -43,7 +44,8 @@ export function evidenceForCandidate(
     !isUnchecked(config, cluster, { position, ...checked && { checked } });
   if (origin === undefined || isReplaced) return {};
   const received = intersection(config.positions, server.received, server.position);
-  const seen = union(heard, received);
+  const hasRelayLog = durable.uncertain === null && server.received !== EMPTY_POSITION;
+  const seen = union(heard, hasRelayLog ? received : server.position);
   const evidence = ofOrigin(subtract(seen, withErrant(config, position, errantSet)), origin);
   return evidence === EMPTY_POSITION ? {} : { evidence };
 }
@@ -100,10 +102,9 @@ export function notOnServer(config: Config, { server }: Common, set: Position): 
 }
 
 /**
- * On a replica that is new to this leader: the transactions of the replica's last leader that the
- * cluster has lost. They count as lost only if the replica has heard that at least one of them was
- * committed. Without that, they may have been unacknowledged, committed by an operator, or written
- * by a re-elected leader before its new marker, as when it creates a missing account.
+ * On a replica that is new to this leader: its transactions that the cluster has lost. Those that
+ * no term start shows count only if the replica has heard that at least one of them was committed.
+ * Without that, they may have been unacknowledged.
  */
 export function lostByLeader(
   config: Config,
@@ -120,6 +121,8 @@ export function lostByLeader(
     former: position,
   });
   if (isSeeded) return EMPTY_POSITION;
+  const reused = lostBeforeStart(config, durable, { position, heartbeat });
+  if (reused !== EMPTY_POSITION) return reused;
   const lost = ofOrigin(subtract(position, base.position), last.origin);
   // If the same server leads again, the heard record counts even after a forced failover has
   // discarded it, because that server still reuses the lost GTIDs.

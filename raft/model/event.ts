@@ -46,7 +46,13 @@ export type OperationDone =
     readonly incarnation: Incarnation | null;
   }
   /** The term marker is acknowledged, and the server is verified to be writable. */
-  | { readonly kind: "promoted"; readonly at: Millis; readonly op: number }
+  | {
+    readonly kind: "promoted";
+    readonly at: Millis;
+    readonly op: number;
+    /** The executed set just before the marker. */
+    readonly unmarked?: Position;
+  }
   /** No commit can start and none is waiting, or mysqld is not running. */
   | { readonly kind: "fenced"; readonly at: Millis; readonly op: number }
   /** During a fence: the virtual IP has been removed from this host. */

@@ -29,7 +29,7 @@ export type Message =
   | Verdict;
 
 /** Sent by the leader to every member at each heartbeat interval. */
-export interface Heartbeat {
+export interface Heartbeat extends Pick<Durable, "starts"> {
   readonly kind: "heartbeat";
   readonly term: number;
   readonly membership: Membership;

@@ -287,6 +287,8 @@ export interface Durable {
    * `diverged.ts`.
    */
   readonly checked: readonly Leadership[];
+  /** The last promotions in the history that this server follows, oldest first; see term_starts.ts. */
+  readonly starts?: readonly TermStart[];
   /** The last term from which this node resigned. */
   readonly resigned: number;
   /**
@@ -346,6 +348,13 @@ export interface Leadership {
   readonly term: number;
   readonly id: NodeId;
   readonly origin: string;
+}
+
+/** The transactions with its own server_uuid that a leader had before its term marker. */
+export interface TermStart {
+  readonly term: number;
+  readonly origin: string;
+  readonly own: Position;
 }
 
 /** A period without automatic failover. */

@@ -33,6 +33,7 @@ import { evidenceForLeader, lostByLeader } from "../data/evidence.ts";
 import { heardInForce, lossNotice, withHeard } from "../data/heard.ts";
 import { resignedField } from "../data/resigned.ts";
 import { withReused } from "../data/reverted.ts";
+import { hasStarts, startsField } from "../data/term_starts.ts";
 import { readinessFields } from "../switchover/downtime.ts";
 import { lostOwn, markInvalid } from "../data/lost.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
@@ -279,7 +280,8 @@ function followLeader(config: Config, state: Follower, heard: ReceivedHeartbeat)
   const [next, effects] = pointAt(config, state, to);
   const { lastLeader, checked } = state.durable;
   // A migrated state file can have `lastLeader`, but nothing in `checked`.
-  if (lastLeader?.id === from && checked.length > 0) return [next, effects];
+  const isStored = lastLeader?.id === from && checked.length > 0;
+  if (isStored && hasStarts(state.durable, heartbeat)) return [next, effects];
   const durable = withLeader(config, state, heard);
   return [{ ...next, durable }, [persisting(durable), ...effects]];
 }
@@ -291,7 +293,8 @@ function withLeader(
 ): Durable {
   const lastLeader = { term: heartbeat.term, id: from };
   const leader = { ...lastLeader, origin: heartbeat.base.origin };
-  return { ...durable, lastLeader, checked: checkedBy(config, durable, { leader, position }) };
+  const checked = checkedBy(config, durable, { leader, position });
+  return { ...durable, lastLeader, checked, ...startsField(heartbeat) };
 }
 
 function heartbeatAnswer(

@@ -38,6 +38,7 @@ import { checkedBy } from "../data/diverged.ts";
 import { heardButLost } from "../data/evidence.ts";
 import { advancesWith, lostSinceSnapshot, withoutLaterCommits } from "../data/resigned.ts";
 import { onReverted } from "../data/reverted.ts";
+import { startsOfLeader, withUnmarked } from "../data/term_starts.ts";
 import { fenceDeadline, gracePeriodMs } from "../model/timing.ts";
 import { checkReplicasConnected } from "../switchover/followable.ts";
 import { divergedBy, readOnlyBy, withErrant } from "../data/errant.ts";
@@ -59,8 +60,11 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   const position = state.receiverStopped?.position ?? EMPTY_POSITION;
   const op = state.op + 1;
   const self = { term: state.term, id: config.id, origin: state.server.origin };
+  const all = withErrant(config, position, state.server.errants?.set);
+  const base = { position: all, origin: state.server.origin };
   const durable: Durable = {
     ...withoutBound(state.durable),
+    starts: startsOfLeader(config, state.durable, base),
     lastLeader: { term: state.term, id: config.id },
     promotingTerm: state.term,
     checked: checkedBy(config, state.durable, { leader: self, position }),
@@ -72,7 +76,6 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
   const own = state.leaderHeardAt === null ? null : at - state.leaderHeardAt;
   const silences = [own, ...granted.map(([, reply]) => reply.leaderSilentMs)];
   const diverged = divergedBy(config, state.server) ?? suspectInterim(config, state);
-  const all = withErrant(config, position, state.server.errants?.set);
   const leader: Leader = {
     ...commonOf(state),
     durable,
@@ -90,7 +93,7 @@ export function becomeLeader(config: Config, state: Candidate, at: Millis): Step
     vipReleased: state.vipReleased,
     promoteOp: op,
     ...diverged === null ? {} : { diverged },
-    base: { position: all, origin: state.server.origin },
+    base,
     acks: Object.fromEntries(granted.map(([id]) => [id, state.askedAt])),
   };
   const promotion = {
@@ -268,7 +271,8 @@ export function leaderServer(
     const [fencing, effects] = fenceServer(seen, { name: "commits_unacknowledged" });
     return [fencing, [...effects, ...heartbeats(config, seen, at)]];
   }
-  const durable = withUnsafeSettings(state.durable, view);
+  const polled = state.stage === "promoting" ? view.position : EMPTY_POSITION;
+  const durable = withUnmarked(config, withUnsafeSettings(state.durable, view), polled);
   const written = durable === state.durable ? [] : [persisting(durable)];
   const why = state.why?.name === "server_stalled" ? null : state.why;
   const advances = advancesWith(config, state, view, at);
@@ -319,7 +323,10 @@ function cannotLead(state: Leader, view: ServerView): Reason | null {
 /** Handles the result of a promotion, a demotion or a change of the semi-sync wait count. */
 export function leaderOperation(config: Config, state: Leader, event: OperationDone): Step {
   if (event.op === state.promoteOp && state.stage === "promoting") {
-    if (event.kind === "promoted") return promoted(config, state, event.at);
+    if (event.kind === "promoted") {
+      const durable = withUnmarked(config, state.durable, event.unmarked);
+      return promoted(config, { ...state, durable }, event.at);
+    }
     const why = { name: "promotion_failed", cause: failureOf(event) } as const;
     const [answered, answers] = finishRequest(state, { kind: "campaign", refused: why });
     const [next, effects] = resign(config, answered, { at: event.at, why });

@@ -7,6 +7,7 @@ import { firstField, loadedBy } from "./peer_status.ts";
 import { toAll } from "./common.ts";
 import { recordField } from "../data/heard.ts";
 import { heldField } from "../data/held.ts";
+import { startsField } from "../data/term_starts.ts";
 import { invariant } from "../model/invariant.ts";
 import { pauseField } from "../maintenance/pause.ts";
 import { skipField } from "../data/errant.ts";
@@ -38,6 +39,7 @@ export function heartbeat(config: Config, state: Leader, at: Millis): Heartbeat 
     ...skipField(state.server.errants?.skip),
     ...state.server.unacknowledged && { committed: state.durable.committed ?? EMPTY_POSITION },
     ...recordField(config, state),
+    ...startsField(state.durable),
     logEnd: at - state.server.logEndAt <= LOG_END_MS ? state.server.logEnd : null,
     writable: isLeading(state),
     ...state.stage === "interim" ? { interim: true } : {},

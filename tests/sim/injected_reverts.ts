@@ -2,7 +2,7 @@
 import type { Event } from "../../raft/model/event.ts";
 import type { State } from "../../raft/model/state.ts";
 import { retryTimer } from "../../raft/model/timing.ts";
-import { type Config, EMPTY_POSITION } from "../../raft/model/types.ts";
+import { type Config, EMPTY_POSITION, type Position } from "../../raft/model/types.ts";
 import { type Core, realCore } from "./core.ts";
 import type { InjectedBug } from "./injected.ts";
 import {
@@ -69,6 +69,18 @@ export const revertBugs: readonly InjectedBug[] = [
       state.role === "follower" ? { ...state, durable: { ...state.durable, checked: [] } } : state
     ),
   }, ["rowsKept"]),
+  bug("heartbeats carry no term starts", {
+    ...revertProfiles.revertedUnheard,
+    core: withoutFields("starts"),
+  }, ["rowsKept"]),
+  bug("a leader forgets the starts of earlier terms", {
+    ...revertProfiles.revertedTwoTermsAgo,
+    core: onMessage("heartbeat", (sent) => ({ ...sent, starts: sent.starts?.slice(-1) ?? [] })),
+  }, ["rowsKept"]),
+  bug("the executed set is no evidence after the loss of the relay log", {
+    ...revertProfiles.revertedInPowerFailure,
+    core: withState(trustRelayLog),
+  }, ["rowsKept", "liveness"]),
   bug("a commit in gtid_owned counts as lost", {
     ...revertProfiles.candidateHasWaitingCommit,
     core: withEvents((event) =>
@@ -138,6 +150,12 @@ export const revertBugs: readonly InjectedBug[] = [
     ["liveness", "predicted"],
   ),
 ];
+
+function trustRelayLog(state: State, event: Event): State {
+  if (event.kind !== "received" || event.envelope.message.kind !== "preVote") return state;
+  const server = { ...state.server, received: state.server.received || "r1" as Position };
+  return { ...state, server, durable: { ...state.durable, uncertain: null } };
+}
 
 function forgetRebuild(state: State, event: Event): State {
   const { reused, bound: _, ...durable } = state.durable;

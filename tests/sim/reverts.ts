@@ -41,6 +41,12 @@ export interface RevertPlan {
   readonly fate: typeof fates[number];
   /** The agents of the other members restart during the revert, so only their disks count. */
   readonly restarts: boolean;
+  /** The lost writes are too recent for the heard records on disk. */
+  readonly recent: boolean;
+  /** The primary changes again before a replica that was down returns. */
+  readonly changesAgain: boolean;
+  /** The hosts of the other members restart too. */
+  readonly losesPower: boolean;
 }
 
 /** The parts of the plan that are not given are drawn. */
@@ -57,13 +63,15 @@ export function revertRun(
       const fate = random.pick(fates);
       // Without a witness, nothing tells such a primary in time; see docs/snapshots.md.
       const isUndetectable = layout === "three" && fate === "returnsLater";
-      revert = new Revert(cluster, random, {
+      const plan = {
         fate,
         memory: random.chance(0.5) && !isUndetectable,
         paused: random.chance(0.6),
         restarts: random.chance(0.3),
+        ...{ recent: false, changesAgain: false, losesPower: false },
         ...given,
-      });
+      };
+      revert = new Revert(cluster, random, plan);
     },
     afterRecovery: () => revert.run(),
   };
@@ -100,10 +108,16 @@ const candidateHasWaitingCommit: RunOptions = {
   },
 };
 
+const awayFromDisk = { memory: false, fate: "returnsLater" } as const;
+const inPowerFailure = { memory: false, fate: "oneBehind", losesPower: true } as const;
+
 export const revertProfiles = {
   candidateHasWaitingCommit,
   replicaHasWaitingCommits,
   revertedPrimary: revertRun("three"),
+  revertedUnheard: revertRun("three", { ...awayFromDisk, recent: true }),
+  revertedInPowerFailure: revertRun("three", { ...inPowerFailure, recent: true, restarts: false }),
+  revertedTwoTermsAgo: revertRun("three", { ...awayFromDisk, changesAgain: true, paused: false }),
   revertedPair: revertRun("pair"),
   revertedWaitingPair: revertRun("pairWaiting"),
   revertedZones: revertRun("zones"),
@@ -146,7 +160,7 @@ class Revert {
 
   #run(): void {
     const { clock, hosts, agents, servers, checkers } = this.#cluster;
-    const { memory, paused, fate, restarts } = this.#plan;
+    const { memory, paused, fate, restarts, recent, changesAgain, losesPower } = this.#plan;
     const wait = (min: number, max: number) =>
       clock.run(clock.now + this.#random.between(min, max));
     const primary = agents.find(({ state }) => state !== null && isLeading(state))!;
@@ -175,7 +189,8 @@ class Revert {
     const restoreAgent = primary.snapshot();
     const restoreMemory = server.snapshotMemory();
     if (cutsFirst) cut("cut");
-    wait(3_000, 5_000);
+    if (recent) wait(50, 400);
+    else wait(3_000, 5_000);
 
     const term = primary.disk.term;
     hosts.lose(primary.index);
@@ -183,6 +198,7 @@ class Revert {
     cut("restore");
     if (fate === "returnsLater") { for (const index of keeps) hosts.lose(index); }
     const others = agents.filter((agent) => agent !== primary && agent.alive);
+    if (losesPower) { for (const { index } of others) hosts.powerLoss(index, 30); }
     if (restarts) { for (const agent of others) agent.crash(); }
     wait(50, this.#random.pick([300, 3_000]));
     if (restarts) { for (const agent of others) agent.boot(); }
@@ -193,9 +209,19 @@ class Revert {
     hosts.returnLost([primary.index]);
     if (fate === "returnsLater") {
       wait(2_000, 8_000);
+      if (changesAgain) this.#restartPrimary();
       hosts.returnLost();
     }
     this.#demandOutcome(primary, term);
+  }
+
+  /** The primary first reuses all lost GTIDs. */
+  #restartPrimary(): void {
+    const { clock, hosts, servers } = this.#cluster;
+    clock.run(clock.now + 10_000);
+    const primary = servers.find(({ writable }) => writable);
+    if (primary !== undefined) hosts.crashServer(primary.index, 300);
+    clock.run(clock.now + 8_000);
   }
 
   #demandOutcome(reverted: SimAgent, term: number): void {
@@ -208,7 +234,10 @@ class Revert {
     if (isSaved && isLowered(reverted.disk) && reverted.disk.term > term) {
       throw new Violation("rowsKept", "the reverted server has lowered its wait count");
     }
-    if (forced && isSaved) throw new Violation("liveness", "the complete copy was not elected");
+    // After a power failure, no copy may be complete.
+    if (forced && isSaved && !this.#plan.losesPower) {
+      throw new Violation("liveness", "the complete copy was not elected");
+    }
     if (forced) followAdvice(cluster, undefined, hasLeader);
     const primary = servers[leader()!.index]!;
     this.#demandRows(primary, { isSaved, forced });
@@ -240,8 +269,13 @@ class Revert {
     for (const [row, at] of this.#acknowledged) {
       if (hasRow(primary, row)) continue;
       const holders = agents.filter(({ index }) => hasRow(servers[index]!, row));
-      const mustBeSaved = isSaved && at <= this.#revertedAt;
-      const isUnknown = holders.length === 0 && (forced || at > this.#revertedAt - unheardMs);
+      const isUnheard = at > this.#revertedAt - unheardMs;
+      const isInvalid = ({ state }: SimAgent) => state?.role === "follower" && !!state.invalid;
+      // Without a copy, the row was only in a relay log that a power failure has shortened.
+      const mayBeGone = this.#plan.losesPower && holders.length === 0;
+      const mustBeSaved = isSaved && at <= this.#revertedAt && !mayBeGone;
+      // Under another primary, unheard rows look like unacknowledged ones, which a rebuild saves.
+      const isUnknown = holders.length === 0 && forced || isUnheard && holders.every(isInvalid);
       if (!mustBeSaved && (isUnknown || holders.some(keepsRows))) continue;
       const lost = `the primary lacks the acknowledged row of ${row.origin}${row.number}`;
       throw new Violation("rowsKept", mustBeSaved ? lost : `${lost}, and no member reports it`);

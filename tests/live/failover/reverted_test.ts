@@ -1,14 +1,14 @@
 /** The primary is reverted to a snapshot of its disk. */
 import assert from "node:assert/strict";
-import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { shell } from "../recovery/repository_steps.ts";
 import { advised } from "../remedies/steps.ts";
-import { countRows, patienceMs, sql, write } from "../replication/replica_steps.ts";
+import { countRows, sql, write } from "../replication/replica_steps.ts";
 import { findReason, reportOf } from "../support/reports.ts";
+import { snapshot } from "./snapshot_steps.ts";
 
 interface Advice {
   readonly node: string;
@@ -109,25 +109,4 @@ async function recover(holder: ClusterNode, primary: ClusterNode, gtids: string)
   const [load = "", rebuild = ""] = apply.split("\n");
   await runScript(load.replace("-h NEW_PRIMARY", `-uroot -S ${primary.socket}`));
   await holder.xenonOk(...rebuild.trim().split(" ").slice(1));
-}
-
-/** Copies the files of the frozen agent and server. The result restarts the node from that copy. */
-async function snapshot(node: ClusterNode): Promise<() => Promise<void>> {
-  const directories = [node.sandbox.dataDirectory, node.stateDirectory];
-  node.signalAgent("SIGSTOP");
-  await node.signalServer("SIGSTOP");
-  for (const path of directories) {
-    const result = await run(["cp", "-a", path, `${path}.snapshot`], { deadlineMs: patienceMs });
-    assert.ok(succeeded(result), describeResult(result));
-  }
-  await node.signalServer("SIGCONT");
-  node.signalAgent("SIGCONT");
-  return async () => {
-    await node.kill();
-    for (const path of directories) {
-      await Deno.remove(path, { recursive: true });
-      await Deno.rename(`${path}.snapshot`, path);
-    }
-    await node.startAgent();
-  };
 }

@@ -121,6 +121,7 @@ const bugByFile = {
   succession: "a transfer grant always says that the virtual IP is free",
   suspension: "writes are suspended without a fence",
   term_marker: "term markers are ignored",
+  term_starts: "heartbeats carry no term starts",
   timing: "the lease is longer than the election timeout",
   transfer: "a node does not report its errant transactions",
   uncertain: "a renamed relay log counts as the old one",

@@ -234,8 +234,10 @@ export class Interpreter {
     // The promotion awaits this later, unless it fails first.
     allowed.catch(() => {});
     const admitted = Promise.withResolvers<void>();
+    let executed = "";
     const request = {
       allowed,
+      beforeMarker: (set: string) => void (executed = set),
       patience: this.#patience(),
       beforeWrites: () => this.fencer.setWritable(promotion.readOnly !== true),
       onWritable: admitted.resolve,
@@ -272,7 +274,7 @@ export class Interpreter {
       if (this.#promotion === running) this.#promotion = null;
     }
     await errants.promoted(staysReadOnly);
-    return { kind: "promoted", at: clock.now(), op };
+    return { kind: "promoted", at: clock.now(), op, unmarked: position(executed) };
   }
 
   #patience(): Patience {
