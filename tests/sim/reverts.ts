@@ -202,6 +202,8 @@ class Revert {
     if (restarts) { for (const agent of others) agent.crash(); }
     wait(50, this.#random.pick([300, 3_000]));
     if (restarts) { for (const agent of others) agent.boot(); }
+    // A member whose server has not been polled yet is as good as down.
+    if (losesPower) wait(2_000, 3_000);
     restoreServer();
     checkers.reverted(primary.index);
     if (memory) restoreMemory();

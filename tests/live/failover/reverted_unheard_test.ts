@@ -43,7 +43,8 @@ Deno.test("a replica whose relay log is gone keeps a reverted primary from reusi
   await using cluster = await startCluster();
   const { primary, replica, other } = await cluster.roles();
   const revert = await loseWrites(primary, replica, other);
-  await replica.startServer();
+  await replica.sandbox.server.start();
+  await replica.waitForServer();
   await sql(replica, "RESET REPLICA");
   await Promise.all([revert(), replica.startAgent()]);
   await replica.waitForStatus(({ mysql }) => mysql.state === "ALIVE");
