@@ -264,7 +264,6 @@ export class MysqlDatabase implements AsyncDisposable {
           staysReadOnly: request.staysReadOnly === true || request.readOnly === true,
           readOnly: request.readOnly === true,
           replicationAccounts: this.#accounts.wanted(request.replicas),
-          xaPending: 0,
         },
         accounts: this.#accounts,
         lastFacts: this.#executor.lastFacts,

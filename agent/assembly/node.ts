@@ -326,6 +326,7 @@ export class Node implements RunningNode {
     health.evaluate(facts);
     this.#parts.suspicion.observe(facts);
     this.#parts.skips.observe(facts);
+    if (facts !== null) void this.#parts.xa.observe(facts);
     this.#parts.unlogged.observe(facts);
     this.#services.objects.observe();
     const at = clock.now();

@@ -58,6 +58,7 @@ import { ReaderWarnings } from "../features/data/external/warnings.ts";
 import { Standby } from "../features/cluster/sites/standby.ts";
 import type { ServerView } from "../../raft/model/server_view.ts";
 import { Reads } from "../features/routing/reads/service.ts";
+import { XaGuard } from "../features/routing/clients/xa_guard.ts";
 import { MemberLag } from "../features/monitoring/status/member_lag.ts";
 import { readAddressOf } from "../config/config_shape.ts";
 
@@ -80,6 +81,7 @@ export class NodeParts {
   readonly lag: MemberLag;
   readonly reads: Reads;
   readonly misdirectedWriters: MisdirectedWriters;
+  readonly xa: XaGuard;
   readonly rewind: Rewind;
   readonly readerWarnings: ReaderWarnings;
   readonly errants: ErrantReconciler;
@@ -127,6 +129,7 @@ export class NodeParts {
     if (votedFor === protocol.id || term > 1 && resigned === term - 1) {
       this.misdirectedWriters.wasPrimary();
     }
+    this.xa = new XaGuard(context);
     const openBinlog = offlineBinlog(context);
     this.rewind = new Rewind({ ...context, open: () => openBinlog(this.watch.killed) });
     this.skips = this.#createSkips();

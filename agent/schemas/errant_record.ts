@@ -98,6 +98,18 @@ export function emptied({ errantRecord: { memory, cleared } }: Known): Position 
   return minus(memory, cleared);
 }
 
+export type Detail = ErrantRecord["details"][number];
+
+/** Its client takes the transaction for committed, although the primary has it only prepared. */
+export function isXaCommit({ statement }: Pick<Detail, "statement">): boolean {
+  return statement.startsWith("XA COMMIT ");
+}
+
+/** The XA commits on this server that the primary lacks. */
+export function xaCommits({ errant, errantRecord: { details } }: Known): readonly Detail[] {
+  return details.filter((detail) => isXaCommit(detail) && intersection(detail.gtid, errant) !== "");
+}
+
 /** The summary for the Raft core; undefined if there is nothing to report. */
 export function errantsOf(known: Known, executed: string): Errants | undefined {
   const { errant, errantRecord: { accepted, removed } } = known;

@@ -96,6 +96,8 @@ const memorySchema = v.object({
   unitStopByPackage: v.exactOptional(v.boolean()),
   /** Whether the primary's semi-sync settings are verified and repaired at every poll. */
   semiSyncCheck: v.optional(v.boolean(), true),
+  /** The agent has set or persisted offline_mode because of XA transactions; see `xa_guard.ts`. */
+  xaOffline: v.exactOptional(v.boolean()),
   /** Null unless an adoption is unfinished. */
   adoption: v.optional(v.nullable(journalSchema), null),
   /** How the agent sized the applier, and in which mysqld run. */

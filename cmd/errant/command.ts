@@ -5,6 +5,7 @@ import { gather } from "../../procedures/gather.ts";
 import { createCluster } from "../../agent/transport/rpc/agents.ts";
 import { hasWarning, servesClients } from "../../agent/diagnosis/cluster/conditions.ts";
 import type { Gathered } from "../../agent/diagnosis/cluster/gather.ts";
+import { named } from "../../agent/diagnosis/registry/problems.ts";
 import { collectTopology } from "../../agent/diagnosis/cluster/topology.ts";
 import { outputOption, parseNode, parseNodes } from "../arguments.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
@@ -64,6 +65,7 @@ export const errantCommand = group({
           ),
       async run(context, { force = false }, [node]) {
         const { cluster, gathered, replica } = await findReplica(context, "accept", node);
+        if (!force) refuseOnlyCopy(replica, "accept the transactions of");
         const primary = gathered.view.role === "LEADER" ? gathered.view : null;
         const { env } = context;
         const notify = (event: AcceptanceEvent) => env.report(describeProgress(event));
@@ -153,6 +155,13 @@ function statusOf({ nodes }: Gathered, id: string): NodeStatus {
   throw new CommandError(`${id} is not a member of this cluster`, { next });
 }
 
+/** Empty transactions on the primary would hide that it lacks them, and a rebuild would delete them. */
+function refuseOnlyCopy({ id, warnings }: NodeStatus, verb: string): void {
+  const found = warnings.find(named("only_copy"));
+  if (found === undefined) return;
+  throw new CommandError(`Cannot ${verb} ${id}: ${found.message}`, { next: "run xenon why" });
+}
+
 /** Only a replica with errant transactions is rebuilt, and only while the others have all writes and a quorum. */
 async function demandRebuildable(cluster: Cluster, gathered: Gathered, replica: NodeStatus) {
   const { id } = replica;
@@ -163,6 +172,7 @@ async function demandRebuildable(cluster: Cluster, gathered: Gathered, replica: 
     const next = "copy them to the primary, then run xenon mysql rebuildme --force there";
     refuse("it has changes that are in no binary log", next);
   }
+  refuseOnlyCopy(replica, "rebuild");
   if ((await askReport(cluster, id)).classes.length === 0) {
     refuse("it has no errant transactions", "find the affected replica with xenon errant list");
   }

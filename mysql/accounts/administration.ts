@@ -22,6 +22,7 @@ import { blockingLocks, describeLocks, explicitLocks, type Lock } from "../facts
 import { DeletedLogFinder, type DeletedLogs, keepLogNumber } from "../binary_log/files.ts";
 import { isReplicationAccount } from "./replication_account.ts";
 import { flag, integer, type Query, type Row, rowsOf, text } from "../sql/rows.ts";
+import { PreparedXa } from "../operations/prepared_xa.ts";
 import { StatementRunner } from "../operations/statement_runner.ts";
 import { quoteString } from "../sql/quote.ts";
 import { pause, within } from "../../lib/real_clock.ts";
@@ -67,6 +68,7 @@ const dumpsQuery = "SELECT PROCESSLIST_ID AS id FROM performance_schema.threads 
 export class Administration {
   readonly errant: ErrantServer;
   readonly results: ResultVariables;
+  readonly xa: PreparedXa;
   readonly keepLogNumber = keepLogNumber;
   readonly #parts: AdministrationParts;
   readonly #deletedLogs = new DeletedLogFinder();
@@ -79,6 +81,7 @@ export class Administration {
     this.#parts = parts;
     this.results = new ResultVariables(parts);
     this.errant = new ErrantServer(parts);
+    this.xa = new PreparedXa(parts.sessions);
   }
 
   /** All accounts by name and host. */

@@ -281,7 +281,7 @@ async function killReads(
 }
 
 /** Whether idle sessions must be closed during the downtime too. */
-async function mustCloseAll(parts: DrainParts): Promise<boolean> {
+export async function mustCloseAll(parts: DrainParts): Promise<boolean> {
   const counters = await optionalRows(parts, drainSql.poolObstacles);
   return counters.length === 0 || counters.some((row) => text(row, "Value") !== "0");
 }

@@ -66,6 +66,8 @@ export class FenceRun {
   #noOrphans: boolean;
   /** False if the server may have been a primary, or the request cannot be left waiting. */
   #maySkipApplier: boolean;
+  /** On a replica, prepared XA transactions came by replication, and its readers stay. */
+  #wasWritable = false;
 
   constructor(parts: FenceParts, onEnd: (result: FenceResult) => void = () => {}) {
     this.#parts = parts;
@@ -119,6 +121,7 @@ export class FenceRun {
     const fence = { request, killedIds: this.#killed, agentConnectionIds: sessions.ids };
     const found = await readDemoteSnapshot(connection, fence, limits);
     this.#maySkipApplier &&= !found.facts.semiSyncSourceEnabled;
+    this.#wasWritable ||= wasPrimary || !found.facts.readOnly;
     const blocksWrites = this.#maySkipApplier && replicaReadOnly?.waiting !== null;
     const isReadOnly = blocksWrites || isAlreadyReadOnly(found.facts);
     if (this.#memory === fenceStart && !wasPrimary && isReadOnly) {
@@ -163,7 +166,7 @@ export class FenceRun {
           if (!this.#noOrphans) await this.#pause();
           continue;
         }
-        if (!action.admitClients) await this.#keepClientsOut(connection);
+        if (!action.admitClients && this.#wasWritable) await this.#keepClientsOut(connection);
         if (found.facts.request === "pending") this.#parts.replicaReadOnly?.leaveWaiting();
         return { kind: "closed" };
       }

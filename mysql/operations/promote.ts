@@ -30,7 +30,6 @@ import {
   usableRow,
 } from "../accounts/replication_account.ts";
 import { threadStatement } from "../plans/statements.ts";
-import { fenceSql } from "../plans/plan_fence.ts";
 import { dumpToClose, markerWaitQuery, unreadReplica } from "../plans/plan_wakeup.ts";
 import { acknowledgersOf, acknowledgersQuery } from "../replication/acknowledgers.ts";
 import { sendKill } from "../client/kill.ts";
@@ -84,7 +83,7 @@ export async function runPromotion(parts: PromotionParts): Promise<void> {
     withPresentAccounts(parts),
   ]);
   let facts = first;
-  let goal = await withPendingXa(parts, { facts, goal: withGivenPasswords(parts, facts, present) });
+  let goal = withGivenPasswords(parts, facts, present);
   let drained = false;
   for (let rounds = 0; rounds < roundsMax;) {
     goal = { ...goal, k: parts.currentCount?.() ?? goal.k, initialCount: parts.goal.k };
@@ -301,17 +300,6 @@ function withGivenPasswords(
     return { ...account, given };
   });
   return { ...goal, replicationAccounts };
-}
-
-/** Counts prepared XA transactions if offline_mode is on, since a fence sets it because of them. */
-async function withPendingXa(
-  { runner, work, statementMs }: PromotionParts,
-  { facts, goal }: { readonly facts: ServerFacts; readonly goal: PromoteGoal },
-): Promise<PromoteGoal> {
-  if (!facts.offlineMode) return goal;
-  const run = () => work.query(fenceSql.xaRecover, { deadlineMs: statementMs });
-  const rows = await runner.guarded(work, { what: "look for prepared XA transactions", run });
-  return { ...goal, xaPending: rows.length };
 }
 
 /** An account batch creates all missing accounts and sets all passwords, or else fails. */

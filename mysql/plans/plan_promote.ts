@@ -62,8 +62,6 @@ export interface PromoteGoal {
   readonly readOnly?: boolean;
   /** The applier was killed in a partly received transaction, and stops after the rollback. */
   readonly applierKilled?: boolean;
-  /** The number of prepared XA transactions; read only if offline_mode is ON. */
-  readonly xaPending: number;
 }
 
 /** The next step of the promotion. */
@@ -75,7 +73,7 @@ export function planPromote(facts: ServerFacts, goal: PromoteGoal): Plan {
       "the server became writable outside this promotion: fence it first",
     );
   }
-  const reasons = [...whyIneligible(facts, "stand"), ...keptOffline(facts, goal)];
+  const reasons = whyIneligible(facts, "stand");
   if (reasons.length > 0) return refuse(reasons.join("; "));
   const preparation = planStopReceiver(facts) ?? applyReceived(facts) ?? prepare(facts, goal) ??
     verifySafe(facts, goal);
@@ -102,20 +100,6 @@ export function rotateBinaryLog(facts: ServerFacts, k: number): readonly Stateme
   if (k === 0 || enabled || (facts.binlogEnd?.position ?? 0) <= bytesMax) return [];
   return [
     statement(flushBinaryLogs, "rotate the binary log", { deadline: "thread", mayFail: true }),
-  ];
-}
-
-/**
- * A fence left offline_mode ON because XA COMMIT ignores read_only, so a client could commit before
- * the marker. Replicas cannot log in either, so the promotion can proceed only if k is 0.
- */
-function keptOffline({ offlineMode }: ServerFacts, { k, xaPending }: PromoteGoal): string[] {
-  if (!offlineMode || xaPending === 0 || k === 0) return [];
-  const pending = plural(xaPending, "prepared XA transaction");
-  return [
-    `offline_mode is ON because of ${pending}, which clients ` +
-    "could commit before the term marker, and it also keeps replicas out: run XA COMMIT or " +
-    "XA ROLLBACK on this server for each transaction in XA RECOVER",
   ];
 }
 
@@ -179,7 +163,7 @@ function prepare(facts: ServerFacts, goal: PromoteGoal): Plan | undefined {
     ...applier,
     ...accounts,
     ...semiSync(facts, goal.k),
-    ...(goal.xaPending === 0 ? admitLogins(facts) : []),
+    ...admitLogins(facts),
     ...settings,
   ];
   return statements.length === 0 ? undefined : run(...statements);
@@ -271,7 +255,7 @@ function makeWritable(facts: ServerFacts, goal: PromoteGoal): Plan {
 
 /**
  * Replicas must be able to log in to acknowledge the marker. read_only still stops ordinary
- * clients.
+ * clients, and their XA COMMIT waits for acknowledgements by then.
  */
 export function admitLogins({ offlineMode }: ServerFacts): readonly Statement[] {
   if (!offlineMode) return [];

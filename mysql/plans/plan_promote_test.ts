@@ -34,7 +34,6 @@ const goal: PromoteGoal = {
     const seen = { present: false, given: false, hasPassword: true, native: false };
     return { user, password: "pass'word", ...seen };
   }),
-  xaPending: 0,
   staysReadOnly: false,
 };
 
@@ -231,20 +230,6 @@ Deno.test("promote() lets replicas log in before the marker where offline_mode w
     assert.ok(admitted < statements.indexOf("COMMIT"));
     assert.ok(admitted > statements.indexOf("SET GLOBAL rpl_semi_sync_source_enabled = ON"));
   }
-});
-
-Deno.test("promote() keeps clients of prepared XA transactions out until the marker is written", () => {
-  const start = modelServer(offline, { xaPending: 1 });
-  const { server, ran } = runPromotion(start, { ...goal, k: 0, xaPending: 1 });
-  assertLeads(server, 0);
-  assert.equal(server.facts.offlineMode, false);
-  assert.deepEqual(ran.slice(-2).map(({ what }) => what), [
-    "turn offline_mode off",
-    "make the server writable",
-  ]);
-  const plan = planPromote(offline, { ...goal, xaPending: 1 });
-  const reason = plan.kind === "refuse" ? plan.reason : "";
-  assert.match(reason, /offline_mode is ON because of 1 prepared XA .* XA COMMIT or XA ROLLBACK/);
 });
 
 Deno.test("promote() waits for a marker that hangs, and does not write it twice", () => {

@@ -24,8 +24,6 @@ export interface ModelServer {
   readonly accounts: readonly string[];
   /** The accounts have the password with which replicas log in; else these are refused. */
   readonly passwordsGiven: boolean;
-  /** Prepared XA transactions, which clients that may log in could commit under read_only. */
-  readonly xaPending: number;
   /** The marker connection has sql_log_bin = 0. */
   readonly unlogged: boolean;
   /** The GTID that the marker connection chose, "" for automatic ones. */
@@ -122,7 +120,7 @@ export function modelServer(
   facts: ServerFacts,
   around: Partial<Omit<ModelServer, "facts">> = {},
 ): ModelServer {
-  const nobody = { accounts: [], passwordsGiven: true, xaPending: 0 };
+  const nobody = { accounts: [], passwordsGiven: true };
   return { facts, ackers: 2, ...nobody, unlogged: false, gtidNext: "", lost: "", ...around };
 }
 
@@ -356,7 +354,9 @@ function setReplicaHalf(server: ModelServer, match: RegExpExecArray): ModelServe
 function setOther(server: ModelServer, match: RegExpExecArray): ModelServer {
   const { facts } = server;
   const [, name, value = ""] = match;
-  if (name === "offline_mode") return setOffline(server, value === "ON");
+  if (name === "offline_mode") {
+    return { ...server, facts: { ...server.facts, offlineMode: value === "ON" } };
+  }
   const number = value === "DEFAULT" ? 1 : Number(value);
   const durability = { ...facts.durability };
   if (name === "sync_binlog") {
@@ -367,14 +367,6 @@ function setOther(server: ModelServer, match: RegExpExecArray): ModelServer {
     return { ...server, facts: { ...facts, durability: changed } };
   }
   return server;
-}
-
-function setOffline(server: ModelServer, offlineMode: boolean): ModelServer {
-  const marked = server.facts.executed.includes(clusterUuid);
-  if (!offlineMode && server.xaPending > 0 && !marked) {
-    throw new ModelError(0, "clients let in who could XA COMMIT before the marker");
-  }
-  return { ...server, facts: { ...server.facts, offlineMode } };
 }
 
 /** Replicas that cannot log in acknowledge nothing. */

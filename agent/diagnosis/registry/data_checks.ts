@@ -74,6 +74,14 @@ export const dataChecks = {
     remedy: "accept the transactions, or rebuild the replica",
     command: commands.rebuildErrant("NODE"),
   },
+  xa_prepared: {
+    severity: "warning",
+    title: "A former primary refuses clients until its prepared XA transactions end",
+    details: "See [XA transactions](../clients.md#xa-transactions).",
+    rows: "intact",
+    election: "avoided",
+    remedy: "on the primary, run XA COMMIT or XA ROLLBACK for what XA RECOVER lists",
+  },
   memory_table_emptied: {
     severity: "warning",
     title: "A restart emptied a MEMORY table on this replica",

@@ -65,7 +65,7 @@ export const queries: readonly Rule[] = [
     () => [{ grants: "GRANT ALL PRIVILEGES ON *.* TO `root`@`localhost` WITH GRANT OPTION" }],
   ],
   [/^SHOW (?:GLOBAL )?(VARIABLES|STATUS)(.*)/, show],
-  [/^(XA RECOVER|SHOW REPLICAS)$/, () => []],
+  [/^(XA RECOVER.*|SHOW REPLICAS)$/, () => []],
   [new RegExp(`(?<!LEFT) JOIN (\\(SELECT [\\w, ]+ FROM )?(${emptyTable.source})`, "i"), () => []],
   [/^SELECT TABLE_SCHEMA AS db, .* AS bytes, /, ({ server }) => server.storage.tablesListed],
   // The comparison of objects finds none.

@@ -92,7 +92,6 @@ async function lead(node: Node, term: bigint, k: number) {
       hasPassword: true,
       native: false,
     }],
-    xaPending: 0,
     staysReadOnly: false,
   };
   let asked: Plan = { kind: "done" };

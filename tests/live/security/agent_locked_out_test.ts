@@ -124,7 +124,7 @@ async function leaveOffline(step: Step, [a, b]: Pair): Promise<void> {
   });
 
   await step(
-    "with a prepared XA transaction, clients stay out until a primary without replicas is writable",
+    "with a prepared XA transaction, clients stay out until the server is promoted again",
     async () => {
       await b.database.fence(3_000);
       await a.database.stopReceiver({ until: "", untilMs: 0 });
@@ -137,10 +137,6 @@ async function leaveOffline(step: Step, [a, b]: Pair): Promise<void> {
       await client.query("XA PREPARE 'x'", quick);
       assert.deepEqual(await b.database.fence(3_000), { kind: "closed" });
       assert.equal((await b.facts()).offlineMode, true);
-      await assert.rejects(
-        b.database.promote(promotion([b, a], 8, 1), endless),
-        /offline_mode is ON because of 1 prepared XA transaction/,
-      );
       await b.database.promote(promotion([b, a], 8, 0), endless);
       const facts = await b.facts();
       assert.ok(!facts.offlineMode && !facts.readOnly);

@@ -4,7 +4,7 @@ import type { ErrantServer } from "../../../../mysql/errant/errant_server.ts";
 import type { FoundTransaction } from "../../../../mysql/errant/log_search.ts";
 import type { LogPosition } from "../../../../mysql/facts/facts.ts";
 import { emptySet, formatLine, parse, union } from "../../../../mysql/gtid.ts";
-import { detailsMax, type Findings, minus } from "../../../schemas/errant_record.ts";
+import { detailsMax, type Findings, isXaCommit, minus } from "../../../schemas/errant_record.ts";
 
 export interface Lookup {
   readonly gtids: string;
@@ -28,7 +28,7 @@ export async function lookUp(
       sets[transaction.kind] = union(sets[transaction.kind], parse(transaction.gtid));
       for (const table of transaction.tables) tables.add(table);
       scope = wider(scope, transaction.scope);
-      if (first.length < detailsMax) first.push(transaction);
+      if (first.length < detailsMax * (isXaCommit(transaction) ? 2 : 1)) first.push(transaction);
     },
   });
   const times = await server.times(first);

@@ -193,14 +193,34 @@ export class ErrantReconciler {
   }
 
   /** A former primary may log a FLUSH or an emptied MEMORY table before its first poll. That needs no rebuild. */
-  async #examine(extra: Position, { serverUuid, purged }: ServerFacts): Promise<void> {
+  async #examine(extra: Position, facts: ServerFacts): Promise<void> {
+    const { serverUuid, purged } = facts;
     if (extra === this.#examined || record.ownPart(extra, serverUuid) !== extra) return;
     const { errant: server } = this.#options.administration;
     const found = await lookUp(server, { gtids: extra, purged, hint: null });
     this.#examined = extra;
-    if (found.data !== "" || found.unreadable !== "") return;
+    const isHarmless = found.data === "" && found.unreadable === "";
+    const errant = isHarmless ? extra : xaCommitsSinceStart(found, facts);
+    if (errant === "") return;
+    const details = found.details.filter(({ gtid }) => record.intersection(gtid, errant) !== "");
     await this.tracker.change((known) =>
-      record.classified({ ...known, errant: record.plus(known.errant, extra) }, found)
+      record.classified({ ...known, errant: record.plus(known.errant, errant) }, {
+        ...found,
+        details,
+      })
     );
   }
+}
+
+/**
+ * No automatic rebuild may discard these, because their clients saw them succeed. One from before a crash
+ * was still waiting for its acknowledgement, and its client repeats it on the new primary.
+ */
+function xaCommitsSinceStart(
+  { details }: record.Findings,
+  { startedAt = 0 }: ServerFacts,
+): Position {
+  const commits = details.filter(record.isXaCommit)
+    .filter(({ at }) => at === null || Date.parse(at) >= 1_000 * startedAt);
+  return record.plus("", ...commits.map(({ gtid }) => gtid));
 }

@@ -7,7 +7,7 @@ import {
   type LogPosition,
   type ServerFacts,
 } from "../../../../mysql/facts/facts.ts";
-import { messageOf, truncate } from "../../../../lib/text.ts";
+import { messageOf, plural, truncate } from "../../../../lib/text.ts";
 import { memberOf } from "../../../../raft/model/quorum.ts";
 import * as record from "../../../schemas/errant_record.ts";
 import type { Context } from "../../context.ts";
@@ -145,6 +145,23 @@ interface Replica {
 
 /** Nothing for transactions that are harmless, or not classified yet. */
 function errantWarnings(replica: Replica, known: Known): readonly Finding[] {
+  const commits = record.xaCommits(known);
+  if (commits.length > 0) return [xaWarning(replica, commits), ...otherWarnings(replica, known)];
+  return otherWarnings(replica, known);
+}
+
+/** With the same GTID on the primary, this replica skips the commit, and its applier continues. */
+function xaWarning({ id }: Replica, commits: readonly record.Detail[]): Finding {
+  const [{ gtid = "", statement = "" } = {}] = commits;
+  const message = `${plural(commits.length, "XA transaction was", "XA transactions were")} ` +
+    "committed ONLY ON THIS SERVER, which is not the primary";
+  const fix = `on the primary, run "SET gtid_next = '${gtid}'; ${statement}", and then ` +
+    `"xenon errant accept ${id}". If the transaction has already ended there, copy any missing ` +
+    'rows to the primary, and run "xenon mysql rebuildme --force" here';
+  return { name: "only_copy", message, fix };
+}
+
+function otherWarnings(replica: Replica, known: Known): readonly Finding[] {
   const changed = confirmedDiverged(known);
   if (changed !== "") {
     const what = intersection(changed, known.errant) === ""

@@ -13,6 +13,7 @@ import {
 } from "../../../diagnosis/checks/logins.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { statusOrNull } from "../../peer_calls.ts";
+import { named } from "../../../diagnosis/registry/problems.ts";
 
 export type LoginProbesOptions = Pick<
   Context,
@@ -88,6 +89,8 @@ export class LoginProbes {
     if (kind === "member") {
       const status = await statusOrNull(peers, id, 2_000);
       if (status?.mysql.state !== "ALIVE") return null;
+      // Its promotion would end that offline_mode.
+      if (status.warnings.some(named("xa_prepared"))) return null;
       source = parseEndpoint(status.mysql.endpoint);
       if (source === null) return null;
     }
