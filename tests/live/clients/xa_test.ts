@@ -17,6 +17,7 @@ Deno.test("prepared XA transactions end only on the primary", async (test) => {
   await test.step("a former primary refuses them after a crash", () => afterCrash(cluster));
   await test.step("a primary that is elected again accepts them", () => electedAgain(cluster));
   await test.step("a commit on a replica is kept and reported", () => onReplica(cluster));
+  await test.step("so is that of root on a former primary", () => withoutAgent(cluster));
 });
 
 /** Runs statements with the application's account. */
@@ -85,6 +86,23 @@ async function onReplica(cluster: Cluster): Promise<void> {
   await run(cluster, primary, ...prepare(4));
   await cluster.waitApplied();
   await commit(cluster, replica, 4);
+  await followAdvice(cluster, replica, 4);
+}
+
+async function withoutAgent(cluster: Cluster): Promise<void> {
+  const former = await cluster.waitHealthy();
+  await run(cluster, former, ...prepare(5));
+  await former.kill();
+  await cluster.waitForPrimary();
+  await former.sandbox.server.start();
+  await former.waitForServer();
+  await sql(former, "XA COMMIT 'x5'");
+  await former.startAgent();
+  await followAdvice(cluster, former, 5);
+}
+
+async function followAdvice(cluster: Cluster, replica: ClusterNode, rows: number): Promise<void> {
+  const primary = await cluster.waitForPrimary();
   const { message } = await advised(cluster, replica, "only_copy");
   for (const verb of ["rebuild", "accept"]) {
     await assert.rejects(primary.xenonOk("errant", verb, replica.id), /XA transaction/);
@@ -94,7 +112,7 @@ async function onReplica(cluster: Cluster): Promise<void> {
   await sql(primary, ...statements.split("; "));
   await replica.waitForStatus(({ troubles }) => troubles.every(({ name }) => name !== "only_copy"));
   await primary.xenonOk("errant", "accept", replica.id);
-  await assertRows(cluster, 4);
+  await assertRows(cluster, rows);
   await cluster.waitHealthy();
 }
 
