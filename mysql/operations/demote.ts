@@ -17,6 +17,7 @@ import {
   findIdlePool,
   findResettingSessions,
   type KnownSessions,
+  mustCloseAll,
   recordsTransactions,
   withAgentHost,
 } from "./drain.ts";
@@ -200,9 +201,11 @@ export async function demotePrimary(parts: DemoteParts): Promise<string> {
   const drains = hasClients && state.xaPending === 0;
   // Before the drain, so that a statement that it waits for is not counted as idle time.
   const pool = drains && parts.purpose === "switchover" ? await findIdlePool(draining) : null;
+  const mayUseXa = parts.purpose === "readOnly" ||
+    drains && pool === null && await mustCloseAll(draining);
   const resetting = drains ? await drain(draining, parts) : new Map();
   try {
-    return await stopWrites(draining, parts, { state, hasClients, pool, resetting });
+    return await stopWrites(draining, parts, { state, hasClients, mayUseXa, pool, resetting });
   } catch (cause) {
     throwIfSuperseded(parts);
     const failure = `${cannot(parts)}: ${messageOf(cause)}`;
@@ -229,12 +232,14 @@ type DemoteState = DemoteFacts & { readonly executed: string };
 interface Preparation extends KnownSessions {
   readonly state: DemoteState;
   readonly hasClients: boolean;
+  /** A session that stays open could then prepare and commit its transaction afterwards. */
+  readonly mayUseXa: boolean;
 }
 
 async function stopWrites(
   draining: DrainParts,
   parts: DemoteParts,
-  { state, hasClients, ...known }: Preparation,
+  { state, hasClients, mayUseXa, ...known }: Preparation,
 ): Promise<string> {
   const { sessions, request, deadlineMs, statementMs } = parts;
   const closing = { ...draining, connection: await sessions.get("request") };
@@ -263,8 +268,10 @@ async function stopWrites(
     // Each millisecond before this lets a pool send another write to the read-only server.
     if (hasClients && request.state === "completed") {
       hasClients = false;
-      if (parts.purpose === "readOnly") await closeXaSessions(closing);
-      else idle = await closeSessions(closing, known, request.sessions, time);
+      if (parts.purpose === "switchover") {
+        idle = await closeSessions(closing, known, request.sessions, time);
+      }
+      if (mayUseXa) await closeXaSessions(closing);
     }
     state = await readDemoteFacts(draining.connection, request, time.leftMs + statementMs);
     action = planDemote(state, time.over);

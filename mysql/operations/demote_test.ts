@@ -18,6 +18,7 @@ class Server {
   prepared: readonly Row[] = [];
   statementId = () => 1;
   xaStarts = "0";
+  inXa: readonly Row[] = [];
   recordsTransactions = false;
   /** The time from the start to the request for super_read_only. */
   readOnlyAfterMs = NaN;
@@ -68,6 +69,7 @@ class Server {
     if (sql === drainSql.poolObstacles) return [{ Value: this.xaStarts }];
     if (sql === drainSql.recordsTransactions) return this.recordsTransactions ? [{}] : [];
     if (sql === drainSql.busy) return busy;
+    if (sql === drainSql.inXa || sql === drainSql.writingInInnodb) return this.inXa;
     if (sql.includes("@@version")) return [{ version: "8.4.0" }];
     if (sql === drainSql.clock) return [{ seconds: 1_800_000_000 }];
     if (sql.includes("UNIX_TIMESTAMP() -")) {
@@ -138,6 +140,12 @@ Deno.test("many idle sessions are closed after the downtime, unless XA is in use
   const withXa = Object.assign(new Server(pool), { xaStarts: "1" });
   await withXa.demote();
   assert.deepEqual([withXa.changes.length, withXa.later], [1 + pool.length, []]);
+});
+
+Deno.test("a session that a switchover would keep is closed if it is in an XA transaction", async () => {
+  const server = Object.assign(new Server([]), { xaStarts: "1", inXa: [idle] });
+  await server.demote();
+  assert.deepEqual(server.changes, [fenceSql.requestSuperReadOnly, fenceSql.kill(7)]);
 });
 
 Deno.test("the whole pool is closed at once if XA is first used during the drain", async () => {

@@ -14,6 +14,7 @@ const offline = { errno: 3032 };
 
 Deno.test("prepared XA transactions end only on the primary", async (test) => {
   await using cluster = await startCluster();
+  await test.step("a switchover closes every open one", () => inSwitchover(cluster));
   await test.step("a former primary refuses them after a crash", () => afterCrash(cluster));
   await test.step("a primary that is elected again accepts them", () => electedAgain(cluster));
   await test.step("a commit on a replica is kept and reported", () => onReplica(cluster));
@@ -35,6 +36,15 @@ function prepare(number: number): string[] {
 async function commit(cluster: Cluster, node: ClusterNode, number: number): Promise<void> {
   const attempt = () => run(cluster, node, `XA COMMIT 'x${number}'`).then(() => true, () => false);
   await waitFor(attempt, `${node.id} does not commit x${number}`);
+}
+
+/** A switchover keeps the other sessions of root on the socket. */
+async function inSwitchover(cluster: Cluster): Promise<void> {
+  const { primary, replica } = await cluster.roles();
+  await using kept = await primary.root();
+  for (const statement of prepare(0).slice(0, -1)) await kept.query(statement, limit);
+  await primary.xenonOk("cluster", "switchover", "--to", replica.id, "--yes");
+  await assert.rejects(kept.query("XA PREPARE 'x0'", limit), { kind: "lost" });
 }
 
 async function afterCrash(cluster: Cluster): Promise<void> {
