@@ -178,10 +178,9 @@ export class NodeParts {
       readSettings: (version) => readApplierSettings(context, version),
       busy: () => this.interpreter.busy || context.jobs().controlReason !== null,
     });
-    const { exchanges, interpreter } = this;
+    const { exchanges, interpreter: { fencer } } = this;
     this.reconciler = this.#createReconciler();
     const archiveHold = () => backups.purgeHold();
-    const { fencer } = interpreter;
     this.operations = new Operations({ ...context, ...node, watch, fencer, reads, archiveHold });
     this.membership = this.#createMembership();
     this.access = new ClusterAccess({ ...context, exchanges });
