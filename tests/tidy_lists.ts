@@ -179,7 +179,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/data/rewind/offline_binlog.ts",
   "agent/features/data/rewind/stopped_server.ts",
   "agent/features/data/verify/service.ts",
-  "agent/features/data/verify/unlogged_writes.ts",
+  "agent/features/data/verify/unlogged_probe.ts",
   "agent/features/monitoring/checks/agent_rights.ts",
   "agent/features/monitoring/checks/calls.ts",
   "agent/features/monitoring/checks/read_host_facts.ts",

@@ -29,6 +29,7 @@ import type { Services } from "./build.ts";
 import { shownSettings } from "../config/effective_settings.ts";
 import type { ServerProcess } from "../../mysql/server/server_process.ts";
 import type { ServerView } from "../../raft/model/server_view.ts";
+import { unloggedOf } from "../features/data/verify/unlogged_record.ts";
 import type { Reads } from "../features/routing/reads/service.ts";
 
 export class Node implements RunningNode {
@@ -116,6 +117,10 @@ export class Node implements RunningNode {
     return this.#parts.suspicion.inherit(serverUuid, donor);
   }
 
+  get unlogged(): RunningNode["unlogged"] {
+    return this.#parts.unlogged;
+  }
+
   recordBound(bound: Position): void {
     this.#parts.post({ kind: "rebuilding", at: this.#services.clock.now(), bound });
   }
@@ -145,7 +150,7 @@ export class Node implements RunningNode {
    * Returns null on success, or the reason why MySQL was fenced instead.
    */
   async leave(stop = { serverStays: false, restarts: false }): Promise<string | null> {
-    await this.reads.prepareStop();
+    await Promise.all([this.reads.prepareStop(), this.unlogged.readNow()]);
     const { refused } = await this.#parts.exchanges.operator((request, at) => {
       return { kind: "leave", at, request, ...stop };
     });
@@ -196,6 +201,7 @@ export class Node implements RunningNode {
       publish: publisher.status,
       warnings: health.warnings,
       suspect: this.#parts.suspicion.current,
+      unlogged: unloggedOf(this.#services),
       memory: store.current.memory,
       jobs: jobs(),
       repository: this.#services.backups.summary(),
@@ -340,6 +346,7 @@ export class Node implements RunningNode {
       ...reconciler.beforeReport(view, facts),
       ...errants.tracker.view(),
       objectsDiffer: this.#services.objects.differ(),
+      ...this.#parts.unlogged.view(),
       ...this.#parts.reach.observe(view),
       healthWarning: health.heartbeatWarning,
       suspect: this.#parts.suspicion.current !== null || exits.length > 0,

@@ -31,6 +31,7 @@ import type {
 } from "../ports.ts";
 import type { Peers } from "../transport/rpc/calls.ts";
 import type { Findings } from "../diagnosis/registry/finding.ts";
+import type { UnloggedCopy } from "../schemas/verify.ts";
 import type { NodeStatus } from "../schemas/status.ts";
 import type { Store } from "../state/store.ts";
 import type { ServerProcess } from "../../mysql/server/server_process.ts";
@@ -122,6 +123,12 @@ export interface RunningNode {
   reportFindings(source: string, findings: Findings): void;
   /** Records that the rebuilt server is a copy of a suspect donor. */
   markSuspect(serverUuid: string, donor: string): Promise<void>;
+  /** See `UnloggedWrites`. */
+  readonly unlogged: {
+    readNow(): Promise<void>;
+    copied(serverUuid: string, copy: UnloggedCopy | null, isRebuilt: boolean): Promise<void>;
+    report(): void;
+  };
   /** Records what a server that a rebuild has stopped can have acknowledged; see `raft/data/rebuild.ts`. */
   recordBound(bound: Position): void;
   /** Records the file with a wrong page checksum, or that there is none. */

@@ -190,7 +190,8 @@ export function writeOutage(
 export function hasSuccessor({ nodes, view: { voters, leader, witness } }: Gathered): boolean {
   return statusesOf(nodes).some((status) =>
     voters.includes(status.id) && status.id !== leader && status.id !== witness &&
-    !hasReason(status, "replica_delayed") && operatorHold(status) === null &&
+    !status.lacksUnlogged && !hasReason(status, "replica_delayed") &&
+    operatorHold(status) === null &&
     !status.ineligible?.reasons.some(({ name }) => isNeverWritable({ ineligibleName: name }))
   );
 }

@@ -182,7 +182,6 @@ export async function planSwitchover(
     warnings: [
       ...warnings.get(to) ?? [],
       ...limit === null ? [] : [{ name: "setting_differs", message: limit }],
-      ...unloggedWarnings(gathered),
       ...zoneWarnings(gathered, to),
       ...eventWarnings(candidates),
     ],
@@ -196,12 +195,6 @@ export function eventWarnings({ leader, events = [] }: Candidates): readonly Suc
     message: `it will not continue the event ${withoutControls(name)} that is running in session ` +
       `${session} on ${leader}, and that the switchover interrupts`,
   }));
-}
-
-function unloggedWarnings({ view }: ClusterView): readonly SuccessorWarning[] {
-  const name = "unlogged_writes";
-  if (view === null || !hasWarning(view, name)) return [];
-  return [{ name, message: `it may lack the unlogged changes on ${view.id}: see "xenon status"` }];
 }
 
 function choose(

@@ -85,6 +85,8 @@ export const failoverInventorySchema = v.object({
   silentMs: v.nullable(v.number()),
   /** The primary that has committed with the lower wait count `k`, and since when. */
   reduced: v.exactOptional(v.object({ leader: v.string(), k: v.number(), since: v.number() })),
+  /** The primary whose unlogged writes this node lacks, and some of the tables. */
+  unlogged: v.exactOptional(v.object({ node: v.string(), tables: names })),
   /** The GTIDs that this node has, and those that it acknowledged but no longer has. */
   held: v.string(),
   lost: v.string(),

@@ -57,6 +57,13 @@ const reductionSchema = v.object({
   servers: v.pipe(v.array(id), v.maxLength(membersMax), v.readonly()),
   since: count,
 });
+export const unloggedVersionSchema = v.object({ firstAt: count, changedAt: count });
+const unloggedSchema = v.object({
+  ...unloggedVersionSchema.entries,
+  node: id,
+  tables: v.pipe(v.array(id), v.maxLength(membersMax), v.readonly()),
+  ended: v.exactOptional(v.literal(true)),
+});
 export const membershipSchema = v.object({
   cluster: id,
   term: v.exactOptional(count),
@@ -71,4 +78,5 @@ export const membershipSchema = v.object({
   ownAccounts: v.exactOptional(v.literal(true)),
   access: v.exactOptional(accessSchema),
   reduced: v.exactOptional(v.nullable(reductionSchema)),
+  unlogged: v.exactOptional(unloggedSchema),
 });

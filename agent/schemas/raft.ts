@@ -5,7 +5,14 @@
 import * as v from "valibot";
 import type { Envelope } from "../../raft/model/message.ts";
 import { STATE_CHARACTERS_MAX } from "./envelope.ts";
-import { count, id, idMax, membershipSchema, membersMax } from "./membership.ts";
+import {
+  count,
+  id,
+  idMax,
+  membershipSchema,
+  membersMax,
+  unloggedVersionSchema,
+} from "./membership.ts";
 import { raftFields } from "./previous_release.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
 import type { Durable } from "../../raft/model/types.ts";
@@ -196,6 +203,7 @@ const messageSchema = v.variant("kind", [
     errant: v.boolean(),
     errantSet: v.exactOptional(text),
     emptied: v.exactOptional(v.boolean()),
+    unlogged: v.exactOptional(unloggedVersionSchema),
     unfit: reason,
     unfitName: reasonName,
     receivingFrom: reason,
@@ -320,6 +328,7 @@ const messageSchema = v.variant("kind", [
     committed: v.exactOptional(text),
     heard: v.exactOptional(text),
     uncertain: v.boolean(),
+    unlogged: v.exactOptional(unloggedVersionSchema),
     ready: v.boolean(),
     votes: v.boolean(),
     reducible: v.exactOptional(v.literal(true)),

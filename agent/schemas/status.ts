@@ -7,7 +7,7 @@ import { clientsSchema } from "./clients.ts";
 import { repositorySummarySchema } from "./backup.ts";
 import { RPC_TEXT_CHARACTERS_MAX } from "./rpc.ts";
 import { readerSchema } from "./readers.ts";
-import { summarySchema, suspicionSchema } from "./verify.ts";
+import { summarySchema, suspicionSchema, unloggedCopySchema } from "./verify.ts";
 import { type DeepReadonly } from "../../lib/json.ts";
 import { upstreamStatusSchema } from "./standby.ts";
 import { measurementSchema } from "./warm.ts";
@@ -306,6 +306,12 @@ export const nodeStatusSchema = v.object({
   repository: v.exactOptional(repositorySummarySchema),
   /** Why this server's data may differ from that of the others; null if it is not suspect. */
   suspect: v.nullable(suspicionSchema),
+  /** The changes on this server that are in no binary log, and that some member lacks. */
+  unlogged: v.exactOptional(unloggedCopySchema),
+  /** Such changes of a primary, without which this server is neither promoted nor a donor. */
+  lacksUnlogged: v.exactOptional(
+    v.object({ node: name, tables: v.pipe(v.array(v.string()), v.readonly()) }),
+  ),
   /** The last result of `cluster verify`; absent before the first. */
   verification: v.exactOptional(summarySchema),
   mysqld: v.object({

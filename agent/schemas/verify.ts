@@ -183,14 +183,26 @@ export const skipSearchSchema = v.object({
   applier: text,
 });
 
-/** Changes that only one server has, and that are in no binary log. */
-export const unloggedSchema = v.object({
-  serverUuid: text,
+/** Changes that are in no binary log, and that some members lack; see `Unlogged` in raft/. */
+export const unloggedCopySchema = v.object({
+  firstAt: count,
   /** Only a verification that started later can clear it. */
   changedAt: count,
   /** Some of the tables. */
   tables: list(text),
+  /** The schemas of all the tables, if they are known and few. */
+  schemas: v.exactOptional(list(text)),
 });
+
+/** The same in the state file of a server that has them. 0.9.0 stores no `firstAt`. */
+export const unloggedSchema = v.object({
+  ...unloggedCopySchema.entries,
+  serverUuid: text,
+  firstAt: v.exactOptional(count),
+});
+
+/** A session has set sql_log_bin, and the tables have not been compared yet. */
+export const unloggedHintSchema = v.object({ fromDump: v.boolean(), tables: list(tableName) });
 
 /** The result of a check of a member's page checksums. */
 export const checkedParams = v.object({ damaged: v.nullable(text) });
@@ -209,6 +221,8 @@ export const recordParams = v.object({
   equalSince: v.exactOptional(count),
   /** This member need not ask for another run. */
   settled: v.exactOptional(v.boolean()),
+  /** This replica has these unlogged writes of the primary. */
+  unlogged: v.exactOptional(unloggedCopySchema),
 });
 
 export const requestResult = v.object({ started: v.boolean() });
@@ -227,5 +241,5 @@ export type Checkpoint = v.InferOutput<typeof checkpointSchema>;
 export type VerifySummary = v.InferOutput<typeof summarySchema>;
 export type Suspicion = v.InferOutput<typeof suspicionSchema>;
 export type SkipSearch = v.InferOutput<typeof skipSearchSchema>;
-export type UnloggedRecord = v.InferOutput<typeof unloggedSchema>;
+export type UnloggedCopy = v.InferOutput<typeof unloggedCopySchema>;
 export type MemberResult = v.InferOutput<typeof recordParams>;

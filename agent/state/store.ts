@@ -18,6 +18,7 @@ import {
   skipSearchSchema,
   summarySchema,
   suspicionSchema,
+  unloggedHintSchema,
   unloggedSchema,
 } from "../schemas/verify.ts";
 import { appliedSchema, inheritanceSchema } from "../schemas/settings.ts";
@@ -124,6 +125,11 @@ const memorySchema = v.object({
   unlogged: v.exactOptional(v.nullable(unloggedSchema)),
   /** From when this primary or former primary must still look for unlogged writes, in seconds. */
   unloggedSince: v.exactOptional(v.nullable(v.number())),
+  /** When the mysqld started in which it has looked for them. */
+  unloggedRun: v.exactOptional(v.number()),
+  unloggedHint: v.exactOptional(v.nullable(unloggedHintSchema)),
+  /** That search has missed some, as after a crash; see `isUncompared`. */
+  uncompared: v.exactOptional(v.boolean()),
   /** When the mysqld started whose crash recovery would read redo log without checksums. */
   uncheckedRedo: v.exactOptional(v.nullable(v.number())),
   /** The UUID of this server, while it waits for the first comparison of its rows. */

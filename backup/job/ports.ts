@@ -86,6 +86,8 @@ export interface LocalNode {
   readonly onlyCopy: string | null;
   /** A message if only this node has changes that no GTID names. */
   readonly unloggedWrites?: string | undefined;
+  /** As the primary it may have made such changes, and no comparison has ruled that out. */
+  readonly uncompared?: boolean;
   /** A verification found rows that no other member has. */
   readonly extraRows?: boolean;
   /** After a reset of its GTID history, the primary may lack any of its transactions. */

@@ -3,6 +3,10 @@
  * primary if no replica qualifies.
  */
 
+import type { RebuildCheckpoint } from "../rebuild/checkpoint.ts";
+
+type Unlogged = NonNullable<RebuildCheckpoint["unlogged"]>;
+
 /** A member. Its `status` is null if its agent did not respond. */
 export interface DonorCandidate {
   /** `host:port` of its agent. */
@@ -21,6 +25,10 @@ export interface DonorCandidate {
     readonly errant?: boolean;
     /** Its data may differ. It is used only on request, or if no other member qualifies. */
     readonly suspect?: boolean;
+    /** It has changes that are in no binary log, and so will the copy. */
+    readonly unlogged?: Unlogged | undefined;
+    /** It lacks such changes of the primary. */
+    readonly lacksUnlogged?: boolean;
     /** It is suspect because of a wrong page checksum. */
     readonly damaged?: boolean;
     /** Its crash recovery would read redo log blocks without checksums. */
@@ -99,6 +107,7 @@ export function problemOf(
   if (status.role === "WITNESS") return refuse("it is a witness and has no data");
   if (status.role === "INVALID") return refuse("it is INVALID (diverged from the primary)");
   if (status.errant) return refuse('it has errant transactions; see "xenon errant list"');
+  if (status.lacksUnlogged) return refuse("it lacks rows that are in no binary log");
   if (status.uncheckedRedo) return refuse(uncheckedRedoProblem);
   if (status.backup !== "NONE" && !maySend) {
     return refuse(`it is busy (backup state ${status.backup})`);

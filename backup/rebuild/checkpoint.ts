@@ -61,6 +61,13 @@ const checkpointSchema = v.object({
   member: v.boolean(),
   /** The donor was suspect before or after the copy. */
   suspect: v.exactOptional(v.boolean()),
+  /** The donor's record of its unlogged writes, from before the copy. */
+  unlogged: v.exactOptional(v.object({
+    firstAt: v.number(),
+    changedAt: v.number(),
+    tables: v.pipe(v.array(v.string()), v.readonly()),
+    schemas: v.exactOptional(v.pipe(v.array(v.string()), v.readonly())),
+  })),
   /** The GTID set that the copy method reported. */
   gtids: v.nullable(v.string()),
 });

@@ -94,6 +94,13 @@ export interface RebuildOptions {
   /** Unix time in milliseconds, for mysqld-auto.cnf. */
   readonly date: () => number;
   readonly markSuspect: (serverUuid: string, donor: string) => Promise<void>;
+  /** Looks for rows that only this server has; `Host.local` then shows the result. */
+  readonly compareOwnData?: (request: RebuildRequest, control: CopyControl) => Promise<void>;
+  /** Replaces what the agent knew of the old data's unlogged writes with the donor's. */
+  readonly inheritUnlogged?: (
+    serverUuid: string,
+    unlogged: RebuildCheckpoint["unlogged"],
+  ) => Promise<void>;
 }
 
 interface CheckOptions extends RebuildOptions {
@@ -385,7 +392,8 @@ function initialCheckpoint(
 ): RebuildCheckpoint {
   const { choice, cluster, found, local, extra, dataBytes, named } = findings;
   const { id } = choice.donor;
-  const hasMore = local.extraRows === true || findings.objects.length > 0;
+  const hasMore = local.extraRows === true || local.uncompared === true ||
+    findings.objects.length > 0;
   const { mysql = { host: "", port: 0 }, version = "", executed = "" } = choice.donor.status ?? {};
   return {
     phase: "checking",
@@ -410,6 +418,7 @@ function initialCheckpoint(
     ...request.joining && { joining: true },
     member: cluster.member,
     suspect: isSuspect(cluster.members, id),
+    ...choice.donor.status?.unlogged && { unlogged: choice.donor.status.unlogged },
     gtids: null,
   };
 }

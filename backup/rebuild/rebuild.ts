@@ -66,6 +66,7 @@ async function begin(run: Run, request: RebuildRequest): Promise<string> {
     await task.save({ step: "S1", checkpoint: null, backupState: busyStateOf("S1") });
   }
   const checks = { ...options, request, job: task.number, control: task };
+  await options.compareOwnData?.(request, task);
   let result = await checkRebuild(checks);
   // A suspension disconnects the clients, so it comes only after the other checks have passed.
   if (result.kind !== "problems" && result.checked.needsSuspension && !request.dryRun) {

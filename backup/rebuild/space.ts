@@ -57,6 +57,10 @@ export function discardProblems(
       ? "--discard-old cannot tell which transactions only this node has: move the data to another disk instead"
       : null,
     local.onlyCopy === null ? null : "--discard-old does not delete data that only this node has",
+    local.uncompared && !force
+      ? "this node was a primary, and could not be compared with the current one for rows that " +
+        "are in no binary log: omit --discard-old, or use --force to delete them"
+      : null,
   ].filter((problem) => problem !== null);
 }
 

@@ -344,15 +344,20 @@ export async function continueRebuild(run: Run, checkpoint: RebuildCheckpoint): 
     host.pollNow();
     run.task.report("The agent manages MySQL again; automatic restarts are resumed", "detail");
   }
-  if (at.suspect) await markSuspect(run, at);
+  await inheritRecords(run, at);
   if (!run.options.seeds) await follow(run, at);
   return await finish(run, at);
 }
 
-/** Replaces the old server's record, so it runs only once a rollback is impossible. */
-async function markSuspect({ options, task }: Run, checkpoint: RebuildCheckpoint): Promise<void> {
+/** Replaces the old server's records, so it runs only once a rollback is impossible. */
+async function inheritRecords(
+  { options, task }: Run,
+  checkpoint: RebuildCheckpoint,
+): Promise<void> {
   const path = `${dataOf(checkpoint).directory}/auto.cnf`;
   const [, uuid] = /^server-uuid=(\S+)/m.exec(await options.directories.read(path) ?? "") ?? [];
+  await options.inheritUnlogged?.(uuid ?? "", checkpoint.unlogged);
+  if (!checkpoint.suspect) return;
   if (uuid === undefined) throw new Error(`Cannot read the new server's UUID from ${path}`);
   await options.markSuspect(uuid, checkpoint.donor.id);
   task.report('This node is suspect like its donor: run "xenon cluster verify"');

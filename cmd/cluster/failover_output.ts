@@ -1,4 +1,5 @@
 /** What `xenon cluster failover` prints: progress, obstacles, the plan and the result. */
+import { describeUnlogged } from "../../raft/model/reason_messages.ts";
 import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
 import {
   type Eviction,
@@ -107,7 +108,7 @@ function detailsOf(lines: readonly Line[]): readonly string[] {
 
 /** What is known about the transactions that the new primary may lack. */
 function possibleLoss(inventory: FailoverInventory, to: string): readonly Line[] {
-  const { held, lost } = inventory;
+  const { held, lost, unlogged } = inventory;
   const gone = lost === ""
     ? []
     : [{ node: to, message: `lacks ${oneLine(lost)}, which clients may have seen committed` }];
@@ -119,6 +120,7 @@ function possibleLoss(inventory: FailoverInventory, to: string): readonly Line[]
   return [
     lastPrimaryLine(inventory, to),
     ...reductionLines(inventory, to),
+    ...unlogged ? [{ node: to, message: `lacks ${describeUnlogged(unlogged)}` }] : [],
     { node: to, message: `has ${oneLine(held) || "no transactions"}` },
     ...gone,
     ...fetched,

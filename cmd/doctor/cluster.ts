@@ -62,6 +62,7 @@ const isNote = named(
   "servers_gone",
   "redundancy_reduced",
   "writes_elsewhere",
+  "unlogged_elsewhere",
   "quorum_silent",
   "writes_wait",
   "election_pending",
@@ -199,7 +200,7 @@ function assessed(gathered: ClusterView): readonly NodeFinding[] {
   return [
     ...outageOf(gathered).filter(({ name }) => complete || name === "leader_missing"),
     ...assessWithAdvice(gathered).advice.filter((one) =>
-      reachable.includes(one.node) || named("writes_elsewhere")(one)
+      reachable.includes(one.node) || named("writes_elsewhere", "unlogged_elsewhere")(one)
     )
       .map(({ node, name, message }): NodeFinding => {
         if (name === "transactions_uncertain") return { node, name, message, severity: "warning" };

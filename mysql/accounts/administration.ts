@@ -28,7 +28,6 @@ import { quoteString } from "../sql/quote.ts";
 import { pause, within } from "../../lib/real_clock.ts";
 import { ErrantServer } from "../errant/errant_server.ts";
 import { replacePassword } from "./passwords.ts";
-import { type Hint, readHint } from "../verify/unlogged_hints.ts";
 import type { CloneDonorParts } from "../operations/clone_donor.ts";
 import { ResultVariables, zoneQuery } from "../variables/results.ts";
 import { samplePreviousGtids } from "../binary_log/previous_gtids.ts";
@@ -239,9 +238,9 @@ export class Administration {
     }));
   }
 
-  /** Whether a session has set sql_log_bin; see `readHint`. */
-  unloggedHint(since: number): Promise<Hint | null> {
-    return readHint((sql) => this.#parts.sessions.diagnose(sql), since);
+  /** Runs a query that may be slow, in a session that polls and fences do not need. */
+  diagnose(sql: string): Promise<readonly Row[]> {
+    return this.#parts.sessions.diagnose(sql);
   }
 
   /** When the server's TLS certificate expires, in milliseconds since 1970; null without TLS. */

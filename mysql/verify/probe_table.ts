@@ -1,5 +1,5 @@
 /**
- * Looks for rows in which one server differs from all others, a part of a table at a time. Unlike
+ * Looks for rows in which one server differs from another, a part of a table at a time. Unlike
  * `compareTable` it runs unasked, so it takes no locks, and cannot decide on rows that keep changing.
  *
  * Each reading waits until every server has the primary's transactions. A logged write therefore
@@ -8,7 +8,7 @@
 import { type KeyRange, nextRowCount } from "./checksum_sql.ts";
 import { type TableCursor, visibleGtids } from "./compare_table.ts";
 import { type ComparedServer, rangesMax, type TableVersion } from "./compared_server.ts";
-import { storesRows, type TableName } from "./table.ts";
+import { sameColumns, storesRows, type TableName } from "./table.ts";
 
 export interface Probe {
   readonly own: ComparedServer;
@@ -58,12 +58,12 @@ export async function probeTable(
   const { layout } = found.definition;
   const layouts = await readLayouts(probe, name);
   const others = probe.others.filter((_, at) => layouts[at + 1] === layout);
-  if (others.length === 0) {
-    if (!await probe.exceeds(name, 0)) return "done";
-    const lasts = isUnique(layouts) && await repeats(layouts, () => readLayouts(probe, name));
+  if (layouts.some((one) => !sameColumns(one, layout)) && await probe.exceeds(name, 0)) {
+    const lasts = layouts[0] === layout && await repeats(layouts, () => readLayouts(probe, name));
     if (!lasts) throw new Error(tableChanged);
     return await confirmed(probe);
   }
+  if (others.length === 0) return await probe.exceeds(name, 0) ? "unsuitable" : "done";
   if (found.key.length === 0 && await probe.exceeds(name, keylessRowsMax)) return "unsuitable";
   const table = { ...name, layout };
   const comparable = { ...probe, others };
@@ -88,8 +88,8 @@ async function confirmed({ hasSamePrimary }: Probe): Promise<"differs"> {
 /** One value for each server, starting with `own`. */
 type Reading = readonly string[];
 
-function isUnique([own, ...others]: Reading): boolean {
-  return others.every((other) => other !== own);
+function isUnequal([own, ...others]: Reading): boolean {
+  return others.some((other) => other !== own);
 }
 
 async function repeats(first: Reading, read: () => Promise<Reading>): Promise<boolean> {
@@ -105,12 +105,12 @@ async function anyDiffers(
   ranges: readonly KeyRange[],
   depth: number,
 ): Promise<boolean> {
-  const unequal = (await readRanges(probe, table, ranges)).filter(({ sums }) => isUnique(sums));
+  const unequal = (await readRanges(probe, table, ranges)).filter(({ sums }) => isUnequal(sums));
   for (const { range, rows, sums } of unequal) {
     let latest: Reading = sums;
     const read = async () => latest = (await readRanges(probe, table, [range]))[0]!.sums;
     if (await repeats(sums, read)) return true;
-    if (!isUnique(latest) || depth === depthMax || rows <= 1) continue;
+    if (!isUnequal(latest) || depth === depthMax || rows <= 1) continue;
     const parts = await split(probe, table, range, Math.ceil(rows / (rangesMax - 1)));
     if (parts.length > 1 && await anyDiffers(probe, table, parts, depth + 1)) return true;
   }

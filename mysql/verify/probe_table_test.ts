@@ -21,12 +21,14 @@ async function probeAll(
   return result;
 }
 
-Deno.test("a server differs only if no other server has the same rows", async () => {
+Deno.test("a server differs as long as any other server has other rows", async () => {
   for (const id of [1, 4_001, 4_500]) {
     const servers = comparedServers(4_500);
     servers.b.rows.delete(id);
     assert.equal(await probeAll(servers), "differs");
     servers.c.rows.delete(id);
+    assert.equal(await probeAll(servers), "differs");
+    servers.primary.rows.delete(id);
     assert.equal(await probeAll(servers), "done");
   }
 });
@@ -66,6 +68,14 @@ Deno.test("a table that only this server has differs unless it is empty", async 
   for (const [count, expected] of [[0, "done"], [1, "differs"]] as const) {
     const servers = comparedServers(count);
     servers.primary.table = servers.c.table = null;
+    assert.equal(await probeAll(servers), expected);
+  }
+});
+
+Deno.test("a new index that changes the key is no difference, unlike a new column", async () => {
+  for (const [layout, expected] of [["1 new", "unsuitable"], ["2", "differs"]] as const) {
+    const servers = comparedServers(50);
+    servers.b.table = altered({ layout });
     assert.equal(await probeAll(servers), expected);
   }
 });

@@ -58,7 +58,7 @@ export function decodeTable({ schema, name }: TableName, rows: TableRows): Table
     indexFields.map((field) => text(row, field, "")).join()
   );
   const definition = {
-    layout: digest([columns, key]),
+    layout: `${digest(columns)} ${digest(key)}`,
     portable: digest([rows.columns.map(decodeColumn), indexes.sort(), engine]),
     full: digest(comparableLines(rows.created)),
     series: rows.series,
@@ -85,6 +85,11 @@ export function tableLike(other: Table, { schema, name }: TableName, created: st
 export function sameDefinition(one: Definition, other: Definition): boolean {
   return one.layout === other.layout && one.portable === other.portable &&
     (one.series !== other.series || one.full === other.full);
+}
+
+/** Whether two layouts differ at most in the key, which a new index can change. */
+export function sameColumns(one: string, other: string): boolean {
+  return one.split(" ")[0] === other.split(" ")[0];
 }
 
 /** False for engines that only refer to other tables or servers. */

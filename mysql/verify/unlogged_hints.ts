@@ -27,12 +27,22 @@ export interface Hint {
   readonly fromDump: boolean;
 }
 
+/** A value that changes with every SET statement. It is far cheaper to read than the digests. */
+export async function readSetCount(query: Query): Promise<string> {
+  const [row = {}] = await query(
+    "SELECT COUNT_STAR AS count " +
+      "FROM performance_schema.events_statements_summary_global_by_event_name " +
+      "WHERE EVENT_NAME = 'statement/sql/set_option'",
+  );
+  return text(row, "count", "");
+}
+
 /** Null unless a session other than xenon's has set sql_log_bin since that time. */
 export async function readHint(query: Query, since: number): Promise<Hint | null> {
   const [row = {}] = await query(
     "SELECT COUNT(*) AS count, FLOOR(UNIX_TIMESTAMP(MIN(FIRST_SEEN))) AS first_seen, " +
       "MAX(DIGEST_TEXT LIKE 'SET @@SESSION . `SQL_LOG_BIN` =%') AS from_dump " +
-      `FROM ${digests} WHERE LAST_SEEN >= FROM_UNIXTIME(${since}) AND ${setsLogBin}`,
+      `FROM ${digests} WHERE LAST_SEEN >= FROM_UNIXTIME(${since.toFixed(3)}) AND ${setsLogBin}`,
   );
   if (integer(row, "count") === 0) return null;
   return { firstSeen: integer(row, "first_seen"), fromDump: flag(row, "from_dump") };

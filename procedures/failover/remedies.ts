@@ -80,7 +80,7 @@ export function failoverRemedy(
       : `promote another node: xenon cluster failover --to ${alternative}`;
   }
   const stands = others.every((status) => status.id !== node || canStand(status));
-  const lossless = name === "survivor_ahead" && stands
+  const lossless = (name === "survivor_ahead" || name === "survivor_has_unlogged") && stands
     ? `promote that node instead: ${forced(node)}`
     : `${repair(cluster, node, reason)}, and retry`;
   return `${lossless}; or, ${giveUp(node, to)}`;

@@ -10,6 +10,7 @@ import { memberOf } from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { voterRefusal } from "./vote.ts";
 import { divergedBy, withErrant } from "../data/errant.ts";
+import { unloggedRefusal } from "../data/unlogged.ts";
 import type { ServerView } from "../model/server_view.ts";
 
 /** Exclusions that an operator chose, regardless of the server's data. */
@@ -41,7 +42,7 @@ export function campaignRefusal(config: Config, state: State): Reason | null {
     return { name: "transactions_lost", transactions };
   }
   const transactions = committedLacking(config, durable, all);
-  if (transactions === EMPTY_POSITION) return null;
+  if (transactions === EMPTY_POSITION) return unloggedRefusal(durable.membership, server);
   return { name: "committed_missing", self: config.id, transactions };
 }
 
@@ -68,7 +69,8 @@ export function ineligibleReason(
   if (durable.uncertain !== null) {
     return { name: "transactions_uncertain", cause: durable.uncertain };
   }
-  return serverIneligibility(server) ?? divergedBy(config, server) ?? readOnlyPolicy(config);
+  return serverIneligibility(server) ?? unloggedRefusal(durable.membership, server) ??
+    divergedBy(config, server) ?? readOnlyPolicy(config);
 }
 
 /** The agent's reason why this server cannot become the primary, or null. */

@@ -15,6 +15,7 @@ import {
   coversReduction,
   isNewer,
   lacksReduction,
+  lacksUnlogged,
   type ListVersion,
   memberOf,
   quorum,
@@ -47,7 +48,7 @@ export function candidateRefusal(
   if (membership === null) return { name: "no_cluster" };
   const { list } = candidate;
   if (
-    isNewer(membership, list) || lacksReduction(list, membership)
+    isNewer(membership, list) || lacksReduction(list, membership) || lacksUnlogged(list, membership)
   ) {
     return { name: "candidate_list_outdated", epoch: membership.epoch };
   }

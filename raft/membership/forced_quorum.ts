@@ -47,6 +47,7 @@ import { defeatOf } from "../election/election.ts";
 import { errantField } from "../data/errant.ts";
 import { heardField, heardLacking } from "../data/heard.ts";
 import { requiredOfCandidate } from "../data/held.ts";
+import { lackedUnlogged, unloggedField } from "../data/unlogged.ts";
 import { campaignRefusal } from "../election/eligibility.ts";
 import type { Reason, ReasonName } from "../model/reason.ts";
 import { reportedIneligibility } from "../model/reason_messages.ts";
@@ -86,6 +87,7 @@ export function inventory(config: Config, state: State, at: Millis): InventoryRe
     ...required === server.position ? {} : { required },
     promised: durable.promised,
     uncertain: durable.uncertain !== null,
+    ...unloggedField(server),
     ready: hasVote ? votes : alive,
     votes,
     ...server.crashing && { crashing: true },
@@ -266,8 +268,15 @@ function survivorRefusal(
   const { ineligible: message, ineligibleName: reason = null } = own;
   // A forced failover also accepts the loss of transactions that the target promised and no longer
   // has.
-  if (message !== null && !losses.includes(reason)) {
+  if (message !== null && !losses.includes(reason) && reason !== "unlogged_missing") {
     return { name: "successor_unfit", node: id, cause: message, reason };
+  }
+  const [holder] =
+    [...replies].find(([, reply]) =>
+      canLead(reply) && lackedUnlogged(membership, reply) === null
+    ) ?? [];
+  if (holder !== undefined && lackedUnlogged(membership, own) !== null) {
+    return { name: "survivor_has_unlogged", node: holder };
   }
   for (const [node, other] of replies) {
     // A leader's GTID set omits its waiting commits, which its replicas may have received.
@@ -318,7 +327,9 @@ export function listWithout(
   { membership, excluded }: Assessment,
   replies: InventoryResult,
 ): Membership {
-  const { unsettled: _, newVoter: __, vacancy: ___, reduced: ____, ...before } = membership;
+  const { unsettled: _, newVoter: __, vacancy: ___, reduced: ____, ...kept } = membership;
+  const { unlogged: _lacked, ...givenUp } = kept;
+  const before: Membership = lackedUnlogged(membership, replies.get(id) ?? {}) ? givenUp : kept;
   const epoch = before.epoch + 1;
   const survivors = before.members.filter((member) => !excluded.includes(member.id)).flatMap((
     member,

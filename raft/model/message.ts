@@ -1,6 +1,15 @@
 /** Messages between nodes. A refusal carries a text and a reason name (see `reason.ts`). */
 import type { ListVersion } from "./quorum.ts";
-import type { Bootstrap, Durable, Membership, Millis, NodeId, Position, Source } from "./types.ts";
+import type {
+  Bootstrap,
+  Durable,
+  Membership,
+  Millis,
+  NodeId,
+  Position,
+  Source,
+  UnloggedVersion,
+} from "./types.ts";
 
 /** Wraps every message. Messages from another cluster are rejected unread. */
 export interface Envelope {
@@ -118,6 +127,8 @@ export interface HeartbeatReply {
   /** See `Errants`. Omitted if there are none. */
   readonly errantSet?: Position;
   readonly emptied?: boolean;
+  /** See `ServerView`. */
+  readonly unlogged?: UnloggedVersion;
   /** Why this node cannot become the primary, or null. */
   readonly ineligible: string | null;
   readonly ineligibleName?: string;
@@ -325,6 +336,7 @@ export interface InventoryReply extends Pick<Durable, "checked" | "committed" | 
   readonly required?: Position;
   readonly promised: Position;
   readonly uncertain: boolean;
+  readonly unlogged?: UnloggedVersion;
   /** Its server responds, so `position` is current. A voter must also be able to vote. */
   readonly ready: boolean;
   /** Its server has exited repeatedly. */

@@ -249,6 +249,15 @@ export function lacksReduction(
   return Boolean(list.reduced) && copy.reduced === undefined;
 }
 
+/** Whether `copy` is `list` without its record of unlogged writes, which 0.9.0 drops. */
+export function lacksUnlogged(
+  copy: ListVersion & Pick<Membership, "unlogged">,
+  list: Membership,
+): boolean {
+  const isRequired = list.unlogged !== undefined && !list.unlogged.ended;
+  return isRequired && copy.unlogged === undefined && isSame(copy, list);
+}
+
 /** Whether a list from a candidate or a voter replaces this node's own. */
 export function supersedes(theirs: Membership, mine: Membership | null): boolean {
   return theirs.cluster === mine?.cluster && isNewer(theirs, mine) && !lacksReduction(theirs, mine);

@@ -77,6 +77,9 @@ export const fixedMessages = {
   // Operator requests.
   request_pending: "another request is in progress",
   request_expired: "the request timed out",
+  dump_uncompared:
+    "a dump has just been loaded with sql_log_bin = 0, and the members are being compared; try " +
+    "again in a few seconds",
   election_pending: "the node is already a candidate, but too few voters have granted a vote",
   promotion_pending: "the leader's promotion is not complete",
   handover_failed: "the switchover failed, so the node was not disabled; try again",
@@ -124,6 +127,7 @@ export interface Facts {
   replica_delayed: { readonly seconds: number };
   transactions_lost: Transactions;
   committed_missing: Transactions & { readonly self: NodeId };
+  unlogged_missing: Node & { readonly tables: readonly string[] };
   acknowledged_only_here: Transactions;
   server_reverted: Transactions;
   gtids_reused: Transactions;
@@ -190,6 +194,7 @@ export interface Facts {
   survivor_unready: Node & Reported;
   survivors_changed: { readonly nodes: readonly NodeId[] };
   survivor_ahead: Node & Transactions;
+  survivor_has_unlogged: Node;
   survivor_stray: Node & Transactions;
   /**
    * `self` was evicted and `node` is the leader. Null means that the leader, or the GTID set, is

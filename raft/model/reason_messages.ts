@@ -35,6 +35,12 @@ export function peerReasonMessage(cause: Cause): string {
     reasonMessage(cause);
 }
 
+export function describeUnlogged(
+  { node, tables }: { readonly node: string; readonly tables: readonly string[] },
+): string {
+  return `the rows that ${node} has in no binary log (at least in ${tables.join(", ")})`;
+}
+
 /** The wire form of a refusal. */
 export function reportedRefusal(
   refused: Reason | null,
@@ -72,6 +78,8 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     `the server lost ${transactions}, which it may have acknowledged`,
   committed_missing: ({ transactions }) =>
     `this server lacks ${transactions}, which the former primary committed`,
+  unlogged_missing: (unlogged) =>
+    `it lacks ${describeUnlogged(unlogged)}; "xenon why" shows how to copy them`,
   acknowledged_only_here: ({ transactions }) =>
     `only this server has ${transactions}, which clients saw committed: keep its data, and see ` +
     "docs/snapshots.md",
@@ -168,6 +176,8 @@ const formatters: { readonly [Name in keyof Facts]: (facts: Facts[Name]) => stri
     `the reachability of ${nodes.join(", ")} has changed since the check; run the command again`,
   survivor_stray: ({ node, transactions }) =>
     `${node} has diverged: it has ${transactions}, which a failover discarded`,
+  survivor_has_unlogged: ({ node }) =>
+    `${node} has rows that are in no binary log, which would be lost`,
   survivor_ahead: ({ node, transactions }) => `${node} has ${transactions}, which would be lost`,
   left_out: ({ self, node, transactions }) => {
     const evicted = "this node was evicted by a forced failover";

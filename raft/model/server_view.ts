@@ -7,6 +7,7 @@ import {
   type Position,
   type RelayLog,
   type ServerHealth,
+  type Unlogged,
 } from "./types.ts";
 
 /** The last poll of the local MySQL, reduced to what the protocol needs. */
@@ -95,6 +96,10 @@ export interface ServerView {
   readonly suspect?: boolean;
   /** It got all its data from binary logs, and has not been compared with a complete copy since. */
   readonly startedEmpty?: boolean;
+  /** The unlogged writes that it has, and that some member lacks; see unlogged.ts. */
+  readonly unlogged?: Omit<Unlogged, "node" | "ended">;
+  /** A session, or a dump, has set sql_log_bin, and the first comparison after that has not ended. */
+  readonly comparing?: "hint" | "dump";
   /** Whether clients of the virtual IP would reach it as the primary; absent if that is unknown. */
   readonly reachable?: boolean;
   /** Since when the virtual IP has had no link, or could not be renewed. */

@@ -109,6 +109,25 @@ export interface Membership {
   readonly access?: Access;
   /** A leader writes null if there is no record; see `lacksReduction`. */
   readonly reduced?: Reduction | null;
+  /** The last such record. Every later list keeps it, unless a forced failover gives the writes up. */
+  readonly unlogged?: Unlogged;
+}
+
+/** Identifies the unlogged writes that a server has. The times are those of their detection. */
+export interface UnloggedVersion {
+  readonly firstAt: number;
+  /** With the same `firstAt`, a later version includes every earlier one. */
+  readonly changedAt: number;
+}
+
+/** Rows that a primary has written without the binary log; see `raft/data/unlogged.ts`. */
+export interface Unlogged extends UnloggedVersion {
+  /** The leader that has recorded them. */
+  readonly node: NodeId;
+  /** Some of their tables. */
+  readonly tables: readonly string[];
+  /** Every member has them. */
+  readonly ended?: true;
 }
 
 /** Commits may have completed with one acknowledgement less than usual; see `reduction.ts`. */

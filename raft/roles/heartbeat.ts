@@ -32,6 +32,7 @@ import { withRecordOf } from "../data/committed.ts";
 import { evidenceForLeader, lostByLeader } from "../data/evidence.ts";
 import { heardInForce, lossNotice, withHeard } from "../data/heard.ts";
 import { resignedField } from "../data/resigned.ts";
+import { unloggedField } from "../data/unlogged.ts";
 import { withReused } from "../data/reverted.ts";
 import { hasStarts, startsField } from "../data/term_starts.ts";
 import { readinessFields } from "../switchover/downtime.ts";
@@ -39,7 +40,15 @@ import { lostOwn, markInvalid } from "../data/lost.ts";
 import { ineligibleReason } from "../election/eligibility.ts";
 import { pauseField } from "../maintenance/pause.ts";
 import { applyingMsOf, policyField } from "../election/priority.ts";
-import { isNewer, isPair, isSame, lacksReduction, memberOf, wasEvicted } from "../model/quorum.ts";
+import {
+  isNewer,
+  isPair,
+  isSame,
+  lacksReduction,
+  lacksUnlogged,
+  memberOf,
+  wasEvicted,
+} from "../model/quorum.ts";
 import type { Reason } from "../model/reason.ts";
 import { reportedIneligibility, reportedRefusal } from "../model/reason_messages.ts";
 import { checkedBy } from "../data/diverged.ts";
@@ -131,7 +140,7 @@ function adopt(durable: Durable, heartbeat: Heartbeat): Durable {
   const mine = next.membership;
   const settled = mine?.unsettled === true && !theirs.unsettled && isSame(theirs, mine);
   const incomplete = mine !== null &&
-    lacksReduction(mine, theirs) && isSame(mine, theirs);
+    (lacksReduction(mine, theirs) && isSame(mine, theirs) || lacksUnlogged(mine, theirs));
   if (isNewer(theirs, mine) || settled || incomplete) next = { ...next, membership: theirs };
   return next.bootstrap === null || next.membership === null ? next : { ...next, bootstrap: null };
 }
@@ -333,6 +342,7 @@ export function heartbeatReply(
       position: server.position,
       errant: server.errant,
       ...errantField(server),
+      ...unloggedField(server),
       ...server.errants?.emptied ? { emptied: true } : {},
       ...reportedIneligibility(ineligibleReason(config, state)),
       receivingFrom: server.receivingFrom,

@@ -37,6 +37,7 @@ import { withoutBound, withUnsafeSettings } from "../data/uncertain.ts";
 import { checkedBy } from "../data/diverged.ts";
 import { heardButLost } from "../data/evidence.ts";
 import { advancesWith, lostSinceSnapshot, withoutLaterCommits } from "../data/resigned.ts";
+import { dueUnlogged } from "../data/unlogged.ts";
 import { onReverted } from "../data/reverted.ts";
 import { startsOfLeader, withUnmarked } from "../data/term_starts.ts";
 import { fenceDeadline, gracePeriodMs } from "../model/timing.ts";
@@ -46,7 +47,7 @@ import { onReadOnlySet } from "../maintenance/access.ts";
 import { heartbeats } from "./leader_heartbeat.ts";
 import { fenceServer, resign, staysLeaderInPause } from "./resignation.ts";
 import type { ServerView } from "../model/server_view.ts";
-import { onReductionStep, reductionProgress } from "../membership/reduction.ts";
+import { onReductionStep, reductionProgress, storeVersion } from "../membership/reduction.ts";
 import { onPairStep, pairProgress } from "../membership/pair.ts";
 import { endSuspension } from "../membership/suspension.ts";
 
@@ -283,7 +284,18 @@ export function leaderServer(
     const why = { name: "successor_sooner", node } as const;
     return resign(config, { ...updated, yieldedAt: at }, { at, why });
   }
-  return [{ ...updated, durable: withCommitted(updated, view) }, written];
+  const [next, effects] = storeUnlogged(config, {
+    ...updated,
+    durable: withCommitted(updated, view),
+  }, at);
+  return [next, [...written, ...effects]];
+}
+
+function storeUnlogged(config: Config, state: Leader, at: Millis): Step {
+  const { membership } = state.durable;
+  const unlogged = dueUnlogged(config, state);
+  if (membership === null || unlogged === null) return [state, []];
+  return storeVersion(config, state, { ...membership, unlogged }, at);
 }
 
 /** Resigns for a stalled server as soon as a failover is better than waiting. */

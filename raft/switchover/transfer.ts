@@ -43,6 +43,7 @@ import {
 } from "../election/priority.ts";
 import type { Cause, Reason } from "../model/reason.ts";
 import { reasonMessage } from "../model/reason_messages.ts";
+import { unloggedRefusal } from "../data/unlogged.ts";
 import { upstreamOf } from "../sites/standby.ts";
 import { heartbeats } from "../roles/leader_heartbeat.ts";
 import { resign } from "../roles/resignation.ts";
@@ -166,6 +167,8 @@ export function transferRefusal(
     const { ineligible: message, ineligibleName: reason = null } = reply;
     return { name: "successor_unfit", node, cause: message, reason };
   }
+  const lacking = lacksUnloggedWrites(state, node);
+  if (lacking !== null) return lacking;
   // An interim leader is completing a failover, which an emptied MEMORY table does not block.
   if (reply.emptied === true && state.stage === "leading") {
     return { name: "successor_emptied", node };
@@ -180,6 +183,13 @@ export function transferRefusal(
     return { name: "successor_out_of_reach", node, transactions };
   }
   return errant(config, state, node) ?? votesLacking(config, state, at);
+}
+
+/** The node may not know yet that it lacks them. */
+function lacksUnloggedWrites({ durable, replies }: Leader, node: NodeId): Reason | null {
+  const refused = unloggedRefusal(durable.membership, replies[node] ?? {});
+  return refused &&
+    { name: "successor_unfit", node, cause: reasonMessage(refused), reason: refused.name };
 }
 
 /** Whether the candidate replicates from the primary and has caught up. */
@@ -246,6 +256,9 @@ export function transferOnView(config: Config, state: Leader, at: Millis): Step 
   if (!ready(config, state, candidate)) return [state, []];
   if (!hasAnswered(config, state, { id: candidate, at })) return [state, []];
   const late = isLate(config, transfer, at);
+  if (lacksUnloggedWrites(state, candidate) !== null) return [state, []];
+  // Many tools set sql_log_bin without writing, so only a dump is worth an aborted switchover.
+  if (state.server.comparing && (!late || awaitsDump(state))) return [state, []];
   if (late ? isFarBehind(config, state, candidate) : lagClass(reply) > 0) return [state, []];
   // It takes this long to see whether a transaction that has just started is a large one.
   const begunAt = transfer.giveUpAt - config.transferMs;
@@ -296,6 +309,10 @@ function isStopping({ pendingRequest }: Leader): boolean {
   return pendingRequest?.kind === "leave";
 }
 
+function awaitsDump(state: Leader): boolean {
+  return state.server.comparing === "dump" && !isStopping(state);
+}
+
 function appliesLong({ replies }: Leader, candidate: NodeId): boolean {
   return (replies[candidate]?.applyingMs ?? 0) > applyingMsMax;
 }
@@ -311,10 +328,12 @@ function abortReason(
   if (unreachable && (state.pendingRequest?.kind !== "leave" || at >= giveUpAt)) {
     return { name: "successor_silent", node, before: true };
   }
-  if (!isLate(config, state.transfer, at)) return null;
+  const lacking = lacksUnloggedWrites(state, node);
+  if (lacking !== null || !isLate(config, state.transfer, at)) return lacking;
   const reason = unready(config, state, node);
   if (reason !== null) return reason;
-  return at < giveUpAt ? null : { name: "successor_not_in_step", node };
+  if (at < giveUpAt) return null;
+  return awaitsDump(state) ? { name: "dump_uncompared" } : { name: "successor_not_in_step", node };
 }
 
 /** Conditions that a switchover waits for only briefly. */

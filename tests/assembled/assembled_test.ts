@@ -25,6 +25,7 @@ import "./state_disk_cases.ts";
 import "./stored_cases.ts";
 import "./switchover_cases.ts";
 import "./thread_cases.ts";
+import "./unlogged_cases.ts";
 import "./variable_cases.ts";
 import "./verification_cases.ts";
 import "./version_cases.ts";

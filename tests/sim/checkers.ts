@@ -47,6 +47,7 @@ export type CheckerName =
   | "oneWritableSite"
   | "holdStays"
   | "countKept"
+  | "unloggedKept"
   | "liveness";
 
 /** A violated property ends the run. */

@@ -4,6 +4,7 @@
  * Setting super_read_only blocks behind them, and each way of ending the wait has different
  * consequences.
  */
+import type { ServerView } from "../../raft/model/server_view.ts";
 import type { Position } from "../../raft/model/types.ts";
 import { RelayLog } from "./relay_log.ts";
 import { ErrantRecord } from "./errant.ts";
@@ -99,6 +100,8 @@ export class FakeServer extends ServerFaults {
   /** Until the process ends, commits get no GTID, or do not wait for acknowledgements. */
   commitFault: "unlogged" | "unacknowledged" | null = null;
   unloggedWrites = 0;
+  /** What its agent has recorded of rows that were written with sql_log_bin = 0. */
+  unlogged: NonNullable<ServerView["unlogged"]> | null = null;
   /** The binary log position that each replica has acknowledged. */
   readonly #acknowledged = new Map<number, number>();
   readonly #waiting: { readonly index: number; readonly session: Session | null }[] = [];
@@ -451,6 +454,8 @@ export class FakeServer extends ServerFaults {
     this.errant.reset();
     this.hold = this.commitFault = null;
     this.unloggedWrites = 0;
+    // A server that lacks them is no donor.
+    this.unlogged ??= donor.unlogged;
     this.purged = new TransactionSet();
     this.unsynced = false;
     this.#resetSettings();

@@ -15,6 +15,7 @@ import { changeAccess } from "./read_only.ts";
 import { forcePromotion, type SitesRun, switchOverStandby, switchSites } from "./site_operators.ts";
 import { Sites, type SitesOptions } from "./sites.ts";
 import { PlainUpstream } from "./plain_upstream.ts";
+import { unloggedProfiles } from "./unlogged.ts";
 import { zoneProfiles } from "./zone_profiles.ts";
 import { countProfiles } from "./count_profiles.ts";
 import { lossProfiles } from "./loss_profiles.ts";
@@ -484,6 +485,7 @@ export const profiles = {
   ...replacementProfiles,
   ...revertProfiles,
   ...lossProfiles,
+  ...unloggedProfiles,
   ...readProfiles(),
 } satisfies Record<string, RunOptions>;
 

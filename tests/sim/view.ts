@@ -66,6 +66,7 @@ export function viewOf(
     view,
     server.errant.view(seen.flaws),
     server.reach,
+    server.unlogged && { unlogged: server.unlogged },
     server.commitFault === "unlogged" && { binlogClosed: true },
     server.commitFault === "unacknowledged" &&
       { waitsFor: 0, unacknowledged: { set: server.executed.text(), continues: false } },
@@ -106,7 +107,7 @@ export function sameView(left: ServerView, right: ServerView): boolean {
     left.acknowledged === right.acknowledged && left.waitsFor === right.waitsFor &&
     left.hostRestartForgets === right.hostRestartForgets &&
     left.relayLog?.name === right.relayLog?.name && left.relayLog?.file === right.relayLog?.file &&
-    left.reachable === right.reachable &&
+    left.reachable === right.reachable && left.unlogged === right.unlogged &&
     left.purged === right.purged && left.relayLogLost === right.relayLogLost;
 }
 

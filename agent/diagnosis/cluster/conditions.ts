@@ -399,6 +399,7 @@ const minorBlockers: readonly string[] = [
   "transactions_uncertain",
   "transactions_lost",
   "committed_missing",
+  "unlogged_missing",
   "server_reverted",
   "gtids_reused",
   "no_vote",

@@ -19,6 +19,8 @@ export function candidateOf(id: string, status: NodeStatus | null): DonorCandida
       acknowledges: canAcknowledge(status),
       delayed: isDelayed(status),
       suspect: status.suspect !== null,
+      ...status.unlogged && { unlogged: status.unlogged },
+      ...status.lacksUnlogged && { lacksUnlogged: true },
       damaged: status.suspect?.damaged !== undefined,
       ...hasWarning(status, "applier_stopped") &&
         { unapplied: formatLine(subtract(parse(mysql.received), parse(mysql.executed))) },

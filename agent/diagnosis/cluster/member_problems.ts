@@ -1,5 +1,6 @@
 /** What is wrong with one member, and the remedy. Every report of a member's health derives from this. */
 import { isRevertName } from "../../../raft/model/state.ts";
+import { describeUnlogged } from "../../../raft/model/reason_messages.ts";
 import { agentControl } from "../../config/agent_control.ts";
 import { severityOf, withTrait } from "../registry/checks.ts";
 import { gtidPositions } from "../../schemas/positions.ts";
@@ -334,6 +335,12 @@ function reasonsOf(status: NodeStatus, gathered: Gathered): readonly Problem[] {
     const what = "it joined empty, and may lack rows that are in no binary log. Start another " +
       "server; only if all others are lost, accept its data as it is";
     remedies.rows_unverified = remedy(what, `xenon errant accept ${id} --force`);
+  }
+  if (status.lacksUnlogged && view.members.includes(id) && !needsRebuild) {
+    const what = `it lacks ${describeUnlogged(status.lacksUnlogged)}, and cannot be promoted; ` +
+      "to copy them, rebuild it on that host";
+    names.add("unlogged_missing");
+    remedies.unlogged_missing = remedy(what, commands.rebuild());
   }
   remedies.state_file_new = lostStateRemedy(status, view, needsRebuild);
   return [...names].flatMap((name) => remedies[name] ? [{ name, ...remedies[name] }] : []);

@@ -42,6 +42,7 @@ import { commands } from "../registry/commands.ts";
 import { named, type ProblemName } from "../registry/problems.ts";
 import { describeCopies, fullCount, hasVacancy, startOf } from "./redundancy.ts";
 import { coversReduction } from "../../../raft/model/quorum.ts";
+import { describeUnlogged } from "../../../raft/model/reason_messages.ts";
 import type { NodeId } from "../../../raft/model/types.ts";
 
 /** A primary that evicts members gives up its term, and is elected again. */
@@ -78,6 +79,12 @@ export function outageAdvice(
   const stateless = statelessAdvice(cluster, target, elsewhere);
   if (stateless !== null || target === undefined) return stateless ?? [];
   const forced = mayAcceptWrites(cluster) ? [] : lastResorts(cluster, target, "forced_failover");
+  if (target.lacksUnlogged && !mayAcceptWrites(cluster)) {
+    const { node } = target.lacksUnlogged;
+    const message = "bring back this member and its MySQL server, or another that has " +
+      `${describeUnlogged(target.lacksUnlogged)}. It then becomes the primary, and nothing is lost`;
+    return [...cancelJobs(cluster), { node, name: "unlogged_elsewhere", message }, ...forced];
+  }
   // Without force, the command can add votes only by starting servers.
   const stopped = statuses.filter((status) => view.voters.includes(status.id) && canStart(status));
   const voters = statuses.filter((status) => stopped.includes(status) || electionOf(status).votes);
@@ -226,6 +233,7 @@ function bestTarget(statuses: readonly NodeStatus[]): NodeStatus | undefined {
   const ranks = (status: NodeStatus) => [
     Number(!isCrashing(status) && !cannotWriteState(status)),
     eligibilityRank(status),
+    Number(!status.lacksUnlogged),
     gtidPositions.markerTerm(votingPosition(status), status.cluster ?? ""),
     countIn(hasFailedApplier(status) ? status.mysql.executed : votingPosition(status)),
     Number(status.voters.includes(status.id)),
@@ -280,6 +288,7 @@ function lastResorts(cluster: Gathered, target: NodeStatus, name: ProblemName): 
     `loses any writes that exist only on ${listed(lost, "or")}`,
     elsewhere !== null && elsewhere.leader !== target.id && !isFetched(elsewhere.leader) &&
     `may lose ALL WRITES SINCE ${startOf(elsewhere)}`,
+    target.lacksUnlogged !== undefined && `LOSES ${describeUnlogged(target.lacksUnlogged)}`,
     ahead.length > 0 &&
     `evicts ${membersAhead} and loses the last writes, if they cannot be fetched from there`,
     unfetched.length > 0 && `loses the transactions that only ${listed(unfetched, "or")} has`,

@@ -65,7 +65,7 @@ const openKeys = [
 export function redactStatus(status: NodeStatus): NodeStatus {
   const { ineligible, warnings, pause, switchover, readers, publish, backup, mysql, members } =
     status;
-  const { readAddress } = status;
+  const { readAddress, unlogged, lacksUnlogged } = status;
   const reasonsOf = (reasons: NodeStatus["reasons"]) =>
     reasons.map((reason) => redactReason(reason, members));
   return {
@@ -88,6 +88,9 @@ export function redactStatus(status: NodeStatus): NodeStatus {
       { readers: readers.map((reader) => ({ ...reader, user: redacted })) },
     ...publish && { publish: { ...publish, error: publish.error && redacted } },
     ...status.upstream && { upstream: redactUpstream(status.upstream) },
+    ...unlogged &&
+      { unlogged: { firstAt: unlogged.firstAt, changedAt: unlogged.changedAt, tables: [] } },
+    ...lacksUnlogged && { lacksUnlogged: { ...lacksUnlogged, tables: [] } },
     message: summaryOf(status),
     reasons: reasonsOf(status.reasons),
     ineligible: ineligible && { message: redacted, reasons: reasonsOf(ineligible.reasons) },

@@ -61,6 +61,8 @@ Deno.test("the open status keeps its keys and names, and passes on no free text"
     commitThrottleMs: 5,
     publish: { state: "failing", term: 1, error: text, tookMs: null, failures: 1 },
     suspect: null,
+    unlogged: { firstAt: 1, changedAt: 1, tables: [text] },
+    lacksUnlogged: { node: other, tables: [text] },
     verification: {
       result: "equal",
       endedAt: 0,

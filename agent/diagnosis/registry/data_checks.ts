@@ -104,12 +104,15 @@ export const dataChecks = {
   },
   unlogged_writes: {
     severity: "warning",
-    title: "Only this server has changes that are in no binary log",
+    title: "This server has changes that are in no binary log, and that others lack",
     details: "See [Unlogged writes](../verify.md#unlogged-writes).",
     rows: "lost",
-    prevents: ["rebuild"],
+    prevents: ["rebuild", {
+      action: "the promotion of a member that lacks the primary's",
+      test: "tests/assembled/unlogged_cases.ts",
+    }],
     election: "ignored",
-    remedy: "do not rebuild it; copy the rows to the other members, and verify the data",
+    remedy: "do not rebuild it; copy the rows to the other members",
     command: commands.verify,
   },
   digests_unavailable: {

@@ -7,7 +7,8 @@ type Difference = VerifyReport["differences"][number];
 export const copyRowsAdvice = "copy the rows that are needed to the primary, for example with " +
   '"mysqldump --set-gtid-purged=OFF"';
 
-const tablesMax = 5;
+/** The examples that a record of unlogged writes has at most. */
+export const tablesMax = 5;
 
 function hasMoreRows({ kind, ranges }: Difference): boolean {
   return kind === "extra" ||

@@ -1,4 +1,5 @@
 /** The system tables of a fake server, and its answers to the queries that select.ts cannot evaluate. */
+import { dumpQueries } from "./dump.ts";
 import { unsupported } from "./errors.ts";
 import { type Row, select, type Value } from "./select.ts";
 import type { FakeServer, Session } from "./server.ts";
@@ -41,6 +42,7 @@ const tables: Readonly<Record<string, (server: FakeServer) => readonly Row[]>> =
 };
 
 export const queries: readonly Rule[] = [
+  ...dumpQueries,
   [
     /^SHOW REPLICA STATUS$/,
     ({ server }) => Array.from(server.channels, ([name, one]) => one.status(name)),

@@ -44,6 +44,8 @@ export class FakeServer {
   readonly counters = { Com_kill: 0, Com_replica_stop: 0 };
   /** Replicas that connect fail until a rotation or a restart. */
   isBinlogDamaged = false;
+  /** When this run loaded the dump of dump.ts, in seconds. */
+  dumpLoadedAt = 0;
   #lastSessionId = 0;
 
   constructor(

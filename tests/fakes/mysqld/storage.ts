@@ -28,6 +28,8 @@ export class Storage {
   readonly binaryLog: Transaction[] = [];
   /** The logged INSERT statements, which stand for the server's rows. */
   readonly writes = new Set<string>();
+  /** See dump.ts. */
+  hasDump = false;
   /** Where each transaction starts, and where the log ends. */
   readonly positions = [header.length];
   /** Whether it has a schema of an application, which has no tables. */

@@ -5,14 +5,14 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { codeBlocks } from "../../lab/code_blocks.ts";
 import { runWithClients } from "../support/client_programs.ts";
-import { switchOverTo } from "../support/switchover.ts";
+import { refusal } from "../support/unlogged.ts";
 
 const limit = { deadlineMs: 120_000 };
 const wrongLoad = "sed '/^SET @@GLOBAL.GTID_PURGED/{:a;/;$/!{N;ba};d}' dump.sql | mysql shop";
 
 const steps = {
   "a session raises no warning until it writes, and the replicas can be rebuilt": openSession,
-  "a dump is noticed after a switchover and a restart, and its only copy is kept": formerPrimary,
+  "a dump is noticed after a failover and a restart, and its only copy is kept": formerPrimary,
   "a dump that is loaded as in the manual reaches all members": correctLoad,
   "a dump is reported although it has stopped all appliers": stoppedAppliers,
 };
@@ -56,12 +56,14 @@ async function openSession(cluster: Cluster): Promise<void> {
   await using session = await primary.root();
   await session.query("SET sql_log_bin = 0", limit);
   const setAt = Date.now() / 1_000;
-  await cluster.waitFor(() => Number(/"unloggedSince": ?(\d+)/.exec(primary.state())?.[1]) > setAt);
+  await cluster.waitFor(() =>
+    Number(/"unloggedSince": ?([\d.]+)/.exec(primary.state())?.[1]) > setAt
+  );
   assert.doesNotMatch(primary.state(), /"unlogged":/);
   await session.query("UPDATE shop.item SET stock = 2 WHERE id = 8000", limit);
   await awaitWarning(cluster, primary);
   await cluster.stopWorkloads();
-  assert.match(await primary.xenonOk("cluster", "switchover", "--dry-run"), /unlogged/);
+  assert.match(await refusal(primary, "cluster", "switchover", "--dry-run"), /no binary log/);
   for (const replica of replicas) {
     await replica.xenonOk("mysql", "rebuildme", `--from=${primary.id}`);
   }
@@ -70,10 +72,12 @@ async function openSession(cluster: Cluster): Promise<void> {
 }
 
 async function formerPrimary(cluster: Cluster): Promise<void> {
-  const { primary: former, replica: next } = await cluster.roles();
+  const { primary: former } = await cluster.roles();
   await runWithClients(former, "mysqldump shop > dump.sql; mysql -e 'TRUNCATE shop.item'");
+  // No comparison can finish before the failover.
+  former.signalAgent("SIGSTOP");
   await runWithClients(former, wrongLoad);
-  await switchOverTo(cluster, next);
+  const next = await cluster.waitForPrimary({ except: former });
   for (let restart = 0; restart < 2; restart++) {
     await former.stopAgent("SIGKILL");
     await former.startAgent();

@@ -22,6 +22,7 @@ import { shortTrace } from "../trace.ts";
 import { run } from "../world.ts";
 import { replacementBugs } from "../injected_replacements.ts";
 import { countBugs } from "../injected_counts.ts";
+import { unloggedBugs } from "../unlogged.ts";
 import { zoneBugs } from "../injected_zones.ts";
 
 const bugs = [
@@ -41,6 +42,7 @@ const bugs = [
   ...countBugs,
   ...replacementBugs,
   ...revertBugs,
+  ...unloggedBugs,
 ];
 
 /** The seed that last found each bug. REWRITE=1 updates the file after a change of the core or the model. */
@@ -125,6 +127,7 @@ const bugByFile = {
   timing: "the lease is longer than the election timeout",
   transfer: "a node does not report its errant transactions",
   uncertain: "a renamed relay log counts as the old one",
+  unlogged: "every server claims the unlogged rows that the member list names",
   vote: "an uncertain voter grants freely",
   voting: "messages are sent before the state is on disk",
 };

@@ -75,7 +75,9 @@ export class Operations {
       ...switchMethods(options),
       ...serve({
         "raft.successors": async () => ({
-          successors: this.#successors(),
+          successors: await this.#options.node()?.unlogged.readNow().then(() =>
+            this.#successors()
+          ) ?? [],
           // The demotion checks this again, over a connection that is already open.
           busy: await this.#options.administration.largeTransaction().catch(() => null),
           events: await runningEvents(this.#options.query).catch(() => []),

@@ -3,6 +3,7 @@
  * set and its leader, then forces a new quorum without the members that the operator has declared
  * lost.
  */
+import { lackedUnlogged } from "../../../../raft/data/unlogged.ts";
 import type { Envelope, InventoryReply, Message } from "../../../../raft/model/message.ts";
 import {
   alternativeTo,
@@ -134,7 +135,9 @@ export class FailoverCalls {
     if (own === undefined || sources.length === 0) return {};
     const all = sources.map((source) => fetchable(protocol, own, source))
       .reduce((left, right) => protocol.positions.union(left, right), own.position);
-    const ineligible = protocol.positions.contains(all, own.promised) ? null : own.ineligible;
+    const isComplete = protocol.positions.contains(all, own.promised) &&
+      lackedUnlogged(inventory.assessment.membership, own) === null;
+    const ineligible = isComplete ? null : own.ineligible;
     const after = new Map(inventory.replies).set(protocol.id, {
       ...own,
       position: all,
@@ -163,6 +166,7 @@ export class FailoverCalls {
     const next = listWithout(protocol.id, assessment, replies);
     const position = own?.position ?? "";
     const excluded = [...replies].filter(([id]) => assessment.excluded.includes(id));
+    const lacked = lackedUnlogged(membership, own ?? {});
     const alternative = alternativeTo(protocol.id, replies);
     return {
       cluster: membership.cluster,
@@ -180,6 +184,7 @@ export class FailoverCalls {
       lastLeader,
       silentMs: silences.length === 0 ? null : Math.min(...silences),
       ...reduced && { reduced },
+      ...lacked && { unlogged: { node: lacked.node, tables: lacked.tables } },
       held: position,
       lost: own === undefined ? "" : protocol.positions.union(
         protocol.positions.subtract(

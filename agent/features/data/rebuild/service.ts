@@ -7,6 +7,7 @@ import { watchRejoin } from "./rejoin.ts";
 import { realDirectories } from "../../../../backup/files/real_directories.ts";
 import { copyChoices } from "../../../../backup/physical/copy_method.ts";
 import type { RebuildOptions } from "../../../../backup/rebuild/checks.ts";
+import { compareOwnData } from "../verify/own_data.ts";
 import { copyMethods } from "../copies/service.ts";
 import { findRebuildReaders } from "../external/rebuild.ts";
 import { waitUnless } from "../../../../lib/clock.ts";
@@ -49,7 +50,12 @@ export function rebuildKind(
     accept: decodeRebuildRequest,
     run(task) {
       const findReaders = () => findRebuildReaders(context);
-      const options = { ...rebuildOptions(context), extraObjects, findReaders };
+      const options: RebuildOptions = {
+        ...rebuildOptions(context),
+        extraObjects,
+        findReaders,
+        compareOwnData: (request, control) => compareOwnData(context, request, control),
+      };
       return rebuildServer(options, task, decodeRebuildRequest(task.request));
     },
   };
@@ -101,6 +107,7 @@ export function rebuildOptions(context: AgentContext): RebuildOptions {
       (files, control) => checkPages({ ...files, mysqld: location.mysqld }, control),
     ),
     markSuspect: (serverUuid, donor) => node.markSuspect(serverUuid, donor),
+    inheritUnlogged: (serverUuid, copy) => node.unlogged.copied(serverUuid, copy ?? null, true),
     directories: realDirectories,
     ticker: { now: () => clock.now(), wait: (ms, signal) => waitUnless(signal, clock, ms) },
     methods: copyMethods(context, tools.variables),

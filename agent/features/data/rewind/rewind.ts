@@ -17,6 +17,7 @@ import {
   isLowered,
   otherVoters,
   quorum,
+  serversOf,
   waitCount,
 } from "../../../../raft/model/quorum.ts";
 import { gtidFault, type KnownLeader, type State } from "../../../../raft/model/state.ts";
@@ -82,6 +83,8 @@ interface Others {
   /** Whether one of them knows a later leader, whose heartbeats will also arrive here. */
   readonly led?: boolean;
   readonly continued?: Continued | null;
+  /** Those that lack the unlogged writes of a primary, and so cannot be elected. */
+  readonly lacking?: readonly string[];
 }
 
 /** The record of a later leader that has continued with a lower wait count. */
@@ -156,6 +159,10 @@ export function mayStart(protocol: Config, state: State, situation: Others & Wai
   if (!needed) return deadMs < aloneMsMax ? "wait" : "start";
   // During a pause no other node is elected, so this one must lead again.
   if (state.paused) return "start";
+  // The same holds if no other server has its unlogged writes.
+  const { lacking = [] } = situation;
+  const servers = serversOf(membership).filter((id) => id !== protocol.id && heard.includes(id));
+  if (lacking.length > 0 && servers.every((id) => lacking.includes(id))) return "start";
   const couldElect = (voters: readonly string[]) => {
     const ids = others.filter((id) => voters.includes(id));
     return ids.length >= q &&
@@ -360,6 +367,7 @@ export class Rewind {
       restarting: heard.flatMap(({ id, status }) =>
         status?.mysqld.restarting && !couldVote(id, status) ? id : []
       ),
+      lacking: heard.flatMap(({ id, status }) => status?.lacksUnlogged ? id : []),
       continued: laterReduction(heard.flatMap(({ status }) => status ?? []), lastLeader?.term ?? 0),
       led: heard.some(({ status }) =>
         status !== null && status.leader !== "" && status.term > (lastLeader?.term ?? 0)

@@ -48,9 +48,10 @@ export class ProbeQueue {
     ].slice(0, writtenTablesMax);
   }
 
-  /** `probe` resolves with null after a failure, which ends the round. */
+  /** `probe` resolves with null after a failure, which ends the round, as `isInterrupted` does. */
   async run(
     probe: (table: TableName, cursor: ProbeCursor | null) => Promise<ProbeResult | null>,
+    isInterrupted = () => false,
   ): Promise<ProbeRound> {
     const began = this.#clock.now();
     const budgetMs = Math.min(budgetMsMax, this.#budgetMs + (began - this.#budgetAt) * budgetShare);
@@ -70,6 +71,7 @@ export class ProbeQueue {
       if (result === "differs") differing.push(table);
       else if (result === "unsuitable") unfinished.push(table);
       else if (result !== "done") this.#entries.push({ ...entry, cursor: result });
+      if (isInterrupted()) break;
     }
     this.#budgetAt = this.#clock.now();
     this.#budgetMs = Math.max(0, budgetMs - (this.#budgetAt - began));

@@ -9,17 +9,18 @@ import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { serve } from "../../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
-import type { MemberResult, Suspicion } from "../../../schemas/verify.ts";
+import type { MemberResult, Suspicion, UnloggedCopy } from "../../../schemas/verify.ts";
 import { copyRowsAdvice } from "../../../operations/verify/only_copy.ts";
 import type { Context } from "../../context.ts";
 import { text } from "../../../../mysql/sql/rows.ts";
-import { recordUnlogged, unloggedOf } from "./unlogged_record.ts";
+import { recordEqual, recordUnlogged, unloggedOf } from "./unlogged_record.ts";
 import { commands } from "../../../diagnosis/registry/commands.ts";
 
-export type SuspicionOptions = Pick<
-  Context,
-  "reportFindings" | "date" | "log" | "store" | "query" | "jobs"
->;
+export interface SuspicionOptions
+  extends Pick<Context, "reportFindings" | "date" | "log" | "store" | "query" | "jobs"> {
+  /** The primary has found that this server has its unlogged writes. */
+  readonly onCopied?: (serverUuid: string, copy: UnloggedCopy) => Promise<void>;
+}
 
 const skippedByHand = "a skipped transaction";
 const skippedLengthMax = 200;
@@ -65,7 +66,7 @@ export class SuspicionTracker {
         this.#options.log.write("error", `Cannot write the state file: ${messageOf(error)}`, {})
       );
     }
-    const hasOnlyCopy = unloggedOf(this.#options, this.#serverUuid) !== null;
+    const hasOnlyCopy = unloggedOf(this.#options) !== null;
     this.#options.reportFindings(
       "suspicion",
       this.current === null ? [] : [findingOf(this.current, hasOnlyCopy)],
@@ -109,15 +110,13 @@ export class SuspicionTracker {
   }
 
   async record(result: MemberResult): Promise<void> {
-    const { serverUuid, suspectSince, verdict, summary, onlyCopies, equalSince = 0 } = result;
+    const { serverUuid, suspectSince, verdict, summary, onlyCopies, equalSince } = result;
     const { store, log } = this.#options;
     if (summary !== null) await store.remember({ verification: summary });
     if (serverUuid !== (this.#serverUuid ?? serverUuid)) return;
-    if (onlyCopies !== undefined) await recordUnlogged(this.#options, serverUuid, onlyCopies);
-    const unlogged = unloggedOf(this.#options, serverUuid);
-    if (unlogged !== null && unlogged.changedAt < equalSince) {
-      await store.remember({ unlogged: null });
-    }
+    if (onlyCopies) await recordUnlogged(this.#options, serverUuid, { tables: onlyCopies });
+    if (equalSince !== undefined) await recordEqual(this.#options, serverUuid, equalSince);
+    if (result.unlogged) await this.#options.onCopied?.(serverUuid, result.unlogged);
     const { current } = this;
     if (verdict === "differs") {
       await this.#change(serverUuid, { differs: true, ...result.extraRows && { extraRows: true } });

@@ -21,6 +21,7 @@ import {
   votesNeeded,
   witnessOf,
 } from "../../../../raft/model/quorum.ts";
+import { lackedUnlogged } from "../../../../raft/data/unlogged.ts";
 import { certainAfterRestart } from "../../../../raft/data/uncertain.ts";
 import {
   awaitedCount,
@@ -80,6 +81,7 @@ export interface SnapshotContext {
   >;
   readonly jobs: JobView;
   readonly suspect?: NodeStatus["suspect"];
+  readonly unlogged?: NodeStatus["unlogged"] | null;
   readonly repository?: NonNullable<NodeStatus["repository"]> | null;
   readonly uptimeSeconds: number;
   readonly stateUptimeSeconds: number;
@@ -152,6 +154,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
     warnings: context.warnings.map(shownWarning),
     ...context.memory.readers?.length ? { readers: context.memory.readers } : {},
     suspect: context.suspect ?? null,
+    ...unloggedFields(context),
     ...context.memory.verification && { verification: context.memory.verification },
     ...context.repository && { repository: context.repository },
     mysqld: mysqldOf(context),
@@ -288,6 +291,16 @@ function electionField(
     checked,
   };
   return { election };
+}
+
+function unloggedFields(
+  { config, state, unlogged }: SnapshotContext,
+): Pick<NodeStatus, "unlogged" | "lacksUnlogged"> {
+  const lacked = lackedUnlogged(state.durable.membership, unlogged ? { unlogged } : state.server);
+  return {
+    ...unlogged && { unlogged },
+    ...lacked && !config.witness && { lacksUnlogged: { node: lacked.node, tables: lacked.tables } },
+  };
 }
 
 function throttleOf(facts: ServerFacts | null): Pick<NodeStatus, "commitThrottleMs"> {

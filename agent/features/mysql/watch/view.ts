@@ -224,6 +224,8 @@ export type Assessments = Pick<
   | "unrouted"
   | "suspect"
   | "startedEmpty"
+  | "unlogged"
+  | "comparing"
   | "unappliedMs"
   | "unmanagedAcknowledger"
 >;

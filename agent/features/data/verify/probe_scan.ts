@@ -1,0 +1,42 @@
+/** Compares a selection of tables from first to last, in rounds. It stays at a part that differs. */
+import { type Probe, type ProbeCursor, probeTable } from "../../../../mysql/verify/probe_table.ts";
+import type { TableName } from "../../../../mysql/verify/table.ts";
+import { roundMs } from "./probe_queue.ts";
+import { TableList } from "./table_list.ts";
+
+export type ScanResult =
+  | { readonly kind: "equal" | "unfinished" }
+  | { readonly kind: "differs" | "unsuitable"; readonly table: TableName };
+
+export class ProbeScan {
+  readonly #selection: readonly string[];
+  #table: TableName | null = null;
+  #cursor: ProbeCursor | null = null;
+  #isTableEqual = true;
+
+  /** See `TableList`. Only the tables of this server count. */
+  constructor(selection: readonly string[]) {
+    this.#selection = selection;
+  }
+
+  /** Throws like `probeTable`; the next round then repeats that part. */
+  async round(probe: Probe): Promise<ScanResult> {
+    const endsAt = probe.now() + roundMs;
+    const tables = new TableList([{ server: probe.own }], this.#selection).after(this.#table);
+    do {
+      if (this.#isTableEqual || this.#table === null) {
+        const { done, value } = await tables.next();
+        if (done) return { kind: "equal" };
+        this.#table = { schema: value.schema, name: value.name };
+        this.#cursor = null;
+        this.#isTableEqual = false;
+      }
+      const table = this.#table;
+      const result = await probeTable(probe, table, this.#cursor);
+      if (result === "differs" || result === "unsuitable") return { kind: result, table };
+      if (result === "done") this.#isTableEqual = true;
+      else this.#cursor = result;
+    } while (probe.now() < endsAt);
+    return { kind: "unfinished" };
+  }
+}
