@@ -142,10 +142,7 @@ export class NodeParts {
     this.health = new Health(context);
     this.readerWarnings = new ReaderWarnings(context);
     this.readerWarnings.report();
-    this.suspicion = new SuspicionTracker({
-      ...context,
-      onCopied: (serverUuid, copy) => this.unlogged.copied(serverUuid, copy, false),
-    });
+    this.suspicion = new SuspicionTracker(context);
     this.unlogged = new UnloggedWrites({
       ...context,
       onHint: () => services.objects.compareSoon(),

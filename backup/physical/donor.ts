@@ -3,9 +3,13 @@
  * primary if no replica qualifies.
  */
 
-import type { RebuildCheckpoint } from "../rebuild/checkpoint.ts";
-
-type Unlogged = NonNullable<RebuildCheckpoint["unlogged"]>;
+/** An agent's record of the unlogged writes on its server. */
+interface Unlogged {
+  readonly firstAt: number;
+  readonly changedAt: number;
+  readonly tables: readonly string[];
+  readonly schemas?: readonly string[];
+}
 
 /** A member. Its `status` is null if its agent did not respond. */
 export interface DonorCandidate {

@@ -319,6 +319,23 @@ Deno.test("only --force rebuilds a server with unlogged writes, and keeps its da
   assert.equal(node.disk.files.get("/db/data/.xenon-old-7/ibdata1"), "old");
 });
 
+Deno.test("the data of a former primary is deleted only after a comparison", async () => {
+  const oldDataAfter = async (isEqual: boolean, change: object) => {
+    const node = new FakeNode();
+    node.uncompared = true;
+    const compareOwnData = () => Promise.resolve(void (node.uncompared = !isEqual));
+    const options = { ...optionsOf(node), compareOwnData };
+    await rebuildServer(options, taskOf().task, { ...rebuildRequest, ...change });
+    return node.disk.files.get("/db/data/.xenon-old-7/ibdata1");
+  };
+  for (const change of [{}, { automatic: true }]) {
+    assert.equal(await oldDataAfter(false, change), "old");
+    assert.equal(await oldDataAfter(true, change), undefined);
+  }
+  await assert.rejects(oldDataAfter(false, { discardOld: true }), /could not be compared/);
+  assert.equal(await oldDataAfter(false, { discardOld: true, force: true }), undefined);
+});
+
 Deno.test("a rebuild names objects that the primary lacks, and keeps the old data", async () => {
   const extraObjects = () => Promise.resolve(["the procedure app.p"]);
   const oldDataAfter = async (change: object) => {

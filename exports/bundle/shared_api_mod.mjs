@@ -2908,6 +2908,16 @@ var reductionSchema = v5.object({
   servers: v5.pipe(v5.array(id), v5.maxLength(membersMax), v5.readonly()),
   since: count
 });
+var unloggedVersionSchema = v5.object({
+  firstAt: count,
+  changedAt: count
+});
+var unloggedSchema = v5.object({
+  ...unloggedVersionSchema.entries,
+  node: id,
+  tables: v5.pipe(v5.array(id), v5.maxLength(membersMax), v5.readonly()),
+  ended: v5.exactOptional(v5.literal(true))
+});
 var membershipSchema = v5.object({
   cluster: id,
   term: v5.exactOptional(count),
@@ -2921,7 +2931,8 @@ var membershipSchema = v5.object({
   adoptedPrimary: v5.exactOptional(id),
   ownAccounts: v5.exactOptional(v5.literal(true)),
   access: v5.exactOptional(accessSchema),
-  reduced: v5.exactOptional(v5.nullable(reductionSchema))
+  reduced: v5.exactOptional(v5.nullable(reductionSchema)),
+  unlogged: v5.exactOptional(unloggedSchema)
 });
 
 // mysql/plans/plan_gtid_mode.ts
@@ -3672,12 +3683,23 @@ var skipSearchSchema = v11.object({
   /** Identifies the start of the applier that was running then; empty if it was stopped. */
   applier: text2
 });
-var unloggedSchema = v11.object({
-  serverUuid: text2,
+var unloggedCopySchema = v11.object({
+  firstAt: count2,
   /** Only a verification that started later can clear it. */
   changedAt: count2,
   /** Some of the tables. */
-  tables: list2(text2)
+  tables: list2(text2),
+  /** The schemas of all the tables, if they are known and few. */
+  schemas: v11.exactOptional(list2(text2))
+});
+var unloggedSchema2 = v11.object({
+  ...unloggedCopySchema.entries,
+  serverUuid: text2,
+  firstAt: v11.exactOptional(count2)
+});
+var unloggedHintSchema = v11.object({
+  fromDump: v11.boolean(),
+  tables: list2(tableName)
 });
 var checkedParams = v11.object({
   damaged: v11.nullable(text2)
@@ -3699,7 +3721,9 @@ var recordParams = v11.object({
   /** The start of a complete run that found no difference on any member. */
   equalSince: v11.exactOptional(count2),
   /** This member need not ask for another run. */
-  settled: v11.exactOptional(v11.boolean())
+  settled: v11.exactOptional(v11.boolean()),
+  /** This replica has these unlogged writes of the primary. */
+  unlogged: v11.exactOptional(unloggedCopySchema)
 });
 var requestResult = v11.object({
   started: v11.boolean()
@@ -4374,6 +4398,13 @@ var nodeStatusSchema = v16.object({
   repository: v16.exactOptional(repositorySummarySchema),
   /** Why this server's data may differ from that of the others; null if it is not suspect. */
   suspect: v16.nullable(suspicionSchema),
+  /** The changes on this server that are in no binary log, and that some member lacks. */
+  unlogged: v16.exactOptional(unloggedCopySchema),
+  /** Such changes of a primary, without which this server is neither promoted nor a donor. */
+  lacksUnlogged: v16.exactOptional(v16.object({
+    node: name3,
+    tables: v16.pipe(v16.array(v16.string()), v16.readonly())
+  })),
   /** The last result of `cluster verify`; absent before the first. */
   verification: v16.exactOptional(summarySchema),
   mysqld: v16.object({
@@ -5042,6 +5073,11 @@ var failoverInventorySchema = v24.object({
     leader: v24.string(),
     k: v24.number(),
     since: v24.number()
+  })),
+  /** The primary whose unlogged writes this node lacks, and some of the tables. */
+  unlogged: v24.exactOptional(v24.object({
+    node: v24.string(),
+    tables: names3
   })),
   /** The GTIDs that this node has, and those that it acknowledged but no longer has. */
   held: v24.string(),

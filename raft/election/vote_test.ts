@@ -203,3 +203,13 @@ Deno.test("a list from which the record of a lower count was dropped wins no vot
   assert.equal(refusal({ ...later, reduced: null }), null);
   assert.ok(supersedes({ ...later, reduced: null }, membership));
 });
+
+Deno.test("a candidate of 0.9.0, which drops the record of unlogged writes, gets no vote", () => {
+  const plain = list({ a: "voter", b: "voter", c: "voter" });
+  const unlogged = { firstAt: 1, changedAt: 1, node: id("c"), tables: [] };
+  const refusal = (membership: Membership, theirs: Membership) =>
+    candidateRefusal(durable({ membership }), { id: id("b"), member: "member-b", list: theirs });
+  assert.equal(refusal({ ...plain, unlogged }, plain)?.name, "candidate_list_outdated");
+  assert.equal(refusal({ ...plain, unlogged }, { ...plain, unlogged }), null);
+  assert.equal(refusal({ ...plain, unlogged: { ...unlogged, ended: true } }, plain), null);
+});

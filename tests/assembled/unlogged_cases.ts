@@ -50,6 +50,7 @@ clusterTest("unlogged rows: every kind of switchover is refused", async (cluster
     await primary.refusal(command);
   }
   assert.equal((await advised(replica, "unlogged_missing")).fix, "xenon mysql rebuildme");
+  assert.equal((await replica.get("/replica")).status, 503);
   assert.doesNotMatch((await primary.run("status")).stdout, /3\/3/);
   assert.equal((await writable()).id, primary.id);
   load(...servers);

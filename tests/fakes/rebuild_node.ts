@@ -28,6 +28,7 @@ export class FakeNode {
   readonly calls: string[] = [];
   running = true;
   unloggedWrites: string | undefined;
+  uncompared = false;
   position = `${others}:1-10`;
   role = "FOLLOWER";
   cluster: ClusterState = clusterOf(`${others}:1-10`);
@@ -110,6 +111,7 @@ export class FakeNode {
       executed: position,
       onlyCopy: null,
       unloggedWrites: this.unloggedWrites,
+      uncompared: this.uncompared,
       message: "",
     };
   }

@@ -60,5 +60,5 @@ async function unseenUpdate(cluster: Cluster): Promise<void> {
   assert.match(await refusal(former, "mysql", "rebuildme"), /shop\.item.*--force/);
   await primary.sql("DELETE FROM shop.item WHERE id = 400", "INSERT shop.item VALUES (400, 7)");
   await awaitEnd(cluster, former);
-  assert.doesNotMatch(await former.xenonOk("mysql", "rebuildme"), /old data is kept/);
+  assert.doesNotMatch(await former.xenonOk("mysql", "rebuildme"), /kept.*\.xenon-old/);
 }

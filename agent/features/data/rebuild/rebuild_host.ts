@@ -20,7 +20,6 @@ import { named } from "../../../diagnosis/registry/problems.ts";
 import { awaitFullCount, maySuspendWrites, suspendWrites } from "../../../operations/wait_count.ts";
 import { haveSameVersion } from "../../../operations/versions.ts";
 import { createCluster } from "../../../transport/rpc/agents.ts";
-import { isUncompared } from "../verify/unlogged_record.ts";
 import { announceStop } from "../../cluster/failover/planned_stop.ts";
 
 /** Operations on the local server and its files. */
@@ -79,7 +78,7 @@ export function createRebuildHost(
       const bound = await calls.bound(leader);
       if (bound !== null) node.recordBound(position(bound));
     },
-    local: () => ({ ...localOf(node), uncompared: isUncompared(context.store.current.memory) }),
+    local: () => localOf(node),
     cluster: (from) => readCluster(context.peers, node, from, statusMs()),
     dataBytes: calls.size,
     fixedSettings: calls.settings,

@@ -8,6 +8,7 @@ import { realDirectories } from "../../../../backup/files/real_directories.ts";
 import { copyChoices } from "../../../../backup/physical/copy_method.ts";
 import type { RebuildOptions } from "../../../../backup/rebuild/checks.ts";
 import { compareOwnData } from "../verify/own_data.ts";
+import { isUncompared } from "../verify/unlogged_record.ts";
 import { copyMethods } from "../copies/service.ts";
 import { findRebuildReaders } from "../external/rebuild.ts";
 import { waitUnless } from "../../../../lib/clock.ts";
@@ -50,8 +51,11 @@ export function rebuildKind(
     accept: decodeRebuildRequest,
     run(task) {
       const findReaders = () => findRebuildReaders(context);
+      const { host, ...common } = rebuildOptions(context);
+      const uncompared = () => isUncompared(context.store.current.memory);
       const options: RebuildOptions = {
-        ...rebuildOptions(context),
+        ...common,
+        host: { ...host, local: () => ({ ...host.local(), uncompared: uncompared() }) },
         extraObjects,
         findReaders,
         compareOwnData: (request, control) => compareOwnData(context, request, control),

@@ -9,18 +9,17 @@ import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import { serve } from "../../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
-import type { MemberResult, Suspicion, UnloggedCopy } from "../../../schemas/verify.ts";
+import type { MemberResult, Suspicion } from "../../../schemas/verify.ts";
 import { copyRowsAdvice } from "../../../operations/verify/only_copy.ts";
 import type { Context } from "../../context.ts";
 import { text } from "../../../../mysql/sql/rows.ts";
 import { recordEqual, recordUnlogged, unloggedOf } from "./unlogged_record.ts";
 import { commands } from "../../../diagnosis/registry/commands.ts";
 
-export interface SuspicionOptions
-  extends Pick<Context, "reportFindings" | "date" | "log" | "store" | "query" | "jobs"> {
-  /** The primary has found that this server has its unlogged writes. */
-  readonly onCopied?: (serverUuid: string, copy: UnloggedCopy) => Promise<void>;
-}
+export type SuspicionOptions = Pick<
+  Context,
+  "reportFindings" | "date" | "log" | "store" | "query" | "jobs" | "node"
+>;
 
 const skippedByHand = "a skipped transaction";
 const skippedLengthMax = 200;
@@ -111,12 +110,12 @@ export class SuspicionTracker {
 
   async record(result: MemberResult): Promise<void> {
     const { serverUuid, suspectSince, verdict, summary, onlyCopies, equalSince } = result;
-    const { store, log } = this.#options;
+    const { store, log, node } = this.#options;
     if (summary !== null) await store.remember({ verification: summary });
     if (serverUuid !== (this.#serverUuid ?? serverUuid)) return;
     if (onlyCopies) await recordUnlogged(this.#options, serverUuid, { tables: onlyCopies });
     if (equalSince !== undefined) await recordEqual(this.#options, serverUuid, equalSince);
-    if (result.unlogged) await this.#options.onCopied?.(serverUuid, result.unlogged);
+    if (result.unlogged) await node()?.unlogged.copied(serverUuid, result.unlogged, false);
     const { current } = this;
     if (verdict === "differs") {
       await this.#change(serverUuid, { differs: true, ...result.extraRows && { extraRows: true } });

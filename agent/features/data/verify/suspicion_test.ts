@@ -32,6 +32,7 @@ async function trackerAfter(polls: readonly ServerFacts[], disk = new Map<string
     log: { write() {} },
     date: () => 0,
     reportFindings() {},
+    node: () => null,
     jobs: () => idleJobs,
     query: () => Promise.resolve([{ Status: innodbStatus }]),
   });

@@ -1,5 +1,6 @@
 /** Connects the lag reports and the read address to the node. */
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
+import { lackedUnlogged } from "../../../../raft/data/unlogged.ts";
 import { readOnlyPolicy } from "../../../../raft/election/priority.ts";
 import { sameRun } from "../../../../raft/data/uncertain.ts";
 import { memberOf } from "../../../../raft/model/quorum.ts";
@@ -181,7 +182,9 @@ export class Reads {
   }
 
   #isDiverged(): boolean {
-    return this.#options.warnings().some(preventing("reads"));
+    const { durable, server } = this.#options.state();
+    return this.#options.warnings().some(preventing("reads")) ||
+      lackedUnlogged(durable.membership, server) !== null;
   }
 
   /** 0 for a member that never becomes the primary. */
