@@ -132,3 +132,9 @@ layoutTest("2", "a scheduled run needs a replica that can be compared", async (c
   await replica.xenon("mysql release");
   await awaitRuns(primary, "done");
 }, () => ({ ...often(), "raft.min-acknowledgements": 0 }));
+
+clusterTest("an empty schedule turns the scheduled runs off", async ({ primary }) => {
+  await primary.xenon("config set --cluster --yes verify.schedule ");
+  await pause(20_000);
+  assert.deepEqual(await runsOn(primary), []);
+}, often);
