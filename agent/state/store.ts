@@ -132,6 +132,8 @@ const memorySchema = v.object({
   uncompared: v.exactOptional(v.boolean()),
   /** When the mysqld started whose crash recovery would read redo log without checksums. */
   uncheckedRedo: v.exactOptional(v.nullable(v.number())),
+  /** The UUID that a rewind has removed, until the server has started with its new one. */
+  rewoundUuid: v.exactOptional(v.nullable(v.string())),
   /** The UUID of this server, while it waits for the first comparison of its rows. */
   awaitsComparison: v.exactOptional(v.nullable(v.string())),
   /** The last result of "xenon cluster verify". */

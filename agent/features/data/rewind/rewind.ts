@@ -398,6 +398,8 @@ export class Rewind {
     // Readers outside the cluster may have received the rewound transactions.
     const readers = (store.current.memory.readers ?? []).map(readerName);
     await recordDiscarded(store, extra);
+    const { suspicion, awaitsComparison } = store.current.memory;
+    if (suspicion || awaitsComparison) await store.remember({ rewoundUuid: known.durable.origin });
     const directory = await dead.cut(cut, readers);
     const gtids = formatLine(cut.gtids);
     const after = protocol.positions.subtract(before, position(gtids));

@@ -58,6 +58,7 @@ export class SuspicionTracker {
     if (facts !== null) {
       this.#serverUuid = facts.serverUuid;
       Promise.all([
+        this.#followRewind(facts),
         this.#recordNewServer(facts),
         this.#recordSettings(facts),
         this.#redo.observe(facts),
@@ -142,6 +143,18 @@ export class SuspicionTracker {
   inherit(serverUuid: string, donor: string): Promise<void> {
     this.#serverUuid = serverUuid;
     return this.#change(serverUuid, { donor });
+  }
+
+  /** A rewind changes the UUID, but not the rows. */
+  async #followRewind({ serverUuid }: ServerFacts): Promise<void> {
+    const { store } = this.#options;
+    const { rewoundUuid, suspicion, awaitsComparison } = store.current.memory;
+    if (!rewoundUuid) return;
+    await store.remember({
+      rewoundUuid: null,
+      ...suspicion?.serverUuid === rewoundUuid && { suspicion: { ...suspicion, serverUuid } },
+      ...awaitsComparison === rewoundUuid && { awaitsComparison: serverUuid },
+    });
   }
 
   /** A member whose data directory was initialized again by hand would replicate from the start. */

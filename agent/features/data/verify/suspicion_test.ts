@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { skipSettingsOf } from "../../../../mysql/replication/skip_settings.ts";
+import type { NodeId } from "../../../../raft/model/types.ts";
+import { settle } from "../../../../tests/fakes/clock.ts";
+import { noJobs } from "../../../../tests/fakes/context.ts";
 import { followerWith } from "../../../../tests/fakes/mysql_server.ts";
 import { Store } from "../../../state/store.ts";
 import { SuspicionTracker } from "./suspicion.ts";
@@ -9,31 +12,27 @@ const strict = followerWith({});
 const skipSettings = skipSettingsOf(strict.version, { exec_mode: "IDEMPOTENT" });
 const skipping = { ...strict, skipSettings };
 
-const idleJobs = {
-  backupState: "NONE",
-  lastError: "",
-  lastBackup: null,
-  controlReason: null,
-  lockReason: null,
-};
-
 let innodbStatus = "";
 
-/** Starts an agent on `disk` and gives it these polls. */
-async function trackerAfter(polls: readonly ServerFacts[], disk = new Map<string, string>()) {
+function openStore(disk: Map<string, string>): Promise<Store> {
   const files = {
     read: (_: string, path: string) => Promise.resolve(disk.get(path) ?? null),
     writeDurably: (_: string, path: string, text: string) =>
       Promise.resolve(void disk.set(path, text)),
   };
-  const store = await Store.open(files, "state", { member: "m" });
+  return Store.open(files, "state", { member: "m" });
+}
+
+/** Starts an agent on `disk` and gives it these polls. */
+async function trackerAfter(polls: readonly ServerFacts[], disk = new Map<string, string>()) {
+  const store = await openStore(disk);
   const tracker = new SuspicionTracker({
     store,
     log: { write() {} },
     date: () => 0,
     reportFindings() {},
     node: () => null,
-    jobs: () => idleJobs,
+    jobs: () => noJobs,
     query: () => Promise.resolve([{ Status: innodbStatus }]),
   });
   for (const facts of polls) tracker.observe(facts);
@@ -106,4 +105,31 @@ Deno.test("a damaged page is cleared by a sound copy, but not by a verification"
   assert.equal(tracker.current?.damaged, "a.ibd");
   await tracker.recordPages(null);
   assert.equal(tracker.current, null);
+});
+
+const renamed = { ...strict, serverUuid: "99999999-9999-9999-9999-999999999999" };
+
+Deno.test("a rewind ends neither a suspicion nor the wait for a comparison, unlike a rebuild", async () => {
+  const disk = new Map<string, string>();
+  await (await trackerAfter([strict], disk)).expectComparison(strict.serverUuid, true);
+  assert.equal((await trackerAfter([renamed], disk)).current, null);
+  await (await openStore(disk)).remember({ rewoundUuid: strict.serverUuid });
+  assert.equal((await trackerAfter([renamed], disk)).current?.startedEmpty, true);
+  await settle();
+  assert.equal((await openStore(disk)).current.memory.awaitsComparison, renamed.serverUuid);
+});
+
+Deno.test("a member whose data directory was initialized again counts as joined empty", async () => {
+  const isEmptyAfter = async (facts: ServerFacts, ids = ["a:1", "b:1"]) => {
+    const disk = new Map<string, string>();
+    const store = await openStore(disk);
+    const members = ids.map((id) => ({ id: id as NodeId, member: id, kind: "voter" as const }));
+    const membership = { cluster: "c", term: 1, epoch: 1, members };
+    await store.saveDurable({ ...store.current.durable, origin: strict.serverUuid, membership });
+    return (await trackerAfter([facts], disk)).current?.startedEmpty ?? false;
+  };
+  assert.equal(await isEmptyAfter({ ...renamed, executed: "" }), true);
+  assert.equal(await isEmptyAfter({ ...renamed, executed: `${strict.serverUuid}:1` }), false);
+  assert.equal(await isEmptyAfter({ ...strict, executed: "" }), false);
+  assert.equal(await isEmptyAfter({ ...renamed, executed: "" }, ["a:1"]), false);
 });
