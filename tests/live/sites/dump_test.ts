@@ -33,8 +33,8 @@ Deno.test("each refusal of an incomplete standby ends with its remedy", async ()
 
   const text = await refused(promote, /accounts app@%, standby@%: .*routines shop.total: /);
   assert.doesNotMatch(text, /loaded by hand/);
-  const standbySql = standbyAccountSql.map((sql) => sql.replace("USER", "USER IF NOT EXISTS"));
-  await source.sql(...accountSql, ...standbySql, ...routineSql);
+  await source.sql(...accountSql, ...routineSql, "CREATE USER IF NOT EXISTS standby");
+  await source.sql(...standbyAccountSql.map((sql) => sql.replace("CREATE", "ALTER")));
   await expectCommand(west, promote, { output: /has every transaction/ });
   await leader.sql("CALL shop.total()", "SHOW GRANTS FOR app");
   await expectCommand(east, promote, { output: /has every transaction/ });

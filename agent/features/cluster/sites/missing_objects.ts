@@ -38,6 +38,9 @@ const installedKinds = {
 const serviceAccount =
   /^(mysql\.|xenon_(agent|clone|copy|trial)|rds(admin|repladmin|_)|AWS_|azure_|cloudsql|cloudiam)/;
 const memberAccount = new RegExp(anyMemberAccountPattern);
+/** For an existing account, MySQL 8.0 logs the password of CREATE USER in a form that stops the applier. */
+const createAccount =
+  "run CREATE USER IF NOT EXISTS without a password, ALTER USER with its password, and GRANT";
 const shownMax = 20;
 
 /**
@@ -68,7 +71,7 @@ export async function missingObjects(local: Query, source: Query, user: string |
     !memberAccount.test(name.slice(0, name.indexOf("@")));
   for (const [kind, queries] of Object.entries(accountKinds)) {
     const find = async () => (await onlyOn(source, local, queries)).filter(isNeeded);
-    await check(kind, "repeat CREATE USER IF NOT EXISTS and GRANT", find);
+    await check(kind, createAccount, find);
   }
   for (const [table, prefix] of Object.entries(stored)) {
     const find = () => onlyOn(source, local, [objects(table, prefix)]);
