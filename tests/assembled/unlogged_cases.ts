@@ -5,6 +5,7 @@ import { decodeState, encodeState } from "../../agent/state/codec.ts";
 import { STATE_VERSION } from "../../agent/schemas/envelope.ts";
 import { type AssembledCluster, clusterTest, layoutTest } from "./cluster.ts";
 import type { Member } from "./member.ts";
+import { waitFor } from "./wait.ts";
 
 function load(...members: readonly Member[]): void {
   for (const { mysql: { server, storage } } of members) {
@@ -83,6 +84,22 @@ clusterTest("unlogged rows: no partition, stop or restart promotes a replica", a
   assert.equal((await writable()).id, primary.id);
   load(...servers);
 });
+
+for (const layout of ["2", "2+witness"] as const) {
+  layoutTest(layout, "unlogged rows: the advice makes a rebuild possible", async (cluster) => {
+    const { primary, replica, servers, advised } = cluster;
+    await loadOnPrimary(cluster);
+    const { message } = await advised(replica, "unlogged_missing");
+    const [, command = ""] = /"(xenon config set .*?)"/.exec(message) ?? assert.fail(message);
+    await primary.xenon(`${command} --yes`);
+    await waitFor(
+      async () => (await advised(replica, "unlogged_missing")).fix,
+      "it stays deferred",
+    );
+    await primary.xenon(`${command.replace(" 0 ", " 1 ")} --yes`);
+    load(...servers);
+  });
+}
 
 clusterTest("unlogged rows: a replica that has them takes over", async (cluster) => {
   const { primary, other, servers } = cluster;

@@ -1,6 +1,6 @@
 /** What must happen before an advised command would be accepted, and would not block writes. */
 import { chooseDonor } from "../../../backup/physical/donor.ts";
-import { clusterProblems } from "../../../backup/rebuild/cluster_problems.ts";
+import { clusterProblems, continueAloneRemedy } from "../../../backup/rebuild/cluster_problems.ts";
 import type { NodeStatus, Precondition } from "../../schemas/status.ts";
 import {
   canReplaceMembers,
@@ -47,11 +47,16 @@ function beforeRebuild(needs: Precondition, status: NodeStatus, cluster: Gathere
     return "once the rows that only this server has are copied to the primary, and then with --force";
   }
   if (["", self].includes(view.leader)) return "once another member is the primary";
+  const members = nodes.map((node) => candidateOf(node.id, "ok" in node ? node.ok : null));
   if (isLastAcknowledger(cluster, self)) {
-    return "once another replica is back or added, because a rebuild now would block all writes";
+    const { voters, lowestCount, quorum: { q: quorum } } = view;
+    // Nothing else ends that state, in which no failover is possible.
+    const alone = status.lacksUnlogged &&
+      continueAloneRemedy({ leader: null, members, voters, quorum, lowestCount });
+    const when = alone ? `you ${alone} (undo that afterwards)` : "another replica is back or added";
+    return `once ${when}, because a rebuild now would block all writes`;
   }
   const { from = null, force = false, errant = false } = needs;
-  const members = nodes.map((node) => candidateOf(node.id, "ok" in node ? node.ok : null));
   const choice = chooseDonor(members, { self, from });
   if (choice.kind === "none") return "once a donor is available";
   // A copy from the primary cannot proceed while the primary's commits wait for acknowledgements.

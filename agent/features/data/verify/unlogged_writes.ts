@@ -157,7 +157,12 @@ export class UnloggedWrites {
 
   /** The record, unless the primary is known to have those writes too. */
   #ownRecord(): UnloggedCopy | null {
-    const { node, clock } = this.#options;
+    const { node, clock, store } = this.#options;
+    const { durable: { membership }, memory } = store.current;
+    // A new host has them from its donor.
+    if (membership === null && memory.unloggedRun === undefined && !isUncompared(memory)) {
+      return null;
+    }
     const record = unloggedOf(this.#options);
     const state = node()?.state;
     if (record === null || state?.role !== "follower" || state.leader === null) return record;
