@@ -100,9 +100,13 @@ clusterTest("servers_gone: the replicas run, but do not acknowledge", async (clu
   const refusal = await primary.refusal(`${forced} --cluster ${(await primary.status())?.cluster}`);
   assert.match(refusal, /next: .*(systemctl stop xenon|kill \$\(cat )/);
   await other.stopAgent();
-  await follow(primary, "servers_gone");
+  assert.ok((await advised(primary, "servers_gone")).fix?.endsWith(forced));
+  // The two voters that are left obey the minimum, although the replica does not acknowledge.
+  await primary.refusal(`${forced} --cluster ${(await primary.status())?.cluster}`);
+  await primary.xenon(`${(await advised(primary, "servers_gone")).fix} --yes`);
   await write();
   await follow(replica, "replication_held");
+  await primary.xenon("config set raft.min-acknowledgements 1 --yes");
   await other.startAgent();
   const { sentence } = await other.waitForStatus(({ sentence }) => /to rejoin/.test(sentence));
   assert.doesNotMatch(sentence, /mysql release/);

@@ -86,7 +86,7 @@ clusterTest("a forced failover says that it makes an idle member a voter", async
   restoreConfig();
   await idle.restartAgent();
   await replica.xenon(`cluster add ${idle.id} --wait`);
-});
+}, () => ({ "raft.min-acknowledgements": 0 }));
 
 clusterTest("relay_log_unsynced", async ({ replica, advised }) => {
   // Root may open every file, so a link to itself stands for one that is closed to the agent.
