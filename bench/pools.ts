@@ -5,15 +5,16 @@
  * Replication behind MySQL Router, which is downloaded from Debian. Needs root, HAProxy and the drivers
  * of packaging/fetch_tools.sh.
  *
- * Options: [--runs 20] [--only REGEXP] [--rate 10]
+ * Options: [--runs 20] [--only REGEXP] [--rate 10] [--minutes 60]
  *
  * `--only` selects systems by name, and `--rate` is the requests a second of each application. Half of
- * them are transactions of five statements. The exit code is 1 if a system did not finish, or a write
- * was lost.
+ * them are transactions of five statements. With xenon, each run has one switchover with the default
+ * drain-timeout and one with 0. A system begins no run after `--minutes`. The exit code is 1 if a system
+ * failed, or a write was lost.
  */
 import { parseArgs } from "node:util";
 import { parseEndpoint } from "../agent/config/endpoint.ts";
-import { pause } from "../lib/real_clock.ts";
+import { pause, TimeLeft } from "../lib/real_clock.ts";
 import { messageOf } from "../lib/text.ts";
 import { outputOf } from "../sandbox/cluster_node.ts";
 import { assertSameData } from "../sandbox/safety.ts";
@@ -28,7 +29,13 @@ import {
   RecipeClient,
   whyNoDefaultPools,
 } from "../tests/lab/clients/recipe_clients.ts";
-import { ambiguousCommits, type Load, periodicLoad, type Target } from "./clients/loads.ts";
+import {
+  ambiguousCommits,
+  type Load,
+  periodicLoad,
+  type Results,
+  type Target,
+} from "./clients/loads.ts";
 import { routerPollMs, startRouter } from "./clients/router.ts";
 import { conditions, positiveInteger, print, table } from "./measure.ts";
 import { query } from "./production/rows.ts";
@@ -36,8 +43,6 @@ import { startGroup, startXenon, type System } from "./production/systems.ts";
 
 const systems: Readonly<Record<string, (stack: AsyncDisposableStack) => Promise<System>>> = {
   xenon: (stack) => startXenon({}, stack),
-  "xenon without a drain": (stack) =>
-    startXenon({}, stack, { edit: (config) => `${config}[clients]\ndrain-timeout = 0\n` }),
   "0.9.0": async (stack) => startXenon({}, stack, { program: await programOfCommit("b725aba4") }),
   "Group Replication": (stack) => startGroup({}, stack),
 };
@@ -49,6 +54,7 @@ interface Plan {
   readonly recipes: readonly Recipe[];
   readonly runs: number;
   readonly rate: number;
+  readonly time: TimeLeft;
 }
 
 if (import.meta.main) await main(Deno.args);
@@ -58,10 +64,12 @@ async function main(args: string[]): Promise<void> {
     runs: { type: "string", default: "20" },
     only: { type: "string", default: "" },
     rate: { type: "string", default: "10" },
+    minutes: { type: "string", default: "60" },
   } as const;
   const { values } = parseArgs({ args, options });
   const runs = positiveInteger("--runs", values.runs);
   const rate = positiveInteger("--rate", values.rate);
+  const limitMs = 60_000 * positiveInteger("--minutes", values.minutes);
   const chosen = Object.entries(systems).filter(([name]) => new RegExp(values.only).test(name));
   if (chosen.length === 0) {
     throw new RangeError(`--only must match one of ${Object.keys(systems).join(", ")}`);
@@ -77,13 +85,14 @@ async function main(args: string[]): Promise<void> {
   for (const [name, start] of chosen) {
     try {
       await using stack = new AsyncDisposableStack();
-      columns.push(...await measure(name, await start(stack), { recipes, runs, rate }));
+      const plan = { recipes, runs, rate, time: new TimeLeft(limitMs) };
+      columns.push(...await measure(name, await start(stack), plan));
     } catch (error) {
       columns.push([name, `FAILED: ${messageOf(error)}`]);
       Deno.exitCode = 1;
     }
   }
-  const title = `Errors in ${runs} switchovers (for committed writes)`;
+  const title = "Errors (for committed writes)";
   const [titles = [], ...lines] = [title, ...recipes.map(({ name }) => name)]
     .map((name, index) => [name, ...columns.map((column) => column[index] ?? "")]);
   print(`\n${header}\n${table(titles, lines)}`);
@@ -113,8 +122,26 @@ async function allWrite(loads: readonly Load[], count: number): Promise<void> {
   }));
 }
 
-/** Returns a column of the table for each route. */
-async function measure(name: string, system: System, { recipes, runs, rate }: Plan) {
+/** The configurations to compare, by their labels. Each function applies one. */
+function settingsOf(
+  name: string,
+  { cluster }: System,
+): readonly (readonly [string, () => unknown])[] {
+  if (cluster === null) return [[name, () => {}]];
+  const configs = cluster.nodes.map(({ configPath }) => Deno.readTextFileSync(configPath));
+  const adding = (lines: string) => () =>
+    Promise.all(cluster.nodes.map((node, index) => {
+      Deno.writeTextFileSync(node.configPath, configs[index] + lines);
+      return node.call("node.reload");
+    }));
+  return [[name, adding("")], [
+    `${name} without a drain`,
+    adding("[clients]\ndrain-timeout = 0\n"),
+  ]];
+}
+
+/** Returns a column of the table for each configuration and route. */
+async function measure(name: string, system: System, { recipes, runs, rate, time }: Plan) {
   await using stack = new AsyncDisposableStack();
   const routes = Object.entries(await openRoutes(system, stack));
   const pools = [];
@@ -135,25 +162,41 @@ async function measure(name: string, system: System, { recipes, runs, rate }: Pl
     await pause(1_000 / rate / pools.length);
   }
   await allWrite(loads, 2 * rate);
-  for (let run = 1; run <= runs; run++) {
-    // Otherwise every switchover would begin at the same point between two requests or polls.
-    await pause(Math.random() * routerPollMs);
-    const before = loads.map(({ results }) => results.failed.length);
-    const primary = await system.cluster?.waitHealthy();
-    await (primary?.xenonOk("switchover", "--yes") ?? system.switchOver());
-    await allWrite(loads, 2 * rate);
-    const errors = loads.flatMap(({ route, results }, index) =>
-      results.failed.slice(before[index]).map(({ error }) => `\n  ${route}, ${error}`)
-    );
-    print(`${name}, switchover ${run}: ${errors.length} errors${[...new Set(errors)].join("")}`);
+  const settings = settingsOf(name, system);
+  /** By the number of a failed request. */
+  const labels = new Map<number, string>();
+  let done = 0;
+  for (; done < runs && !time.over; done++) {
+    for (const [label, apply] of settings) {
+      await apply();
+      // Otherwise every switchover would begin at the same point between two requests or polls.
+      await pause(Math.random() * routerPollMs);
+      const primary = await system.cluster?.waitHealthy();
+      await (primary?.xenonOk("switchover", "--yes") ?? system.switchOver());
+      await allWrite(loads, rate);
+      const failed = loads.flatMap(({ route, results }) =>
+        results.failed.filter(({ number }) => !labels.has(number)).map((one) => ({ route, ...one }))
+      );
+      for (const { number } of failed) labels.set(number, label);
+      const errors = new Set(failed.map(({ route, error }) => `\n  ${route}, ${error}`));
+      print(`${label}, switchover ${done + 1}: ${failed.length} errors${[...errors].join("")}`);
+    }
   }
   await writing.disposeAsync();
   await assertSameData(system.all);
-  const columns = new Map(routes.map(([route]) => [route, [`${name}, ${route}`]]));
+  const columns = new Map<string, string[]>();
   for (const { route, results } of loads) {
     const committed = await ambiguousCommits({ sql: (sql) => query(system.primary, sql) }, results);
     for (const { error } of committed) print(`${name}, ${route}: committed, but failed: ${error}`);
-    columns.get(route)?.push(`${results.failed.length} (${committed.length})`);
+    for (const [label] of settings) {
+      // A request that fails after the last count belongs to the last switchover.
+      const count = (failed: Results["failed"]) =>
+        failed.filter(({ number }) => (labels.get(number) ?? settings.at(-1)?.[0]) === label)
+          .length;
+      const title = `${label}, ${route}, ${done} runs`;
+      const cell = `${count(results.failed)} (${count(committed)})`;
+      columns.set(title, [...columns.get(title) ?? [title], cell]);
+    }
   }
   return [...columns.values()];
 }

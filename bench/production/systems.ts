@@ -37,8 +37,6 @@ export interface SystemOptions {
   readonly ipv6Only?: boolean;
   /** The command that runs xenon, if not this build. */
   readonly program?: readonly string[];
-  /** Changes the configuration of each agent. */
-  readonly edit?: (config: string) => string;
 }
 
 /** Only ends a run that hangs. */
