@@ -5,7 +5,7 @@
  * Replication behind MySQL Router, which is downloaded from Debian. Needs root, HAProxy and the drivers
  * of packaging/fetch_tools.sh.
  *
- * Options: [--runs 20] [--only REGEXP] [--rate 10] [--minutes 60]
+ * Options: [--runs 20] [--only REGEXP] [--rate 5] [--minutes 60]
  *
  * `--only` selects systems by name, and `--rate` is the requests a second of each application. Half of
  * them are transactions of five statements. With xenon, each run has one switchover with the default
@@ -63,7 +63,7 @@ async function main(args: string[]): Promise<void> {
   const options = {
     runs: { type: "string", default: "20" },
     only: { type: "string", default: "" },
-    rate: { type: "string", default: "10" },
+    rate: { type: "string", default: "5" },
     minutes: { type: "string", default: "60" },
   } as const;
   const { values } = parseArgs({ args, options });

@@ -41,8 +41,6 @@ export function isReturning(commands: readonly ClientCommand[]): boolean {
   return !setup.some(({ text }) => /autocommit/i.test(text)) || setup.at(-1)!.ageMs < quietMs;
 }
 
-const timeLimit = "/*+ MAX_EXECUTION_TIME(200) */";
-
 const ownThread = "= (SELECT THREAD_ID FROM performance_schema.threads " +
   "WHERE PROCESSLIST_ID = CONNECTION_ID())";
 
@@ -55,15 +53,14 @@ function commandsIn(table: "current" | "history", threads: string): string {
 
 export const returnsSql = {
   /** The C extension and the pure driver name themselves in different attributes. */
-  sessions:
-    `SELECT ${timeLimit} PROCESSLIST_ID AS Id FROM performance_schema.session_connect_attrs ` +
+  sessions: "SELECT PROCESSLIST_ID AS Id FROM performance_schema.session_connect_attrs " +
     "WHERE ATTR_NAME IN ('_client_name', '_connector_name') " +
     "AND ATTR_VALUE = 'mysql-connector-python'",
   threads: "SELECT PROCESSLIST_ID AS Id, THREAD_ID AS thread FROM performance_schema.threads " +
     "WHERE PROCESSLIST_ID IS NOT NULL",
   /** A command that ends meanwhile is listed twice. The row of this query has the present time. */
   commands: (threads: readonly number[]) =>
-    `SELECT ${timeLimit} ` + [
+    "SELECT " + [
       commandsIn("current", `IN (${threads.join()})`),
       commandsIn("history", `IN (${threads.join()})`),
       commandsIn("current", ownThread),

@@ -13,7 +13,9 @@ def request(number, *statements):
     try:
         with engine.begin() as connection:
             for statement in statements:
-                connection.execute(text(statement))
+                # The block commits. After an earlier COMMIT, its error would seem to be that of the write.
+                if statement not in ("BEGIN", "COMMIT"):
+                    connection.execute(text(statement))
     except Exception as error:
         result = repr(getattr(error, "orig", error))
     os.write(1, f"{number} {result}\n".encode())
