@@ -31,11 +31,12 @@ async function assertOutsider({ primary, replicas, write }: AssembledCluster): P
 async function startOutsider({ primary, startHost, retire }: AssembledCluster): Promise<Member> {
   const idle = await startHost();
   retire(idle);
+  const full = await primary.waitCount();
   await primary.xenon(`cluster addidle ${idle.id} --wait`);
   await idle.waitForStatus(({ mysql }) => mysql.receiverRunning);
   await idle.stopAgent();
   await idle.sql("STOP REPLICA", "SET GLOBAL rpl_semi_sync_replica_enabled = ON", "START REPLICA");
-  await waitFor(async () => await primary.waitCount() === 2, "the count does not rise");
+  await waitFor(async () => await primary.waitCount() === full + 1, "the count does not rise");
   return idle;
 }
 
@@ -95,6 +96,34 @@ layoutTest("2", "an outsider that hangs delays writes only briefly", async (clus
   assert.ok(workload.longestGapMs(fromAt) < 3_000, String(workload.longestGapMs(fromAt)));
   assert.equal(await cluster.primary.waitCount(), 1);
   idle.signalServer("SIGCONT");
+  await removeOutsider(cluster, idle);
+});
+
+layoutTest("2+2+witness", "a lowered count includes the outsiders", async (cluster) => {
+  const { primary, zone, write } = cluster;
+  const idle = await startOutsider(cluster);
+  for (const { host } of zone("b")) host.losePower();
+  await write();
+  await pause(5_000);
+  assert.equal(await primary.waitCount(), 2);
+  await write();
+  for (const member of zone("b")) await member.startAgent();
+  await waitFor(async () => await primary.waitCount() === 3, "the count does not rise");
+  await idle.startAgent();
+  await primary.xenon(`cluster remove ${idle.id} --wait`);
+});
+
+layoutTest("2", "the shutdown guard covers the raised count", async (cluster) => {
+  const { primary, replica, write } = cluster;
+  const idle = await startOutsider(cluster);
+  const guards = () => primary.mysql.server?.dumps.filter(({ user }) => user === "root").length;
+  await replica.sql("STOP REPLICA");
+  const done = write();
+  await waitFor(() => guards() === 2, "the guard has too few sessions");
+  await pause(5_000);
+  assert.equal(await primary.waitCount(), 2);
+  await replica.sql("START REPLICA");
+  await done;
   await removeOutsider(cluster, idle);
 });
 
