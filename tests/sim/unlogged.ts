@@ -2,7 +2,7 @@
 import { nextLosses } from "../../agent/diagnosis/cluster/prediction.ts";
 import { requiredUnlogged } from "../../raft/data/unlogged.ts";
 import type { Event } from "../../raft/model/event.ts";
-import { otherVoters, quorum } from "../../raft/model/quorum.ts";
+import { memberOf, otherVoters, quorum } from "../../raft/model/quorum.ts";
 import { hasStored } from "../../raft/roles/peer_status.ts";
 import type { SimAgent } from "./agent.ts";
 import { Violation } from "./checkers.ts";
@@ -36,6 +36,11 @@ function watch({ clock, agents, servers }: SimCluster): () => void {
     for (const agent of agents) {
       const term = agent.state?.durable.term ?? 0;
       if (hasConfirmed(agent)) confirmedTerm = Math.min(confirmedTerm, term);
+      const list = agent.state?.durable.membership ?? null;
+      // A host that joins after the end of the record is a copy of a member.
+      for (const { config, index } of list?.unlogged?.ended ? agents : []) {
+        if (memberOf(list, config.id) === undefined) servers[index]!.unlogged = rows;
+      }
       const lacks = servers[agent.index]?.unlogged === null;
       if (agent.state?.role === "leader" && term > confirmedTerm && lacks) {
         throw new Violation("unloggedKept", `${agent.config.id} leads without the unlogged rows`);
