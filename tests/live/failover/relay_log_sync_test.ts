@@ -14,9 +14,9 @@ await testWithHosts("the advised failover keeps what was only in relay logs", as
   await using cluster = await startCluster({ hosts: "namespace", ownDisks: true, vip: false });
   const { primary, replica, replicas } = await cluster.roles();
   await primary.sql("CREATE DATABASE shop", "CREATE TABLE shop.t (id INT PRIMARY KEY, n BLOB)");
-  await cluster.waitApplied();
   await using locks = new AsyncDisposableStack();
   for (const node of replicas) {
+    assert.ok(await node.catchUp(await primary.executed()));
     await locks.use(await node.root()).query("LOCK TABLES shop.t READ", limit);
   }
   await using client = await primary.root();

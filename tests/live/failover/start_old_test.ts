@@ -83,7 +83,7 @@ async function eventAtStart(cluster: Cluster): Promise<void> {
     "CREATE EVENT shop.once ON SCHEDULE AT NOW() + INTERVAL 2 SECOND ON COMPLETION PRESERVE " +
       "DO INSERT shop.t VALUES (2)",
   );
-  await cluster.waitApplied();
+  for (const node of cluster.nodes) assert.ok(await node.catchUp(await former.executed()));
   await former.kill();
   const next = await cluster.waitForPrimary({ except: former });
   const overdue = "SELECT 1 FROM information_schema.EVENTS WHERE EXECUTE_AT < NOW()";
