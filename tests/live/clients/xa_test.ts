@@ -1,5 +1,6 @@
 /** XA COMMIT and XA ROLLBACK ignore super_read_only, and need no privilege. */
 import assert from "node:assert/strict";
+import { has } from "../../../mysql/capabilities.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
@@ -38,6 +39,11 @@ async function commit(cluster: Cluster, node: ClusterNode, number: number): Prom
   await waitFor(attempt, `${node.id} does not commit x${number}`);
 }
 
+/** A crash of MySQL 5.7 can lose a prepared transaction that is in its binary log. */
+async function syncPrepared(node: ClusterNode): Promise<void> {
+  if (node.sandbox.version.text.startsWith("5.")) await sql(node, "FLUSH LOCAL ENGINE LOGS");
+}
+
 /** A switchover keeps the other sessions of root on the socket. */
 async function inSwitchover(cluster: Cluster): Promise<void> {
   const { primary, replica } = await cluster.roles();
@@ -51,6 +57,7 @@ async function afterCrash(cluster: Cluster): Promise<void> {
   const { primary: former, replica, other } = await cluster.roles();
   await using attached = await former.connect(cluster.account);
   for (const statement of prepare(1)) await attached.query(statement, limit);
+  await syncPrepared(former);
   await former.signalServer("SIGKILL");
   await former.waitForStatus(({ role, mysql }) => role === "FOLLOWER" && mysql.receiverRunning);
   const primary = await cluster.waitForPrimary();
@@ -59,11 +66,10 @@ async function afterCrash(cluster: Cluster): Promise<void> {
   await run(cluster, primary === replica ? other : replica, `SELECT * FROM ${tableName}`);
   await advised(cluster, former, "xa_prepared");
 
-  const [{ version = "" } = {}] = await sql(former, "SELECT @@version AS version");
   await former.kill();
   await former.sandbox.server.start();
   await former.waitForServer();
-  if (!String(version).startsWith("5.")) {
+  if (has(former.sandbox.version, "SET PERSIST")) {
     await assert.rejects(run(cluster, former, "XA COMMIT 'x1'"), offline);
   }
   await former.startAgent();
@@ -81,6 +87,7 @@ async function afterCrash(cluster: Cluster): Promise<void> {
 async function electedAgain(cluster: Cluster): Promise<void> {
   const primary = await cluster.waitHealthy();
   await run(cluster, primary, ...prepare(3));
+  await syncPrepared(primary);
   await primary.xenonOk("cluster", "pause", "--for", "10m");
   const { term } = await primary.waitForStatus(() => true);
   await primary.signalServer("SIGKILL");
@@ -102,6 +109,7 @@ async function onReplica(cluster: Cluster): Promise<void> {
 async function withoutAgent(cluster: Cluster): Promise<void> {
   const former = await cluster.waitHealthy();
   await run(cluster, former, ...prepare(5));
+  await syncPrepared(former);
   await former.kill();
   await cluster.waitForPrimary();
   await former.sandbox.server.start();
