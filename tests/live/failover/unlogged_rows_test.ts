@@ -15,7 +15,8 @@ Deno.test("only a server with the unlogged rows becomes the primary", async () =
   const { primary, replicas: [first, second] } = await cluster.roles();
   assert.ok(first && second);
   await loadDump(primary);
-  assert.match(await refusal(primary, "cluster", "switchover"), /no binary log/);
+  // --force accepts the missing tables, but not the loss of their rows.
+  assert.match(await refusal(primary, "cluster", "switchover", "--force"), /no binary log/);
   assert.match(await refusal(first, "raft", "trytoleader"), /no binary log/);
 
   assert.equal(await crash(cluster, primary), primary);
