@@ -21,8 +21,10 @@ export const dumpQueries: readonly Rule[] = [
   [/^(START TRANSACTION WITH CONSISTENT SNAPSHOT.*|ROLLBACK)$/, () => {}],
   [
     / AS bytes, .* FROM information_schema.TABLES .*\) > \('', ''\)/,
-    ({ server }) =>
-      server.storage.hasDump ? [{ db: "shop", name: "item", bytes: 1, count: 1 }] : [],
+    async ({ server: { storage } }) => {
+      await storage.tablesListed;
+      return storage.hasDump ? [{ db: "shop", name: "item", bytes: 1, count: 1 }] : [];
+    },
   ],
   [/^SHOW CREATE TABLE `shop`.`item`$/, ({ server }) => {
     if (!server.storage.hasDump) throw new ServerError(1146, "Table 'shop.item' doesn't exist");

@@ -69,7 +69,6 @@ export const queries: readonly Rule[] = [
   [/^SHOW (?:GLOBAL )?(VARIABLES|STATUS)(.*)/, show],
   [/^(XA RECOVER.*|SHOW REPLICAS)$/, () => []],
   [new RegExp(`(?<!LEFT) JOIN (\\(SELECT [\\w, ]+ FROM )?(${emptyTable.source})`, "i"), () => []],
-  [/^SELECT TABLE_SCHEMA AS db, .* AS bytes, /, ({ server }) => server.storage.tablesListed],
   // The comparison of objects finds none.
   [/^SELECT CRC32\(/, () => []],
   // The system time zone is UTC.
