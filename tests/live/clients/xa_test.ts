@@ -41,7 +41,7 @@ async function commit(cluster: Cluster, node: ClusterNode, number: number): Prom
 
 /** A crash of MySQL 5.7 can lose a prepared transaction that is in its binary log. */
 async function syncPrepared(node: ClusterNode): Promise<void> {
-  if (node.sandbox.version.text.startsWith("5.")) await sql(node, "FLUSH LOCAL ENGINE LOGS");
+  if (!has(node.sandbox.version, "SET PERSIST")) await sql(node, "FLUSH LOCAL ENGINE LOGS");
 }
 
 /** A switchover keeps the other sessions of root on the socket. */
