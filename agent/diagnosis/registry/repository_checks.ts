@@ -94,7 +94,7 @@ export const repositoryChecks = {
     rows: "lost",
     prevents: [{
       action: "waiting for the next scheduled backup",
-      test: "agent/features/data/backup/scheduler_test.ts",
+      test: "tests/live/rebuild/rebuild_damage_test.ts",
     }],
     election: "ignored",
     remedy: 'wait for the next backup, or run "xenon backup now"',
