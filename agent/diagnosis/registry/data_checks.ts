@@ -78,7 +78,11 @@ export const dataChecks = {
     severity: "warning",
     title: "A former primary refuses clients until its prepared XA transactions end",
     details: "See [XA transactions](../clients.md#xa-transactions).",
-    rows: "intact",
+    rows: "lost",
+    prevents: ["preference", {
+      action: "logins of clients",
+      test: "tests/live/clients/xa_test.ts",
+    }],
     election: "avoided",
     remedy: "on the primary, run XA COMMIT or XA ROLLBACK for what XA RECOVER lists",
   },
