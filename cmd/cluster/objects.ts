@@ -1,4 +1,7 @@
 /** Prints the comparison of objects for `cluster verify`, `cluster add` and `join`. */
+import { roundDeadlineMs } from "../../agent/diagnosis/cluster/gather.ts";
+import { describeUnlogged } from "../../raft/model/reason_messages.ts";
+import { callPeer } from "../../agent/transport/rpc/calls.ts";
 import { describe, toJson } from "../../agent/diagnosis/registry/finding.ts";
 import {
   compareObjects,
@@ -55,6 +58,14 @@ export function withFindings(
 export async function requireEqualObjects(cluster: Cluster): Promise<void> {
   const { refusal = null } = await compareSuccessor(cluster, cluster.local) ?? {};
   if (refusal === null) return;
+  // Neither a repair of the objects nor --force would help.
+  const call = { method: "node.status", params: {}, deadlineMs: roundDeadlineMs } as const;
+  const status = await callPeer(cluster, cluster.local, call);
+  if ("ok" in status && status.ok.lacksUnlogged) {
+    const rows = oneLine(describeUnlogged(status.ok.lacksUnlogged));
+    const message = `Cannot make this node the primary: it lacks ${rows}`;
+    throw new CommandError(message, { next: "copy them as xenon why advises" });
+  }
   throw new CommandError(`Cannot make this node the primary: ${oneLine(refusal)}`, {
     next: "repair the difference, and repeat the command",
   });
