@@ -75,9 +75,7 @@ export class Operations {
       ...switchMethods(options),
       ...serve({
         "raft.successors": async () => ({
-          successors: await this.#options.node()?.unlogged.readNow().then(() =>
-            this.#successors()
-          ) ?? [],
+          successors: await this.#successors(),
           // The demotion checks this again, over a connection that is already open.
           busy: await this.#options.administration.largeTransaction().catch(() => null),
           events: await runningEvents(this.#options.query).catch(() => []),
@@ -121,7 +119,8 @@ export class Operations {
     return membership === null || voters(membership).length <= 1;
   }
 
-  #successors(): SuccessorsAnswer["successors"] {
+  async #successors(): Promise<SuccessorsAnswer["successors"]> {
+    await this.#options.node()?.unlogged.readNow();
     if (this.#options.state().role === "leader") return rankedSuccessors(this.#options);
     throw new RpcError("refused", "this node is not the leader");
   }
