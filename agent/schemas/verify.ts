@@ -79,6 +79,8 @@ const differenceSchema = v.object({
   table: text,
   kind: v.picklist([...differenceKinds, "unreadable"]),
   ranges: list(v.object({ keyRange: text, primaryRows: count, replicaRows: count })),
+  /** See `Chunk`. */
+  inMemory: v.exactOptional(v.boolean()),
 });
 
 /** What a verification has found so far. The key ranges are row values. */

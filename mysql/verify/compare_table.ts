@@ -78,6 +78,8 @@ export interface Chunk {
   readonly cursor: TableCursor | null;
   /** Why only the definition was compared. */
   readonly rowsOmitted?: string;
+  /** It is a MEMORY table, whose rows a replica loses in every restart. */
+  readonly inMemory?: boolean;
 }
 
 const chunkTargetMs = 500;
@@ -129,6 +131,10 @@ async function* compareVersion(
       : `the engine ${engine} stores no rows`;
     return yield { ...withoutRows, rowsOmitted };
   }
+  const inMemory = engine === "MEMORY";
+  if (comparison.limits && inMemory) {
+    return yield { ...withoutRows, rowsOmitted: "every restart empties a MEMORY table" };
+  }
   if (comparison.limits?.isLarge && (key.length === 0 || engine !== "InnoDB")) {
     const spared = replicas.map(({ id }) => ({ replica: id, kind: "spared" } as const));
     return yield { ...withoutRows, differences: [...differences, ...spared] };
@@ -140,7 +146,8 @@ async function* compareVersion(
     const chunk = await rows.compareChunk(after);
     after = chunk.through;
     const all = [...first ? differences : [], ...chunk.differences];
-    yield { first, key, rows: chunk.rows, differences: all, cursor: after && { layout, after } };
+    const cursor = after && { layout, after };
+    yield { first, key, rows: chunk.rows, differences: all, cursor, ...inMemory && { inMemory } };
   } while (after !== null);
 }
 

@@ -186,3 +186,13 @@ Deno.test("with limits, a large table is read only in ranges and snapshots", asy
   b.rows.delete(8);
   assert.deepEqual((await compare({ ...comparison, limits })).found, ["b rows"]);
 });
+
+Deno.test("the rows of a MEMORY table are compared only without limits, and marked", async () => {
+  const { b, comparison } = comparedServers(5, { engine: "MEMORY" });
+  b.rows.clear();
+  const automatic = await compare({ ...comparison, limits: { isLarge: false } });
+  assert.deepEqual(automatic.found, []);
+  assert.match(automatic.chunks[0]?.rowsOmitted ?? "", /MEMORY/);
+  const { found, chunks } = await compare(comparison);
+  assert.deepEqual([found[0], chunks[0]?.inMemory], ["b rows", true]);
+});

@@ -33,7 +33,9 @@ function onlyCopiesOn(report: VerifyReport, member: Member): readonly string[] {
     const holders = differences.filter(hasMoreRows);
     return holders.length === 1 && holders[0]?.node === member.id;
   };
-  return [...Map.groupBy(report.differences, ({ table }) => table)]
+  return [
+    ...Map.groupBy(report.differences.filter(({ inMemory }) => !inMemory), ({ table }) => table),
+  ]
     .filter(([, differences]) => isOnlyCopy(differences)).map(([table]) => table);
 }
 

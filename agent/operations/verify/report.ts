@@ -58,8 +58,8 @@ export function withChunk(checkpoint: Checkpoint, table: TableName, chunk: Table
         return { keyRange: describeRange(key, { after, through }), ...counts };
       },
     );
-    return group.slice(0, 1)
-      .map(({ replica: node, kind }) => ({ node, table: tableLabel(table), kind, ranges }));
+    const common = { table: tableLabel(table), ranges, ...chunk.inMemory && { inMemory: true } };
+    return group.slice(0, 1).map(({ replica: node, kind }) => ({ node, kind, ...common }));
   });
   const members = report.members.map((member) => {
     const own = found.filter(({ replica }) => replica === member.id);

@@ -140,3 +140,11 @@ Deno.test("a table whose rows were skipped is not called equal", () => {
   assert.equal(alone.result, "incomplete");
   assert.doesNotMatch(describeSummary(alone), /equal/);
 });
+
+Deno.test("the rows of a MEMORY table are no unlogged writes", () => {
+  const onlyCopies = (change: Partial<TableChunk>) => {
+    const report = reportAfter(chunkOf([3], change));
+    return onlyCopyResult(report, report.members[0]!, true).onlyCopies;
+  };
+  assert.deepEqual([onlyCopies({}), onlyCopies({ inMemory: true })], [["s.t"], undefined]);
+});
