@@ -106,6 +106,8 @@ export const reportSchema = v.object({
     selected: v.boolean(),
     /** Why it is not compared, or null. */
     skipped: v.nullable(text),
+    /** It was skipped during the run, so it may have been equal in the tables before that. */
+    skippedLate: v.exactOptional(v.boolean()),
     differingTables: count,
     uncomparedTables: count,
   })),

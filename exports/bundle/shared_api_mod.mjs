@@ -3579,7 +3579,9 @@ var differenceSchema = v11.object({
     keyRange: text2,
     primaryRows: count2,
     replicaRows: count2
-  }))
+  })),
+  /** See `Chunk`. */
+  inMemory: v11.exactOptional(v11.boolean())
 });
 var reportSchema = v11.object({
   /** The time of the last checkpoint. */
@@ -3603,6 +3605,8 @@ var reportSchema = v11.object({
     selected: v11.boolean(),
     /** Why it is not compared, or null. */
     skipped: v11.nullable(text2),
+    /** It was skipped during the run, so it may have been equal in the tables before that. */
+    skippedLate: v11.exactOptional(v11.boolean()),
     differingTables: count2,
     uncomparedTables: count2
   })),

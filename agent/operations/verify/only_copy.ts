@@ -24,11 +24,15 @@ function hasFewerRows({ kind, ranges }: Difference): boolean {
 function onlyCopiesOn(report: VerifyReport, member: Member): readonly string[] {
   // A replica that skips changes also keeps rows that were deleted.
   if (member.skipsChanges) return [];
-  const replicas = report.members.filter(({ id }) => id !== report.primary);
+  // Nothing shows that a member that is down or delayed has the rows.
+  const replicas = report.members.filter(({ id, selected, skipped, skippedLate }) =>
+    id !== report.primary && (!selected || skipped === null || skippedLate)
+  );
   const isOnlyCopy = (differences: readonly Difference[]) => {
     if (member.id === report.primary) {
       const lacking = differences.filter(hasFewerRows).map(({ node }) => node);
-      return replicas.every(({ id, skipsChanges }) => lacking.includes(id) && !skipsChanges);
+      return replicas.every(({ id }) => lacking.includes(id)) &&
+        replicas.some(({ skipsChanges }) => !skipsChanges);
     }
     const holders = differences.filter(hasMoreRows);
     return holders.length === 1 && holders[0]?.node === member.id;

@@ -148,3 +148,21 @@ Deno.test("the rows of a MEMORY table are no unlogged writes", () => {
   };
   assert.deepEqual([onlyCopies({}), onlyCopies({ inMemory: true })], [["s.t"], undefined]);
 });
+
+Deno.test("a member that cannot be compared hides no unlogged writes", () => {
+  const missing = (node: string) => ({ node, table: "d.t", kind: "missing", ranges: [] }) as const;
+  const skips = { skipsChanges: true };
+  const cases = [
+    [{}, away, ["b"], true],
+    [{}, skips, ["b", "c"], true],
+    [{}, {}, ["b"], false],
+    [{}, { ...away, skippedLate: true }, ["b"], false],
+    [{}, { selected: false }, ["b"], false],
+    [skips, away, ["b"], false],
+    [skips, skips, ["b", "c"], false],
+  ] as const;
+  for (const [b, c, lacking, expected] of cases) {
+    const report = { ...reportOf({}, b, c), differences: lacking.map(missing) };
+    assert.equal("onlyCopies" in onlyCopyResult(report, report.members[0]!, true), expected);
+  }
+});

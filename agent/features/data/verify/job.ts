@@ -308,7 +308,7 @@ export class VerifyJob {
   #skip(id: string, skipped: string | null): void {
     const { report } = this.#checkpoint;
     const members = report.members.map((member) =>
-      member.id === id ? { ...member, skipped } : member
+      member.id === id ? { ...member, skipped, skippedLate: true } : member
     );
     this.#checkpoint = { ...this.#checkpoint, report: { ...report, members } };
     this.#task.report(`Skipping ${id}: ${skipped}`);
