@@ -61,9 +61,13 @@ for (const layout of ["3", "2+witness", "5"] as const) {
   layoutTest(layout, "unlogged rows: the same server returns after a crash", async (cluster) => {
     const { primary, servers } = cluster;
     await loadOnPrimary(cluster);
+    const version = async () => (await primary.status())?.unlogged?.changedAt;
+    const before = await version();
     const crashedAt = Date.now();
     assert.equal(await crash(cluster, primary), primary.id);
     assert.ok(Date.now() - crashedAt < 6_000, "its start waits for another primary");
+    await pause(16_000);
+    assert.equal(await version(), before, "a running rebuild would not count");
     load(...servers);
   });
 }

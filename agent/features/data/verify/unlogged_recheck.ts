@@ -27,13 +27,18 @@ export class UnloggedRecheck {
     this.#options = options;
   }
 
-  /** The primary is about to record a table in which these replicas equal it. */
-  recording(equal: readonly NodeStatus[]): void {
+  /**
+   * The primary is about to record a table in which only `equal` of the `compared` replicas equal it.
+   * Returns whether one of the others was thought to have the recorded writes.
+   */
+  recording(compared: readonly NodeStatus[], equal: readonly NodeStatus[]): boolean {
     const before = unloggedOf(this.#options);
-    this.#equal = equal.filter(({ unlogged, mysql }) =>
+    const holders = compared.filter(({ unlogged, mysql }) =>
       before === null || includesUnlogged(unlogged, before) ||
       this.#equal.includes(mysql.serverUuid)
-    ).map(({ mysql }) => mysql.serverUuid);
+    );
+    this.#equal = holders.filter((one) => equal.includes(one)).map(({ mysql }) => mysql.serverUuid);
+    return this.#equal.length < holders.length;
   }
 
   /** Tells those replicas, so that they stay eligible. */
@@ -51,7 +56,7 @@ export class UnloggedRecheck {
     const primary = primaryOf(gathered)?.id;
     const isPrimary = primary === self;
     if (isPrimary && !isListed(this.#options, record)) return true;
-    const scanned = `${record.changedAt} ${primary}`;
+    const scanned = JSON.stringify([record.changedAt, scopeOf(record), primary]);
     if (scanned !== this.#scanned) this.#scans.clear();
     this.#scanned = scanned;
     let isUnfinished = false;

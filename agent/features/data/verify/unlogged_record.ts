@@ -48,15 +48,19 @@ export async function updateUnlogged(options: Stored, serverUuid: string): Promi
   }
 }
 
-/** `found.schemas` must contain every table that may differ; without it, any table may. */
+/**
+ * `found.schemas` must contain every table that may differ; without it, any table may. With
+ * `keepsVersion`, every copy of the recorded writes has these too.
+ */
 export function recordUnlogged(
   options: Pick<Context, "store" | "date">,
   serverUuid: string,
   found: Pick<UnloggedCopy, "tables" | "schemas">,
+  keepsVersion = false,
 ): Promise<void> {
   const known = unloggedOf(options);
   const listed = options.store.current.durable.membership?.unlogged;
-  const changedAt = Math.max(
+  const changedAt = known && keepsVersion ? known.changedAt : Math.max(
     Math.round(options.date()),
     ...[known, listed].map((earlier) => (earlier?.changedAt ?? 0) + 1),
   );

@@ -86,6 +86,8 @@ export class UnloggedWrites {
   #comparingUntil = -Infinity;
   /** A restart has emptied performance_schema, so the lists of tables are compared instead. */
   #listsTables = false;
+  /** There has been a hint since the last difference was recorded. */
+  #hasNewHint = false;
   #lastFailure = "";
   #hasQueuedStored = false;
   #roundDueAt = -Infinity;
@@ -290,6 +292,7 @@ export class UnloggedWrites {
     this.#followUps = this.#followUps.filter((at) => at > began && this.#isPrimary);
     if (hintFrom !== null) {
       this.#comparingUntil = began + comparingMsMax;
+      this.#hasNewHint = true;
       this.#hintDueAt = Math.max(this.#hintDueAt, began - burst * hintEveryMs) + hintEveryMs;
       const isChatty = this.#hintDueAt > began;
       this.#followUps = followUpsMs.slice(Number(isChatty)).map((ms) => began + ms);
@@ -356,9 +359,11 @@ export class UnloggedWrites {
       const own = await probeTable({ ...probe, others: [server] }, table, cursor);
       if (own !== "differs") equal.push(probe.members[at]!);
     }
-    this.#recheck.recording(equal);
+    // A needless new version would outdate the copy of a rebuild that is running.
+    const keepsVersion = !this.#recheck.recording(probe.members, equal) && !this.#hasNewHint;
+    this.#hasNewHint = false;
     const found = { tables: [tableLabel(table)], schemas: [table.schema] };
-    const stored = recordUnlogged(this.#options, probe.serverUuid, found);
+    const stored = recordUnlogged(this.#options, probe.serverUuid, found, keepsVersion);
     this.#options.pollNow();
     await Promise.all([stored, this.#recheck.tellEqual(equal)]);
     return result;
