@@ -3,6 +3,7 @@
  * again for redaction. The patterns are derived from the prefixes, so rewording a prefix cannot expose
  * values.
  */
+import { withoutPasswords } from "./binary_log/events.ts";
 import { unknownTextStart } from "./safe_text.ts";
 
 const applierPrefix = (errorNumber: string) => `the applier stopped (${errorNumber}: `;
@@ -19,7 +20,17 @@ export function quoteApplierError(errorNumber: number, cause: string): string {
 }
 
 export function quoteErrorLog(path: string, lines: readonly string[]): string {
-  return [errorLogPrefix(path), ...lines].join("\n");
+  return [errorLogPrefix(path), ...lines.map(withoutQuotedPasswords)].join("\n");
+}
+
+/**
+ * An applier's error quotes its statement, which some versions log with a password in clear text. A
+ * syntax error also repeats a part of it before that.
+ */
+export function withoutQuotedPasswords(error: string): string {
+  const [, cause = error, statement = ""] = /^(.*?)(\bQuery: '.*)$/s.exec(error) ?? [];
+  const shown = withoutPasswords(statement);
+  return shown === statement ? error : cause.replace(/ near '.*/s, " near '…'. ") + shown;
 }
 
 /** Matches a prefix whose argument matches `argument`. */

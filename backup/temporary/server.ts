@@ -9,6 +9,7 @@ import { loginMsMax } from "../../mysql/client/slow_logins.ts";
 import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { readIfPossible } from "../../lib/files.ts";
 import { describeEnd, run, startDetached, succeeded } from "../../lib/process.ts";
+import { withoutQuotedPasswords } from "../../mysql/row_values.ts";
 import { greetsClients } from "../../mysql/server/greeting.ts";
 import { checkProcess, signalServer } from "../../mysql/server/server.ts";
 import {
@@ -228,7 +229,7 @@ function quoteErrors(log: string, count: number): string {
   const lines = log.split("\n").filter((line) => line !== "");
   // A copy of a replica always logs MY-010529, because it has no relay logs.
   const errors = lines.filter((line) => errorLine.test(line) && !line.includes("[MY-010529]"));
-  return (errors.length > 0 ? errors : lines).slice(-count)
+  return (errors.length > 0 ? errors : lines).slice(-count).map(withoutQuotedPasswords)
     .map((line) => line.length > 600 ? `${line.slice(0, 600).replace(/\s+\S*$/, "")} ...` : line)
     .join(" ");
 }

@@ -127,6 +127,23 @@ Deno.test("readFacts() splits gtid_owned, which has no separator between sources
   assert.equal(facts.owned, `${other}:9,${uuid}:4:5,${uuid}:tag:7`);
 });
 
+Deno.test("readFacts() hides the password in the statement of an applier's error", () => {
+  const shown = (Last_SQL_Error: string) =>
+    readFacts({ ...rows, replication: [{ ...replication, Last_SQL_Error }] }).replication!
+      .applierError;
+  const failed = (cause: string, sql: string) =>
+    `Error '${cause}' on query. Default database: ''. Query: '${sql}'`;
+  const create = "CREATE USER IF NOT EXISTS app\nIDENTIFIED BY 'hunter2'";
+  assert.equal(
+    shown(failed("Your password is too short", create)),
+    failed("Your password is too short", "CREATE USER IF NOT EXISTS app\nIDENTIFIED <hidden>")
+      .slice(0, -1),
+  );
+  assert.doesNotMatch(shown(failed("Wrong syntax near ''hunter2'' at line 2", create)), /hunter2/);
+  const other = failed("Unknown column 'password'", "ALTER TABLE t DROP a");
+  assert.equal(shown(other), other);
+});
+
 Deno.test("executedAndReceived() joins executed and received", () => {
   assert.equal(formatLine(executedAndReceived(readFacts(rows))), `${uuid}:1-3,${other}:1-9`);
 });

@@ -31,6 +31,7 @@ import {
 } from "../sql/rows.ts";
 import { requireVersion, type Version } from "../version.ts";
 import { parse } from "../gtid.ts";
+import { withoutQuotedPasswords } from "../row_values.ts";
 import { polledNames } from "../variables/corrections.ts";
 import { allPrivileges } from "../accounts/privileges.ts";
 
@@ -342,7 +343,7 @@ export function channelStatusOf({ column }: Dialect, row: Row): ChannelStatus {
     receiver: enumValue(row, column("Replica_IO_Running"), receiverStates),
     applier: enumValue(row, column("Replica_SQL_Running"), applierStates),
     receiverError: text(row, "Last_IO_Error", ""),
-    applierError: text(row, "Last_SQL_Error", ""),
+    applierError: withoutQuotedPasswords(text(row, "Last_SQL_Error", "")),
     lagSeconds: integerOrNull(row, column("Seconds_Behind_Source")),
     delaySeconds: integerOrNull(row, "SQL_Delay") ?? 0,
     read: positionOf(row, column("Source_Log_File"), column("Read_Source_Log_Pos")),

@@ -16,6 +16,7 @@ import {
   shortPoll,
 } from "./poll.ts";
 import { parse } from "../gtid.ts";
+import { withoutQuotedPasswords } from "../row_values.ts";
 import { flag, integer, type Query, rowsOf, text } from "../sql/rows.ts";
 import { readVersion } from "../version.ts";
 import { endOf } from "../../lib/real_clock.ts";
@@ -102,7 +103,7 @@ async function withWorker(facts: ServerFacts, query: Query): Promise<ServerFacts
   if (!channel || !applierHasFailed(channel)) return facts;
   const [row] = rowsOf(await query(`${workerQuery} AND CHANNEL_NAME = '${name}'`))
     .toSorted((one, other) => integer(one, "number") - integer(other, "number"));
-  const workerError = row === undefined ? "" : text(row, "message", "");
+  const workerError = row === undefined ? "" : withoutQuotedPasswords(text(row, "message", ""));
   return { ...facts, [key]: { ...channel, workerError } };
 }
 
