@@ -9,8 +9,8 @@ import type { Sessions } from "../client/sessions.ts";
 import type { DatabaseSettings } from "../database_types.ts";
 import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
 import {
+  acknowledgerReader,
   acknowledgersOf,
-  acknowledgersQuery,
   type OutsiderRules,
   type OutsiderStep,
 } from "../replication/acknowledgers.ts";
@@ -27,6 +27,8 @@ export class OutsiderCount {
   #applied = 0;
   #work: Promise<void> | null = null;
   #failure = "";
+  /** For one leadership, because a restart of the server reuses session IDs. */
+  #reader: ReturnType<typeof acknowledgerReader> | null = null;
 
   constructor(settings: DatabaseSettings, sessions: Sessions) {
     this.#settings = settings;
@@ -43,6 +45,7 @@ export class OutsiderCount {
     if (rules === undefined || due === null) {
       this.k = null;
       this.#applied = 0;
+      this.#reader = null;
       return facts;
     }
     this.#work ??= this.#apply(rules, facts, due)
@@ -77,7 +80,8 @@ export class OutsiderCount {
       await killSessions(await open(), due.ended.map(({ id }) => id), { deadlineMs });
     }
     if (due.readsSessions && due.k > 0) {
-      const rows = clients === 0 ? [] : await this.#sessions.diagnose(acknowledgersQuery);
+      this.#reader ??= acknowledgerReader((sql) => this.#sessions.diagnose(sql));
+      const rows = clients === 0 ? [] : await this.#reader(clients);
       rules.read(acknowledgersOf(rows, replication.user));
       due.onRead();
     }

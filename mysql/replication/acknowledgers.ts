@@ -6,7 +6,7 @@
 import type { OutsiderFacts, SemiSyncSourceFacts, ServerFacts } from "../facts/facts.ts";
 import { plural } from "../../lib/text.ts";
 import { isReplicationAccount } from "../accounts/replication_account.ts";
-import { integer, rowsOf, text } from "../sql/rows.ts";
+import { integer, type Query, type Row, rowsOf, text } from "../sql/rows.ts";
 import { quoteString } from "../sql/quote.ts";
 
 /** Why a commit would wait now, with the remedy; null if enough replicas are connected. */
@@ -89,6 +89,29 @@ export const acknowledgersQuery = "SELECT thread.PROCESSLIST_ID AS id, " +
   "WHERE thread.PROCESSLIST_COMMAND LIKE 'Binlog Dump%' " +
   "GROUP BY thread.PROCESSLIST_ID, thread.PROCESSLIST_USER, thread.PROCESSLIST_HOST " +
   "HAVING semi = '1'";
+
+const dumpsQuery = "SELECT PROCESSLIST_ID AS id, PROCESSLIST_STATE AS state " +
+  "FROM performance_schema.threads WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%'";
+
+/**
+ * Returns the rows of that query for one mysqld process, but runs it only for a new dump session, or
+ * if the last result has fewer than the server's `clients`. MySQL 5.7 has no index for it, and takes
+ * over 100 ms with 5,000 connections.
+ */
+export function acknowledgerReader(query: Query): (clients: number) => Promise<readonly Row[]> {
+  let known: ReadonlySet<number> = new Set();
+  let rows: readonly Row[] = [];
+  return async (clients) => {
+    const dumps = new Map(rowsOf(await query(dumpsQuery)).map((row) => [integer(row, "id"), row]));
+    const ids = new Set(dumps.keys());
+    const left = rows.filter((row) => ids.has(integer(row, "id")))
+      .map((row) => ({ ...row, ...dumps.get(integer(row, "id")) }));
+    if (ids.isSubsetOf(known) && left.length >= clients) return left;
+    rows = rowsOf(await query(acknowledgersQuery));
+    known = ids;
+    return rows;
+  };
+}
 
 /** Reads the rows of that query. `replicationUser` is the configured name of the cluster's accounts. */
 export function acknowledgersOf(rows: unknown, replicationUser: string): readonly Acknowledger[] {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { missingAcknowledgers } from "./acknowledgers.ts";
+import { acknowledgerReader, acknowledgersQuery, missingAcknowledgers } from "./acknowledgers.ts";
 
 const enough: readonly (readonly [boolean, number, number])[] = [
   [true, 1, 1],
@@ -36,4 +36,27 @@ Deno.test("missingAcknowledgers() gives the required and connected counts, and t
   for (const [clients, waitForCount, reason] of tooFew) {
     assert.equal(missingAcknowledgers({ enabled: true, clients, waitForCount }), reason);
   }
+});
+
+Deno.test("the variables of the dump sessions are read again only for an unknown session", async () => {
+  let dumps = [{ id: 1, state: "sending" }, { id: 2, state: "" }];
+  let semiSync = [1];
+  let readings = 0;
+  const read = acknowledgerReader((sql) => {
+    if (sql !== acknowledgersQuery) return Promise.resolve(dumps);
+    readings++;
+    const found = dumps.filter(({ id }) => semiSync.includes(id));
+    return Promise.resolve(found.map((dump) => ({ ...dump, uuid: `u${dump.id}` })));
+  });
+  await read(1);
+  dumps = [{ id: 1, state: "idle" }, { id: 2, state: "" }];
+  assert.deepEqual([await read(1), readings], [[{ id: 1, state: "idle", uuid: "u1" }], 1]);
+  // Another session has replaced the first between two polls.
+  [dumps, semiSync] = [[{ id: 2, state: "" }, { id: 3, state: "" }], [3]];
+  assert.deepEqual([await read(1), readings], [[{ id: 3, state: "", uuid: "u3" }], 2]);
+  // The last reading has missed a session that the server counts.
+  semiSync = [2, 3];
+  assert.equal((await read(2)).length, 2);
+  dumps = [{ id: 2, state: "" }];
+  assert.deepEqual([await read(1), readings], [[{ id: 2, state: "", uuid: "u2" }], 3]);
 });
