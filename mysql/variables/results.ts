@@ -45,8 +45,8 @@ export interface Outcome {
 const removedModes =
   /^(DB2|MAXDB|MSSQL|MYSQL(323|40)|ORACLE|POSTGRESQL|NO_AUTO_CREATE_USER|NO_(FIELD|KEY|TABLE)_OPTIONS)$/;
 const jobsQuery = "SELECT PROCESSLIST_ID AS id " +
-  "FROM performance_schema.session_account_connect_attrs WHERE ATTR_NAME = 'program_name' " +
-  "AND ATTR_VALUE IN ('xenon-job', 'xenon-verify', 'xtrabackup')";
+  "FROM performance_schema.session_connect_attrs WHERE ATTR_NAME = 'program_name' " +
+  "AND ATTR_VALUE IN ('xenon-job', 'xenon-verify', 'xtrabackup', 'mysqldump')";
 const deadlineMs = 5_000;
 
 /** The UTC offsets in January and July, because the name in system_time_zone depends on the season. */

@@ -34,12 +34,16 @@ const tables: Readonly<Record<string, (server: FakeServer) => readonly Row[]>> =
   "performance_schema.persisted_variables": ({ storage }) => variableRows(storage.persisted),
   "performance_schema.global_status": statusRows,
   "performance_schema.session_status": statusRows,
-  "performance_schema.session_account_connect_attrs": ({ sessions }) =>
-    Array.from(
-      sessions.values(),
-      ({ id, program }) => ({ processlist_id: id, attr_name: "program_name", attr_value: program }),
-    ),
+  "performance_schema.session_account_connect_attrs": programNames,
+  "performance_schema.session_connect_attrs": programNames,
 };
+
+function programNames({ sessions }: FakeServer): readonly Row[] {
+  return Array.from(
+    sessions.values(),
+    ({ id, program }) => ({ processlist_id: id, attr_name: "program_name", attr_value: program }),
+  );
+}
 
 export const queries: readonly Rule[] = [
   ...dumpQueries,

@@ -1,5 +1,6 @@
 /** The variables that a new primary takes over, with values that this server cannot use as they are. */
 import assert from "node:assert/strict";
+import { Connection } from "../../../mysql/client/client.ts";
 import { inheritedVariables, type ResultValues } from "../../../mysql/variables/results.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
@@ -33,10 +34,21 @@ Deno.test("a server takes over the variables that change results", async (test) 
   await test.step("a change ends the sessions of clients, but not those of backups", async () => {
     await using client = await node.client();
     await using backup = await node.client("xenon-job");
+    await client.query("SET GLOBAL read_only = OFF", limit);
+    await client.query("CREATE USER dumper", limit);
+    await using dump = await Connection.connect({
+      ...node.address,
+      user: "dumper",
+      password: "",
+      connectMs: limit.deadlineMs,
+      programName: "mysqldump",
+      asApplication: true,
+    });
     const values = { autocommit: "0", collation_server: "latin1_bin", sql_mode: "" };
     assert.deepEqual(await take(values), Object.values(values));
     await assert.rejects(client.query("SELECT 1", limit));
     await backup.query("SELECT 1", limit);
+    await dump.query("SELECT 1", limit);
     await take({ autocommit: "1" });
   });
 
