@@ -39,6 +39,7 @@ export const operations = {
       engine: text,
       key: list(v.object({ name: text, type: text, collation: text, nullable: v.boolean() })),
       definition,
+      columnNames: list(text),
       perServer: v.exactOptional(v.boolean()),
     })),
   ),

@@ -3518,6 +3518,7 @@ var operations = {
       nullable: v11.boolean()
     })),
     definition,
+    columnNames: list2(text2),
     perServer: v11.exactOptional(v11.boolean())
   }))),
   digests: operation({

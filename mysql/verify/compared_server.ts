@@ -21,6 +21,7 @@ export interface GtidPosition {
 }
 
 export interface TableSummary extends Pick<Table, "engine" | "key" | "definition"> {
+  readonly columnNames: readonly string[];
   /** See `isPerServer`. */
   readonly perServer?: boolean;
 }

@@ -60,7 +60,8 @@ export class ComparisonSession implements ComparedServer, AsyncDisposable {
     const found = await this.#reader.describe(table);
     if (found === null) return null;
     const { engine, key, definition } = found;
-    return { engine, key, definition, ...isPerServer(found) && { perServer: true } };
+    const columnNames = found.columns.map(({ name }) => name);
+    return { engine, key, definition, columnNames, ...isPerServer(found) && { perServer: true } };
   }
 
   async digests({ tables }: RequestOf<"digests">) {

@@ -7,7 +7,12 @@
  */
 import { type KeyRange, nextRowCount } from "./checksum_sql.ts";
 import { type TableCursor, visibleGtids } from "./compare_table.ts";
-import { type ComparedServer, rangesMax, type TableVersion } from "./compared_server.ts";
+import {
+  type ComparedServer,
+  rangesMax,
+  type TableSummary,
+  type TableVersion,
+} from "./compared_server.ts";
 import { sameColumns, storesRows, type TableName } from "./table.ts";
 
 export interface Probe {
@@ -20,6 +25,11 @@ export interface Probe {
   /** Whether the table on `own` has more rows than this. */
   readonly exceeds: (table: TableName, rows: number) => Promise<boolean>;
   readonly now: () => number;
+  /**
+   * Further columns or other types on another server are no difference, because a rolling schema
+   * change begins on the replicas. That server's rows are then not compared.
+   */
+  readonly allowsAlteredTables?: boolean;
 }
 
 export interface ProbeCursor extends TableCursor {
@@ -56,10 +66,16 @@ export async function probeTable(
   if (found === null || !storesRows(found) || found.engine === "MEMORY") return "done";
   if (found.perServer) return "done";
   const { layout } = found.definition;
-  const layouts = await readLayouts(probe, name);
+  const tables = await readTables(probe, name);
+  const layouts = tables.map(layoutOf);
   const others = probe.others.filter((_, at) => layouts[at + 1] === layout);
-  if (layouts.some((one) => !sameColumns(one, layout)) && await probe.exceeds(name, 0)) {
-    const lasts = layouts[0] === layout && await repeats(layouts, () => readLayouts(probe, name));
+  const lacksColumns = (other: TableSummary | null) =>
+    probe.allowsAlteredTables
+      ? other === null || !new Set(found.columnNames).isSubsetOf(new Set(other.columnNames))
+      : !sameColumns(layoutOf(other), layout);
+  if (tables.some(lacksColumns) && await probe.exceeds(name, 0)) {
+    const readLayouts = async () => (await readTables(probe, name)).map(layoutOf);
+    const lasts = layouts[0] === layout && await repeats(layouts, readLayouts);
     if (!lasts) throw new Error(tableChanged);
     return await confirmed(probe);
   }
@@ -130,11 +146,12 @@ async function readEach<T>(probe: Probe, read: (server: ComparedServer) => Promi
   return await Promise.all(servers.map(read));
 }
 
-function readLayouts(probe: Probe, table: TableName): Promise<Reading> {
-  return readEach(
-    probe,
-    async (server) => (await server.describe({ table }))?.definition.layout ?? "",
-  );
+function readTables(probe: Probe, table: TableName) {
+  return readEach(probe, (server) => server.describe({ table }));
+}
+
+function layoutOf(table: TableSummary | null): string {
+  return table?.definition.layout ?? "";
 }
 
 async function readRanges(probe: Probe, table: TableVersion, ranges: readonly KeyRange[]) {

@@ -5,7 +5,7 @@ import { type Probe, type ProbeResult, probeTable } from "./probe_table.ts";
 /** Probes all parts of the table on b, and asserts that nothing was locked. */
 async function probeAll(
   { primary, b, c }: ReturnType<typeof comparedServers>,
-  { rows = b.rows.size, isSamePrimary = true } = {},
+  { rows = b.rows.size, isSamePrimary = true, allowsAlteredTables = false } = {},
 ) {
   const probe: Probe = {
     own: b,
@@ -14,6 +14,7 @@ async function probeAll(
     exceeds: (_, limit) => Promise.resolve(rows > limit),
     hasSamePrimary: () => Promise.resolve(isSamePrimary),
     now: () => 0,
+    allowsAlteredTables,
   };
   let result: ProbeResult = await probeTable(probe, orders, null);
   while (typeof result !== "string") result = await probeTable(probe, orders, result);
@@ -78,6 +79,28 @@ Deno.test("a new index that changes the key is no difference, unlike a new colum
     servers.b.table = altered({ layout });
     assert.equal(await probeAll(servers), expected);
   }
+});
+
+Deno.test("a schema change that began on the other servers can be allowed", async () => {
+  const allowed = { allowsAlteredTables: true };
+  const cases = [
+    [["id", "value", "added"], "unsuitable"],
+    [["id", "value"], "unsuitable"],
+    [["id"], "differs"],
+  ] as const;
+  for (const [columnNames, expected] of cases) {
+    const servers = comparedServers(50);
+    servers.primary.table = servers.c.table = { ...altered({ layout: "2" }), columnNames };
+    assert.equal(await probeAll(servers), "differs");
+    assert.equal(await probeAll(servers, allowed), expected);
+  }
+  const servers = comparedServers(50);
+  servers.c.table = altered({ layout: "2" });
+  assert.equal(await probeAll(servers, allowed), "done");
+  servers.primary.rows.delete(7);
+  assert.equal(await probeAll(servers, allowed), "differs");
+  servers.primary.table = null;
+  assert.equal(await probeAll(servers, allowed), "differs");
 });
 
 Deno.test("tables whose rows may differ are skipped", async () => {

@@ -19,6 +19,7 @@ export const ordersSummary: TableSummary = {
   engine: "InnoDB",
   key: [{ name: "id", type: "int", collation: "", nullable: false }],
   definition: { layout: "1", portable: "1", full: "1", series: "8.4" },
+  columnNames: ["id", "value"],
 };
 
 export function altered(changes: Partial<TableSummary["definition"]>): TableSummary {

@@ -352,7 +352,9 @@ export class UnloggedWrites {
     table: TableName,
     cursor: ProbeCursor | null,
   ) {
-    const result = await probeTable(probe, table, cursor);
+    // A dump may have replaced the table.
+    const allowsAlteredTables = !this.#options.store.current.memory.unloggedHint?.fromDump;
+    const result = await probeTable({ ...probe, allowsAlteredTables }, table, cursor);
     if (result !== "differs") return result;
     const equal = [];
     for (const [at, server] of probe.others.length > 1 ? probe.others.entries() : []) {
