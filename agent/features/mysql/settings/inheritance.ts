@@ -17,6 +17,10 @@ export function meaningOf({ values, zone }: ResultValues, name: string): string 
 export function differing(own: ResultValues, other: ResultValues): readonly string[] {
   return inheritedVariables.filter((name) => {
     if (!(name in own.values && name in other.values)) return false;
+    // With an increment of 1, the offset has no effect.
+    if (name === "auto_increment_offset" && other.values.auto_increment_increment === "1") {
+      return false;
+    }
     const isSystem = name === "time_zone" && other.values[name] === "SYSTEM";
     return isSystem
       ? own.zone.offsets !== other.zone.offsets

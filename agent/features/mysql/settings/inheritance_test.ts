@@ -14,6 +14,15 @@ Deno.test("SYSTEM is compared by what it means on each host", () => {
   assert.deepEqual(differing(reading("+00:00"), reading("SYSTEM")), []);
 });
 
+Deno.test("auto_increment_offset differs only if the primary's increment gives it an effect", () => {
+  const server = (auto_increment_increment: string, auto_increment_offset: string) => ({
+    ...reading("SYSTEM"),
+    values: { auto_increment_increment, auto_increment_offset },
+  });
+  assert.deepEqual(differing(server("1", "2"), server("1", "1")), []);
+  assert.deepEqual(differing(server("2", "2"), server("2", "1")), ["auto_increment_offset"]);
+});
+
 Deno.test("a primary with a substitute passes on the real zone, until an operator sets another", () => {
   const primary = { id: "a", ...reading("Europe/Berlin", "01:00/02:00") };
   const record = { ...empty, primary, substitute: "+01:00" };
