@@ -47,7 +47,9 @@ const saidOnlyTo: Readonly<Record<string, Capability>> = {
   // By a versioned comment.
   "cmd/restore/next_steps.ts": "SET PERSIST",
   "mysql/operations/clone_donor.ts": "the plugin clone",
+  "mysql/operations/prepared_xa.ts": "SET PERSIST",
   "mysql/operations/upstream.ts": "the applier's current transaction",
+  "mysql/variables/results.ts": "the table variables_info",
 };
 /** Names given by an operator, or just read from the server. */
 const askedFor = new Set([
@@ -58,6 +60,7 @@ const askedFor = new Set([
     "mysql/buffer_pool/temporary_variables.ts",
     "agent/features/mysql/settings/server_variables.ts",
   ],
+  ...["mysql/operations/outsiders.ts", "mysql/variables/results.ts"],
   ...["mysql/operations/fence.ts", "mysql/plans/plan_fence.ts", "mysql/variables/corrections.ts"],
 ]);
 

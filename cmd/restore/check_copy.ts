@@ -30,7 +30,7 @@ export function refuseOtherRows(
   if (!defects.includes("drillDiffered") || isElsewhere || allowDamaged) return;
   throw new CommandError(`Cannot copy: ${describeDefect("drillDiffered")}`, {
     next: "check the rows in another schema with --into, or accept them with --allow-damaged; " +
-      "the drill's job in xenon jobs names the tables",
+      `"xenon jobs" lists the drill, whose output names the tables`,
   });
 }
 

@@ -46,7 +46,8 @@ export const everywhere: ReadonlySet<string> = new Set([
     replicate_wild_do_table replicate_wild_ignore_table`),
   ...list(`
     digest events_statements_summary_by_digest first_seen floor from_unixtime last_seen lower
-    performance_schema_digests_size update_time event_scheduler`),
+    performance_schema_digests_size update_time event_scheduler count_star
+    events_statements_summary_global_by_event_name`),
   ...list(`
     function procedure real returns time_zone_id time_zone_transition time_zone_transition_type use`),
   ...list(`engines local sleep support`),
