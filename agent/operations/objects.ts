@@ -27,9 +27,8 @@ export interface Copy extends Pick<DifferenceGroup, "kind" | "state" | "keys"> {
 
 const waitMs = 2_000;
 const copyMs = 60_000;
-/** How long a switchover waits for a comparison, and for one that must confirm a known difference. */
-const successorMs = 6_000;
-const confirmationMs = 14_000;
+/** How long a switchover waits for a comparison. */
+const successorMs = 14_000;
 
 function ask(peers: Peers, id: string, start: Start, more: { readonly refused?: string[] } = {}) {
   const params = { start, waitMs, ...more };
@@ -82,27 +81,25 @@ function warningsOf(id: string, report: ObjectReport) {
  * this comparison has confirmed, and is null while the primary is failing. Null without an answer.
  */
 export async function compareSuccessor(peers: Peers, id: string) {
-  const obstacles = (report: ObjectReport, pending: boolean) => {
-    const results = report.results.filter((one) =>
-      !one.failure && (one.pending ?? false) === pending
-    );
-    return obstacleGroups({ ...report, results });
-  };
   let answer = await ask(peers, id, "successor");
-  for (let ms = waitMs; "ok" in answer && answer.ok.running; ms += waitMs) {
-    const limitMs = obstacles(answer.ok, true).length > 0 ? confirmationMs : successorMs;
-    if (ms >= limitMs) break;
-    answer = await ask(peers, id, "none");
+  for (let ms = waitMs; ms < successorMs && "ok" in answer && answer.ok.awaited; ms += waitMs) {
+    answer = await ask(peers, id, answer.ok.running ? "none" : "successor");
   }
   if ("failed" in answer) return null;
-  const { primary } = answer.ok;
-  const found = obstacles(answer.ok, false).map((group) => findingOf(id, group));
+  const { primary, awaited = [] } = answer.ok;
+  const results = answer.ok.results.filter(({ kind, failure }) =>
+    !failure && !awaited.includes(kind)
+  );
+  const found = obstacleGroups({ ...answer.ok, results }).map((group) => findingOf(id, group));
+  const late = awaited.length === 0
+    ? []
+    : [notCompared(`that takes over ${successorMs / 1_000} s for ${awaited.join(", ")}`)];
   const refuses = found.length > 0 && primary !== null && !await isFailing(peers, primary);
   const causes = [...Map.groupBy(found, ({ fix }) => fix)].map(([fix = null, alike]) =>
     describe({ message: alike.map(({ message }) => message).join("; "), fix })
   );
   const refusal = `${causes.join("; ")}; or accept the difference with "xenon switchover --force"`;
-  return { warnings: warningsOf(id, answer.ok), refusal: refuses ? refusal : null };
+  return { warnings: [...warningsOf(id, answer.ok), ...late], refusal: refuses ? refusal : null };
 }
 
 async function isFailing(peers: Peers, primary: string): Promise<boolean> {

@@ -10,20 +10,27 @@ type Result = ObjectReport["results"][number];
 /** Whether a switchover is refused for this difference, given as "KIND STATE". */
 async function refuses(
   found: string,
-  { sameSeries = true, onlyIndexes = false, onPrimary = "", ...rest }:
+  { sameSeries = true, onlyIndexes = false, onPrimary = "", pending = false, ...rest }:
     & Partial<Result>
-    & { sameSeries?: boolean; onlyIndexes?: boolean; onPrimary?: string } = {},
+    & { sameSeries?: boolean; onlyIndexes?: boolean; onPrimary?: string; pending?: boolean } = {},
 ): Promise<boolean> {
   const [kind, state] = found.split(" ");
   const differences = [{ key: ["app", "a"], state, onlyIndexes }];
   const results = [{ kind, differences, partial: false, failure: null, ...rest }];
-  const report = { primary: "a:1", running: rest.pending ?? false, sameSeries, results };
+  const report = {
+    primary: "a:1",
+    running: pending,
+    sameSeries,
+    results,
+    ...pending && { awaited: [kind] },
+  };
   const warnings = onPrimary === "" ? [] : [{ name: onPrimary, message: "" }];
   const call: Peers["call"] = (_, { method }) =>
     Promise.resolve({
       ok: method === "node.status" ? encodeKeys(statusOf("a:1", { warnings })) : report,
     });
   const compared = await compareSuccessor({ call }, "b:1") ?? assert.fail("no answer");
+  assert.equal(compared.warnings.some(({ name }) => name === "objects_not_compared"), pending);
   return compared.refusal !== null;
 }
 

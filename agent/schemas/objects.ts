@@ -59,6 +59,8 @@ export const reportSchema = v.object({
   /** Null unless the member is a running replica. */
   primary: v.nullable(v.string()),
   running: v.boolean(),
+  /** The kinds that a switchover needs, and that have not been compared since it asked. */
+  awaited: v.exactOptional(v.array(kind)),
   sameSeries: v.boolean(),
   results: v.array(v.object({
     kind,
@@ -71,8 +73,6 @@ export const reportSchema = v.object({
       refused: v.exactOptional(v.boolean()),
     })),
     partial: v.boolean(),
-    /** A newer comparison of this kind is due or running. */
-    pending: v.exactOptional(v.boolean()),
     /** Why the last attempt failed. The differences are then those of an earlier one. */
     failure: v.nullable(v.string()),
   })),

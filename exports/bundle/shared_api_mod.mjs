@@ -6438,6 +6438,8 @@ var reportSchema3 = v31.object({
   /** Null unless the member is a running replica. */
   primary: v31.nullable(v31.string()),
   running: v31.boolean(),
+  /** The kinds that a switchover needs, and that have not been compared since it asked. */
+  awaited: v31.exactOptional(v31.array(kind)),
   sameSeries: v31.boolean(),
   results: v31.array(v31.object({
     kind,
@@ -6450,8 +6452,6 @@ var reportSchema3 = v31.object({
       refused: v31.exactOptional(v31.boolean())
     })),
     partial: v31.boolean(),
-    /** A newer comparison of this kind is due or running. */
-    pending: v31.exactOptional(v31.boolean()),
     /** Why the last attempt failed. The differences are then those of an earlier one. */
     failure: v31.nullable(v31.string())
   })),

@@ -65,6 +65,8 @@ export class ObjectComparison {
   readonly #refused = new Map<Kind, ReadonlySet<string>>();
   /** The kinds with which clients would be affected. They outlast the primary, for the election. */
   readonly #obstacles = new Set<Kind>();
+  /** The kinds that a switchover has asked for, or that a session may have changed on the primary. */
+  readonly #awaited = new Set<Kind>();
   #replica: Replica | null = null;
   #earlier: NonNullable<ObjectReport["earlier"]> = [];
   #passwords = new PasswordComparison();
@@ -111,10 +113,11 @@ export class ObjectComparison {
       }
       const isQuick = (this.#lastRuns.get(kind)?.tookMs ?? 0) < quickMs;
       const isDue = start === "successor"
-        ? !this.#isSlow(kind) || this.#obstacles.has(kind)
+        ? !this.#isSlow(kind) || this.#obstacles.has(kind) || this.#awaited.has(kind)
         : start === "all" || start === "quick" && isQuick;
       if (isDue) this.#dueAt.set(kind, -Infinity);
       if (start === "soon") this.#schedule(kind, "requested");
+      if (start === "soon" || start === "successor" && isDue) this.#awaited.add(kind);
     }
     await atMost(waitMs, this.#options.clock, this.runDue());
     return this.#report();
@@ -183,6 +186,7 @@ export class ObjectComparison {
       const tookMs = clock.now() - startedAt;
       this.#lastRuns.set(kind, { endedAt: clock.now(), tookMs });
       this.#usualMs.set(kind, Math.min(tookMs, (this.#usualMs.get(kind) ?? Infinity) + quickMs));
+      if (!this.#dueAt.has(kind)) this.#awaited.delete(kind);
       this.#schedule(kind, pauseAfter(kind, result));
       if (result.failure === null) this.#earlier = this.#earlier.filter((one) => one.kind !== kind);
       if (result.differences.length > before.differences.length) this.#publish(replica);
@@ -237,12 +241,13 @@ export class ObjectComparison {
         .filter((difference) => (size += JSON.stringify(difference).length) <= room / 2);
       room -= JSON.stringify(differences).length;
       const partial = result.partial || differences.length < result.differences.length;
-      const pending = (this.#dueAt.get(kind) ?? -Infinity) <= this.#options.clock.now();
-      return { ...result, kind, differences, partial, ...pending && { pending } };
+      return { ...result, kind, differences, partial };
     });
     const primary = this.#replica?.primary ?? null;
     const running = this.#running !== null;
-    return { primary, running, sameSeries: this.#sameSeries, results, earlier: this.#earlier };
+    const awaited = primary !== null && this.#awaited.size > 0 && { awaited: [...this.#awaited] };
+    const earlier = this.#earlier;
+    return { primary, running, ...awaited, sameSeries: this.#sameSeries, results, earlier };
   }
 }
 

@@ -140,6 +140,16 @@ Deno.test("a switchover compares a slow kind again only if it has differed", asy
   assert.equal(world.tableScans, tableScans);
 });
 
+Deno.test("a switchover compares a slow kind that a session may have changed", async () => {
+  const { world, comparison, kindsAfter } = setUp();
+  world.tableMs = 4_000;
+  await kindsAfter(0);
+  world.onlyOnPrimary = "table";
+  assert.deepEqual((await comparison.request("soon", 1_000)).awaited, ["table"]);
+  assert.equal((await comparison.request("successor", 10_000)).awaited, undefined);
+  assert.equal(comparison.differs, true);
+});
+
 Deno.test("one slow comparison does not keep a switchover from repeating it", async () => {
   const { world, comparison, kindsAfter } = setUp();
   await kindsAfter(0);
