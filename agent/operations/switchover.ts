@@ -142,7 +142,14 @@ export async function assessTargets(
     objects: options.force ? "warn" : "refuse",
     reported,
   });
-  const successors = targets.successors.map((one) => withCause(one, reported(one.id), gathered));
+  // The leader may meanwhile have found the cause: a dump, for which the remedy is another one.
+  const differs = ({ refused }: Successor) => refused?.reasons.some(named("objects_differ"));
+  const later = targets.successors.some(differs) ? await askCandidates(cluster, gathered) : null;
+  const successors = targets.successors.map((one) => {
+    const again = later?.successors.find(({ id }) => id === one.id);
+    const isUnfit = differs(one) && again?.refused?.reasons[0]?.name === "successor_unfit";
+    return withCause(isUnfit ? again : one, reported(one.id), gathered);
+  });
   return { ...answer, ...targets, successors };
 }
 
