@@ -346,7 +346,10 @@ export class UnloggedWrites {
     log.write(fromDump ? "warning" : "info", message, {});
   }
 
-  /** Records a difference at once. The replicas that do not differ stay eligible. */
+  /**
+   * Records a difference at once. The replicas that do not differ stay eligible, so the rest of the
+   * table is still compared for them.
+   */
   async #probe(
     probe: MemberProbe & { readonly serverUuid: string },
     table: TableName,
@@ -357,9 +360,11 @@ export class UnloggedWrites {
     const result = await probeTable({ ...probe, allowsAlteredTables }, table, cursor);
     if (result !== "differs") return result;
     const equal = [];
+    let rest: ProbeCursor | null = null;
     for (const [at, server] of probe.others.length > 1 ? probe.others.entries() : []) {
       const own = await probeTable({ ...probe, others: [server] }, table, cursor);
       if (own !== "differs") equal.push(probe.members[at]!);
+      if (typeof own === "object") rest = own;
     }
     // A needless new version would outdate the copy of a rebuild that is running.
     const keepsVersion = !this.#recheck.recording(probe.members, equal) && !this.#hasNewHint;
@@ -368,7 +373,7 @@ export class UnloggedWrites {
     const stored = recordUnlogged(this.#options, probe.serverUuid, found, keepsVersion);
     this.#options.pollNow();
     await Promise.all([stored, this.#recheck.tellEqual(equal)]);
-    return result;
+    return rest ?? result;
   }
 
   #failed(error: unknown): void {
