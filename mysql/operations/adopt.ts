@@ -4,12 +4,14 @@
  */
 import { emptyTransaction, noopCommit, purposeUuid } from "../sql/empty_transaction.ts";
 import { dialectOfFacts, type ServerFacts } from "../facts/facts.ts";
+import { contains, parse } from "../gtid.ts";
 import { semiSyncTimeoutMs } from "../plans/primary_settings.ts";
 import {
-  adoptionTimeoutMs,
   enableSemiSync,
+  longTimeoutMs,
   type SemiSyncSettings,
   setSemiSync,
+  shortTimeoutMs,
   stopOwnChannel,
   tolerateRestarts,
 } from "../plans/plan_adopt.ts";
@@ -88,7 +90,11 @@ export class AdoptingPrimary {
       const facts = await this.#untilSynchronous(runner, k);
       await runner.run(setSemiSync(facts, { timeoutMs: semiSyncTimeoutMs }));
       // A commit that is already waiting can still hit the old timeout.
-      await pause(2 * adoptionTimeoutMs);
+      const time = new TimeLeft(longTimeoutMs);
+      const waiting = parse((await this.#parts.facts()).owned);
+      do await pause(2 * shortTimeoutMs); while (
+        !time.over && !contains(parse((await this.#parts.facts()).executed), waiting)
+      );
       await this.#untilSynchronous(runner, k);
     });
   }
@@ -107,19 +113,19 @@ export class AdoptingPrimary {
     while (true) {
       const facts = await this.#parts.facts();
       if (k === 0) return facts;
-      const { enabled, status, clients, waitForCount, waitPoint } = facts.semiSyncSource;
+      const { enabled, status, clients, waitForCount, waitPoint, timeoutMs } = facts.semiSyncSource;
       if (!enabled || waitForCount !== k || waitPoint !== "AFTER_SYNC") {
         throw new Error("its semi-sync settings were changed meanwhile");
       }
       if (status && clients >= k) return facts;
       if (time.over) {
         throw new Error(
-          `fewer than ${k} of the replicas acknowledge commits within ${adoptionTimeoutMs} ms`,
+          `fewer than ${k} of the replicas acknowledge commits within ${timeoutMs} ms`,
         );
       }
       // An idle server needs a commit to receive an acknowledgement.
       await runPlan(runner, noopCommit(facts, purposeUuid(facts.serverUuid)));
-      await pause(adoptionTimeoutMs);
+      await pause(shortTimeoutMs);
     }
   }
 

@@ -9,8 +9,19 @@ import { applyReceived, planStopReceiver } from "./plan_apply.ts";
 import { threadStatement } from "./statements.ts";
 import { corrections } from "../variables/corrections.ts";
 
-/** The longest that a commit waits for a replica during an adoption. */
-export const adoptionTimeoutMs = 100;
+/** The longest that a commit waits for a replica during an adoption, unless it has waited before. */
+export const shortTimeoutMs = 100;
+/** Outlasts the restart of a receiver, and still ends a stall if the replica's agent fails in it. */
+export const longTimeoutMs = 3_000;
+
+/** A primary whose commits already wait for `k` replicas keeps that protection during the adoption. */
+export function adoptionTimeoutMs(
+  source: Pick<SemiSyncSourceFacts, "status" | "clients" | "timeoutMs"> | null,
+  k: number,
+): number {
+  if (!source?.status || source.clients < k) return shortTimeoutMs;
+  return Math.max(shortTimeoutMs, Math.min(source.timeoutMs, longTimeoutMs));
+}
 
 /** The settings of the source plugin that an adoption changes, and restores if it fails. */
 export type SemiSyncSettings = Pick<
@@ -52,17 +63,17 @@ export function setSemiSync(
   return statements;
 }
 
-/** Makes sure that restarting the receivers of the replicas stalls no commit. */
+/** Limits how long the restarts of the replicas' receivers can stall a commit. */
 export function tolerateRestarts(facts: ServerFacts, k: number): Plan {
   if (k === 0) return run(...setSemiSync(facts, { enabled: false }));
   if (facts.semiSyncSource.installed) {
-    return run(...setSemiSync(facts, { timeoutMs: adoptionTimeoutMs }));
+    return run(...setSemiSync(facts, { timeoutMs: adoptionTimeoutMs(facts.semiSyncSource, k) }));
   }
   // An option file can enable the plugin as it is loaded, before any replica acknowledges.
   const { timeout, enabled } = dialectOfFacts(facts).semiSyncSource;
   return run(
     ...installSource(facts, "thread"),
-    statement(`SET GLOBAL ${timeout} = ${adoptionTimeoutMs}`, "limit the semi-sync timeout"),
+    statement(`SET GLOBAL ${timeout} = ${shortTimeoutMs}`, "limit the semi-sync timeout"),
     statement(`SET GLOBAL ${enabled} = OFF`, "keep semi-sync off", { deadline: "thread" }),
   );
 }
@@ -74,12 +85,12 @@ export function stopOwnChannel(facts: ServerFacts): Plan {
     (facts.replication?.applier === "running" ? run(stop) : run());
 }
 
-/** Semi-sync for `k` replicas with the short timeout, and durable commits. */
+/** Semi-sync for `k` replicas with a limited timeout, and durable commits. */
 export function enableSemiSync(facts: ServerFacts, k: number): readonly Statement[] {
   const wanted = {
     enabled: true,
     waitForCount: k,
-    timeoutMs: adoptionTimeoutMs,
+    timeoutMs: adoptionTimeoutMs(facts.semiSyncSource, k),
     waitNoReplica: true,
     waitPoint: "AFTER_SYNC",
   };

@@ -8,7 +8,10 @@ import { disconnectReplicas } from "../support/waiting_commits.ts";
 
 Deno.test("an adopted pair obeys min-acknowledgements", async (test) => {
   const step = stepsOf(test);
-  await using existing = await ExistingTopology.open({ servers: 2, semiSync: {} });
+  await using existing = await ExistingTopology.open({
+    servers: 2,
+    semiSync: { timeoutMs: 10_000 },
+  });
   const { cluster, primary } = existing;
   const replica = existing.db(1);
   const minimum = (value: string) =>
@@ -16,7 +19,12 @@ Deno.test("an adopted pair obeys min-acknowledgements", async (test) => {
 
   await step("the adoption keeps semi-sync", async () => {
     await existing.startAgents();
+    await using writer = await existing.startWriter();
+    const unacknowledged = () => primary.sql("SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_%_no_tx'");
+    const before = await unacknowledged();
     await primary.xenonOk("cluster", "add", replica.id);
+    await writer.stop();
+    assert.deepEqual([await unacknowledged(), writer.errors], [before, []]);
     assert.equal(await waitCountOf(primary), 1);
     await cluster.waitHealthy();
   });

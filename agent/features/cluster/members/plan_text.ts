@@ -50,7 +50,11 @@ function semiSyncBefore({ primary, replicas, k }: StartPlan): readonly string[] 
     return semiSyncSource?.enabled ? [`turn semi-sync off, because ${reason}`] : [];
   }
   const load = semiSyncSource === null ? "load the semi-sync source plugin and " : "";
-  return [`${load}set the semi-sync timeout to ${adoptionTimeoutMs} ms during the adoption`];
+  const ms = adoptionTimeoutMs(
+    semiSyncSource && { ...semiSyncSource, status: semiSyncSource.active },
+    k,
+  );
+  return [`${load}set the semi-sync timeout to ${ms} ms during the adoption`];
 }
 
 function replicaChange({ node, stopped }: PlannedReplica, { primary, k }: StartPlan): string {
