@@ -5,14 +5,15 @@
  * 512 MB of buffer pool and of redo log.
  *
  * Options: [--runs 3] [--seconds 10] [--threads 16] [--megabytes 100]
- *          [--mysqld-option sync_relay_log=1]...
+ *          [--mysqld-option sync_relay_log=1]... [--commit COMMIT]
  *
- * `--megabytes 0` measures only the throughput.
+ * `--megabytes 0` measures only the throughput. `--commit` runs that commit in place of the group.
  */
 import { parseArgs } from "node:util";
 import { FixedLocator } from "../sandbox/locator.ts";
 import { loopbackCluster } from "../sandbox/cluster.ts";
 import { cacheDirectory, findMysqld } from "../tests/lab/checkout.ts";
+import { programOfCommit } from "../tests/lab/commits.ts";
 import { Ledger, longestGap, median } from "../sandbox/ledger.ts";
 import { connectAsRoot } from "../sandbox/sandbox.ts";
 import { requireTls } from "../tests/lab/tls.ts";
@@ -40,21 +41,27 @@ async function main(args: readonly string[]): Promise<void> {
       seconds: { type: "string", default: "10" },
       threads: { type: "string", default: "16" },
       megabytes: { type: "string", default: "100" },
+      commit: { type: "string" },
       "mysqld-option": { type: "string", multiple: true, default: [] },
     },
   });
   const mysqld = await findMysqld();
   const servers = { mysqld, cacheDirectory, serverLines: memoryLines };
-  await using group = await GroupLab.open(servers);
-  await using cluster = loopbackCluster({
-    ...servers,
-    serverLines: [...memoryLines, ...values["mysqld-option"]],
-    program: [new URL("../dist/xenon", import.meta.url).pathname],
-    prepare: requireTls(),
-    report: print,
-  });
-  await cluster.start();
-  const systems = [await xenonSystem(cluster), await groupSystem(group)];
+  await using stack = new AsyncDisposableStack();
+  const startXenon = async (program: readonly string[]) => {
+    const serverLines = [...memoryLines, ...values["mysqld-option"]];
+    const options = { ...servers, serverLines, program, prepare: requireTls(), report: print };
+    const cluster = stack.use(loopbackCluster(options));
+    await cluster.start();
+    return await xenonSystem(cluster);
+  };
+  const baseline = values.commit === undefined
+    ? await groupSystem(stack.use(await GroupLab.open(servers)))
+    : { ...await startXenon(await programOfCommit(values.commit)), name: values.commit };
+  const systems = [
+    await startXenon([new URL("../dist/xenon", import.meta.url).pathname]),
+    baseline,
+  ];
   for (const system of systems) await prepare(system);
   const runs = Number(values.runs);
   const ledger = new Ledger();
