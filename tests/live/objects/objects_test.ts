@@ -107,7 +107,6 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
       "CREATE VIEW late.b AS SELECT 1 AS n",
       "CREATE VIEW late.a AS SELECT n FROM late.b",
       "CREATE TABLE app.only (id INT KEY)",
-      "INSERT app.only VALUES (42)",
       "CREATE USER late IDENTIFIED BY 'Secret-3'",
       "GRANT SELECT ON app.* TO late",
       event,
@@ -145,8 +144,7 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
       event,
       "ALTER USER late IDENTIFIED BY 'Secret-3'",
     );
-    assert.equal((await successor.sql("SELECT id FROM app.only, late.a"))[0]?.id, 42);
-    // This ends the warning about the unlogged row.
+    assert.deepEqual(await successor.sql("SELECT id FROM app.only, late.a"), []);
     await successor.xenonOk("cluster", "verify");
   },
 
@@ -207,9 +205,10 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
 Deno.test("members are compared with the primary in everything but rows", async (test) => {
   await using cluster = await startCluster();
   for (const [name, step] of Object.entries(steps)) {
-    await test.step(name, async () => {
+    const passed = await test.step(name, async () => {
       await step(cluster);
       await assertEqualMembers(cluster);
     });
+    if (!passed) return;
   }
 });

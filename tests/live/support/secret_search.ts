@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 
-/** MySQL itself keeps the replication password in mysql.slave_master_info, and so in every backup. */
-const mysqlStorage = /\/data\/(mysql\.ibd|undo_\d+|#ib_.*\.dblwr|#innodb_redo\/.*)$/;
+/** MySQL itself keeps the replication password in mysql.slave_master_info, and so in every copy of its data. */
+const mysqlStorage =
+  /\/data\/(\.xenon-old-\d+\/)?(mysql\.ibd|undo_\d+|#ib_.*\.dblwr|#innodb_redo\/.*)$/;
 
 export class SecretSearch implements Disposable {
   /** Command output and HTTP replies. */
