@@ -60,7 +60,7 @@ Deno.test("a running topology is observed, and adopted without a client error", 
     const repl = await primary.sql(account);
     await using reader = await topology.connect(db1);
     await delay(db3, 3);
-    assert.match(outputOf(await add(topology)), /"xenon cluster verify"/);
+    assert.match(outputOf(await add(topology)), /"xenon cluster verify --last"/);
     await assertAdopted(topology, writer);
     assert.equal((await reader.query("SELECT 1", limit)).length, 1);
     assert.deepEqual(await primary.sql(account), repl);
