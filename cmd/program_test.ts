@@ -171,7 +171,7 @@ Deno.test("run() uses a short timeout for queries, a long one for changes, and o
   const { services, started } = servicesOf(cluster);
   await run(["raft", "nodes"], { env, services });
   await run(["mysql", "status"], { env, services });
-  await run(["raft", "trytoleader"], { env, services });
+  await run(["raft", "enable"], { env, services });
   await run(["raft", "status", "--timeout", "0.2"], { env, services });
   assert.deepEqual(cluster.calls.map((call) => call.deadlineMs), [5000, 5000, 30_000, 200]);
   assert.deepEqual(new Set(started), new Set(["cluster /etc/xenon/xenon.toml [server]"]));

@@ -37,7 +37,8 @@ function simulate(tested: Core["step"]): void {
     return [state, effects];
   };
   const core = { ...realCore, step };
-  const shape = { ...threeVoters, careful: true };
+  // With the default minimum, two voters would wait without the vacancy too.
+  const shape = { ...threeVoters, careful: true, minAcknowledgements: 0 };
   for (const seed of seeds) {
     const options = { core, shape, priorities: false, forcesFailover: false, aim: replacement };
     const { violation } = run(seed, options);

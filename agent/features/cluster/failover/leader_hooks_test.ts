@@ -17,6 +17,7 @@ class Stage {
     vip: { address: "192.0.2.9" },
     clock: this.clock,
     errants: { beforeSwitchover: () => Promise.resolve(null) },
+    variables: { beforeSwitchover: () => Promise.resolve(), takeOver: () => Promise.resolve() },
     log: { write: (_level: string, message: string) => void this.said.push(message) },
     hooks: {
       check: (about: string, facts: Facts) => {
