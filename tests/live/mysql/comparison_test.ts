@@ -187,7 +187,7 @@ async function perServerRows({ source, replica }: Pair): Promise<void> {
     recorded,
     signal,
   );
-  assert.deepEqual([differences, skipped], [[], ["percona.checksums"]]);
+  assert.deepEqual([differences, skipped], [[], []]);
 }
 
 async function canceledRecording({ source }: Pair): Promise<void> {
