@@ -61,6 +61,8 @@ export class SimAgent {
   dateOffset = 86_400_000;
   #recordAt = { committed: 0, heard: 0 };
   readonly #askers = new Askers();
+  /** Deliveries of the events that arrived while the agent was frozen. */
+  readonly #held = new Set<() => void>();
   #effects: Effect[] = [];
   #writing = false;
   readonly #rewinder = new Rewinder();
@@ -254,6 +256,12 @@ export class SimAgent {
     this.#environment.address.freeze(forMs);
   }
 
+  /** Ends a freeze early. Held events come first, so that no poll arrives after a later one. */
+  resume(): void {
+    this.pausedUntil = Math.min(this.pausedUntil, this.#environment.clock.now);
+    for (const deliver of [...this.#held]) deliver();
+  }
+
   queue(procedure: (site: Site) => Procedure): void {
     this.#work?.add({ scope: "plain", op: null, begin: () => procedure(this.#site()) });
   }
@@ -272,9 +280,11 @@ export class SimAgent {
     const { clock, core, config, random } = this.#environment;
     const run = this.run;
     if (clock.now < this.pausedUntil) {
-      clock.after(this.pausedUntil - clock.now + random.between(0, 20), () => {
-        if (this.run === run) this.handle(untimed);
-      });
+      const deliver = () => {
+        if (this.#held.delete(deliver) && this.run === run) this.handle(untimed);
+      };
+      this.#held.add(deliver);
+      clock.after(this.pausedUntil - clock.now + random.between(0, 20), deliver);
       return;
     }
     const event = { ...untimed, at: this.localNow() } as Event;

@@ -78,7 +78,7 @@ export class Hosts {
 
   /** Ends every fault and restarts everything except the `lost` hosts. */
   heal(lost: readonly number[]): void {
-    const { network, lateAnswers, agents, servers, clock } = this.#cluster;
+    const { network, lateAnswers, agents, servers } = this.#cluster;
     this.isHealed = true;
     network.heal();
     lateAnswers.heal();
@@ -86,7 +86,7 @@ export class Hosts {
     for (const agent of agents) {
       if (lost.includes(agent.index)) continue;
       agent.stateFile.writeMs = 2;
-      agent.pausedUntil = Math.min(agent.pausedUntil, clock.now);
+      agent.resume();
       this.down.delete(agent.index);
       const server = servers[agent.index];
       if (server) {
