@@ -51,7 +51,7 @@ async function* readEverything(
   };
   for (const [method, { role }] of Object.entries(methods)) {
     if (role !== "viewer") continue;
-    const body = { node: node.id, method, params, deadlineMs: 30_000 };
+    const body = { node: node.id, method, params };
     yield [method, (await send(agent, "/api/v1/rpc", { token, body })).text];
   }
   for (const { method, path } of Object.values(routes)) {
