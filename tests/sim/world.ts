@@ -180,6 +180,9 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     for (const agent of agents) clock.after(random.between(0, 200), () => agent.boot());
     clock.run(faultsEndMs);
     const lost = [...shape.lost, ...majority];
+    // Work that a freeze has delayed continues only at the freeze's original end.
+    const frozenMs = Math.max(0, ...agents.map(({ pausedUntil }) => pausedUntil - faultsEndMs));
+    const extraMs = frozenMs + extraRecoveryMs + (majority.length > 0 ? forcingMs : 0);
     hosts.heal(lost);
     const living = agents.filter((agent) => !lost.includes(agent.index));
     if (majority.length > 0) forcedFailover.run(living[0]?.index ?? 0);
@@ -193,11 +196,7 @@ export function run(seed: number, options: RunOptions = {}): RunResult {
     if (options.dissolves) clock.run(faultsEndMs + lookAgainMs);
     // Operators who name different nodes may block each other's bootstrap.
     else if (bootstrapped || !world.contested) {
-      untilAlive(
-        world,
-        { faultsEndMs, extraMs: extraRecoveryMs + (majority.length > 0 ? forcingMs : 0) },
-        demandExtended ?? lives,
-      );
+      untilAlive(world, { faultsEndMs, extraMs }, demandExtended ?? lives);
     }
     options.afterRecovery?.(world);
   } catch (error) {
