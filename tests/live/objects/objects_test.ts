@@ -148,6 +148,29 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
     await successor.xenonOk("cluster", "verify");
   },
 
+  async "an unlogged row prevents a forced switchover, and the advice copies it"(cluster) {
+    const { primary, replica, replicas } = await cluster.roles();
+    await primary.sql(
+      unlogged,
+      "CREATE TABLE app.filled (id INT KEY)",
+      "INSERT app.filled VALUES (42)",
+    );
+    await replica.waitForStatus(({ lacksUnlogged }) => lacksUnlogged);
+    await assert.rejects(
+      primary.xenonOk("switchover", "--to", replica.id, "--force"),
+      /lacks the rows .*app\.filled/,
+    );
+    const advice = (await findings(primary)).find(({ about }) => about === "table")!.fix;
+    const dumpOptions = /"mysqldump (.*) SCHEMA TABLE"/.exec(advice)?.[1];
+    await reload(mysqld, primary.sandbox, primary.sandbox, `${dumpOptions} app filled`);
+    await cluster.waitApplied();
+    for (const node of cluster.nodes) {
+      assert.equal((await node.sql("SELECT id FROM app.filled"))[0]?.id, 42);
+    }
+    await primary.xenonOk("cluster", "verify");
+    for (const node of replicas) await node.waitForStatus(({ lacksUnlogged }) => !lacksUnlogged);
+  },
+
   async "a password that was set separately is only a note"(cluster) {
     const { primary, replica } = await cluster.roles();
     const setPassword = "ALTER USER owner IDENTIFIED BY 'Secret-2'";
