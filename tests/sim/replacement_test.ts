@@ -23,7 +23,7 @@ function replacement(random: Random) {
 }
 
 /** Throws if a leader turns semi-sync off, or a safety property is violated. */
-function simulate(tested: Core["step"]): void {
+function simulate(tested: Core["step"], minAcknowledgements: number): void {
   let promotionsOfTwo = 0;
   const step: Core["step"] = (...input) => {
     const [state, effects] = tested(...input);
@@ -37,8 +37,7 @@ function simulate(tested: Core["step"]): void {
     return [state, effects];
   };
   const core = { ...realCore, step };
-  // With the default minimum, two voters would wait without the vacancy too.
-  const shape = { ...threeVoters, careful: true, minAcknowledgements: 0 };
+  const shape = { ...threeVoters, careful: true, minAcknowledgements };
   for (const seed of seeds) {
     const options = { core, shape, priorities: false, forcesFailover: false, aim: replacement };
     const { violation } = run(seed, options);
@@ -48,7 +47,7 @@ function simulate(tested: Core["step"]): void {
 }
 
 Deno.test("a vacancy keeps semi-sync on, also if the leader fails meanwhile", () => {
-  simulate(realCore.step);
+  for (const minimum of [0, 1]) simulate(realCore.step, minimum);
 });
 
 Deno.test("a leader that ignores the vacancy is detected", () => {
@@ -56,7 +55,8 @@ Deno.test("a leader that ignores the vacancy is detected", () => {
     event.kind === "changeMember" && event.change.kind === "remove"
       ? realCore.step(config, state, { ...event, change: { ...event.change, replaced: false } })
       : realCore.step(config, state, event);
-  assert.throws(() => simulate(ignoring), /semi-sync is off/);
+  // With the default minimum of 1, two voters keep semi-sync on without the vacancy too.
+  assert.throws(() => simulate(ignoring, 0), /semi-sync is off/);
 });
 
 for (const [name, options] of Object.entries(replacementProfiles)) {
