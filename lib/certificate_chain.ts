@@ -141,7 +141,7 @@ export function unsupportedKey(certificate: X509Certificate): string | null {
 }
 
 /** As in the runtime, one unreadable CA does not invalidate the others of a bundle. */
-function parseAuthority(pem: string): X509Certificate[] {
+export function parseAuthority(pem: string): X509Certificate[] {
   try {
     return [new X509Certificate(pem)];
   } catch {
@@ -149,7 +149,7 @@ function parseAuthority(pem: string): X509Certificate[] {
   }
 }
 
-function presented(peer: PresentedCertificate | undefined): X509Certificate[] {
+export function presented(peer: PresentedCertificate | undefined): X509Certificate[] {
   const chain = new Set<PresentedCertificate>();
   // A self-signed certificate is its own issuer.
   for (let link = peer; link?.raw && !chain.has(link); link = link.issuerCertificate) {
@@ -159,7 +159,10 @@ function presented(peer: PresentedCertificate | undefined): X509Certificate[] {
 }
 
 /** Deno's `X509Certificate.verify` lacks RSA-PSS and P-521. */
-async function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): Promise<boolean> {
+export async function isSignedBy(
+  certificate: X509Certificate,
+  issuer: X509Certificate,
+): Promise<boolean> {
   if (certificate.issuer !== issuer.subject) return false;
   const { signed, signature, algorithm: { hash, saltLength } } = fieldsOf(certificate);
   if (hash !== null && !(hash in hashBytes)) return false;

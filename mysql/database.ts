@@ -51,6 +51,8 @@ import { EventScheduler } from "./operations/event_scheduler.ts";
 import { runPromotion } from "./operations/promote.ts";
 import { ReplicaAccounts } from "./accounts/replica_accounts.ts";
 import { isReplicationAccount } from "./accounts/replication_account.ts";
+import type { ServerCertificate } from "./client/server_certificate.ts";
+import type { ChannelTls } from "./sql/dialect.ts";
 import { Sessions } from "./client/sessions.ts";
 import { PendingLoginCheck } from "./client/slow_logins.ts";
 import type { CommitTimeout, StatementRunner } from "./operations/statement_runner.ts";
@@ -150,7 +152,10 @@ export class MysqlDatabase implements AsyncDisposable {
       accounts: this.#accounts,
       logins: this.logins,
       facts: () => this.#executor.readFacts("work"),
-      follow: (following: Following, facts: ServerFacts) => this.follow(following, facts),
+      follow: async (following: Following, facts: ServerFacts) => {
+        const tls = following.source ? await this.prepareTls(following.source, facts) : undefined;
+        return await this.follow({ ...following, tls }, facts);
+      },
       leaderSysvars: () => settings.leaderSysvars,
     };
     this.adopting = {
@@ -354,6 +359,21 @@ export class MysqlDatabase implements AsyncDisposable {
       // Best effort: `follow` turns it off in any case.
     });
     return { sent: endOf(Promise.race([sending.promise, done]), semiSyncOffMs), done };
+  }
+
+  /** See `Sessions.certificate`. */
+  certificate(): Promise<ServerCertificate> {
+    return this.#sessions.certificate();
+  }
+
+  /** See `Channel.prepareTls`. It can wait for another agent, so it is a step of its own. */
+  prepareTls(source: NonNullable<Following["source"]>, facts: ServerFacts): Promise<ChannelTls> {
+    return this.#replica.prepareTls(source, facts);
+  }
+
+  /** Why the receiver does not verify its source's certificate; null if it does, or need not. */
+  get tlsProblem(): string | null {
+    return this.#replica.tlsProblem;
   }
 
   /** Reconciles a replica once. Sends no statement if it is already configured correctly. */

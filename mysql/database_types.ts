@@ -7,7 +7,8 @@ import type { ServerFacts } from "./facts/facts.ts";
 import type { FenceStage, Waiting } from "./plans/plan_fence.ts";
 import type { OutsiderRules } from "./replication/acknowledgers.ts";
 import type { ReplicaName } from "./accounts/replication_account.ts";
-import type { SourceTransport } from "./replication/source_tls.ts";
+import type { ChannelTls } from "./sql/dialect.ts";
+import type { MemberTransports } from "./replication/source_tls.ts";
 import type { Sysvars } from "./sql/sysvars.ts";
 import type { SessionSettings } from "./client/sessions.ts";
 
@@ -18,8 +19,7 @@ export interface DatabaseSettings extends SessionSettings {
     readonly user: string;
     readonly password: string;
     readonly passwords?: Endpoint["passwords"];
-    /** By default, TLS is used if the source offers it. */
-    readonly transport?: SourceTransport;
+    readonly members: MemberTransports;
   };
   readonly leaderSysvars: Sysvars;
   readonly followerSysvars: Sysvars;
@@ -121,6 +121,8 @@ export interface PromoteRequest {
 export interface Following {
   /** Null stops replication. */
   readonly source: { readonly host: string; readonly port: number } | null;
+  /** From `prepareTls`. Without them, the channel keeps its options. */
+  readonly tls?: ChannelTls | undefined;
   readonly acknowledge: boolean;
   /** Determines this server's replication account. */
   readonly replica: ReplicaName;

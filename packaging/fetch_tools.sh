@@ -40,6 +40,7 @@ dig        unpack  bind9-dnsutils
 shellcheck unpack  shellcheck
 socat      unpack  socat
 ansible    install ansible-core
+curl       install curl
 faketime   install faketime
 fish       install fish
 gdb        install gdb-minimal gdb
@@ -53,6 +54,7 @@ sshd       install openssh-server
 sudo       install sudo
 sysbench   install sysbench
 systemctl  install systemd
+tcpdump    install tcpdump
 zsh        install zsh
 '
 

@@ -31,10 +31,11 @@ export async function setTlsMode(
   const answers = await callEach(await connect(), ids, status);
   refuseOtherVersions(answers);
   // Turning TLS off on one node needs all others in "prefer" or "off", which the skipped nodes are.
-  const pending = answers.filter((answer) => "failed" in answer || answer.ok.mode !== target).map((
-    { id },
-  ) => id);
+  const differing = answers.filter((answer) => "failed" in answer || answer.ok.mode !== target)
+    .map(({ id }) => id);
   for (const [mode, write] of steps) {
+    // "off" is also written where it is the default, because that allows tokens without TLS.
+    const pending = mode === "off" ? ids : differing;
     await callEachMember(await connect(), pending, {
       call: { method: "tls.setMode", params: { mode, write }, deadlineMs },
       failure: `Cannot set tls.mode to "${mode}"`,

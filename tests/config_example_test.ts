@@ -24,7 +24,6 @@ const effects: Readonly<Record<Effect, string>> = {
 /** What `xenon init` writes on Debian, where that is not the default. */
 const recommended: Readonly<Record<string, Value>> = {
   "mysql.socket": "/var/run/mysqld/mysqld.sock",
-  "rpc.secret-file": "/etc/xenon/secret",
 };
 
 const introduction =
@@ -33,12 +32,10 @@ const introduction =
 #
 #   [server] endpoint          this host's address, as the other members reach it
 #   [mysql] passwd             the password of MySQL's root, unless it logs in without one
-#   [replication] passwd       a password of your choice, the same on every member
 #   [vip] address, interface   only for a virtual IP
 #
-# Create the cluster secret on one host, and copy it to the others:
-#
-#   (umask 077; head -c 32 /dev/urandom | base64 >/etc/xenon/secret)
+# The first start creates the cluster secret, /etc/xenon/secret. Copy it to the other hosts with
+# "scp -p" before you start their agents.
 #
 # A value is the key's default unless its comment says otherwise. A key that is commented out is
 # unset or derived by default, and shows a sample.
@@ -74,7 +71,7 @@ Deno.test("the example has the defaults, apart from what init writes", () => {
 });
 
 Deno.test("the example needs only addresses and passwords, also with a virtual IP", () => {
-  const plain = { "server.endpoint": "10.0.0.1", "mysql.passwd": "a", "replication.passwd": "b" };
+  const plain = { "server.endpoint": "10.0.0.1", "mysql.passwd": "a" };
   const withVip = { ...plain, "vip.address": "10.0.0.100", "vip.interface": "eth0" };
   for (const values of [plain, withVip]) {
     const result = parseConfig(fillIn(example, values));
@@ -108,7 +105,7 @@ function exampleEntry(setting: Setting): string {
   const key = `${section}.${name}`;
   const chosen = recommended[key];
   const line = `${name} = ${formatValue(chosen ?? example, setting)}\n`;
-  const isUnset = fallback === null || setting.derived;
+  const isUnset = fallback === null || setting.derived || key === "tls.mode";
   if (chosen === undefined) return `${comment(doc)}${isUnset ? "#" : ""}${line}`;
   const usual = fallback === null ? "unset" : withUnit(setting, fallback);
   return comment(doc.includes("Default:") ? doc : `${doc} Default: ${usual}.`) + line;

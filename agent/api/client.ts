@@ -27,7 +27,7 @@ import {
   routes,
 } from "./routes.ts";
 import { type ClusterDocument, clusterSchema, decodeRelayed, errorSchema } from "./schemas.ts";
-import { withPort } from "../config/endpoint.ts";
+import { isLoopback, withPort } from "../config/endpoint.ts";
 
 /** The agent and the credentials for {@linkcode createApiClient}. */
 export interface ApiClientOptions {
@@ -114,6 +114,8 @@ interface Connection {
   readonly token: string;
   readonly open: () => HttpTransport;
   readonly shared: HttpTransport;
+  /** Whether the connection is encrypted, stays on this host, or its agent has allowed plain HTTP. */
+  readonly route: { isAllowed: boolean };
 }
 
 /**
@@ -134,7 +136,8 @@ export function createApiClient({ agent, token, ca }: ApiClientOptions): ApiClie
     ? { ca, required: true }
     : null;
   const open = () => createHttpTransport({ tls: () => credentials });
-  const connection = { base, token: token.trim(), open, shared: open() };
+  const isAllowed = credentials !== null || isLoopback(base.hostname.replace(/^\[|\]$/g, ""));
+  const connection = { base, token: token.trim(), open, shared: open(), route: { isAllowed } };
   const methods = Object.entries(routes).map(([name, route]) => [
     name,
     (input = {}, { signal = AbortSignal.timeout(requestMs) }: RequestOptions = {}) =>
@@ -221,11 +224,12 @@ async function send(
   { input, signal }: Sent,
 ): Promise<Answer> {
   const { base, token, shared } = connection;
+  if (!connection.route.isAllowed) await requireCleartext(connection, signal);
   const path = route.path.replace(
     /\{(\w+)\}/g,
     (_, name) => encodeURIComponent(String(input[name])),
   );
-  const url = new URL(`${base.pathname.replace(/\/$/, "")}${apiPrefix}${path}`, base);
+  const url = urlOf(base, path);
   const rest = Object.entries(input).filter(([name, value]) =>
     value !== undefined && !pathParameters(route).includes(name)
   );
@@ -242,10 +246,35 @@ async function send(
     },
   );
   if (response.status === 200) return response;
+  throw await errorOf(connection, response, signal);
+}
+
+/** Asks without the token, which would already be exposed when the agent refuses it. */
+async function requireCleartext(connection: Connection, signal: AbortSignal): Promise<void> {
+  const { base, shared, route } = connection;
+  const request = { method: "GET", headers: {}, body: new Uint8Array(), signal };
+  const response = await shared.send(urlOf(base, "/openapi.json"), request).catch((error) => {
+    throw unreachable(connection, messageOf(error));
+  });
+  if (response.status !== 200) throw await errorOf(connection, response, signal);
+  await readText(connection, response, signal);
+  route.isAllowed = true;
+}
+
+function urlOf(base: URL, path: string): URL {
+  return new URL(`${base.pathname.replace(/\/$/, "")}${apiPrefix}${path}`, base);
+}
+
+async function errorOf(
+  connection: Connection,
+  response: Answer,
+  signal: AbortSignal,
+): Promise<ApiError> {
+  const { base } = connection;
   const error = v.safeParse(errorSchema, parseJson(await readText(connection, response, signal)));
   const reason = `${base.host} responded with HTTP status ${response.status}` +
     (response.status === 404 ? ": it may run a version of xenon without the API" : "");
-  throw new ApiError(response.status, error.success ? error.output : { because: reason });
+  return new ApiError(response.status, error.success ? error.output : { because: reason });
 }
 
 async function readText(

@@ -30,6 +30,9 @@ import { protocolConfig, type RunningConfig } from "../config/running_config.ts"
 import { followMemberTimings } from "../features/cluster/members/member_timings.ts";
 import { openRestart } from "../features/mysql/restart/service.ts";
 import { AppliedVariables } from "../features/mysql/settings/applied_variables.ts";
+import { ReplicationPassword } from "../features/mysql/accounts/replication_password.ts";
+import { MemberCertificates } from "../features/mysql/tls/member_certificates.ts";
+import { readOwnCertificate } from "../features/mysql/tls/own_certificate.ts";
 import { openObjects } from "../features/data/objects/service.ts";
 import { openWarming } from "../features/mysql/warm/service.ts";
 import { rebuildKind } from "../features/data/rebuild/service.ts";
@@ -44,6 +47,8 @@ export interface BuildOptions
   readonly fingerprint: () => ConfigFingerprint;
   /** Open if [vip] replaces a radondb/xenon file's hooks, for a user without capabilities. */
   readonly hookAccess: VipAccess | null;
+  /** The configuration is a radondb/xenon file. */
+  readonly isJson: boolean;
   readonly pendingSettings?: () => readonly string[];
 }
 
@@ -54,6 +59,9 @@ export type Services = Awaited<ReturnType<typeof openServices>>;
 export async function openServices(options: BuildOptions, resources: AsyncDisposableStack) {
   const context = await openContext(options, resources);
   const { config, database, security } = context;
+  const replicationPassword = resources.use(
+    await ReplicationPassword.open(context, options.isJson),
+  );
   const { service: backups, kinds } = openRepository(context);
   const sites = openSites(context, () => jobRunner, resources);
   const verification = openVerification(
@@ -97,6 +105,8 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
   const certificates = openCertificates(config, database.administration, security.tls.files);
   const warming = openWarming(context, resources);
   const methods: RpcMethods = {
+    ...context.memberTransports.methods(),
+    ...replicationPassword.methods(),
     ...objects.methods,
     ...warming.methods,
     ...vipMethods,
@@ -117,6 +127,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...services,
     ...addresses,
     appliedVariables,
+    replicationPassword,
     objects,
     server,
     jobs,
@@ -137,8 +148,15 @@ async function openContext(options: BuildOptions, resources: AsyncDisposableStac
   });
   resources.defer(() => peers.close());
   const base = { ...options, protocol, self: protocol.id, date: Date.now, files, store, peers };
-  const settings = await databaseSettings(base);
-  const database = resources.use(new MysqlDatabase(settings));
+  const memberTransports: MemberCertificates = resources.use(
+    new MemberCertificates({
+      ...base,
+      read: () => readOwnCertificate({ database, query }),
+      problem: () => database.tlsProblem,
+    }),
+  );
+  const settings = await databaseSettings({ ...base, members: memberTransports });
+  const database: MysqlDatabase = resources.use(new MysqlDatabase(settings));
   const { endpoint } = settings;
   const query = (sql: string, deadlineMs?: number) => database.cloning.ask(sql, deadlineMs);
   const warn = (message: string) => log.write("warning", message, {});
@@ -151,6 +169,7 @@ async function openContext(options: BuildOptions, resources: AsyncDisposableStac
     database,
     administration: database.administration,
     logins: database.logins,
+    memberTransports,
     takesConnections,
     query,
     endpoint,

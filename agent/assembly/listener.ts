@@ -15,6 +15,7 @@ import { repositorySettings } from "../config/config_shape.ts";
 import { withWaitingBackup } from "../schemas/previous_release.ts";
 import { InvariantError } from "../../raft/model/invariant.ts";
 import type { Context } from "../features/context.ts";
+import { isOnThisHost, isOwnClient } from "../host/socket_owner.ts";
 import type { JoinService } from "../features/cluster/join/service.ts";
 
 interface Listening extends Pick<Context, "config" | "clock" | "peers" | "version"> {
@@ -38,6 +39,10 @@ export async function listen(
     logger.write("error", messageOf(error), {});
   };
   const onLimit = limitReporter((message) => logger.write("warning", message, {}), clock.now);
+  const address = {
+    host: config.rpc.bindHost,
+    port: config.rpc.bindPort ?? config.server.endpoint.port,
+  };
   const handler = createHandler({
     self: config.server.id,
     version: parts.version,
@@ -46,7 +51,11 @@ export async function listen(
       return security.secret;
     },
     otherSecrets: security.otherSecrets,
+    isOwner: async ({ remote: host, remotePort: port = 0 }) =>
+      config.rpc.hasDefaultSecret && await isOwnClient({ host, port }, address.port),
     requiresTls: security.tls.required,
+    offersTls: () => security.tls.files() !== null,
+    allowsCleartext: (remote) => config.tls.isTurnedOff || isOnThisHost(remote),
     nowMs: clock.now,
     after: clock.after,
     clusterId: () => node.state.durable.membership?.cluster ?? null,
@@ -67,10 +76,6 @@ export async function listen(
     onFault,
     onLimit,
   });
-  const address = {
-    host: config.rpc.bindHost,
-    port: config.rpc.bindPort ?? config.server.endpoint.port,
-  };
   return await serveHttp({ ...address, handler, onFault, onLimit, tls: security.tls.files });
 }
 

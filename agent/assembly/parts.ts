@@ -310,11 +310,13 @@ export class NodeParts {
   }
 
   #createMembership(): MembershipCalls {
-    const { protocol, database } = this.#context;
+    const { protocol, database, replicationPassword, memberTransports } = this.#context;
     const membership = () => this.loop.state.durable.membership;
     return new MembershipCalls({
       ...this.#context,
       source: protocol.source,
+      learnPassword: (from) => replicationPassword.join(from),
+      learnCertificate: (id) => memberTransports.exchange(id),
       temporaryAccounts: protocol.witness ? null : database.temporaryAccounts,
       nodeInfo: () => this.nodeInfo(),
       deliverLocally: (envelope) => this.exchanges.ask(envelope),

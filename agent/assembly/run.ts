@@ -5,8 +5,10 @@ import {
   type FoundConfig,
   parseConfig,
 } from "../config/config.ts";
+import { isJsonConfig } from "../config/json_config.ts";
 import { RunningConfig } from "../config/running_config.ts";
 import { discardGuess, recordStateDirectory } from "../state/config_paths.ts";
+import { createDefaultSecret } from "../state/default_secret.ts";
 import { checkFiles } from "../features/process/reload/check_files.ts";
 import type { Log } from "../ports.ts";
 import { Node } from "./node.ts";
@@ -68,6 +70,7 @@ export async function runProcess(start: Start): Promise<number> {
   const { path, paths } = found;
   const config = new RunningConfig(read);
   const manager = findServiceManager();
+  const created = await createDefaultSecret(config);
   const [loaded, commands] = await Promise.all([loadSecrets(config), checkCommandSyntax(config)]);
   if (commands.problems.length > 0) throw new Error(commands.problems.join("; "));
   const clock = createClock();
@@ -77,6 +80,7 @@ export async function runProcess(start: Start): Promise<number> {
   using logger = openAgentLog(config, { node: () => node, ring });
   using watcher = new WatcherShell({ config, clock, log: logger, found, program });
   await logWarnings({ found, read }, logger, [
+    ...created === null ? [] : [created],
     ...secretWarnings(config, loaded),
     ...commands.warnings,
     ...[await recordStateDirectory(found) ?? []].flat(),
@@ -92,7 +96,8 @@ export async function runProcess(start: Start): Promise<number> {
     const renewPassword = () => password.renew();
     const fingerprint = await readFingerprint(found, config, logger);
     const live = { secrets, renewPassword, fingerprint, pendingSettings: () => config.pending() };
-    const services = await openServices({ ...base, ...live, security, hookAccess }, resources);
+    const host = { security, hookAccess, isJson: isJsonConfig(found.text) };
+    const services = await openServices({ ...base, ...live, ...host }, resources);
     const { jobRunner: jobs, backups, release, location } = services;
     const guess = checkGuess(services.self, found);
     node = new Node(services, (state) => {

@@ -98,7 +98,7 @@ export function readFoundConfig({ text, keepsHooks, paths }: FoundConfig): Detai
   if (read.kind === "wrong" || paths === undefined) return read;
   const values = new Map(read.values);
   for (const { key, written, used } of paths.replaced) {
-    if (values.get(key) === written) values.set(key, used);
+    if ((values.get(key) ?? "") === written) values.set(key, used);
   }
   return { ...read, config: shapeConfig(values, read.given), values, paths };
 }

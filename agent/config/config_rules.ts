@@ -5,7 +5,7 @@
 import { cronFormat, displayName, findSetting, timeZoneFormat } from "./config_schema.ts";
 import type { Config, Values, VipConfig } from "./config_shape.ts";
 import { defaultTiming } from "./timing.ts";
-import { isIpv4, isIpv6, isLoopback, parseEndpoint } from "./endpoint.ts";
+import { isIpv4, isIpv6, parseEndpoint } from "./endpoint.ts";
 import {
   hasReplacementCharacters,
   hasUnusualSpace,
@@ -43,7 +43,6 @@ const rules = [
   texts,
   bindAddress,
   logins,
-  secrets,
   agents,
   webhooks,
   sysvars,
@@ -193,19 +192,6 @@ function* logins({ config, values, given }: RuleInput): Findings {
     if (!verifies && caFile !== null) {
       yield warning(ca, [key], `Has no effect with ssl-mode ${mode}: use VERIFY_CA`);
     }
-  }
-}
-
-function* secrets({ config: { server, rpc, replication } }: RuleInput): Findings {
-  if (isLoopback(server.endpoint.host)) return;
-  if (rpc.secretFile === null) {
-    const message = "No rpc.secret-file: only callers on this host are served, so no other node " +
-      "can join; put the same random string into a file with mode 0600 on every node";
-    yield warning("server.endpoint", [], message);
-  }
-  if (replication.password.kind === "inline" && replication.password.secret.empty) {
-    const message = `Account "${replication.user}" has no password: set replication.passwd-file`;
-    yield warning("replication.user", [], message);
   }
 }
 

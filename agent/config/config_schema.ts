@@ -221,10 +221,16 @@ const mysql = {
 const replication = {
   user: text("user", "repl", "the name of the replication account").accepts((user) => user !== "")
     .doc("Prefix of the replication accounts.", "The leader creates one for each member."),
-  passwd: password("passwd").doc("Their password, at most 32 bytes.", "Prefer passwd-file."),
+  passwd: password("passwd").doc(
+    "Their password; generated if empty.",
+    "At most 32 bytes. Prefer passwd-file.",
+  ),
   passwdFile: path("passwd-file", "/etc/xenon/replication.passwd").optional()
     .doc("Password file, mode 0600.", "Its first line is used."),
-  sslMode: choice("ssl-mode", "PREFERRED", sslModes).doc("TLS mode for replication and clone."),
+  sslMode: choice("ssl-mode", "REQUIRED", sslModes).doc(
+    "TLS mode for replication and clone.",
+    "REQUIRED and PREFERRED both require TLS, and verify the certificate that the member's agent reports.",
+  ),
   sslCa: path("ssl-ca", "/etc/mysql/ca.pem").optional().doc("CA file, read by mysqld."),
 };
 
@@ -294,7 +300,10 @@ const rpc = {
   requestMs: ms("request-timeout", 500, [20]).reload().shared()
     .doc("Timeout of calls between agents."),
   secretFile: path("secret-file", "/etc/xenon/secret").optional()
-    .doc("Cluster secret file, mode 0600.", "Without it, only local callers are served."),
+    .doc(
+      "Cluster secret file, mode 0600.",
+      "If unset, the first start creates one, and logs its path.",
+    ),
   bindHost: text("bind", "0.0.0.0", "an address of this host, or 0.0.0.0 for all").optional()
     .derived().doc("Listen address.", "Default: the host of server.endpoint."),
   bindPort: port("bind-port", 8801).optional().doc(
@@ -388,7 +397,8 @@ const tls = {
   mode: choice("mode", "off", tlsModes).reload()
     .doc(
       "Mutual TLS: `off`, `prefer` or `require`.",
-      "In a running cluster, change it with `xenon tls enable`.",
+      "In a running cluster, change it with `xenon tls enable`. If unset, TLS is off, and only " +
+        "clients on this host may use the API and the dashboard.",
     ),
   caFile: path("ca-file", `${TLS_DIRECTORY}/${tlsFileNames.ca}`).reload()
     .doc("Trusted CA certificates (PEM)."),

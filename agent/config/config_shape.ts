@@ -35,7 +35,7 @@ export function shapeConfig(values: Values, given: ReadonlySet<string>): Config 
 }
 
 function derive(declared: Declared, given: ReadonlySet<string>) {
-  const { server, raft, mysql, replication, vip, backup, rpc } = declared;
+  const { server, raft, mysql, replication, vip, backup, rpc, tls } = declared;
   const endpoint = parseEndpoint(server.id) ?? { host: "127.0.0.1", port: agentPort };
   const timing = deriveTiming(declared);
   return {
@@ -60,7 +60,17 @@ function derive(declared: Declared, given: ReadonlySet<string>) {
       leaseMs: vip.leaseMs ?? defaultVipLeaseMs(raft),
     },
     backup: { ...backup, sshHost: backup.sshHost ?? endpoint.host },
-    rpc: { ...rpc, bindHost: rpc.bindHost ?? endpoint.host },
+    rpc: {
+      ...rpc,
+      bindHost: rpc.bindHost ?? endpoint.host,
+      /** The agent creates the secret, and `secretFile` is the place that it has on this host. */
+      hasDefaultSecret: !given.has("rpc.secret-file"),
+    },
+    tls: {
+      ...tls,
+      /** By the user's choice, as opposed to the default. Tokens may then travel without TLS. */
+      isTurnedOff: tls.mode === "off" && given.has("tls.mode"),
+    },
   };
 }
 

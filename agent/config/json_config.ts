@@ -24,7 +24,6 @@ const formerDefaults: Readonly<Record<string, TomlValue>> = {
   "server.endpoint": "127.0.0.1:8080",
   "mysql.basedir": "/u01/mysql_20160606/",
   "mysql.defaults-file": "/etc/my3306.cnf",
-  "replication.passwd": "repl",
   "backup.backupdir": "/u01/backup",
 };
 

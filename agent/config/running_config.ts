@@ -100,7 +100,11 @@ export class RunningConfig {
 }
 
 function compare(used: DetailedConfig, written: DetailedConfig) {
-  const changed = settings.filter(({ path }) => used.values.get(path) !== written.values.get(path));
+  const changed = settings.filter(({ path }) =>
+    used.values.get(path) !== written.values.get(path) ||
+    // Writing the default of this key allows tokens without TLS.
+    path === "tls.mode" && used.given.has(path) !== written.given.has(path)
+  );
   const applied = new Set(
     changed.filter((setting) => setting.effect !== "restart").map((setting) => setting.path),
   );

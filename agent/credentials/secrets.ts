@@ -10,8 +10,11 @@ import {
   unusualSpace,
 } from "../config/file_text.ts";
 import { Secret } from "../config/secret.ts";
+import { newPassword } from "../../mysql/accounts/new_password.ts";
+import { hmacSha256 } from "./hashes.ts";
 import { otherSecretsIn, type SecretRing } from "./secret_ring.ts";
 import { PasswordRing } from "../../mysql/client/password_ring.ts";
+import { mayExist } from "../../lib/files.ts";
 import { readUserText, TextFileError, whyUnreadable } from "../../lib/text_file.ts";
 
 /** A password or a secret is one line. */
@@ -25,19 +28,17 @@ export interface LoadedSecrets {
   readonly replicationPassword: Secret;
   /** With the others that their files list during a rotation. */
   readonly passwords: Readonly<Record<"admin" | "replication", PasswordRing>>;
-  /** Null if none is configured, in which case only local callers are served. */
-  readonly rpcSecret: Secret | null;
+  readonly rpcSecret: Secret;
   /** Also accepted during a rotation. In a running agent, read both at each use. */
   readonly otherRpcSecrets?: readonly Secret[];
 }
 
 /** Loads all secrets, or throws one error that names every invalid file. */
 export async function loadSecrets(config: Config): Promise<LoadedSecrets> {
-  const { rpc, mysql, replication } = config;
   const [mysqlPassword, replicationPassword, rpcSecret] = await Promise.allSettled([
-    loadPasswords(mysql.password, "mysql.passwd-file"),
-    loadPasswords(replication.password, "replication.passwd-file"),
-    rpc.secretFile === null ? null : loadRpcSecret(rpc.secretFile),
+    loadPasswords(config.mysql.password, "mysql.passwd-file"),
+    loadReplicationPasswords(config),
+    loadRpcSecret(config),
   ]);
   const results = [mysqlPassword, replicationPassword, rpcSecret];
   const errors = results.flatMap((result) => result.status === "rejected" ? [result.reason] : []);
@@ -48,8 +49,8 @@ export async function loadSecrets(config: Config): Promise<LoadedSecrets> {
     mysqlPassword: new Secret(valueOf(mysqlPassword).inUse),
     replicationPassword: new Secret(valueOf(replicationPassword).inUse),
     passwords: { admin: valueOf(mysqlPassword), replication: valueOf(replicationPassword) },
-    rpcSecret: valueOf(rpcSecret)?.current ?? null,
-    otherRpcSecrets: valueOf(rpcSecret)?.others ?? [],
+    rpcSecret: valueOf(rpcSecret).current,
+    otherRpcSecrets: valueOf(rpcSecret).others,
   };
 }
 
@@ -108,7 +109,36 @@ export async function loadPasswords(source: SecretSource, key: string): Promise<
   return new PasswordRing([current, ...others].map((secret) => secret.reveal()));
 }
 
-async function loadRpcSecret(path: string): Promise<SecretRing> {
+/** Whether the agent chooses the replication password; see `replication_password.ts`. */
+export function hasAutomaticPassword({ replication: { password } }: Config): boolean {
+  return password.kind === "inline" && password.secret.empty;
+}
+
+export function storedPasswordPath({ raft }: Config): string {
+  return `${raft.stateDirectory}/replication.passwd`;
+}
+
+export function derivedPassword(secret: Secret): string {
+  return newPassword(hmacSha256(secret.reveal(), "xenon replication password 1"));
+}
+
+/** An automatic password is empty until the agent has stored one. */
+export async function loadReplicationPasswords(config: Config): Promise<PasswordRing> {
+  const path = storedPasswordPath(config);
+  const isStored = hasAutomaticPassword(config) && await mayExist(path);
+  const source = isStored ? { kind: "file", path } as const : config.replication.password;
+  return await loadPasswords(source, "replication.passwd-file");
+}
+
+/** The file of the cluster secret. Null if it is left to the agent, which has not started yet. */
+export async function existingSecretFile({ rpc }: Config): Promise<string | null> {
+  return rpc.hasDefaultSecret && !await mayExist(rpc.secretFile ?? "") ? null : rpc.secretFile;
+}
+
+async function loadRpcSecret(config: Config): Promise<SecretRing> {
+  const path = await existingSecretFile(config);
+  // For a check of the configuration. The agent creates the file before it loads it.
+  if (path === null) return { current: new Secret(crypto.randomUUID()), others: [] };
   const ring = await readSecretRing(path, "rpc.secret-file");
   const length = Math.min(
     ...[ring.current, ...ring.others].map((secret) => secret.reveal().length),

@@ -5,6 +5,7 @@
 import type { Endpoint } from "../../mysql/client/client.ts";
 import type { ServerFacts } from "../../mysql/facts/facts.ts";
 import type { MysqlServer } from "../../mysql/server/server.ts";
+import type { MemberTransports } from "../../mysql/replication/source_tls.ts";
 import type { Row } from "../../mysql/sql/rows.ts";
 import type { Event } from "../../raft/model/event.ts";
 import type { State } from "../../raft/model/state.ts";
@@ -65,6 +66,7 @@ export interface AgentContext {
   readonly database: Database;
   readonly administration: Administration;
   readonly logins: Logins;
+  readonly memberTransports: MemberTransports;
   readonly takesConnections: TakesConnections;
   /** Runs one query in an agent session. */
   readonly query: (sql: string, deadlineMs?: number) => Promise<readonly Row[]>;

@@ -10,11 +10,20 @@ const formerMax = 1_000;
 export const id = v.pipe(v.string(), v.minLength(1), v.maxLength(idMax));
 export const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
+/** Certificates as PEM text. */
+export const chainSchema = v.pipe(v.string(), v.maxLength(32_768));
+
+export const transportSchema = v.object({
+  mode: v.picklist(sslModes),
+  caFile: v.nullable(id),
+  pinned: v.optional(chainSchema),
+});
+
 export const upstreamSchema = v.object({
   cluster: v.nullable(id),
   addresses: v.pipe(v.array(id), v.minLength(1), v.maxLength(membersMax)),
   user: id,
-  transport: v.object({ mode: v.picklist(sslModes), caFile: v.nullable(id) }),
+  transport: transportSchema,
   sealed: v.pipe(v.string(), v.maxLength(65_536)),
   own: v.exactOptional(v.pipe(v.array(id), v.maxLength(formerMax), v.readonly())),
 });

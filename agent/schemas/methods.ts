@@ -29,6 +29,8 @@ import * as mysql from "./mysql.ts";
 import * as node from "./node.ts";
 import * as objects from "./objects.ts";
 import * as sender from "./sender.ts";
+import * as certificate from "./server_certificate.ts";
+import { transportSchema } from "./membership.ts";
 import * as standby from "./standby.ts";
 import * as settings from "./settings.ts";
 import { type Decoded, decodeKeys, encodeKeys } from "./released_keys.ts";
@@ -123,6 +125,9 @@ export const methods = {
   "tls.setMode": admin(tls.setModeParams, none),
   "tls.storeCa": { ...admin(tls.caParams, none), confidential: true },
   "secret.step": { ...admin(tls.secretStepParams, none), confidential: true },
+  "certificate.exchange": internal(certificate.exchangeParams, certificate.reportSchema),
+  "certificate.transport": read(certificate.transportParams, transportSchema),
+  "password.read": internal(none, v.object({ passwords: v.nullable(v.array(v.string())) })),
   "password.step": {
     ...admin(settings.passwordStepParams, settings.passwordStepSchema),
     confidential: true,

@@ -20,6 +20,9 @@ const betweenVersions: ReadonlySet<string> = new Set<MethodName>([
   "logs.read",
   "mysql.start",
   "errant.commit",
+  // Replication.
+  "certificate.exchange",
+  "certificate.transport",
   // Fencing.
   "raft.prepareStop",
   "mysql.prestop",

@@ -70,5 +70,13 @@ export function withWaitingBackup(
   };
 }
 
+/** Its replication password for a radondb/xenon file without one. With TOML, it used none. */
+export const defaultJsonPassword = "repl";
+
+/** Its agents do not report certificates, so connections to their servers cannot be verified. */
+export function reportsNoCertificate(errorName: string): boolean {
+  return errorName === "methodNotFound";
+}
+
 /** Its `cluster follow` cannot decode the `copy.offer` of another site without these. */
 export const offerFields = { dataBytes: 0 };

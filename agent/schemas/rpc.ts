@@ -2,7 +2,7 @@
  * The envelope of every RPC call: JSON-RPC 2.0 (https://www.jsonrpc.org/specification) with extra members.
  * `xenon` is the envelope version, `version` the caller's version of xenon, `from` the calling node,
  * `cluster` its cluster id, `user` the account that ran the command, `sealed` marks encrypted params,
- * and `deadlineMs` is how long the caller waits.
+ * `sealAnswer` asks for the answer as `{"sealed": "..."}`, and `deadlineMs` is how long the caller waits.
  * The schemas of `params` and `result` are in methods.ts.
  */
 import { isRecord, parseJson } from "../../lib/json.ts";
@@ -79,6 +79,7 @@ export interface RpcCall {
   readonly params: unknown;
   /** True if the params are encrypted; see sealing.ts. */
   readonly sealed: boolean;
+  readonly sealAnswer?: boolean;
   /** Node id of the caller; null for the command line. Authenticated only with a secret. */
   readonly from: string | null;
   readonly cluster: string | null;
@@ -132,7 +133,10 @@ export type DecodedAnswer =
 
 export function encodeCall(call: RpcCall, envelope = RPC_VERSION): string {
   const { id, method, params, from, cluster, user, version, deadlineMs = 0 } = call;
-  const sealed = call.sealed ? { sealed: true } : {};
+  const sealed = {
+    ...call.sealed && { sealed: true },
+    ...call.sealAnswer && { sealAnswer: true },
+  };
   return JSON.stringify({
     jsonrpc: "2.0",
     xenon: envelope,
@@ -174,8 +178,9 @@ export function decodeCall(text: string): DecodedCall {
   const user = isShortText(document.user) ? { user: document.user } : {};
   const deadline = typeof deadlineMs === "number" ? { deadlineMs } : {};
   const version = isShortText(document.version) ? { version: document.version } : {};
-  const call = { id, method, params, sealed, from, cluster, ...user, ...deadline, ...version };
-  return { kind: "call", call };
+  const sealAnswer = document.sealAnswer === true && { sealAnswer: true };
+  const options = { ...user, ...deadline, ...version, ...sealAnswer };
+  return { kind: "call", call: { id, method, params, sealed, from, cluster, ...options } };
 }
 
 /** An absent result (a method that returns nothing) is sent as null. */

@@ -14,6 +14,7 @@ import {
   readConfigText,
   type ReplacedPath,
 } from "../config/config.ts";
+import { isLoopback } from "../config/endpoint.ts";
 import { isJsonConfig } from "../config/json_config.ts";
 import { TLS_DIRECTORY } from "../schemas/tls.ts";
 import { readStateFile } from "./store.ts";
@@ -51,6 +52,10 @@ export function locatePaths(found: FoundConfig, start: StartDirectories): HostPa
     const secret = firstUsable([packagedSecret, ...beside("secret")]);
     replaced.push({ key: secretKey, written: packagedSecret, used: secret });
   }
+  if (!read.given.has(secretKey)) {
+    const secret = locateSecret(beside("secret"), read, start);
+    replaced.push({ key: secretKey, written: "", used: secret });
+  }
   if (!tlsKeys.some((key) => read.given.has(key))) {
     const directory = firstUsable([TLS_DIRECTORY, ...beside("tls")]);
     for (const key of tlsKeys) {
@@ -62,6 +67,19 @@ export function locatePaths(found: FoundConfig, start: StartDirectories): HostPa
   const usable = firstUsable([work, `${dirname(path)}/xenon-work`]);
   if (usable !== work) replaced.push({ key: "repository.work-dir", written: "", used: usable });
   return { replaced: replaced.filter(({ written, used }) => written !== used), ...doubts };
+}
+
+/** Several agents of one user on one host must find the same secret, wherever their files are. */
+function locateSecret(
+  beside: readonly string[],
+  { config: { server } }: DetailedConfig,
+  { home }: StartDirectories,
+): string {
+  const ofUser = home && existsSync(home) && isLoopback(server.endpoint.host)
+    ? [`${home}/.config/xenon/secret`]
+    : [];
+  const shared = Deno.uid() === 0 ? [packagedSecret] : ofUser;
+  return beside.find((path) => existsSync(path)) ?? firstUsable([...shared, ...beside]);
 }
 
 /** The first path that exists, or else the first that this user can create. */

@@ -8,7 +8,7 @@ import { canWrite } from "./config_paths.ts";
 
 /** Lines for the operator. Empty unless the cluster secret is missing. */
 export function missingSecretAdvice(found: FoundConfig, { rpc }: Config): readonly string[] {
-  if (rpc.secretFile === null || !isMissing(rpc.secretFile)) return [];
+  if (rpc.hasDefaultSecret || rpc.secretFile === null || !isMissing(rpc.secretFile)) return [];
   const { path, steps } = writablePlace(found, rpc.secretFile, "secret");
   const file = quoteShell(path);
   const directory = existsSync(dirname(path)) || steps.length > 0

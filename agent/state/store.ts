@@ -99,6 +99,8 @@ const memorySchema = v.object({
   semiSyncCheck: v.optional(v.boolean(), true),
   /** The agent has set or persisted offline_mode because of XA transactions; see `xa_guard.ts`. */
   xaOffline: v.exactOptional(v.boolean()),
+  /** This node never replicates without TLS again; see `member_certificates.ts`. */
+  requiresTls: v.exactOptional(v.literal(true)),
   /** Null unless an adoption is unfinished. */
   adoption: v.optional(v.nullable(journalSchema), null),
   /** How the agent sized the applier, and in which mysqld run. */

@@ -1,6 +1,6 @@
 /** Lets `backup find` read the primary's binary log. It uses a replication account, so it writes nothing. */
 import type { Config } from "../../agent/config/config_shape.ts";
-import { loadPasswords } from "../../agent/credentials/secrets.ts";
+import { loadReplicationPasswords } from "../../agent/credentials/secrets.ts";
 import { readStored } from "../../agent/features/mysql/server/database.ts";
 import { replicationAccount } from "../../mysql/accounts/replication_account.ts";
 import { Connection } from "../../mysql/client/client.ts";
@@ -18,7 +18,7 @@ export async function replicationLogin(
   if (!membership) throw new Error("this host is not in a cluster yet");
   const own = replicas(membership).find(({ id }) => id === config.server.id);
   if (!own) throw new Error("this host is no member with MySQL");
-  const passwords = await loadPasswords(config.replication.password, "replication.passwd-file");
+  const passwords = await loadReplicationPasswords(config);
   const { route } = await findPrimary(context, await openLocalCluster(context));
   const user = replicationAccount(config.replication.user, own);
   return () => Connection.connect({ ...route, user, password: passwords.inUse, passwords });

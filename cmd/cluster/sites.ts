@@ -8,7 +8,7 @@ import { statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { requireSameVersion } from "../../agent/operations/versions.ts";
 import { assessCluster } from "../../agent/diagnosis/cluster/verdict.ts";
 import { whyNoPassword } from "../../mysql/accounts/replication_account.ts";
-import { sslModes, verifiesServer } from "../../mysql/client/transport.ts";
+import { sslModes, type TransportSettings, verifiesServer } from "../../mysql/client/transport.ts";
 import { type CommandLine, type OptionsOf, outputOption, parseNode } from "../arguments.ts";
 import { changeDeadlineMs, openCluster } from "../calls/connect.ts";
 import { readMemberNames } from "../calls/host_names.ts";
@@ -88,7 +88,8 @@ function followOptions(line: CommandLine) {
     .addOption(
       new Option(
         "--ssl-mode <mode>",
-        "TLS to the source's MySQL (default: REQUIRED; with --ssl-ca, VERIFY_CA)",
+        "TLS to the source's MySQL (default: verify it by its agents, by --ssl-ca, or by the " +
+          "certificate of the first contact)",
       ).choices(sslModes),
     )
     .option("--ssl-ca <path>", "The CA of the source's MySQL, at this path on every member")
@@ -118,8 +119,12 @@ function serverAddress(text: string): string {
 }
 
 function transportOf(
-  { sslCa, sslMode: mode = sslCa === undefined ? "REQUIRED" : "VERIFY_CA" }: FollowOptions,
-) {
+  { sslCa, sslMode }: FollowOptions,
+): TransportSettings {
+  if (sslMode === undefined && sslCa === undefined) {
+    return { mode: "REQUIRED", caFile: null, pinned: "" };
+  }
+  const mode = sslMode ?? "VERIFY_CA";
   if (verifiesServer(mode) !== (sslCa !== undefined)) {
     throw new InvalidArgumentError(
       "--ssl-ca and --ssl-mode VERIFY_CA or VERIFY_IDENTITY need each other.",

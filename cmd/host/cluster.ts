@@ -1,9 +1,10 @@
 /** Connects a command to the agents with the local config, and reads the local agent's files. */
 import type { Config } from "../../agent/config/config_shape.ts";
 import { hasAgent, ownAgentRoute } from "../../agent/host/own_route.ts";
+import { isOwnAgent } from "../../agent/host/socket_owner.ts";
 import { createPeers } from "../../agent/transport/rpc/peers.ts";
 import { loadTls } from "../../agent/transport/tls/files.ts";
-import { readSecretRing } from "../../agent/credentials/secrets.ts";
+import { existingSecretFile, readSecretRing } from "../../agent/credentials/secrets.ts";
 import { missingSecretAdvice } from "../../agent/state/path_advice.ts";
 import { type LeadershipRecord, recordsIn } from "../../agent/schemas/history.ts";
 import type { SecretRing } from "../../agent/credentials/secret_ring.ts";
@@ -19,7 +20,7 @@ import { readStateFile } from "../../agent/state/store.ts";
 export async function openCluster(found: FoundConfig, version: string): Promise<Cluster> {
   const config = readConfig(found);
   adviseForHost(found.path, config);
-  const { secretFile } = config.rpc;
+  const secretFile = await existingSecretFile(config);
   const ring = secretFile === null
     ? null
     : await readClusterSecret(secretFile, () => missingSecretAdvice(found, config));
@@ -33,6 +34,7 @@ export async function openCluster(found: FoundConfig, version: string): Promise<
     user: invokingUser(),
     ...secrets,
     tls: () => tls,
+    ...config.rpc.hasDefaultSecret && { isOwnProcess: isOwnAgent },
     ...hasAgent(config) && { via: ownAgentRoute(config) },
   });
   const { stateDirectory } = config.raft;

@@ -376,9 +376,12 @@ async function replicationOf(request: Complete, env: Environment): Promise<Setti
   }
   for (let tries = 1;; tries++) {
     if (argument === undefined) {
-      env.report(`Password of "${request.repluser}" (the same on all nodes):`);
+      env.report(
+        `Password of "${request.repluser}" (the same on all nodes; empty to generate one):`,
+      );
     }
     const password = await env.readSecret(sourceOf(argument), "--replpwd-file");
+    if (password === "" && argument === undefined) return {};
     if (!/^[^\r\n]+$/.test(password)) {
       const problem = "The replication password must be one line, and not empty";
       if (argument !== undefined || tries === answersMax) {

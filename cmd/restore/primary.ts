@@ -43,7 +43,13 @@ export async function findPrimary(context: CommandContext, cluster: Cluster) {
   const own = primary.id === config.server.id && hasAgent(config)
     ? await ownServerRoute(config)
     : null;
-  const { transport } = own === null ? config.replication : config.mysql;
+  const transport = own !== null ? config.mysql.transport : await callOrRefuse(cluster, {
+    method: "certificate.transport",
+    params: address,
+    deadlineMs: changeDeadlineMs(context),
+    action: "read the TLS certificate of the primary",
+    next: "see xenon why",
+  });
   return {
     primary,
     view,

@@ -131,9 +131,9 @@ export async function planTls(
   const possible = hasCertificate || hasCa || !await exists(secretFile);
   const offered = async () =>
     !/^n/i.test(await setup.ask("Encrypt traffic between the agents with TLS? (empty for yes)"));
-  if (!(wanted ?? (setup.interactive ? possible && await offered() : hasCertificate))) {
-    return withoutTls;
-  }
+  const choice = wanted ?? (setup.interactive && possible ? await offered() : undefined);
+  if (choice === false) return { ...withoutTls, settings: { "tls.mode": "off" } };
+  if (choice === undefined && !hasCertificate) return withoutTls;
   if (!possible) {
     throw new CommandError(`This host has the cluster secret but no certificate in ${dir}`, {
       next: `run xenon tls issue ${names.join()} on the host with the CA and copy its files to ` +

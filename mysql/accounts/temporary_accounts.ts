@@ -20,7 +20,8 @@ import { flag, rowsOf, text } from "../sql/rows.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { StatementRunner } from "../operations/statement_runner.ts";
 import { quoteAccount, quotePrefix, quoteString } from "../sql/quote.ts";
-import { type LoginProbeResult, probeLogin } from "../client/login_probe.ts";
+import { type LoginProbeResult, probeLogin, probeTransport } from "../client/login_probe.ts";
+import type { MemberTransports } from "../replication/source_tls.ts";
 import { unlogged } from "../plans/statements.ts";
 import { unlessApplierBusy } from "../replication/busy_applier.ts";
 import type { Endpoint } from "../client/client.ts";
@@ -33,7 +34,9 @@ export interface TemporaryAccountsParts {
   /** How the agent reaches its own server. */
   readonly endpoint: Endpoint;
   /** The replication credentials. */
-  readonly replication: Pick<Endpoint, "user" | "password" | "transport">;
+  readonly replication: Pick<Endpoint, "user" | "password"> & {
+    readonly members: MemberTransports;
+  };
   /** Runs in the change queue, with facts read inside it. */
   readonly changed: <T>(
     name: string,
@@ -126,7 +129,9 @@ export class TemporaryAccounts {
     { host, port, user }: SourceName,
     deadlineMs: number,
   ): Promise<LoginProbeResult> {
-    const { password, transport } = this.#parts.replication;
+    const { password, members } = this.#parts.replication;
+    const transport = await probeTransport(members, { host, port });
+    if ("kind" in transport) return transport;
     return await probeLogin({ host, port, user, password, transport, deadlineMs });
   }
 

@@ -64,6 +64,8 @@ export class Connection implements AsyncDisposable {
   readonly target: string;
   /** Whether the server supports TLS, even if this connection does not use it. */
   readonly offersTls: boolean;
+  /** See `Wire`. */
+  readonly chain: () => string;
   /** Resolves when either side closes the socket. */
   readonly closed: Promise<void>;
   /** When the server last answered a statement, by `performance.now()`. */
@@ -73,12 +75,13 @@ export class Connection implements AsyncDisposable {
   readonly #socket: Socket;
   readonly #waiting = new Set<(reason: DatabaseError) => void>();
 
-  private constructor({ wire, socket, target, offersTls }: Wire) {
+  private constructor({ wire, socket, target, offersTls, chain }: Wire) {
     this.#wire = wire;
     this.#socket = socket;
     this.id = wire.threadId ?? 0;
     this.target = target;
     this.offersTls = offersTls;
+    this.chain = chain;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.closed = promise;
     this.#socket.once("close", () => {

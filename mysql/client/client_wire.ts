@@ -28,9 +28,10 @@ import { replaceable } from "../../lib/replaceable.ts";
 import { formatAddress } from "../../lib/text.ts";
 import { checkServerIdentity, type TLSSocket } from "node:tls";
 import type { Streams } from "../../lib/flow_control.ts";
-import { peerProblem } from "../../lib/certificate_chain.ts";
+import { peerProblem, presented } from "../../lib/certificate_chain.ts";
 import { readCaFile } from "../../lib/trust_store.ts";
 import type { Duplex } from "node:stream";
+import { matchesPin, pemOf } from "./server_certificate.ts";
 import type { PasswordRing } from "./password_ring.ts";
 
 export interface Endpoint {
@@ -73,10 +74,14 @@ export interface Wire {
   /** A socket path or host:port. */
   readonly target: string;
   readonly offersTls: boolean;
+  /** The certificates that the server has sent, as PEM; empty without TLS. */
+  readonly chain: () => string;
 }
 
 export type TcpAddress = { readonly host: string; readonly port: number };
 type Address = TcpAddress | { readonly path: string };
+
+export const otherCertificate = "the server has another TLS certificate than expected";
 
 const portDefault = 3306;
 /** The first packet is a short greeting or an error. */
@@ -162,7 +167,8 @@ class ConnectAttempt {
     }
     const wire = await this.#logIn(socket, encryption === "tls");
     this.#socket = null;
-    return { wire, socket, target: this.#target, offersTls: offered.offersTls };
+    const chain = () => encryption === "tls" ? chainOf(wire) : "";
+    return { wire, socket, target: this.#target, offersTls: offered.offersTls, chain };
   }
 
   /**
@@ -269,12 +275,9 @@ class ConnectAttempt {
 const canceled = new Error("the attempt was canceled");
 const noAnswer = new Error(`no answer within ${afterRefusalMs} ms`);
 const closedEarly = new Error("the server closed the connection before its greeting");
-const tlsUnsupported = Object.assign(
-  new Error("the server does not support TLS, but mysql.ssl-mode requires it"),
-  {
-    code: tlsFailed,
-  },
-);
+const tlsUnsupported = Object.assign(new Error("the server does not support TLS"), {
+  code: tlsFailed,
+});
 
 function addressesOf(endpoint: Endpoint): readonly [Address, ...Address[]] {
   const { socketPath, host = "127.0.0.1", port = portDefault, elsewhere = [] } = endpoint;
@@ -292,8 +295,13 @@ interface DriverInternals {
   startTLS(done: (error?: Error) => void): void;
 }
 
-async function loadTransport({ mode, caFile }: TransportSettings): Promise<Transport> {
-  if (caFile === null || !verifiesServer(mode)) return { mode, ca: null };
+function chainOf(connection: Connection): string {
+  const { stream } = connection as unknown as DriverInternals;
+  return presented(stream.getPeerCertificate(true)).map(pemOf).join("");
+}
+
+async function loadTransport({ mode, caFile, pinned }: TransportSettings): Promise<Transport> {
+  if (caFile === null || !verifiesServer(mode)) return { mode, ca: null, pinned };
   return { mode, ca: (await readCaFile(caFile, "ssl-ca")).join("\n") };
 }
 
@@ -307,13 +315,15 @@ function verifyBeforeLogin(
   transport: Transport,
   host: string,
 ): void {
-  if (!verifiesServer(transport.mode)) return;
+  const { mode, pinned } = transport;
+  if (!verifiesServer(mode) && !pinned) return;
   const driver = connection as unknown as DriverInternals;
+  const verify = async () => {
+    if (!pinned) return await certificateError(driver.stream, transport, host);
+    return await matchesPin(chainOf(connection), pinned) ? undefined : new Error(otherCertificate);
+  };
   const startTls = driver.startTLS.bind(driver);
-  driver.startTLS = (done) =>
-    startTls(async (error) =>
-      done(error ?? await certificateError(driver.stream, transport, host))
-    );
+  driver.startTLS = (done) => startTls(async (error) => done(error ?? await verify()));
 }
 
 async function certificateError(

@@ -67,6 +67,21 @@ export class Login {
     this.#refusal &&= { ...this.#refusal, notBefore: -Infinity, account: null };
   }
 
+  /** For a login with other TLS settings, whose failed handshake is no refusal of the account. */
+  async connectWith(
+    transport: Endpoint["transport"],
+    options: Omit<ConnectOptions, keyof Endpoint>,
+  ): Promise<Connection> {
+    if (this.#refusal !== null) throw this.#refusal.error;
+    const { endpoint, connect } = this.#settings;
+    try {
+      return await connect({ ...endpoint(), ...options, transport });
+    } catch (error) {
+      if (error instanceof DatabaseError && mayLockAccount(error)) await this.#refused(error);
+      throw error;
+    }
+  }
+
   /** Logs in, or rejects with the last refusal if it is too early to retry. */
   async connect(options: Omit<ConnectOptions, keyof Endpoint>): Promise<Connection> {
     const { now } = this.#settings;

@@ -14,6 +14,7 @@ import { integer, rowsOf, text } from "../sql/rows.ts";
 import { type ReplicaName, replicationAccount } from "../accounts/replication_account.ts";
 import type { Sessions } from "./sessions.ts";
 import { quoteString } from "../sql/quote.ts";
+import type { MemberTransports, SourceTransport } from "../replication/source_tls.ts";
 import { PasswordRing } from "./password_ring.ts";
 
 export type LoginProbeResult =
@@ -83,6 +84,18 @@ export async function probeLogin(
   }
 }
 
+/** The settings for a probe of another member, or the failure if its agent does not report them. */
+export async function probeTransport(
+  members: MemberTransports,
+  server: { readonly host: string; readonly port: number },
+): Promise<SourceTransport | LoginProbeResult> {
+  try {
+    return await members.transportTo(server, { use: "probe", fresh: true });
+  } catch (error) {
+    return { ...failureOf(error), reason: "unreachable", connected: false, greetingMs: null };
+  }
+}
+
 function failureOf(error: unknown) {
   const { kind = "sql", errno = 0, code, detail } = error instanceof DatabaseError ? error : {};
   const reason = messageOf(error);
@@ -100,7 +113,9 @@ export interface LoginsParts {
   readonly sessions: Sessions;
   /** How the agent reaches its own server. */
   readonly endpoint: Endpoint;
-  readonly replication: Pick<Endpoint, "user" | "password" | "passwords" | "transport">;
+  readonly replication: Pick<Endpoint, "user" | "password" | "passwords"> & {
+    readonly members: MemberTransports;
+  };
   readonly statementMs: () => number;
   /** Monotonic milliseconds. */
   readonly now: () => number;
@@ -176,7 +191,9 @@ export class Logins {
   async replica({ source, replica, user, urgent }: ReplicaLogin): Promise<LoginProbeResult> {
     const { endpoint, replication } = this.#parts;
     const name = user ?? replicationAccount(replication.user, replica);
-    const server = source === null ? endpoint : { ...source, transport: replication.transport };
+    const transport = source && await probeTransport(replication.members, source);
+    if (transport && "kind" in transport) return transport;
+    const server = transport === null ? endpoint : { ...source, transport };
     const { password } = replication;
     // A copy, because another server's password says nothing about the receiver's source.
     const passwords = replication.passwords && new PasswordRing(replication.passwords.all);
@@ -192,7 +209,8 @@ export class Logins {
 
   /** During the backoff, returns the cached failure. */
   async #login(key: string, endpoint: Endpoint, account: string): Promise<LoginProbeResult> {
-    const of = [endpoint.user, endpoint.password, await this.#stamp(account)].join(" ");
+    const { user, password, transport } = endpoint;
+    const of = JSON.stringify([user, password, transport, await this.#stamp(account)]);
     const last = this.#failures.get(key);
     const before = last?.of === of ? last : undefined;
     if (before !== undefined && this.#parts.now() < before.notBefore) return before.result;

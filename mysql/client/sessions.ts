@@ -8,9 +8,10 @@
 
 import { isSkipGrantTables, skipGrantTables } from "../accounts/privileges.ts";
 import { Connection, type ConnectOptions, type Endpoint, type Row } from "./client.ts";
-import { bothFailed, DatabaseError, timeoutError } from "./client_error.ts";
+import { bothFailed, DatabaseError, timeoutError, tlsFailed } from "./client_error.ts";
 import { Login } from "./login.ts";
 import { KilledAppliers, type ReplicationThreads } from "../replication/threads.ts";
+import type { ServerCertificate } from "./server_certificate.ts";
 import { OwnStalls } from "./own_stalls.ts";
 import { loginMsMax } from "./slow_logins.ts";
 import { helpUntil, within } from "../../lib/real_clock.ts";
@@ -132,11 +133,6 @@ export class Sessions implements AsyncDisposable {
     return this.#opening.has(name) && since !== null && performance.now() - since < loginMsMax;
   }
 
-  /** Whether the server supports TLS. True before the first connection. */
-  get offersTls(): boolean {
-    return [...this.#kept.values()].every((connection) => connection.offersTls);
-  }
-
   /** Whether the server has a thread pool. False before the first connection. */
   get pooled(): boolean {
     return [...this.#kept.values()].some((connection) => connection.pooled);
@@ -164,6 +160,26 @@ export class Sessions implements AsyncDisposable {
   async probeLogin(): Promise<void> {
     const connection = await this.#connect();
     await connection.close();
+  }
+
+  /** What the server offers now, by a new login. Rejects if that fails for another reason than TLS. */
+  async certificate(): Promise<ServerCertificate> {
+    const how = { connectMs: this.#settings.connectMs, programName, signal: this.#ending.signal };
+    // A new object, because a resumed TLS session has no certificate.
+    const read = (login: Login) => login.connectWith({ mode: "REQUIRED", ca: null }, how);
+    try {
+      await using connection = await read(this.#login).catch((error) => {
+        const isLost = error instanceof DatabaseError && error.kind === "unreachable";
+        if (!isLost || !this.#settings.endpoint.elsewhere?.length) throw error;
+        return read(this.#fallback);
+      });
+      return { kind: "chain", chain: connection.chain() };
+    } catch (error) {
+      if (!(error instanceof DatabaseError) || error.code !== tlsFailed) throw error;
+      // Only a server that accepts this login has rejected the handshake, and not just ended.
+      await using connection = await this.#connect();
+      return { kind: connection.offersTls ? "unreadable" : "none" };
+    }
   }
 
   /** A persistent connection if it is open. Never logs in. */

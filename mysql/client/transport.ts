@@ -17,6 +17,8 @@ export interface Transport {
   readonly mode: SslMode;
   /** Trusted CA certificates as PEM, for the modes that verify. */
   readonly ca: string | null;
+  /** See `TransportSettings`. */
+  readonly pinned?: string | undefined;
 }
 
 /** A transport as it is configured. */
@@ -24,6 +26,8 @@ export interface TransportSettings {
   readonly mode: SslMode;
   /** The CA certificate file on this host. */
   readonly caFile: string | null;
+  /** With REQUIRED: the chain that the server must match, by `matchesPin`. */
+  readonly pinned?: string | undefined;
 }
 
 export function verifiesServer(mode: SslMode): boolean {

@@ -5,7 +5,7 @@
  * about 4 ms together on an idle server.
  */
 
-import { type Dialect, dialectOf, type SemiSyncNames } from "../sql/dialect.ts";
+import { type ChannelTls, type Dialect, dialectOf, type SemiSyncNames } from "../sql/dialect.ts";
 import { count, type GtidSet, ofSource, parse, subtract, union } from "../gtid.ts";
 import type { PrivilegeFacts } from "../accounts/privileges.ts";
 import type { Version } from "../version.ts";
@@ -178,6 +178,7 @@ export interface ReplicationFacts extends ChannelStatus {
   readonly applierErrorNumber: number;
   /** The error of the parallel worker that stopped the applier; otherwise "". */
   readonly workerError: string;
+  readonly tls: ChannelTls;
   /** The UNTIL condition of the applier's last start, such as "SQL_BEFORE_GTIDS"; left out for none. */
   readonly until?: string;
   /** The file that the applier reads. */

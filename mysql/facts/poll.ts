@@ -358,6 +358,11 @@ function replicationOf(dialect: Dialect, row: Row): ReplicationFacts {
     receiverErrorNumber: integerOrNull(row, "Last_IO_Errno") ?? 0,
     applierErrorNumber: integerOrNull(row, "Last_SQL_Errno") ?? 0,
     workerError: "",
+    tls: {
+      ssl: text(row, dialect.column("Source_SSL_Allowed"), "No") !== "No",
+      sslCa: text(row, dialect.column("Source_SSL_CA_File"), ""),
+      sslVerifyName: text(row, dialect.column("Source_SSL_Verify_Server_Cert"), "No") === "Yes",
+    },
     ...until === "None" ? {} : { until },
     relayLogFile: text(row, "Relay_Log_File", ""),
     relayLogSpace: integerOrNull(row, "Relay_Log_Space"),

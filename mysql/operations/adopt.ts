@@ -162,8 +162,8 @@ const pollMs = 20;
 const thread = { deadline: "thread" } as const;
 
 const sourceQuery = "SELECT Host AS host, Port AS port, User_name AS user, " +
-  "User_password AS password, Enabled_ssl AS tls FROM mysql.slave_master_info " +
-  "WHERE Channel_name = ''";
+  "User_password AS password, Enabled_ssl AS tls, Ssl_ca AS ca, " +
+  "Ssl_verify_server_cert AS verifies_name FROM mysql.slave_master_info WHERE Channel_name = ''";
 const tablesQuery = "SELECT TABLE_SCHEMA AS name, COUNT(*) AS tables " +
   "FROM information_schema.TABLES WHERE TABLE_SCHEMA NOT IN " +
   `(${systemSchemasSql}) GROUP BY TABLE_SCHEMA`;
@@ -257,6 +257,8 @@ export class AdoptingReplica {
       user: text(row, "user"),
       password: text(row, "password", ""),
       ssl: flag(row, "tls"),
+      sslCa: text(row, "ca", ""),
+      sslVerifyName: flag(row, "verifies_name"),
     };
   }
 

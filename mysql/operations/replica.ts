@@ -14,6 +14,7 @@ import type { Executor } from "./executor.ts";
 import type { ReplicaAccounts } from "../accounts/replica_accounts.ts";
 import type { DatabaseSettings, Following, Round } from "../database_types.ts";
 import { Channel } from "../replication/channel.ts";
+import type { ChannelTls } from "../sql/dialect.ts";
 import { sqlOf } from "../sql/sysvars.ts";
 import { busy, settledRound } from "./work_queue.ts";
 import { contains, format, parse } from "../gtid.ts";
@@ -74,12 +75,12 @@ export class ReplicaReconciler {
   #settled: ServerFacts | null = null;
 
   constructor(executor: Executor, accounts: ReplicaAccounts) {
-    const { settings, sessions } = executor;
+    const { settings } = executor;
     this.#settings = settings;
     this.#executor = executor;
     this.#accounts = accounts;
     const { replication, now } = settings;
-    this.#channel = new Channel({ replication, sessions, accounts, now });
+    this.#channel = new Channel({ replication, accounts, now });
   }
 
   /** A promotion, a fence or a restart may have changed the operator's replica settings. */
@@ -90,6 +91,15 @@ export class ReplicaReconciler {
   /** Called after `prepare` has reset replica_net_timeout. */
   prepared(): void {
     this.#channel.prepared();
+  }
+
+  /** See `Channel`. */
+  prepareTls(source: NonNullable<Following["source"]>, facts: ServerFacts): Promise<ChannelTls> {
+    return this.#channel.prepareTls(source, facts);
+  }
+
+  get tlsProblem(): string | null {
+    return this.#channel.tlsProblem;
   }
 
   /** Reconciles a replica once. Sends no statement if it is already configured correctly. */

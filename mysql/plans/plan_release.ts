@@ -33,6 +33,8 @@ export interface ReleaseGoal {
   /** The replication account that remains. */
   readonly user: string;
   readonly password: string;
+  /** The user's CA file, or "". No agent would renew the one that it has written. */
+  readonly sslCa: string;
   /** False for an operator's account, which is used as it is. */
   readonly createsAccount: boolean;
   /** Does the primary keep the semi-sync of its option files? */
@@ -107,12 +109,12 @@ export function releaseReplica(
   const { acknowledges } = ownSemiSync(facts);
   const isDone = channel?.user === goal.user && channel.receiver === "running" &&
     (state.semiSyncReplica?.active ?? false) === acknowledges;
-  const { user, password, source } = goal;
+  const { user, password, source, sslCa } = goal;
   const autoPosition = channel === undefined;
   const reconnect = [
     ...channel === undefined ? [] : [sqlChange(dialect.stopReceiver)],
     {
-      ...sqlChange(changeSource(dialect, { ...source, user, password, autoPosition })),
+      ...sqlChange(changeSource(dialect, { ...source, user, password, sslCa, autoPosition })),
       shown: `replicate from ${formatAddress(source.host, source.port)} with the account ${user}`,
     },
     sqlChange(dialect.startReplica),

@@ -1,18 +1,19 @@
 /** Decides the settings of the default replication channel: source address, account and TLS. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { DatabaseSettings, Following } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { hasStep, type Plan } from "../plans/plan.ts";
 import { planStopReceiver } from "../plans/plan_apply.ts";
 import { discardRelayLog, follow } from "../plans/plan_follow.ts";
 import type { ReplicaAccounts, SourceName } from "../accounts/replica_accounts.ts";
-import type { Sessions } from "../client/sessions.ts";
 import { waitLonger } from "../client/slow_logins.ts";
-import { SourceTls } from "./source_tls.ts";
+import { receiverErrors } from "./receiver_errors.ts";
+import { CaFile } from "./source_tls.ts";
+import type { ChannelTls } from "../sql/dialect.ts";
 
 export interface ChannelParts {
   readonly replication: Omit<DatabaseSettings["replication"], "user">;
-  readonly sessions: Pick<Sessions, "offersTls">;
   readonly accounts: Pick<ReplicaAccounts, "renews" | "pointed">;
   readonly now: DatabaseSettings["now"];
 }
@@ -23,7 +24,9 @@ const stoppingMsMax = 1_000;
 /** The default channel of one server. */
 export class Channel {
   readonly #parts: ChannelParts;
-  readonly #tls: SourceTls;
+  /** Why the source's certificate is not verified. */
+  tlsProblem: string | null = null;
+  readonly #caFile = new CaFile("source");
   /** replica_net_timeout was raised for a slow source. */
   #timeoutRaised = false;
   /** Since when the receiver has run with semi-sync enabled, but not in effect. */
@@ -31,7 +34,32 @@ export class Channel {
 
   constructor(parts: ChannelParts) {
     this.#parts = parts;
-    this.#tls = new SourceTls(parts.replication.transport ?? { mode: "PREFERRED", caFile: null });
+  }
+
+  /**
+   * The TLS options for this source, with their CA file in place. While its certificate is unknown, a
+   * channel that already reads from it keeps its options, and for any other this rejects.
+   */
+  async prepareTls(
+    source: NonNullable<Following["source"]>,
+    { replication, dataDirectory: directory }: ServerFacts,
+  ): Promise<ChannelTls> {
+    const { members } = this.#parts.replication;
+    const stays = replication?.sourceHost === source.host && replication.sourcePort === source.port;
+    if (stays && replication.receiverErrorNumber === receiverErrors.tlsFailed) {
+      // The certificate may have been replaced. A later round uses the answer.
+      members.transportTo(source, { use: "channel", fresh: true }).catch(() => {});
+    }
+    const transport = await members.transportTo(source, { use: "channel", fresh: false }).catch(
+      (error) => {
+        if (!stays) throw error;
+      },
+    );
+    if (!transport) return replication!.tls;
+    const check = replication?.receiver !== "running";
+    const { options, problem } = await this.#caFile.prepare(transport, { directory, check });
+    this.tlsProblem = problem;
+    return options;
   }
 
   /** The next statements toward the requested state. */
@@ -41,12 +69,11 @@ export class Channel {
     if (request.source === null) return planStopReceiver(facts) ?? { kind: "done" };
     const longer = this.#timeoutRaised ? null : waitLonger(facts);
     if (longer !== null) return longer;
-    const { replication: { password, passwords }, sessions, accounts } = this.#parts;
+    const { replication: { password, passwords }, accounts } = this.#parts;
     const renew = accounts.renews(facts, { ...request.source, user });
-    const known = { ...request.source, user, password: passwords?.inUse ?? password };
-    // First, because the receiver's error may show whether the source supports TLS.
-    const renewTls = this.#tls.renews(facts, known);
-    const source = { ...known, ...this.#tls.options(known, sessions.offersTls) };
+    const { tls } = request;
+    const source = { ...request.source, user, password: passwords?.inUse ?? password, ...tls };
+    const renewTls = tls !== undefined && !isDeepStrictEqual(tls, facts.replication?.tls);
     return follow(facts, { ...request, source, renew: renew || renewTls, mayBeStopping });
   }
 
@@ -56,10 +83,6 @@ export class Channel {
     if (hasStep(plan, "stopReceiver")) this.#semiSyncOffSince = null;
     if (!hasStep(plan, "changeSource")) return;
     this.#parts.accounts.pointed(source);
-    this.#tls.recordApplied({
-      ...source,
-      ...this.#tls.options(source, this.#parts.sessions.offersTls),
-    });
   }
 
   /** Called after `prepare` has reset replica_net_timeout. */

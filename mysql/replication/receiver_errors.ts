@@ -11,14 +11,12 @@ export const receiverErrors = {
   tlsRequired: 3159,
 } as const;
 
-/** The source's greeting offered no TLS. MySQL 5.7 omits this detail. */
-export function sourceLacksTls({ receiverError }: ReplicationFacts): boolean {
-  return receiverError.includes("SSL is required but the server doesn't support it");
-}
+/** The source's greeting offered no TLS, or its certificate was not accepted. */
+const tlsRefusal = /SSL is required but the server doesn't support it|certificate verify failed/;
 
 /** True if the source answered and rejected the channel's account or TLS setting. */
 export function loginWasRejected(replication: ReplicationFacts): boolean {
   const error = replication.receiverErrorNumber;
-  if (error === receiverErrors.tlsFailed) return sourceLacksTls(replication);
+  if (error === receiverErrors.tlsFailed) return tlsRefusal.test(replication.receiverError);
   return Object.values<number>(receiverErrors).includes(error);
 }

@@ -1,80 +1,103 @@
 /**
- * Decides whether the receiver uses TLS. A channel can only require or disable TLS, so PREFERRED is
- * emulated: first by whether this server supports TLS, since members are usually alike, then by the
- * receiver's error if that guess was wrong.
+ * The TLS options of a replication channel or a clone. mysqld verifies a server only with a CA file, so
+ * the CA of the expected certificate is written to one that mysqld may read, also under AppArmor.
  */
-
-import type { SourceAddress } from "../sql/dialect.ts";
-import type { ReplicationFacts, ServerFacts } from "../facts/facts.ts";
-import type { TransportSettings } from "../client/transport.ts";
-import { receiverErrors, sourceLacksTls } from "./receiver_errors.ts";
+import { open, rename, rm } from "node:fs/promises";
+import { replaceable } from "../../lib/replaceable.ts";
+import { messageOf } from "../../lib/text.ts";
+import { type Verification, verificationOf } from "../client/server_certificate.ts";
+import { type TransportSettings, verifiesServer } from "../client/transport.ts";
+import type { ChannelTls, SourceAddress } from "../sql/dialect.ts";
 
 export type SourceTransport = TransportSettings;
 
-type Source = Pick<SourceAddress, "host" | "port">;
+/** The settings for connections to other members. */
+export interface MemberTransports {
+  /**
+   * Rejects if the server's certificate is not known. `fresh` asks its agent again. A "probe" predicts
+   * the "channel", and reads no rows. Any other use requires TLS unless the user has disabled it.
+   */
+  transportTo(
+    server: Pick<SourceAddress, "host" | "port">,
+    how: { readonly use: "channel" | "probe" | "rows"; readonly fresh: boolean },
+  ): Promise<SourceTransport>;
+}
 
-/** Remembers the TLS support of each source. */
-export class SourceTls {
-  readonly #transport: SourceTransport;
-  readonly #offers = new Map<string, boolean>();
-  /** The setting that this agent last gave the channel. */
-  readonly #configured = new Map<string, boolean>();
-  /** The error text of the first of consecutive failed handshakes. It contains the attempt's number. */
-  #firstFailure: string | null = null;
+export interface PreparedTls {
+  readonly options: ChannelTls;
+  /** Why a pinned certificate is not verified. The connection is still encrypted. */
+  readonly problem: string | null;
+}
 
-  constructor(transport: SourceTransport) {
-    this.#transport = transport;
+const judgeEveryMs = 5_000;
+
+/** For a process that does not hear from the other agents. */
+export function fixedTransport(transport: SourceTransport): MemberTransports {
+  return { transportTo: () => Promise.resolve(transport) };
+}
+
+/** The options of a mode, without regard to a pinned certificate. */
+export function channelTls({ mode, caFile }: SourceTransport): ChannelTls {
+  return {
+    ssl: mode !== "DISABLED",
+    sslCa: verifiesServer(mode) ? caFile ?? "" : "",
+    sslVerifyName: mode === "VERIFY_IDENTITY",
+  };
+}
+
+/** mysqld reads the file at each connection, so a new certificate needs no change of the channel. */
+export class CaFile {
+  readonly #name: string;
+  #judged: { readonly key: string; readonly verification: Verification } | null = null;
+  #written = "";
+
+  /** The prefix keeps the file out of copies, and out of the moves of a rebuild. */
+  constructor(purpose: "source" | "upstream" | "donor") {
+    this.#name = `.xenon-${purpose}-ca.pem`;
   }
 
-  /** The TLS options for CHANGE REPLICATION SOURCE. */
-  options(
-    source: Source,
-    ownOffersTls: boolean,
-  ): Pick<SourceAddress, "ssl" | "sslCa" | "sslVerifyName"> {
-    const { mode, caFile } = this.#transport;
-    if (mode === "DISABLED") return { ssl: false };
-    if (mode === "PREFERRED") return { ssl: this.#offers.get(keyOf(source)) ?? ownOffersTls };
-    const verifies = mode !== "REQUIRED";
-    return {
-      ssl: true,
-      sslCa: verifies ? caFile ?? "" : "",
-      sslVerifyName: mode === "VERIFY_IDENTITY",
-    };
-  }
-
-  /** Whether the channel to this source must be reconfigured. */
-  renews({ replication }: Pick<ServerFacts, "replication">, source: Source): boolean {
-    const key = keyOf(source);
-    const told = this.#configured.get(key);
-    // The configured mode may have changed since the channel was set up.
-    if (this.#transport.mode !== "PREFERRED") return told === undefined;
-    if (replication === null) return false;
-    const { sourceHost: host, sourcePort: port } = replication;
-    const offers = keyOf({ host, port }) === key ? this.#offersTls(replication) : null;
-    if (offers === null) return false;
-    this.#offers.set(key, offers);
-    return told !== offers;
-  }
-
-  /** Null if the receiver's error does not show it. A source that crashes fails one handshake too. */
-  #offersTls(replication: ReplicationFacts): boolean | null {
-    const { receiverErrorNumber: error, receiverError: text } = replication;
-    if (error !== receiverErrors.tlsFailed) {
-      this.#firstFailure = null;
-      return error === receiverErrors.tlsRequired ? true : null;
+  /** Without `check`, a file that was already written is assumed to exist. */
+  async prepare(
+    transport: SourceTransport,
+    { directory, check = true }: { readonly directory: string; readonly check?: boolean },
+  ): Promise<PreparedTls> {
+    const options = channelTls(transport);
+    if (!transport.pinned) return { options, problem: null };
+    const verification = await this.#judge(transport.pinned);
+    if ("problem" in verification) return { options, problem: verification.problem };
+    const path = `${directory}/${this.#name}`;
+    try {
+      await this.#write(path, verification.ca, check);
+      return { options: { ...options, sslCa: path }, problem: null };
+    } catch (error) {
+      return { options, problem: `the agent cannot write ${path} (${messageOf(error)})` };
     }
-    this.#firstFailure ??= text;
-    return sourceLacksTls(replication) || text !== this.#firstFailure ? false : null;
   }
 
-  /** Records the setting given to the channel. */
-  recordApplied(source: Source & Pick<SourceAddress, "ssl">): void {
-    this.#firstFailure = null;
-    this.#configured.clear();
-    this.#configured.set(keyOf(source), source.ssl === true);
+  /** Judged again every few seconds, because a certificate expires. */
+  async #judge(chain: string): Promise<Verification> {
+    const key = `${Math.floor(Date.now() / judgeEveryMs)} ${chain}`;
+    if (this.#judged?.key !== key) {
+      this.#judged = { key, verification: await verificationOf(chain) };
+    }
+    return this.#judged.verification;
+  }
+
+  async #write(path: string, ca: string, check: boolean): Promise<void> {
+    if (!check && this.#written === path + ca) return;
+    if (await Deno.readTextFile(path).catch(() => "") !== ca) await replaceFile(path, ca);
+    this.#written = path + ca;
   }
 }
 
-function keyOf({ host, port }: Source): string {
-  return `${host}:${port}`;
-}
+/**
+ * Not synced: a failover waits for this, and a damaged file is written again. No step follows a link,
+ * because the directory belongs to MySQL's user.
+ */
+export const replaceFile = replaceable(async (path: string, content: string): Promise<void> => {
+  const temporary = `${path}.new`;
+  await rm(temporary, { force: true });
+  const file = await open(temporary, "wx");
+  await file.writeFile(content).then(() => file.chmod(0o644)).finally(() => file.close());
+  await rename(temporary, path);
+});

@@ -76,6 +76,8 @@ export interface SourceAddress {
   readonly sslVerifyName?: boolean;
 }
 
+export type ChannelTls = Required<Pick<SourceAddress, "ssl" | "sslCa" | "sslVerifyName">>;
+
 /** All statements and names that depend on the version of the server. */
 export interface Dialect {
   readonly version: Version;

@@ -89,6 +89,7 @@ export const promotionBlockers = [
   "binlog_missing",
   "agent_login_failed",
   "server_unreachable",
+  "tls_unavailable",
 ];
 
 /** Whether a promotion would fail, or not reach the clients. The node may still campaign. */

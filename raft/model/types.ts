@@ -185,6 +185,8 @@ export interface Upstream {
   readonly transport: {
     readonly mode: "DISABLED" | "PREFERRED" | "REQUIRED" | "VERIFY_CA" | "VERIFY_IDENTITY";
     readonly caFile: string | null;
+    /** The certificates that a plain server had at the first contact. Empty: its agents report them. */
+    readonly pinned?: string | undefined;
   };
   /** The credentials, encrypted with the cluster secret. */
   readonly sealed: string;

@@ -86,6 +86,7 @@ export const followerFacts: ServerFacts = {
     applierError: "",
     applierErrorNumber: 0,
     workerError: "",
+    tls: { ssl: true, sslCa: "", sslVerifyName: false },
     lagSeconds: 0,
     delaySeconds: 0,
     autoPosition: true,

@@ -76,6 +76,40 @@ export const loginChecks = {
     election: "unhealthy",
     remedy: "renew the certificate",
   },
+  tls_unavailable: {
+    severity: "error",
+    title: "MySQL offers no TLS, which replication requires",
+    details: "See [TLS to MySQL](../security.md#tls-to-mysql).",
+    rows: "intact",
+    election: "blocked",
+    remedy: "correct its ssl_cert, ssl_key and tls_version, and run ALTER INSTANCE RELOAD TLS " +
+      "(before 8.0.16, restart MySQL)",
+  },
+  replication_cleartext: {
+    severity: "error",
+    title: "Replication is not encrypted",
+    details: "A cluster that already replicated without TLS continues until its primary offers it.",
+    rows: "intact",
+    election: "ignored",
+    remedy: "turn TLS on in MySQL on every member, and release any hold of this replica",
+  },
+  source_unverified: {
+    severity: "warning",
+    title: "The receiver cannot verify the primary's certificate",
+    details: "See [TLS to MySQL](../security.md#tls-to-mysql).",
+    rows: "intact",
+    election: "ignored",
+    remedy: "give the primary a valid certificate, with its CA in ssl_ca, and run " +
+      "ALTER INSTANCE RELOAD TLS there (before 8.0.16, restart MySQL)",
+  },
+  replication_password_unset: {
+    severity: "error",
+    title: "The replication accounts have no password, or the default one",
+    details: "The primary sets one as soon as all members are upgraded and respond.",
+    rows: "intact",
+    election: "ignored",
+    remedy: "finish the upgrade, start or remove the members that are down, and allow writes",
+  },
   client_keys_differ: {
     severity: "note",
     title: "The servers have different CA certificates or RSA keys",

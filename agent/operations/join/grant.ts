@@ -44,7 +44,7 @@ export async function readInherited(
 ): Promise<Pick<Grant, "settings" | "files">> {
   // The secrets in use, which may also come from the configuration itself.
   const files: Record<string, string> = {
-    "rpc.secret-file": rpcSecret ? formatRing({ current: rpcSecret, others: otherRpcSecrets }) : "",
+    "rpc.secret-file": formatRing({ current: rpcSecret, others: otherRpcSecrets }),
     "mysql.passwd-file": formatPasswords(passwords.admin.all).slice(0, -1),
     "replication.passwd-file": formatPasswords(passwords.replication.all).slice(0, -1),
   };

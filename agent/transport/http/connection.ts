@@ -40,6 +40,7 @@ const empty = Buffer.alloc(0);
 
 export class AcceptedConnection extends Duplex {
   readonly remote: string;
+  readonly clientPort: number | undefined;
   readonly openedAt = performance.now();
   trust: "anonymous" | "client" | "member" = "anonymous";
   secured: Secured | null = null;
@@ -64,6 +65,7 @@ export class AcceptedConnection extends Duplex {
     super({ highWaterMark: sliceBytesMax });
     this.#options = options;
     this.remote = options.remote;
+    this.clientPort = options.socket.remotePort;
     this.#socket = options.socket;
     // The stream closes itself after an error. Without a listener, the error would end the process.
     this.on("error", () => {});

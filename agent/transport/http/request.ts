@@ -19,6 +19,7 @@ export function createRequest(parts: RequestParts): HttpRequest {
     url,
     headers,
     remote,
+    remotePort: parts.remotePort,
     encrypted,
     peerName,
     authenticated,

@@ -15,6 +15,7 @@ export interface HttpRequest {
   readonly headers: HeaderReader;
   /** The client's IP address, without a port. */
   readonly remote: string;
+  readonly remotePort?: number | undefined;
   /** True if the connection uses TLS. */
   readonly encrypted: boolean;
   /** Common name of the client certificate; null unless one was sent and the CA signed it. */
@@ -50,6 +51,8 @@ export interface Route {
   /** For example "/api/v1", without a trailing slash. */
   readonly prefix: string;
   readonly handle: Handler;
+  /** Its requests and replies are encrypted even without TLS. */
+  readonly encrypts?: boolean;
 }
 
 /** If a handler does not catch it, the client gets the status and `{"because": message}`. */

@@ -153,6 +153,7 @@ class HttpServer implements Listener {
       headers: headerReader(incoming.headers),
       body: incoming,
       remote,
+      remotePort: connection.clientPort,
       encrypted: secured !== null,
       peerName: secured?.peerName ?? null,
       signal: () => signal ??= closeSignal(response),

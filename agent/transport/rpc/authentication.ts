@@ -2,7 +2,6 @@
  * Decides whether a request to /rpc comes from a holder of the cluster secret, and reads its body.
  * Whatever the headers alone can show is checked before the body is read.
  */
-import { isLoopback, parseEndpoint, unmapped } from "../../config/endpoint.ts";
 import type { Secret } from "../../config/secret.ts";
 import type { OnLimit } from "../http/limits.ts";
 import { BODY_BYTES_MAX, HttpError, type HttpRequest } from "../http/route.ts";
@@ -29,8 +28,10 @@ export interface AuthenticationOptions extends CallerHooks {
   readonly self: string;
   /** Random for each start of the process; letters, digits and dashes. */
   readonly bootId: string;
-  /** Read at each use. With null, only callers on this host are served. */
-  readonly secret: Secret | null;
+  /** Read at each use. */
+  readonly secret: Secret;
+  /** Whether the caller is a process of this host that needs no signature. By default none is. */
+  readonly isOwner?: (request: HttpRequest) => Promise<boolean>;
   /** Also accepted while the secret is being rotated. */
   readonly otherSecrets?: () => readonly Secret[];
   /** True if callers need TLS, and for /rpc a client certificate too. */
@@ -42,7 +43,7 @@ export interface AuthenticationOptions extends CallerHooks {
 
 export interface Authenticated {
   readonly body: Uint8Array;
-  /** The secret that signed the request. */
+  /** The secret that signed the request; null for an owner's unsigned one. */
   readonly secret: Secret | null;
 }
 
@@ -58,29 +59,24 @@ export class Authenticator {
 
   /** Rejects with an `HttpError`, or with an `RpcError` if the node is busy. */
   async check(request: HttpRequest, stamp: Stamp | null): Promise<Authenticated> {
-    const { self, secret, otherSecrets, requiresTls } = this.#options;
+    const { self, secret, otherSecrets, requiresTls, isOwner } = this.#options;
     if (requiresTls?.() === true && request.peerName === null) {
       const reason = request.encrypted
         ? `Node ${self} requires a valid client certificate from its CA: check tls.cert-file`
         : `Node ${self} requires TLS: set tls.mode and the certificate files on this host`;
       this.#refuse(request, "no valid client certificate", new HttpError(403, reason));
     }
-    const passed = secret === null
-      ? await this.#checkLocal(request)
+    const passed = request.headers.get(HEADER_MAC) === null && await isOwner?.(request)
+      ? await this.#checkOwner(request)
       : await this.#checkSigned(request, stamp, [secret, ...otherSecrets?.() ?? []]);
     request.authenticated("member");
     return passed;
   }
 
-  /** Without a secret: callers on this host only, but no web page in a browser there. */
-  async #checkLocal(request: HttpRequest): Promise<Authenticated> {
+  /** A web page in the owner's browser is not the owner. */
+  async #checkOwner(request: HttpRequest): Promise<Authenticated> {
     const { self } = this.#options;
-    const { remote, headers } = request;
-    if (!isLoopback(remote) && unmapped(remote) !== parseEndpoint(self)?.host) {
-      const reason = `Node ${self} has no secret and serves only callers on its host: ` +
-        `set rpc.secret-file to the same secret on every node`;
-      this.#refuse(request, "remote caller without a secret", new HttpError(403, reason));
-    }
+    const { headers } = request;
     if (headers.get("content-type") !== "application/json" || headers.get("origin") !== null) {
       this.#refuse(request, "browser", new HttpError(403, `Node ${self} does not serve browsers`));
     }
@@ -95,7 +91,8 @@ export class Authenticator {
     const { self, nowMs } = this.#options;
     const mac = request.headers.get(HEADER_MAC) ?? "";
     if (stamp === null || mac === "") {
-      const reason = `Node ${self} serves signed calls only: set rpc.secret-file`;
+      const reason = `Node ${self} serves signed calls only: run the command as root or as ` +
+        "the agent's user, or set rpc.secret-file to a copy of its secret";
       this.#refuse(request, "no signature", new HttpError(401, reason));
     }
     const freshness = this.#guard.judge(stamp, nowMs());

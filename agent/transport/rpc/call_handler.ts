@@ -9,7 +9,7 @@ import { exceededJsonLimit } from "../http/limits.ts";
 import { HttpError, type HttpReply, type HttpRequest } from "../http/route.ts";
 import { type AuthenticationOptions, Authenticator } from "./authentication.ts";
 import { parseJson } from "../../../lib/json.ts";
-import { unseal } from "./sealing.ts";
+import { type AnswerSealing, SEAL_NONCE_BYTES, sealAnswer, unseal } from "./sealing.ts";
 import { HEADER_BOOT, HEADER_MAC, HEADER_TIME, readStamp, signAnswer } from "./signing.ts";
 import { createSlots, type Slots } from "./slots.ts";
 import {
@@ -54,6 +54,8 @@ interface Rpc {
 interface Answer {
   readonly status: number;
   readonly text: string;
+  /** The caller has asked for its encryption. */
+  readonly seals?: boolean;
 }
 
 /** An authenticated request. */
@@ -79,12 +81,13 @@ export function createCallHandler(
   };
   return async function handle(request) {
     const stamp = readStamp(request.headers);
-    let { secret } = options;
-    const { status, text } = await authenticator.check(request, stamp).then((passed) => {
+    let secret: Secret | null = options.secret;
+    const { status, text, seals } = await authenticator.check(request, stamp).then((passed) => {
       secret = passed.secret;
       return serveBody(rpc, decoder.decode(passed.body), { request, secret });
     }).catch(refusal);
-    const body = encoder.encode(text);
+    const sealing = seals && secret !== null && stamp !== null && { secret, nonce: stamp.nonce };
+    const body = encoder.encode(sealing ? sealedText(text, sealing) : text);
     const headers: Record<string, string> = { "content-type": "application/json" };
     // A signature without the caller's nonce would prove nothing.
     if (secret !== null && stamp !== null) {
@@ -98,6 +101,11 @@ export function createCallHandler(
   };
 }
 
+function sealedText(text: string, sealing: AnswerSealing): string {
+  const nonce = crypto.getRandomValues(new Uint8Array(SEAL_NONCE_BYTES));
+  return JSON.stringify({ sealed: sealAnswer(text, sealing, nonce) });
+}
+
 async function serveBody(rpc: Rpc, text: string, received: Received): Promise<Answer> {
   const { onCall, onFault, self } = rpc.options;
   checkJsonLimits(rpc, text, received);
@@ -107,9 +115,10 @@ async function serveBody(rpc: Rpc, text: string, received: Received): Promise<An
   }
   let call = { ...decoded.call, version: decoded.call.version ?? impliedVersion(decoded.call) };
   let failure: RpcError | null = null;
+  const seals = call.sealAnswer === true;
   try {
     if (call.sealed) call = { ...call, params: unsealParams(rpc, call, received) };
-    return resultAnswer(call, await dispatch(rpc, call, received.request));
+    return { ...resultAnswer(call, await dispatch(rpc, call, received.request)), seals };
   } catch (error) {
     if (error instanceof RpcError) failure = error;
     else {
@@ -117,7 +126,7 @@ async function serveBody(rpc: Rpc, text: string, received: Received): Promise<An
       onFault(error instanceof InvariantError ? error : fault);
       failure = new RpcError("internal", `Node ${self} had an internal error, see its log`);
     }
-    return errorAnswer(failure, call.id);
+    return { ...errorAnswer(failure, call.id), seals };
   } finally {
     if (call.method !== "raft.message") {
       const { remote, peerName } = received.request;

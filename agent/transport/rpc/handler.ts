@@ -19,6 +19,9 @@ export interface HandlerOptions extends RpcOptions {
   /** Called for each request to one of `pages`, with or without parameters. */
   readonly onPage?: (request: HttpRequest) => void;
   readonly routes?: readonly Route[];
+  /** Whether this client may send a token without TLS. By default all may. */
+  readonly allowsCleartext?: (remote: string) => boolean;
+  readonly offersTls?: () => boolean;
 }
 
 /** The handler never rejects: a program error goes to `onFault` and is answered with 500. */
@@ -43,6 +46,10 @@ export function createHandler(
     if (options.requiresTls?.() === true && !request.encrypted) {
       throw new HttpError(403, `Node ${options.self} requires TLS: use https://`);
     }
+    const isPrivate = request.encrypted || found.encrypts === true;
+    if (!isPrivate && options.allowsCleartext?.(request.remote) === false) {
+      throw new HttpError(403, cleartextRefusal(options.self, options.offersTls?.() === true));
+    }
     return found.handle(request);
   }
   return async function handle(request) {
@@ -54,6 +61,13 @@ export function createHandler(
       return text(500, "Internal error, see the log of this node");
     }
   };
+}
+
+function cleartextRefusal(node: string, offersTls: boolean): string {
+  const fix = offersTls
+    ? "use https://"
+    : 'turn TLS on with "xenon tls enable", or use an ssh tunnel';
+  return `Node ${node} accepts no token over plain HTTP from another host: ${fix}`;
 }
 
 async function answerRead(

@@ -37,7 +37,13 @@ import {
   NotHttpError,
   type Transport,
 } from "../http/transport.ts";
-import { seal, SEAL_NONCE_BYTES } from "./sealing.ts";
+import {
+  type AnswerSealing,
+  seal,
+  SEAL_NONCE_BYTES,
+  sealedLength,
+  unsealAnswer,
+} from "./sealing.ts";
 import { after } from "../../../lib/real_clock.ts";
 import { messageOf } from "../../../lib/text.ts";
 import {
@@ -72,6 +78,8 @@ export interface PeersOptions {
   readonly nowMs?: () => number;
   /** Where to connect for a node whose advertised address may not work from this host. */
   readonly via?: ReadonlyMap<string, Endpoint>;
+  /** Whether an unsigned answer from there is trusted; see `isOwnAgent` in socket_owner.ts. */
+  readonly isOwnProcess?: (endpoint: Endpoint) => Promise<boolean>;
   /** Replaces real connections in tests. */
   readonly transport?: Transport;
 }
@@ -99,7 +107,15 @@ interface Received {
   readonly status: number;
   readonly text: string;
   readonly proven: boolean;
+  readonly isSigned: boolean;
 }
+
+/**
+ * These carry only roles and GTID sets, several times a second. Their random nonces would wear out the
+ * key that all params share.
+ */
+const unsealedMethods: ReadonlySet<string> = new Set(["raft.message", "node.reads"]);
+const answerBytesMax = sealedLength(RPC_ANSWER_BYTES_MAX) + '{"sealed":""}'.length;
 
 export function createPeers(options: PeersOptions): PeerConnections {
   // It connects only when it is used.
@@ -153,13 +169,14 @@ async function ask(
   caller: Caller,
   request: RpcRequest & { readonly endpoint: string },
   { deadlineMs, signal }: Required<CallDeadline>,
+  secret = caller.options.secret,
 ): Promise<CallResult> {
   const { endpoint, method } = request;
-  const url = parseEndpoint(endpoint) === null ? null : new URL(`http://${endpoint}/rpc`);
-  if (url === null) {
+  const address = parseEndpoint(endpoint);
+  if (address === null) {
     return failed("unreachable", `Node ${JSON.stringify(endpoint)} is not host:port`);
   }
-  const { self, clusterId, secret, user, version } = caller.options;
+  const { self, clusterId, user, version, isOwnProcess } = caller.options;
   if (request.confidential === true && secret === null && leavesHost(endpoint, self)) {
     const reason = `A password is not sent to ${endpoint} without rpc.secret-file to encrypt it`;
     return failed("denied", reason);
@@ -176,8 +193,18 @@ async function ask(
       `The call of ${method} has ${body.length} bytes; the limit is ${RPC_CALL_BYTES_MAX}`;
     return failed("decode", reason);
   }
+  const attempt = { endpoint, url: new URL(`http://${endpoint}/rpc`), id, body, secret, signal };
   try {
-    return await callWithChallenge(caller, { endpoint, url, id, body, secret, signal });
+    const received = await callWithChallenge(caller, attempt);
+    if (received === null) {
+      return failed("decode", `Node ${endpoint} sent an answer that is too large or broke off`);
+    }
+    if (received.proven || received.isSigned || !await isOwnProcess?.(address)) {
+      return resultOf(attempt, received);
+    }
+    // An agent without a secret has run the call, unless it could not read the params.
+    if (sent.sealed) return await ask(caller, request, { deadlineMs, signal }, null);
+    return resultOf(attempt, { ...received, proven: true });
   } catch (error) {
     return connectionFailure(endpoint, error);
   }
@@ -191,23 +218,21 @@ function leavesHost(endpoint: string, self: string | null): boolean {
 
 /** Without a secret nothing is encrypted; such a call stays on this host. */
 function sendable(
-  { method, params, confidential }: RpcRequest,
+  { method, params = null }: RpcRequest,
   secret: Secret | null,
-): { readonly params: unknown; readonly sealed: boolean } {
-  if (confidential !== true || secret === null) return { params, sealed: false };
+): { readonly params: unknown; readonly sealed: boolean; readonly sealAnswer?: boolean } {
+  if (secret === null || unsealedMethods.has(method)) return { params, sealed: false };
   const nonce = crypto.getRandomValues(new Uint8Array(SEAL_NONCE_BYTES));
-  return { params: seal(JSON.stringify(params), { secret, method }, nonce), sealed: true };
+  const sealed = seal(JSON.stringify(params), { secret, method }, nonce);
+  return { params: sealed, sealed: true, sealAnswer: true };
 }
 
 /** Repeats the call once if the receiver answers with a challenge. */
-async function callWithChallenge(caller: Caller, attempt: Attempt): Promise<CallResult> {
+async function callWithChallenge(caller: Caller, attempt: Attempt): Promise<Received | null> {
   const first = await exchange(caller, attempt);
   const signed = attempt.secret !== null;
   const challenged = signed && first !== null && first.status === 401 && first.proven;
-  const last = challenged ? await exchange(caller, attempt) : first;
-  return last === null
-    ? failed("decode", `Node ${attempt.endpoint} sent an answer that is too large or broke off`)
-    : resultOf(attempt, last);
+  return challenged ? await exchange(caller, attempt) : first;
 }
 
 async function exchange(caller: Caller, attempt: Attempt): Promise<Received | null> {
@@ -227,11 +252,24 @@ async function exchange(caller: Caller, attempt: Attempt): Promise<Received | nu
   const via = caller.options.via?.get(endpoint);
   const init = { method: "POST", headers, body, signal, ...via && { via } };
   const response = await caller.send(url, init);
-  const read = await readBody(response, { bytesMax: RPC_ANSWER_BYTES_MAX, signal });
+  const read = await readBody(response, { bytesMax: answerBytesMax, signal });
   if (read.kind !== "read") return null;
   const proven = secret === null ||
     verifyAnswer(caller, { endpoint, secret, stamp }, response, read.bytes);
-  return { status: response.status, text: new TextDecoder().decode(read.bytes), proven };
+  const text = new TextDecoder().decode(read.bytes);
+  return {
+    status: response.status,
+    text: secret !== null && proven ? opened(text, { secret, nonce: stamp.nonce }) : text,
+    proven,
+    isSigned: response.headers.get(HEADER_MAC) !== null,
+  };
+}
+
+/** Refusals before the call is read are not sealed. */
+function opened(text: string, sealing: AnswerSealing): string {
+  const prefix = '{"sealed":"';
+  if (!text.startsWith(prefix)) return text;
+  return unsealAnswer(text.slice(prefix.length, -'"}'.length), sealing) ?? "";
 }
 
 /** Verifies an answer's signature, and only then records the receiver's time. */

@@ -9,7 +9,7 @@ import { serialQueue } from "../../../lib/serial_queue.ts";
 const othersMax = 12;
 
 export interface SecretRotationOptions {
-  readonly ring: SecretRing | null;
+  readonly ring: SecretRing;
   /** Replaces the secret file durably. */
   readonly write: (text: string) => Promise<void>;
   /** True while a job runs; a rebuild uses a MySQL password that is derived from the secret. */
@@ -19,7 +19,7 @@ export interface SecretRotationOptions {
 
 export class SecretRotation {
   readonly #options: SecretRotationOptions;
-  #ring: SecretRing | null;
+  #ring: SecretRing;
   /** Only the latest rotation may continue, so that two cannot drop each other's secrets. */
   #latest: string | null = null;
   readonly #inOrder = serialQueue();
@@ -29,8 +29,7 @@ export class SecretRotation {
     this.#ring = options.ring;
   }
 
-  /** Null if no secret is configured. */
-  get ring(): SecretRing | null {
+  get ring(): SecretRing {
     return this.#ring;
   }
 
@@ -40,10 +39,10 @@ export class SecretRotation {
   }
 
   /** Applies a file that an operator has edited, unless that would lock out the other members. */
-  reload(written: SecretRing | null): void {
+  reload(written: SecretRing): void {
     const { log } = this.#options;
     const ring = this.#ring;
-    if (ring === null || written === null || formatRing(ring) === formatRing(written)) return;
+    if (formatRing(ring) === formatRing(written)) return;
     if (accepts(written, ring.current) && accepts(ring, written.current)) {
       this.#ring = written;
       return log.write("info", "Applied the changed rpc.secret-file", {});
@@ -57,7 +56,6 @@ export class SecretRotation {
   async #step({ step, secret }: Params<"secret.step">): Promise<void> {
     const { write, busy, log } = this.#options;
     const ring = this.#ring;
-    if (ring === null) throw new Error("this node has no rpc.secret-file");
     if (step === "check") {
       if (busy()) throw new Error('a job is running: wait until "xenon jobs list" shows none');
       if (ring.others.length < othersMax) return;

@@ -8,6 +8,7 @@ import type { LoadedSecrets } from "../../credentials/secrets.ts";
 import { replaceInPlace } from "../../../lib/files.ts";
 import type { ClientTls } from "../http/transport.ts";
 import { ownAgentRoute } from "../../host/own_route.ts";
+import { isOwnAgent } from "../../host/socket_owner.ts";
 import type { Params } from "../../schemas/methods.ts";
 import { createPeers, type PeerConnections, type PeersOptions } from "../rpc/peers.ts";
 import type { SecretRing } from "../../credentials/secret_ring.ts";
@@ -69,11 +70,11 @@ export class Security implements Disposable {
     return security;
   }
 
-  get secret(): Secret | null {
-    return this.#rotation.ring?.current ?? null;
+  get secret(): Secret {
+    return this.#rotation.ring.current;
   }
 
-  readonly otherSecrets = (): readonly Secret[] => this.#rotation.ring?.others ?? [];
+  readonly otherSecrets = (): readonly Secret[] => this.#rotation.ring.others;
 
   /** The loaded secrets, with getters for those that change while the agent runs. */
   follow(mysqlPassword: () => Secret): LoadedSecrets {
@@ -88,10 +89,10 @@ export class Security implements Disposable {
         return mysqlPassword();
       },
       get rpcSecret() {
-        return rotation.ring?.current ?? null;
+        return rotation.ring.current;
       },
       get otherRpcSecrets() {
-        return rotation.ring?.others ?? [];
+        return rotation.ring.others;
       },
     };
   }
@@ -106,10 +107,11 @@ export class Security implements Disposable {
       version: this.#options.version,
       tls: this.tls.files,
       via: ownAgentRoute(this.#options.config),
+      ...this.#options.config.rpc.hasDefaultSecret && { isOwnProcess: isOwnAgent },
       ...options,
       otherSecrets: this.otherSecrets,
       get secret() {
-        return rotation.ring?.current ?? null;
+        return rotation.ring.current;
       },
     });
   }
@@ -159,6 +161,6 @@ export class Security implements Disposable {
   }
 }
 
-function ringOf({ rpcSecret, otherRpcSecrets = [] }: LoadedSecrets): SecretRing | null {
-  return rpcSecret === null ? null : { current: rpcSecret, others: otherRpcSecrets };
+function ringOf({ rpcSecret, otherRpcSecrets = [] }: LoadedSecrets): SecretRing {
+  return { current: rpcSecret, others: otherRpcSecrets };
 }

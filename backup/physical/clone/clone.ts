@@ -7,11 +7,11 @@
  */
 import { Connection } from "../../../mysql/client/client.ts";
 import { loginMsMax } from "../../../mysql/client/slow_logins.ts";
-import { DatabaseError } from "../../../mysql/client/client_error.ts";
+import { DatabaseError, tlsFailed } from "../../../mysql/client/client_error.ts";
 import { formatAddress, messageOf } from "../../../lib/text.ts";
 import { integer, rowsOf } from "../../../mysql/sql/rows.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
-import type { SourceTransport } from "../../../mysql/replication/source_tls.ts";
+import { CaFile, type SourceTransport } from "../../../mysql/replication/source_tls.ts";
 import { type CloneOffer, packetProblems, versionProblem } from "./offer.ts";
 import {
   type Copied,
@@ -41,8 +41,8 @@ export interface CloneOptions {
   readonly ownDirectory: string;
   /** The donor account with BACKUP_ADMIN. Every node can derive its password. */
   readonly account: { readonly user: string; readonly password: string };
-  /** TLS settings between servers. By default MySQL prefers TLS. */
-  readonly transport: SourceTransport;
+  /** The TLS settings for a donor, by the address at which other members reach it. */
+  readonly transport: (donor: CopyRequest["donor"]["mysql"]) => Promise<SourceTransport>;
   /** Asks the donor's agent to load the plugin and report its settings. */
   readonly offer: (donor: string, control: CopyControl) => Promise<CloneOffer>;
   /** Asks a member's agent to have the account created on the primary. */
@@ -63,10 +63,16 @@ const admittedPollMsMax = 5_000;
 const donorBusyRetryMs = 2_000;
 
 /** Creates the method for one job. */
-export function createClone(options: CloneOptions): CopyMethod {
-  const { local } = options;
+export function createClone(given: CloneOptions): CopyMethod {
+  const { local } = given;
+  let advertised: CopyRequest["donor"]["mysql"] | undefined;
+  const options: CloneOptions = {
+    ...given,
+    transport: (donor) => given.transport(advertised ?? donor),
+  };
   let isolation: Isolation | null = null;
   const routed = async (request: CopyRequest): Promise<CopyRequest> => {
+    advertised = request.donor.mysql;
     const mysql = local?.id === request.donor.id ? await local.route?.() : null;
     return mysql ? { ...request, donor: { ...request.donor, mysql } } : request;
   };
@@ -158,13 +164,13 @@ async function ensureAccount(
 }
 
 /** False if the account is missing or lacks BACKUP_ADMIN. Other failures throw. */
-async function mayClone(
-  { account, transport }: CloneOptions,
-  { donor }: CopyRequest,
-): Promise<boolean> {
+async function mayClone(options: CloneOptions, { donor }: CopyRequest): Promise<boolean> {
+  const transport = await options.transport(donor.mysql).catch((error) => {
+    throw new DonorUnreachable(messageOf(error));
+  });
   try {
     await using connection = await Connection.connect({
-      ...account,
+      ...options.account,
       ...donor.mysql,
       // CLONE verifies the donor's CA, but not its name.
       transport: transport.mode === "VERIFY_IDENTITY"
@@ -179,6 +185,11 @@ async function mayClone(
     return integer(row, "granted") > 0;
   } catch (error) {
     if (!(error instanceof DatabaseError) || error.kind === "sql") throw error;
+    if (error.code === tlsFailed) {
+      throw new Error(
+        `${error.message}: a copy needs TLS, so check the certificate of ${donor.id}`,
+      );
+    }
     if (error.kind === "denied") return false;
     throw new DonorUnreachable(
       `${error.message}: open port ${donor.mysql.port} between all members, and check bind_address`,
@@ -218,11 +229,15 @@ async function copy(
     `Cloning from ${formatAddress(donor.mysql.host, donor.mysql.port)}`,
     "detail",
   );
+  const transport = await options.transport(donor.mysql);
+  const directory = request.workDirectory;
+  const { options: tls, problem } = await new CaFile("donor").prepare(transport, { directory });
+  if (problem !== null) control.report(`The donor's certificate is not verified (${problem})`);
   const { settings, clone } = cloneStatements({
     account: options.account,
     donor: from,
     target,
-    transport: options.transport,
+    transport: tls.sslCa === "" ? transport : { mode: "VERIFY_CA", caFile: tls.sslCa },
   });
   for (const sql of settings) await receiver.query(sql, { deadlineMs: statementMs });
   const attempt = { receiver, watcher, clone, request, control };

@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from "node:timers";
 import { serveHttp } from "../../../agent/transport/http/server.ts";
 import { createHttpTransport } from "../../../agent/transport/http/transport.ts";
 import { openWire } from "../../../mysql/client/client_wire.ts";
+import { replaceFile } from "../../../mysql/replication/source_tls.ts";
 import { diskSpace } from "../../../mysql/server/server_directories.ts";
 import type { FakeClock } from "../clock.ts";
 import { pause } from "../../../lib/real_clock.ts";
@@ -57,6 +58,7 @@ function replaceRuntime(stack: DisposableStack, network: FakeNetwork): void {
   stack.use(createHttpTransport.replace(() => ({ send, close() {} })));
   stack.use(serveHttp.replace(serve));
   stack.use(openWire.replace(connect));
+  stack.use(replaceFile.replace((path, content) => Deno.writeTextFile(path, content)));
   stack.use(diskSpace.replace(() => Promise.resolve({ freeBytes: 2 ** 39, totalBytes: 2 ** 40 })));
 }
 

@@ -65,6 +65,8 @@ export class Channel {
       Source_Host: options.SOURCE_HOST ?? "",
       Source_Port: options.SOURCE_PORT ?? 3306,
       Source_User: options.SOURCE_USER ?? "",
+      Source_SSL_Allowed: Number(options.SOURCE_SSL) === 1 ? "Yes" : "No",
+      Source_SSL_CA_File: options.SOURCE_SSL_CA ?? "",
       Source_UUID: this.#sourceUuid,
       Auto_Position: options.SOURCE_AUTO_POSITION ?? 0,
       Replica_IO_Running: this.receives ? connected : "No",

@@ -10,6 +10,8 @@ import { currentProcess, type FakeProcess } from "../hosts/process.ts";
 import { FakeServer, type Session } from "./server.ts";
 import { execute } from "./statements.ts";
 
+import { certificate } from "./certificate.ts";
+
 export async function connect(options: ConnectOptions): Promise<Wire> {
   const { socketPath: path, host = "127.0.0.1", port = 3306, connectMs } = options;
   const client = currentProcess();
@@ -28,7 +30,13 @@ export async function connect(options: ConnectOptions): Promise<Wire> {
   try {
     const session = server.logIn(options, path ? "localhost" : address);
     const wire = new FakeWire(client, session);
-    return { wire, socket: wire, target, offersTls: true } as unknown as Wire;
+    return {
+      wire,
+      socket: wire,
+      target,
+      offersTls: true,
+      chain: () => certificate,
+    } as unknown as Wire;
   } catch (error) {
     throw cannotConnect(target, error);
   }

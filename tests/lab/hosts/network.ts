@@ -3,6 +3,9 @@
  * another namespace. A client has a namespace too, and the test process can join the network. Needs
  * root. The next run removes the namespaces of a killed run.
  */
+import { Buffer } from "node:buffer";
+import { AgentProcess } from "../../../sandbox/agent_process.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
 import { HostDisk } from "./disk.ts";
 import { type Fault, rulesOf } from "./network_faults.ts";
 import { MysqlServer } from "../../../mysql/server/server.ts";
@@ -192,6 +195,22 @@ export class HostNetwork implements AsyncDisposable {
       await network[Symbol.asyncDispose]();
       throw error;
     }
+  }
+
+  /** Records the packets that the hosts exchange. The result ends that, and returns them. */
+  async capture(path: string): Promise<() => Promise<Buffer>> {
+    const outputFile = `${path}.log`;
+    const tcpdump = ["tcpdump", "-i", bridge, "-U", "-B", "262144", "-Z", "root", "-w", path];
+    const command = ["ip", "netns", "exec", this.#switch, ...tcpdump];
+    const process = await AgentProcess.start(command, { outputFile });
+    const output = () => Deno.readTextFileSync(outputFile);
+    await waitFor(() => output().includes("listening on"), output);
+    return async () => {
+      Deno.kill(process.pid, "SIGTERM");
+      await waitFor(() => !process.alive, output);
+      if (!/^0 packets dropped by kernel/m.test(output())) throw new Error(output());
+      return Buffer.from(Deno.readFileSync(path));
+    };
   }
 
   /** The address of this process after `join`. */

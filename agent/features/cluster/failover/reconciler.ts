@@ -185,12 +185,15 @@ export class Reconciler {
     const source = following === null
       ? null
       : { host: following.source.host, port: following.source.port };
+    const tls = source === null ? undefined : await database.prepareTls(source, facts);
+    // A vote may have stopped the receiver meanwhile.
+    if (source !== null && (interpreter.busy || interpreter.following !== following)) return null;
     const acknowledge = following?.acknowledge ?? false;
     const replica = following?.replica ?? { id: "", since: 0 };
     const { membership } = state.durable;
     const all = membership === null ? [] : replicas(membership);
     const may = { mayForget: mayDiscardRelayLog(state), mayResume: this.#mayResume(facts) };
-    const request = { source, acknowledge, replica, replicas: all, replaceRelayLog, ...may };
+    const request = { source, tls, acknowledge, replica, replicas: all, replaceRelayLog, ...may };
     const { settled, reason, corrected } = await database.follow(request, facts);
     this.#reportRepair(corrected);
     if (settled && source !== null && !acknowledge) this.#held.runsQuietly(view, facts);

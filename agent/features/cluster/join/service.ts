@@ -78,7 +78,8 @@ export class JoinService {
   }
 
   route(audit: Audit): Route {
-    return { prefix: joinPaths.redeem, handle: (request) => this.#redeem(request, audit) };
+    const handle: Route["handle"] = (request) => this.#redeem(request, audit);
+    return { prefix: joinPaths.redeem, handle, encrypts: true };
   }
 
   async #redeem(http: HttpRequest, audit: Audit) {
@@ -207,7 +208,6 @@ class Invitations {
 
   #sealing(): Sealing {
     const secret = this.#options.secrets.rpcSecret;
-    if (secret === null) throw new Error("this agent has no cluster secret: set rpc.secret-file");
     return { secret, method: subject };
   }
 

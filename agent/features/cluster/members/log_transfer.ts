@@ -136,7 +136,6 @@ export class LogTransfer {
 
   /** Only a cluster on one host has no cluster secret. */
   get #secret() {
-    const { rpcSecret, replicationPassword } = this.#options.secrets;
-    return rpcSecret ?? replicationPassword;
+    return this.#options.secrets.rpcSecret;
   }
 }

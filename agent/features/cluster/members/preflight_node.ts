@@ -21,6 +21,10 @@ export interface PreflightCallsOptions {
   readonly source: { readonly host: string; readonly port: number };
   /** Whether this node belongs to a cluster. */
   readonly member: () => boolean;
+  /** Takes the replication password of the member that adds this node, if it has none of its own. */
+  readonly learnPassword?: (from: string | null) => Promise<void>;
+  /** Learns the certificate of a node's server, which may not be a member's. */
+  readonly learnCertificate?: (id: string) => Promise<void>;
   /** Why its server must not become a member, or null. */
   readonly admissionBlocker?: () => Promise<string | null>;
 }
@@ -41,7 +45,11 @@ export class PreflightCalls {
 
   methods(): RpcMethods {
     return serve({
-      "node.admit": (params) => refusing(() => this.admit(params).then(encodeAdmission)),
+      "node.admit": (params, { from }) =>
+        refusing(async () => {
+          await this.#options.learnPassword?.(from);
+          return encodeAdmission(await this.admit(params));
+        }),
       "node.visit": ({ nodes }) => this.visit(nodes),
       "node.dismiss": ({ user }) => this.dismiss(user),
     });
@@ -83,9 +91,11 @@ export class PreflightCalls {
     return "ok" in answer || answer.failed.kind === "rpc" ? null : answer.failed.message;
   }
 
-  async #login({ host, port, user }: LoginProbeTarget): Promise<LoginProbeResult | null> {
-    const { temporaryAccounts } = this.#options;
-    return temporaryAccounts === null || user === null
+  async #login({ id, host, port, user }: LoginProbeTarget): Promise<LoginProbeResult | null> {
+    const { temporaryAccounts, learnCertificate } = this.#options;
+    if (temporaryAccounts === null) return null;
+    await learnCertificate?.(id);
+    return user === null
       ? null
       : await temporaryAccounts.probeLogin({ host, port, user }, loginProbeMs);
   }

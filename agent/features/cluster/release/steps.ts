@@ -20,6 +20,7 @@ import {
   readReplicationState,
   type ReplicationState,
 } from "../../../../mysql/replication/state.ts";
+import { channelTls } from "../../../../mysql/replication/source_tls.ts";
 import { readUnit } from "../../../../mysql/server/server_service.ts";
 import { channelSummary } from "../../../diagnosis/cluster/topology_text.ts";
 import type { ChangeReport, Probe, ReleasePlan, StepParams } from "../../../schemas/release.ts";
@@ -30,7 +31,7 @@ import { ServerSession } from "../../mysql/server/server_changes.ts";
 import type { Context } from "../../context.ts";
 import { pollFor } from "../../../../lib/real_clock.ts";
 
-export type StepParts = Pick<Context, "secrets" | "config">;
+export type StepParts = Pick<Context, "secrets" | "config" | "memberTransports">;
 
 const loginMs = 15_000;
 const connectMs = 15_000;
@@ -68,7 +69,8 @@ export function runReleaseStep(
   { plan, step, dryRun }: StepParams,
 ): Promise<ChangeReport> {
   const { config, secrets } = parts;
-  const goal = { ...plan, password: secrets.replicationPassword.reveal() };
+  const { sslCa } = channelTls(config.replication.transport);
+  const goal = { ...plan, sslCa, password: secrets.replicationPassword.reveal() };
   return ServerSession.use(config, async (session) => {
     const accounts = await clusterAccounts(parts, session, plan);
     if (step === "replica" && !dryRun && !await canReplicate(parts, plan)) {
@@ -125,13 +127,13 @@ async function clusterAccounts(
 }
 
 async function canReplicate(
-  { config, secrets }: StepParts,
+  { memberTransports, secrets }: StepParts,
   { source, user }: Pick<ReleasePlan, "source" | "user">,
 ): Promise<boolean> {
-  const { transport } = config.replication;
-  const login = { ...source, user, transport, password: secrets.replicationPassword.reveal() };
+  const login = { ...source, user, password: secrets.replicationPassword.reveal() };
   try {
-    await using connection = await Connection.connect({ ...login, connectMs: loginMs });
+    const transport = await memberTransports.transportTo(source, { use: "probe", fresh: true });
+    await using connection = await Connection.connect({ ...login, transport, connectMs: loginMs });
     const rows = await connection.query("SHOW GRANTS", { deadlineMs: loginMs });
     const grants = rows.flatMap((row) => Object.values(row)).map(String);
     return grants.some((grant) => /(REPLICATION SLAVE|ALL PRIVILEGES).* ON \*\.\*/.test(grant));

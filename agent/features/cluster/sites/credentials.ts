@@ -26,7 +26,9 @@ export class UpstreamCredentials {
 
   open({ sealed }: Pick<Upstream, "sealed">): UpstreamSecrets {
     if (this.#opened?.sealed === sealed) return this.#opened.secrets;
-    for (const secret of [this.#current, ...this.#secrets.otherRpcSecrets ?? []]) {
+    const { otherRpcSecrets = [], replicationPassword } = this.#secrets;
+    // Up to 0.9.0, a cluster without a secret encrypted them with the replication password.
+    for (const secret of [this.#current, ...otherRpcSecrets, replicationPassword]) {
       const text = unseal(sealed, { secret, method });
       if (text === null) continue;
       this.#opened = { sealed, secrets: v.parse(secretsSchema, JSON.parse(text)) };
@@ -44,8 +46,7 @@ export class UpstreamCredentials {
     return isCurrent ? upstream.sealed : this.seal(this.open(upstream));
   }
 
-  /** Only a cluster on one host has no cluster secret. */
   get #current() {
-    return this.#secrets.rpcSecret ?? this.#secrets.replicationPassword;
+    return this.#secrets.rpcSecret;
   }
 }

@@ -38,6 +38,7 @@ import {
   readMs,
   sourceServer,
 } from "./source.ts";
+import { siteTransport } from "./upstream_tls.ts";
 import { dumpProblems, refuseErase, refuseLoop } from "./refusals.ts";
 import { findReused } from "./reused_gtids.ts";
 import { onlyCopy } from "./divergence.ts";
@@ -67,7 +68,10 @@ const retryMs = 5_000;
 export class FollowJob {
   readonly #context: SiteContext;
   readonly #task: JobTask;
-  readonly #request: SourceRequest;
+  /** With the certificate of the source, once that is known. */
+  #request: SourceRequest;
+  /** As the user has given them. */
+  readonly #transport: SourceRequest["transport"];
   /** The second check no longer sees the channel. */
   #differs: string | null = null;
   #reused: string | null = null;
@@ -76,6 +80,7 @@ export class FollowJob {
     this.#context = context;
     this.#task = task;
     this.#request = request;
+    this.#transport = request.transport;
   }
 
   async run(): Promise<string> {
@@ -138,22 +143,34 @@ export class FollowJob {
 
   /** `leader` is null for a plain server. */
   async #findSource() {
-    const { site, address } = this.#request;
-    if (site === undefined) return { mysql: address, leader: null };
+    const { site, address, transport } = this.#request;
+    if (site === undefined) {
+      if (transport.pinned === "") await this.#pinFirstContact();
+      return { mysql: address, leader: null };
+    }
     using peers = sitePeers(this.#context, site);
     const leader = await findLeader(peers, [
       await identifyAgent(address, decodeSiteAccess(this.#context, site)),
     ]);
-    return { mysql: leader.mysql.endpoint, leader };
+    const { endpoint: mysql } = leader.mysql;
+    const asked = { transport: this.#transport, addresses: [leader.id] };
+    this.#request = { ...this.#request, transport: await siteTransport(peers, asked, mysql) };
+    return { mysql, leader };
+  }
+
+  async #pinFirstContact(): Promise<void> {
+    const request = this.#request;
+    await using connection = await sourceServer(request.address, request).connect();
+    this.#request = { ...request, transport: { ...request.transport, pinned: connection.chain() } };
   }
 
   /** Throws all problems at once. */
   async #check(report: (line: string) => void) {
     const context = this.#context;
-    const request = this.#request;
     const { cluster, members: ids, record } = primaryState(context);
-    if (request.erase) refuseErase(record);
+    if (this.#request.erase) refuseErase(record);
     const { mysql, leader } = await this.#findSource();
+    const request = this.#request;
     if (leader !== null) refuseLoop({ cluster, record }, leader, request.address);
     using peers = leader && sitePeers(this.#context, request.site);
     const members = await readMemberStatuses(context.peers, ids);
@@ -354,8 +371,9 @@ export class FollowJob {
     const accepted = [...subtract(local.executed, source.executed).sources.keys()];
     const own = [...new Set([...ownOrigins(this.#context), ...accepted])].slice(0, ownMax);
     const dump = isDump(record, cluster, source.executed) && { dump: "loaded" } as const;
+    const transport = leader === null ? this.#request.transport : this.#transport;
     await standby.follow(
-      { ...this.#request, cluster: leader?.cluster ?? null, addresses, own },
+      { ...this.#request, transport, cluster: leader?.cluster ?? null, addresses, own },
       { expected: version, notes: seeded ? {} : { ...notesForSource(record, addresses), ...dump } },
     );
   }

@@ -26,6 +26,7 @@ import { primaryState, type SiteContext } from "./context.ts";
 import { missingTables } from "./missing_tables.ts";
 import { decodeSiteAccess, sitePeers } from "./site_peers.ts";
 import { call, findLeader, readMs, sourceServer } from "./source.ts";
+import { siteTransport } from "./upstream_tls.ts";
 import { describeSaved } from "../../../../mysql/replication/relay_log_guard.ts";
 import { callEach, type Peers } from "../../../transport/rpc/calls.ts";
 import { followsAnother } from "./demote.ts";
@@ -183,7 +184,8 @@ async function switchSites(promotion: Promotion): Promise<Promoted> {
       ? applying
       : { done: false, messages: [`Waiting to catch up with ${other}, which is unchanged`] };
   }
-  const source = sourceServer(leader.mysql.endpoint, { ...upstream, password }).query;
+  const transport = await siteTransport(peers, upstream, leader.mysql.endpoint);
+  const source = sourceServer(leader.mysql.endpoint, { ...upstream, transport, password }).query;
   const unread = await refuseIncomplete(promotion, source);
   // A clone has all objects. Once the old site is read-only, a refusal would leave no writable one.
   if (promotion.record?.dump !== undefined && !leader.upstream) {

@@ -10,7 +10,7 @@ import {
   maintainUpstream,
   type Until,
 } from "../../../../mysql/plans/plan_upstream.ts";
-import { SourceTls } from "../../../../mysql/replication/source_tls.ts";
+import { CaFile } from "../../../../mysql/replication/source_tls.ts";
 import { quoteApplierError } from "../../../../mysql/row_values.ts";
 import type { Upstream } from "../../../../raft/model/types.ts";
 import { lostUpstream } from "../../../../raft/sites/standby.ts";
@@ -21,6 +21,7 @@ import { position } from "../../../schemas/positions.ts";
 import type { Context } from "../../context.ts";
 import type { UpstreamSecrets } from "../../../schemas/standby.ts";
 import { PositionTracker } from "./position.ts";
+import { pinAdvice, siteTransport } from "./upstream_tls.ts";
 import { sitePeers } from "./site_peers.ts";
 import { ReplicaLag } from "../../monitoring/status/lag.ts";
 import { countIn, parse } from "../../../../mysql/gtid.ts";
@@ -74,6 +75,7 @@ export class Replicator implements Disposable {
   readonly #options: ReplicatorOptions;
   /** Null for a plain MySQL server. */
   readonly #tracker: PositionTracker | null;
+  readonly #caFile = new CaFile("upstream");
   #sitePeers: (Peers & Disposable) | null = null;
   /** What the channel was created for; see `#connect`. */
   #created = "";
@@ -255,7 +257,7 @@ export class Replicator implements Disposable {
       this.#reuse.receiverStarted();
       this.#connectError = null;
     } catch (error) {
-      this.#connectError = messageOf(error);
+      this.#connectError = messageOf(error) + pinAdvice(error, this.#options.upstream);
       if (error instanceof DatabaseError && error.kind === "denied") waitMs = retryMs;
     }
     this.#attempt = { wanted, nextAt: clock.now() + waitMs };
@@ -267,7 +269,10 @@ export class Replicator implements Disposable {
    */
   async #check({ host, port }: Endpoint, facts: ServerFacts, members: readonly string[]) {
     const { upstream, credentials, peers, protocol, clock } = this.#options;
-    const { user, transport } = upstream;
+    const { user } = upstream;
+    const transport = this.#sitePeers === null
+      ? upstream.transport
+      : await siteTransport(this.#sitePeers, upstream, formatEndpoint({ host, port }));
     const login = { host, port, user, password: credentials().password };
     const at = clock.now();
     const connect = () => Connection.connect({ ...login, transport, connectMs: loginMs });
@@ -299,8 +304,13 @@ export class Replicator implements Disposable {
       : `${same.id} would skip the transactions of ${connection.target}, which has the same ` +
         `server_id ${history.serverId}: change it on ${same.id}`;
     if (this.#conflict !== null) throw new Error(this.#conflict);
-    const address = { ...login, ...new SourceTls(transport).options(login, connection.offersTls) };
-    return { address, relayLog };
+    // The certificate may have been renewed by the pinned CA.
+    const pinned = transport.pinned && connection.chain() + transport.pinned;
+    const { options } = await this.#caFile.prepare({ ...transport, pinned }, {
+      directory: facts.dataDirectory,
+    });
+    const ssl = transport.mode === "PREFERRED" ? connection.offersTls : options.ssl;
+    return { address: { ...login, ...options, ssl }, relayLog };
   }
 
   async #reused(

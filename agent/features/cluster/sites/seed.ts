@@ -46,7 +46,7 @@ export function seedOptions(
     mysqld: context.location.mysqld,
     ownDirectory: context.config.raft.stateDirectory,
     account: { user: request.user, password: request.password },
-    transport: request.transport,
+    transport: () => Promise.resolve(request.transport),
     offer,
     admit: () =>
       Promise.reject(new Error(`Grant BACKUP_ADMIN to "${request.user}" directly, without a role`)),

@@ -24,7 +24,7 @@ const pruneEveryMs = 60_000;
 export function openSites(context: SiteContext, jobs: () => Jobs, resources: AsyncDisposableStack) {
   const { clock, node, secrets } = context;
   const sealing = () => ({
-    secret: secrets.rpcSecret ?? secrets.replicationPassword,
+    secret: secrets.rpcSecret,
     method: "the follow job",
   });
   const kind: JobKind = {

@@ -7,6 +7,7 @@ import { primaryState, type SiteContext } from "./context.ts";
 import { provesDump, verificationToStore } from "./own_data.ts";
 import { sitePeers } from "./site_peers.ts";
 import { findLeader, sourceServer } from "./source.ts";
+import { siteTransport } from "./upstream_tls.ts";
 import { describeDivergence } from "./divergence.ts";
 
 export async function upstreamReference(context: SiteContext): Promise<UpstreamReference> {
@@ -22,7 +23,9 @@ export async function upstreamReference(context: SiteContext): Promise<UpstreamR
     return (await findLeader(peers, upstream.addresses)).mysql.endpoint;
   };
   const id = await find();
-  const { connect } = sourceServer(id, { ...upstream, password });
+  using peers = upstream.cluster === null ? null : sitePeers(context, site);
+  const transport = peers === null ? upstream.transport : await siteTransport(peers, upstream, id);
+  const { connect } = sourceServer(id, { ...upstream, transport, password });
   return {
     id,
     open: () => ComparisonSession.open(connect, { locksTables: false }),

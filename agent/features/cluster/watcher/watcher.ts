@@ -7,6 +7,7 @@ import { wait } from "../../../../lib/clock.ts";
 import { createClock } from "../../../../lib/real_clock.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { readUserText } from "../../../../lib/text_file.ts";
+import { fixedTransport } from "../../../../mysql/replication/source_tls.ts";
 import { MysqlDatabase } from "../../../../mysql/database.ts";
 import type { PollResult } from "../../../../mysql/database_types.ts";
 import { isReadOnly } from "../../../../raft/model/state.ts";
@@ -88,7 +89,11 @@ async function watch(
   const { mysql, raft } = config;
   await using database = new MysqlDatabase({
     endpoint: await readAgentLogin(config),
-    replication: { user: config.replication.user, password: "" },
+    replication: {
+      user: config.replication.user,
+      password: "",
+      members: fixedTransport(config.replication.transport),
+    },
     leaderSysvars: mysql.leaderSysvars,
     followerSysvars: mysql.followerSysvars,
     connectMs: pollMsMax,

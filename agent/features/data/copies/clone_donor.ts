@@ -25,7 +25,7 @@ export function copyAccount(secrets: LoadedSecrets): CloneAccount {
     user: CLONE_USER,
     // Follows a rotation of the secret.
     get password() {
-      return cloneAccount(secrets.rpcSecret ?? secrets.replicationPassword).password;
+      return cloneAccount(secrets.rpcSecret).password;
     },
   };
 }

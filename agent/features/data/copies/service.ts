@@ -20,14 +20,14 @@ export function copyMethods(
   context: AgentContext,
   variables: Host["variables"],
 ): readonly CopyMethod[] {
-  const { config, secrets, peers, location } = context;
+  const { config, secrets, peers, location, memberTransports } = context;
   const { offer, admit, position } = createCopyCalls(peers);
   return [
     createClone({
       mysqld: location.mysqld,
       ownDirectory: config.raft.stateDirectory,
       account: copyAccount(secrets),
-      transport: config.replication.transport,
+      transport: (donor) => memberTransports.transportTo(donor, { use: "rows", fresh: true }),
       offer,
       admit,
       position,

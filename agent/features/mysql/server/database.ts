@@ -30,6 +30,7 @@ export interface DatabaseOptions extends
   > {
   /** Reads the MySQL password again. Returns true if it has changed. */
   readonly renewPassword: () => Promise<boolean>;
+  readonly members: DatabaseSettings["replication"]["members"];
 }
 
 /** Settings that a reload can change are getters. */
@@ -76,7 +77,7 @@ export async function databaseSettings(options: DatabaseOptions): Promise<Databa
         return secrets.replicationPassword.reveal();
       },
       passwords: secrets.passwords.replication,
-      transport: replication.transport,
+      members: options.members,
     },
     get leaderSysvars() {
       return config.mysql.leaderSysvars;

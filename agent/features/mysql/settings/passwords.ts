@@ -61,11 +61,9 @@ export class PasswordRotation {
   }
 
   async #check(request: Request): Promise<Answer> {
-    const { config, secrets } = this.#context;
+    const { config } = this.#context;
     const { all } = this.#ring(request);
     const key = keyOf(request);
-    // Without it, other keys are derived from the replication password.
-    if (secrets.rpcSecret === null) throw new Error("this node has no rpc.secret-file");
     if (all.length >= passwordsMax) {
       throw new Error(`${key} has too many also-accept lines: remove the unused ones`);
     }

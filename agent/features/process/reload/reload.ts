@@ -132,7 +132,7 @@ export class Reload {
       return same && loaded.passwords[name].all[0] !== secrets.passwords[name].all[0];
     };
     const shared = config.rpc.secretFile === written.rpc.secretFile &&
-      loaded.rpcSecret?.reveal() !== secrets.rpcSecret?.reveal();
+      loaded.rpcSecret.reveal() !== secrets.rpcSecret.reveal();
     return [
       ...changed("mysql") ? [secretChange("mysql", "passwd-file")] : [],
       ...changed("replication") ? [secretChange("replication", "passwd-file")] : [],

@@ -1,0 +1,40 @@
+/**
+ * Verifies the certificate of a standby's source without a CA from the user. An empty `pinned` asks for
+ * that: a cluster's agents report their certificates, and a plain server keeps that of the first contact.
+ */
+import { messageOf } from "../../../../lib/text.ts";
+import { otherCertificate } from "../../../../mysql/client/client_wire.ts";
+import type { TransportSettings } from "../../../../mysql/client/transport.ts";
+import type { Upstream } from "../../../../raft/model/types.ts";
+import { parseEndpoint } from "../../../config/endpoint.ts";
+import { reportsNoCertificate } from "../../../schemas/previous_release.ts";
+import { callPeer, type Peers } from "../../../transport/rpc/calls.ts";
+
+const callMs = 5_000;
+
+/** The settings for the server at `endpoint`. `peers` reach the agents of `addresses`. */
+export async function siteTransport(
+  peers: Peers,
+  { transport, addresses }: Pick<Upstream, "transport" | "addresses">,
+  endpoint: string,
+): Promise<TransportSettings> {
+  const params = parseEndpoint(endpoint);
+  if (transport.pinned !== "" || params === null) return transport;
+  const call = { method: "certificate.transport", params, deadlineMs: callMs } as const;
+  return await Promise.any(addresses.map(async (id) => {
+    const answer = await callPeer(peers, id, call);
+    if ("ok" in answer) return { ...transport, pinned: answer.ok.pinned };
+    const { failed } = answer;
+    if (failed.kind === "rpc" && reportsNoCertificate(failed.name)) return transport;
+    throw new Error(failed.message);
+  })).catch(({ errors: [first] }: AggregateError) => {
+    throw new Error(`Cannot read the TLS certificate of ${endpoint}: ${first.message}`);
+  });
+}
+
+/** The end of an error message, or "". */
+export function pinAdvice(error: unknown, { cluster }: Upstream): string {
+  return cluster === null && messageOf(error).includes(otherCertificate)
+    ? '; if it was replaced, repeat "xenon cluster follow"'
+    : "";
+}

@@ -1,0 +1,97 @@
+/**
+ * Checks a MySQL server against certificates that were learned beforehand, and finds the CA with which
+ * mysqld can do the same. A chain is PEM text: the server's certificate first, then issuers in any order.
+ */
+import type { X509Certificate } from "node:crypto";
+import {
+  authoritiesOf,
+  isSignedBy,
+  parseAuthority,
+  unsupportedAlgorithm,
+  validityProblem,
+} from "../../lib/certificate_chain.ts";
+import { pemCertificates } from "../../lib/trust_store.ts";
+
+/** What a server offers to a client. */
+export type ServerCertificate =
+  | { readonly kind: "chain"; readonly chain: string }
+  /** TLS is off. */
+  | { readonly kind: "none" }
+  /** TLS is on, but only with protocols or keys that the runtime lacks. */
+  | { readonly kind: "unreadable" };
+
+/** `ca` is the content of a CA file. `problem` completes "The certificate cannot be verified, because". */
+export type Verification = { readonly ca: string } | { readonly problem: string };
+
+/** DER object identifiers. In Deno, `X509Certificate.keyUsage` omits the extended key usage. */
+const identifiers = {
+  extendedKeyUsage: "0603551d25",
+  serverAuth: "06082b06010505070301",
+  nameConstraints: "0603551d1e",
+};
+
+/**
+ * Whether the server has the pinned certificate, or another one from the pinned issuers. Dates do not
+ * matter, because the pin and not the signature identifies the server.
+ */
+export async function matchesPin(chain: string, pinned: string): Promise<boolean> {
+  const [leaf, ...intermediates] = certificatesIn(chain);
+  const [known, ...issuers] = certificatesIn(pinned);
+  if (leaf === undefined || known === undefined) return false;
+  return leaf.raw.equals(known.raw) ||
+    (await authoritiesOf([leaf, ...intermediates], issuers)).length > 0;
+}
+
+/**
+ * A certificate that mysqld rejects would stop replication, so this accepts only what OpenSSL does
+ * at its usual security levels: a valid chain that ends with a self-signed certificate.
+ */
+export async function verificationOf(chain: string): Promise<Verification> {
+  const path = await pathToRoot(certificatesIn(chain));
+  if (path === null) return { problem: "the server does not have the certificate of its CA" };
+  for (const [index, certificate] of path.entries()) {
+    const problem = problemOf(certificate, index, path.length - 1);
+    if (problem !== null) return { problem: index === 0 ? problem : `of its CA: ${problem}` };
+  }
+  return { ca: path.slice(Math.min(1, path.length - 1)).map(pemOf).join("") };
+}
+
+/** The certificate and those of its issuers that are in either text. */
+export async function completeChain(chain: string, authorities: string): Promise<string> {
+  return (await pathToRoot(certificatesIn(chain + authorities)))?.map(pemOf).join("") ?? chain;
+}
+
+export function pemOf(certificate: X509Certificate): string {
+  return `${certificate.toString().trim()}\n`;
+}
+
+function certificatesIn(text: string): readonly X509Certificate[] {
+  return pemCertificates(text).flatMap(parseAuthority);
+}
+
+/** From the first certificate to a self-signed one; null if an issuer is missing. */
+async function pathToRoot(
+  [leaf, ...others]: readonly X509Certificate[],
+): Promise<readonly X509Certificate[] | null> {
+  if (leaf === undefined) return null;
+  if (await isSignedBy(leaf, leaf)) return [leaf];
+  for (const issuer of others) {
+    if (!await isSignedBy(leaf, issuer)) continue;
+    const rest = await pathToRoot([issuer, ...others.filter((other) => other !== issuer)]);
+    if (rest !== null) return [leaf, ...rest];
+  }
+  return null;
+}
+
+/** `index` is 0 for the server's own certificate, and `last` for the root. */
+function problemOf(certificate: X509Certificate, index: number, last: number): string | null {
+  const has = (name: keyof typeof identifiers) =>
+    certificate.raw.includes(identifiers[name], 0, "hex");
+  if (index < last && certificate.subject === certificate.issuer) {
+    return "it has the same name as its issuer";
+  }
+  if (index > 0 && !certificate.ca) return "it is not marked as a CA";
+  if (has("extendedKeyUsage") && !has("serverAuth")) return "its key usage excludes servers";
+  if (has("nameConstraints")) return "it has name constraints";
+  return validityProblem(certificate) ?? unsupportedAlgorithm(certificate);
+}

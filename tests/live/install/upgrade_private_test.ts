@@ -1,0 +1,82 @@
+/** A cluster of the previous release without a secret, a replication password or TLS becomes private. */
+import assert from "node:assert/strict";
+import { previousRelease } from "../../../agent/schemas/previous_release.ts";
+import { Connection } from "../../../mysql/client/client.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { waitFor } from "../../../sandbox/wait.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { skippable } from "../../programs.ts";
+import {
+  channelCa,
+  disconnectReplicas,
+  replaceCertificate,
+  replicaSessions,
+} from "../support/certificates.ts";
+import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
+import { waitForWarning } from "../support/reports.ts";
+import { crashPrimary, install, stepsOf, switchOver } from "./upgrade_steps.ts";
+
+const missing = await whyReleaseMissing(previousRelease);
+
+Deno.test(skippable("an open cluster is upgraded under writes", missing), async (test) => {
+  const step = stepsOf(test);
+  await using cluster = await startCluster({
+    program: await releasedProgram(previousRelease),
+    serverLines: ["ssl_cert=missing.pem", "ssl_key=missing.pem"],
+    edit: (config) => config.replace(/^(secret-file = .*|passwd-file = .*replication.*)\n/gm, ""),
+  });
+  const { primary, replicas: [first, second] } = await cluster.roles();
+  const workload = cluster.startWorkload({ everyMs: 20 });
+  const upgrade = async (node: ClusterNode) => {
+    const before = await cluster.waitForPrimary();
+    await install(node);
+    await workload.waitForWrites(20);
+    assert.equal((await cluster.waitHealthy()).id, before.id);
+  };
+  assert.equal(await acceptsNoPassword(primary), true);
+
+  await step("switchovers and a failover work between the releases", async () => {
+    await upgrade(first);
+    await switchOver(cluster, first);
+    await disconnectReplicas(first);
+    await workload.waitForWrites(20);
+    await waitForWarning(first, "replication_password_unset");
+    await crashPrimary(cluster);
+    await workload.waitForWrites(20);
+  });
+
+  await step("the last upgrade gives the accounts a password", async () => {
+    for (const node of [second, primary]) await upgrade(node);
+    for (const node of cluster.nodes) {
+      await waitFor(async () => !await acceptsNoPassword(node), () => cluster.describe());
+    }
+    await crashPrimary(cluster);
+    await workload.waitForWrites(20);
+  });
+
+  await step("replication is encrypted and verified once MySQL offers TLS", async () => {
+    const { primary, replicas } = await cluster.roles();
+    await waitForWarning(replicas[0], "replication_cleartext");
+    for (const node of cluster.nodes) await replaceCertificate(node, "a CA of its own");
+    await waitFor(async () => {
+      const files = await Promise.all(replicas.map(channelCa));
+      const encrypted = (await replicaSessions(primary)).filter((one) => one.isEncrypted);
+      return encrypted.length === 2 && !files.includes("");
+    }, () => cluster.describe());
+    await workload.waitForWrites(20);
+    assert.equal((await cluster.waitHealthy()).id, primary.id);
+    for (const node of cluster.nodes) await node.waitForStatus((one) => one.troubles.length === 0);
+    await cluster.assertNothingLost();
+  });
+});
+
+async function acceptsNoPassword(node: ClusterNode): Promise<boolean> {
+  const rows = await node.sql("SELECT User AS user FROM mysql.user WHERE User LIKE 'repl\\\\_%'");
+  assert.equal(rows.length, 3);
+  const { host, mysqlPort: port } = node.address;
+  const logins = rows.map(async ({ user }) => {
+    const login = { host, port, user: String(user), password: "", connectMs: 30_000 };
+    await (await Connection.connect(login)).close();
+  });
+  return (await Promise.allSettled(logins)).some(({ status }) => status === "fulfilled");
+}

@@ -1,0 +1,85 @@
+/** Certificates for MySQL, as administrators make them with openssl, including the usual mistakes. */
+import assert from "node:assert/strict";
+import { describeResult, run, succeeded } from "../../../lib/process.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+
+const functions = `set -e
+new="req -newkey rsa:2048 -nodes"
+echo basicConstraints=critical,CA:TRUE >ca.ext
+echo subjectAltName=DNS:db >server.ext
+root() { openssl $new -x509 -days 400 -subj "/CN=$1" -keyout ca.key -out ca.pem; }
+# sign NAME SUBJECT ISSUER OPTION...
+sign() {
+  name=$1 subject=$2 issuer=$3; shift 3
+  openssl $new -subj "/CN=$subject" -keyout $name.key |
+    $clock openssl x509 -req -days 30 -CA $issuer.pem -CAkey $issuer.key -out $name.pem "$@"
+}
+`;
+
+/** Each makes server.pem, server.key and ca.pem. */
+const recipes = {
+  "a CA of its own": "root CA; sign server db ca -extfile server.ext",
+  "version 1": "root CA; sign server db ca",
+  "self-signed":
+    "openssl $new -x509 -subj /CN=db -keyout server.key -out server.pem; cp server.pem ca.pem",
+  "an intermediate CA": "root CA; sign middle middle ca -extfile ca.ext; " +
+    "sign server db middle -extfile server.ext; cat middle.pem >>server.pem",
+  "expired": "root CA; clock='faketime -f -60d'; sign server db ca -extfile server.ext",
+  "not yet valid": "root CA; clock='faketime -f +2d'; sign server db ca -extfile server.ext",
+  "another CA in ssl_ca": "root CA; sign server db ca -extfile server.ext; root other",
+  "the name of its CA": "root db; sign server db ca -extfile server.ext",
+  "only for clients":
+    "root CA; echo extendedKeyUsage=clientAuth >server.ext; sign server db ca -extfile server.ext",
+} as const;
+
+export type CertificateKind = keyof typeof recipes;
+
+/** Gives a running server a new certificate, which needs MySQL 8.0.16. */
+export async function replaceCertificate(node: ClusterNode, kind: CertificateKind): Promise<void> {
+  const directory = Deno.makeTempDirSync({ dir: node.setup.directory });
+  const result = await run(["sh", "-c", functions + recipes[kind]], {
+    deadlineMs: 120_000,
+    directory,
+  });
+  assert.ok(succeeded(result), describeResult(result));
+  await node.sql(
+    `SET GLOBAL ssl_ca = '${directory}/ca.pem', GLOBAL ssl_cert = '${directory}/server.pem', ` +
+      `GLOBAL ssl_key = '${directory}/server.key'`,
+    "SET sql_log_bin = 0",
+    "ALTER INSTANCE RELOAD TLS",
+  );
+}
+
+/** Turns TLS off in a running server. Its sessions stay. */
+export async function removeCertificate(node: ClusterNode): Promise<void> {
+  await node.sql(
+    "SET GLOBAL ssl_cert = 'missing.pem'",
+    "SET sql_log_bin = 0",
+    "ALTER INSTANCE RELOAD TLS NO ROLLBACK ON ERROR",
+  );
+}
+
+/** The sessions of the replicas on a source. */
+export async function replicaSessions(source: ClusterNode) {
+  const rows = await source.sql(
+    "SELECT PROCESSLIST_ID AS id, CONNECTION_TYPE AS type FROM performance_schema.threads " +
+      "WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND PROCESSLIST_USER LIKE 'repl%'",
+  );
+  return rows.map(({ id, type }) => ({ id: Number(id), isEncrypted: type === "SSL/TLS" }));
+}
+
+/** Makes the replicas connect again, as after a short network fault. */
+export async function disconnectReplicas(source: ClusterNode): Promise<void> {
+  for (const { id } of await replicaSessions(source)) {
+    // Its agent may have reconnected it meanwhile.
+    await source.sql(`KILL ${id}`).catch(() => {});
+  }
+}
+
+/** The CA file with which the receiver verifies its source; "" for none. */
+export async function channelCa(replica: ClusterNode): Promise<string> {
+  const [row] = await replica.sql(
+    "SELECT SSL_CA_FILE AS ca FROM performance_schema.replication_connection_configuration",
+  );
+  return String(row?.ca ?? "");
+}
