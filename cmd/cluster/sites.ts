@@ -46,8 +46,8 @@ export const followCommand = command({
       path === undefined ? { kind: "prompt" } : { kind: "file", path },
       "--password-file",
     );
-    const tooLong = whyNoPassword(password);
-    if (tooLong !== null) throw new InvalidArgumentError(`Cannot use the account: ${tooLong}`);
+    const reason = whyNoPassword(password);
+    if (reason !== null) throw new InvalidArgumentError(`Cannot use the account: ${reason}`);
     if (erase && !dryRun) {
       const question = "Erase the data and accounts of this cluster?";
       await requireConfirmation(context, {

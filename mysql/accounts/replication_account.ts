@@ -70,6 +70,14 @@ const passwordBytesMax = 32;
 
 /** Why replicas cannot use this password, or null. */
 export function whyNoPassword(password: string): string | null {
+  const advice = "use another one, the same on every node";
+  if (/[\0\n]/.test(password)) {
+    return `the password has a line feed or NUL, which MySQL does not allow for replication: ${advice}`;
+  }
+  if (/[\u{10000}-\u{10ffff}]/u.test(password)) {
+    return "the password has a character beyond U+FFFF, such as an emoji, which a replica " +
+      `replaces with "?": ${advice}`;
+  }
   const { length } = new TextEncoder().encode(password);
   if (length <= passwordBytesMax) return null;
   return `the password has ${length} bytes, but MySQL allows ${passwordBytesMax} for replication: ` +

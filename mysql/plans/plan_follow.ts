@@ -10,6 +10,7 @@
  * A thread that an operator stopped is never started, and a delayed replica keeps its delay.
  */
 
+import { whyNoPassword } from "../accounts/replication_account.ts";
 import { addressProblem, changeSource, type SourceAddress } from "../sql/dialect.ts";
 import {
   applierHasFailed,
@@ -73,6 +74,8 @@ export function follow(facts: ServerFacts, goal: FollowGoal): Plan {
   // Check this before a running receiver is stopped.
   const problem = addressProblem(facts.version, goal.source);
   if (problem !== null) return refuse(`the primary's address is not usable: ${problem}`);
+  const altered = whyNoPassword(goal.source.password);
+  if (altered !== null) return refuse(`replication.passwd: ${altered}`);
   const replication = facts.replication;
   const settings = replicaSettings(facts, goal.acknowledge);
   if (isReceiverHeld(facts)) {

@@ -40,3 +40,24 @@ Deno.test("checkFiles() warns of a space in a secret without revealing the secre
     Deno.removeSync(path);
   }
 });
+
+Deno.test("checkFiles() refuses a password that MySQL would alter, without showing it", async () => {
+  const path = Deno.makeTempFileSync({ prefix: "xenon-check-" });
+  try {
+    for (
+      const [section, password, problem] of [
+        ["replication", "hunter2🙂", /^replication\.passwd: .* beyond U\+FFFF/],
+        ["mysql", `hunter2🙂${"x".repeat(100)}`, /^$/],
+        ["replication", ` hunter2'"\\#ü `, /^$/],
+      ] as const
+    ) {
+      const line = `passwd = ${JSON.stringify(password)}`;
+      const text = `[server]\nendpoint = "10.0.0.1:8801"\n[${section}]\n${line}\n`;
+      const found = await checkFiles({ path, text });
+      assert.match(found.problems.join(), problem);
+      assert.doesNotMatch(JSON.stringify(found), /hunter2/);
+    }
+  } finally {
+    Deno.removeSync(path);
+  }
+});
