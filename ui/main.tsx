@@ -4,14 +4,20 @@ import { useEffect, useState } from "preact/hooks";
 import type { Whoami } from "../agent/api/schemas.ts";
 import { errorText, type Login, LoginContext, request, ResponseError } from "./api.ts";
 import { App } from "./app.tsx";
-import { initialSession, logIn, storeSession } from "./session.ts";
+import { endSession, forgetSession, initialSession, logIn } from "./session.ts";
 import { applyStoredTheme } from "./theme.tsx";
 import { Command, Problem } from "./widgets.tsx";
 
-const expired = "The session has expired or its token was revoked. Log in again.";
+const expired = "The session has ended or its token was revoked. Log in again.";
+
+interface LoggedOut {
+  readonly problem: string;
+  /** Repeats a logout that has failed. */
+  readonly onRetry?: () => void;
+}
 
 function Root() {
-  const [state, setState] = useState<{ login: Login } | { problem: string } | null>(null);
+  const [state, setState] = useState<{ login: Login } | LoggedOut | null>(null);
   const start = async (pending: Promise<string | null>) => {
     let session: string | null = null;
     try {
@@ -19,14 +25,21 @@ function Root() {
       if (session === null) return setState({ problem: "" });
       setState({ login: { session, ...await request<Whoami>("/api/v1/whoami", { session }) } });
     } catch (error) {
-      const refused = session !== null && error instanceof ResponseError && error.status === 401;
-      if (refused) logOut(expired);
+      const refused = error instanceof ResponseError && error.status === 401;
+      if (refused && session !== null) expire(session);
       else setState({ problem: errorText(error) });
     }
   };
-  const logOut = (problem: string) => {
-    storeSession(null);
-    setState({ problem });
+  const expire = (session: string) => {
+    forgetSession(session);
+    setState({ problem: expired });
+  };
+  const logOut = (session: string) => {
+    setState(null);
+    endSession(session).then(() => setState({ problem: "" }), (error) => {
+      const problem = `Other tabs may still be logged in. ${errorText(error)}`;
+      setState({ problem, onRetry: () => logOut(session) });
+    });
   };
   useEffect(() => {
     start(initialSession());
@@ -37,17 +50,18 @@ function Root() {
   }, []);
   if (state === null) return null;
   if ("problem" in state) {
-    return <LoginPage problem={state.problem} onToken={(token) => start(logIn({ token }))} />;
+    return <LoginPage {...state} onToken={(token) => start(logIn({ token }))} />;
   }
+  const { session } = state.login;
   return (
     <LoginContext.Provider value={state.login}>
-      <App onLogOut={() => logOut("")} onExpired={() => logOut(expired)} />
+      <App onLogOut={() => logOut(session)} onExpired={() => expire(session)} />
     </LoginContext.Provider>
   );
 }
 
 function LoginPage(
-  { problem, onToken }: { readonly problem: string; readonly onToken: (token: string) => void },
+  { problem, onRetry, onToken }: LoggedOut & { readonly onToken: (token: string) => void },
 ) {
   const [token, setToken] = useState("");
   return (
@@ -61,6 +75,7 @@ function LoginPage(
       >
         <h1>Log in to xenon</h1>
         {problem !== "" && <Problem>{problem}</Problem>}
+        {onRetry && <button type="button" onClick={onRetry}>Log out again</button>}
         <p>Run this on a member and open the link that it prints:</p>
         <Command text="xenon ui" />
         <label>

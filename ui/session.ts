@@ -8,13 +8,23 @@ const storageKey = "xenon-session";
 const handoffRequest = "xenon-session-request";
 const handoffMs = 1_000;
 
-export function storedSession(): string | null {
+function storedSession(): string | null {
   return localStorage.getItem(storageKey);
 }
 
-export function storeSession(session: string | null): void {
-  if (session === null) localStorage.removeItem(storageKey);
-  else localStorage.setItem(storageKey, session);
+function storeSession(session: string): void {
+  localStorage.setItem(storageKey, session);
+}
+
+/** Another tab may have stored a newer session. */
+export function forgetSession(session: string): void {
+  if (storedSession() === session) localStorage.removeItem(storageKey);
+}
+
+/** Ends the session on every member. This browser forgets it even if that fails. */
+export async function endSession(session: string): Promise<void> {
+  forgetSession(session);
+  await request("/ui/logout", { session, body: {} });
 }
 
 /** Exchanges a login code or an access token for a session. The token itself is not stored. */

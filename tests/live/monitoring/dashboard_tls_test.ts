@@ -40,6 +40,25 @@ Deno.test({
     ]);
     await opened.locator(".node", { hasText: home.id }).getByText("Agent unreachable").waitFor();
     assert.equal(opened.url(), `https://${next.id}/ui/#/`);
+
+    // The logout reaches an open tab of another member, and the member that is down meanwhile.
+    const session = await opened.evaluate<string>('localStorage.getItem("xenon-session")');
+    await page.close();
+    await home.stopAgent("SIGKILL");
+    const copy = await openPage(browser, `https://${primary.id}/ui/`, errors);
+    await copy.evaluate(`localStorage.setItem("xenon-session", "${session}")`);
+    await copy.reload();
+    await copy.getByRole("heading", { name: "Topology" }).waitFor();
+    await opened.getByRole("button", { name: "Log out" }).click();
+    await opened.getByRole("heading", { name: "Log in to xenon" }).waitFor();
+    assert.equal(await opened.getByRole("button", { name: "Log out again" }).count(), 0);
+    await copy.getByText("The session has ended").waitFor();
+    await home.startAgent();
+    await home.waitUntilReady();
+    await copy.goto(`https://${home.id}/ui/`);
+    const request = JSON.stringify({ headers: { authorization: `Bearer ${session}` } });
+    const status = `fetch("/api/v1/whoami", ${request}).then(({ status }) => status)`;
+    assert.equal(await copy.evaluate(status), 401);
     assert.deepEqual(errors, []);
   },
 });

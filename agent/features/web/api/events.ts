@@ -4,7 +4,7 @@ import { withoutRowValues } from "../../../diagnosis/cluster/redaction.ts";
 
 export interface Subscriber {
   readonly signal: AbortSignal;
-  /** Resolves to false once the client's token is revoked or expired. */
+  /** Resolves to false once the client's token is revoked or expired, or its session has ended. */
   readonly isAuthorized: () => Promise<boolean>;
   readonly seesRowValues: boolean;
 }
@@ -23,7 +23,7 @@ export async function* streamEvents(
   feed: Pick<Feed, "subscribe">,
   { signal, isAuthorized, seesRowValues }: Subscriber,
 ): AsyncGenerator<string> {
-  const state = { next: null as Snapshot | null, authorized: true, wake() {} };
+  const state = { next: null as Snapshot | null, wake() {} };
   const unsubscribe = feed.subscribe((snapshot) => {
     state.next = snapshot;
     state.wake();
@@ -39,13 +39,11 @@ export async function* streamEvents(
       if (state.next === null) await new Promise<void>((resolve) => state.wake = resolve);
       const snapshot = state.next;
       state.next = null;
-      if (!state.authorized) {
+      if (snapshot === null) continue;
+      if (!await isAuthorized()) {
         yield `event: error\ndata: {"because":"The token is no longer valid"}\n\n`;
         return;
       }
-      if (snapshot === null) continue;
-      // Not awaited: without a quorum the check takes a second, and documents matter most then.
-      isAuthorized().then((valid) => state.authorized &&= valid, () => state.authorized = false);
       yield `event: cluster\ndata: ${seesRowValues ? snapshot.text : viewerText(snapshot)}\n\n`;
     }
   } finally {

@@ -45,7 +45,7 @@ export interface ApiOptions extends Pick<Context, "clock" | "date" | "version"> 
   /** True if this agent has recently compared its tokens with a quorum. */
   readonly tokensAreCurrent: () => Promise<boolean>;
   readonly audit: Pick<AuditLog, "change" | "deny">;
-  readonly createLink: (grant: Grant) => Promise<Result<"dashboard.link">>;
+  readonly createLink: (grant: Grant) => Result<"dashboard.link">;
   /** The OpenAPI document as JSON. */
   readonly openApi: () => Promise<Uint8Array>;
 }
@@ -134,7 +134,8 @@ async function runRoute(
 }
 
 function eventsReply({ options: { feed, authenticate }, request, principal }: Call): HttpReply {
-  const isAuthorized = async () => !("denied" in await authenticate(request));
+  // Without a quorum, waiting for the other members takes a second, and documents matter most then.
+  const isAuthorized = async () => !("denied" in await authenticate(request, { waits: false }));
   return {
     status: 200,
     // The last header keeps nginx from buffering the stream.
@@ -164,9 +165,7 @@ async function relay(
   // A token gets a link with at most its own role. A session gets none, or it could renew itself.
   if (method === "dashboard.link" && !principal.session) {
     const role = params.viewer !== true && hasRole(principal, "operator") ? "operator" : "viewer";
-    return {
-      ok: await createLink({ name: principal.name, role, token: true }),
-    };
+    return { ok: createLink({ name: principal.name, role, token: true }) };
   }
   const members = [cluster.local, ...(await cluster.members?.())?.members ?? []];
   const denial = relayDenial(principal, method, params, members);
@@ -188,7 +187,7 @@ async function audited<T>(
     readonly errorOf?: (result: T) => string | null;
   },
 ): Promise<T> {
-  const { audit, feed, tokensAreCurrent, cluster } = call.options;
+  const { audit, authenticate, feed, tokensAreCurrent, cluster } = call.options;
   let error: string | null = null;
   try {
     if (!await tokensAreCurrent()) {
@@ -196,6 +195,10 @@ async function audited<T>(
         503,
         `${cluster.local} cannot reach a quorum to confirm that the token is not revoked, so it allows only reads: use another member, or the cluster secret on a member's host`,
       );
+    }
+    // The quorum may just have reported a revocation.
+    if ("denied" in await authenticate(call.request)) {
+      throw new HttpError(401, "The token is no longer valid");
     }
     const result = await run();
     error = errorOf?.(result) ?? null;

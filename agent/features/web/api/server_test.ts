@@ -34,7 +34,7 @@ function scene({ quorum = true } = {}) {
         role === "viewer" || role === "operator" ? { name: role, role } : { denied: "no token" },
       );
     },
-    createLink: ({ name, role }) => Promise.resolve({ url: `link for ${name}`, role, minutes: 5 }),
+    createLink: ({ name, role }) => ({ url: `link for ${name}`, role, minutes: 5 }),
     tokensAreCurrent: () => Promise.resolve(quorum),
     audit: {
       change: (event) => Promise.resolve(void audited.push(event)),

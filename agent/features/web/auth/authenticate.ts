@@ -20,25 +20,30 @@ export interface LoginFailure {
 
 export type Authenticate = (
   request: Pick<HttpRequest, "headers">,
+  /** With `waits` false, the answer is from the revocations that this member already knows. */
+  options?: { readonly waits: boolean },
 ) => Promise<Principal | LoginFailure>;
 
 export interface AuthenticateOptions {
   readonly tokens: Pick<Tokens, "refresh" | "lookUp">;
   readonly date: () => number;
   /** Verifies a bearer credential that is not an access token. */
-  readonly verifySession?: (bearer: string) => Principal | null | Promise<Principal | null>;
+  readonly verifySession?: (bearer: string) => Principal | null;
+}
+
+export function bearerOf(headers: HttpRequest["headers"]): string | undefined {
+  return /^Bearer +(\S+)$/i.exec(headers.get("authorization") ?? "")?.[1];
 }
 
 export function createAuthenticate(
   { tokens, date, verifySession }: AuthenticateOptions,
 ): Authenticate {
-  return async ({ headers }) => {
-    const bearer = /^Bearer +(\S+)$/i.exec(headers.get("authorization") ?? "")?.[1];
+  return async ({ headers }, { waits } = { waits: true }) => {
+    const bearer = bearerOf(headers);
     if (bearer === undefined) return { denied: "no token" };
-    if (!tokenPattern.test(bearer)) {
-      return await verifySession?.(bearer) ?? { denied: "invalid token" };
-    }
-    await tokens.refresh();
+    const refreshed = tokens.refresh();
+    if (waits) await refreshed;
+    if (!tokenPattern.test(bearer)) return verifySession?.(bearer) ?? { denied: "invalid token" };
     const record = tokens.lookUp(bearer);
     if (record === undefined) return { denied: "unknown token" };
     const { name, role } = record;

@@ -25,6 +25,39 @@ export function infoOf(record: TokenRecord, date: number): TokenInfo {
   return { name, role, createdAt, expiresAt, revokedAt, state: stateOf(record, date) };
 }
 
+const sessionCreatedAt = new Date(0).toISOString();
+/** Allows for the clocks of members that are behind. */
+const sessionKeptMs = 86_400_000;
+
+export interface EndedSession {
+  /** The session's signed claims. */
+  readonly payload: string;
+  readonly user: string;
+  readonly expiresAt: number;
+}
+
+/** A logout is stored as a revoked token, so it is merged and passed on like any other revocation. */
+export function logoutRecord(
+  { payload, user, expiresAt }: EndedSession,
+  date: number,
+): TokenRecord {
+  // A merge then drops the record `sessionKeptMs` after the session's expiry.
+  const issuedUntil = new Date(expiresAt + sessionKeptMs - keptMs).toISOString();
+  return {
+    hash: hashToken(payload),
+    name: `logout-${hashToken(user).slice(0, 16)}`,
+    role: "viewer",
+    createdAt: sessionCreatedAt,
+    issuedUntil,
+    expiresAt: issuedUntil,
+    revokedAt: new Date(date).toISOString(),
+  };
+}
+
+export function isLogout({ name, createdAt }: TokenRecord): boolean {
+  return createdAt === sessionCreatedAt && name.startsWith("logout-");
+}
+
 /** Sorted by hash, so that equal lists have equal digests. */
 export function mergeTokens(records: readonly TokenRecord[], date: number): readonly TokenRecord[] {
   const byHash = new Map<string, TokenRecord>();

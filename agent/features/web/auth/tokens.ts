@@ -3,7 +3,7 @@
  *
  * A change succeeds once a quorum has stored it. Before a member accepts a token it reads the lists of a quorum,
  * unless it did so within the last two seconds. A member that was down or has just joined therefore learns of a
- * revocation before it accepts that token.
+ * revocation before it accepts that token. The list also has the dashboard sessions that were logged out.
  */
 import { messageOf } from "../../../../lib/text.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
@@ -15,7 +15,10 @@ import {
   decodeTokens,
   digestOf,
   encodeTokens,
+  type EndedSession,
   infoOf,
+  isLogout,
+  logoutRecord,
   mergeTokens,
   stateOf,
   type StoredTokens,
@@ -54,6 +57,8 @@ const readMs = 1_000;
 const writeMs = 3_000;
 /** Keeps the copies complete even if no token is ever presented to a member. */
 const backgroundMs = 60_000;
+/** For each user, so that one cannot keep another from logging out. */
+const logoutsMax = 500;
 
 export class Tokens implements Disposable {
   readonly #options: TokensOptions;
@@ -144,6 +149,29 @@ export class Tokens implements Disposable {
     );
   }
 
+  /** The cluster whose revocations this node learns of; null if there is none. */
+  cluster(): string | null {
+    return this.#unusable === null ? this.#options.membership()?.cluster ?? null : null;
+  }
+
+  /** Rejects unless a quorum has stored the logout. It can be repeated. */
+  async endSession(session: EndedSession): Promise<void> {
+    const membership = this.#requireMembership();
+    const record = logoutRecord(session, this.#options.date());
+    const kept = mergeTokens(this.#records(), this.#options.date());
+    const others = kept.filter(({ name, hash }) => name === record.name && hash !== record.hash);
+    if (others.length >= logoutsMax) {
+      throw new Error(
+        `${session.user} has logged out ${logoutsMax} times recently, which is the limit`,
+      );
+    }
+    // A full disk here must not keep the logout from the other members.
+    const isStored = await this.#merge(membership.cluster, [record]).then(() => true, () => false);
+    const written = await this.#exchange(membership, { push: true });
+    if (!written.quorum) throw new Error(withoutQuorum(written));
+    if (!isStored) await this.#merge(membership.cluster, []);
+  }
+
   methods(): RpcMethods {
     return serve({
       "token.sync": (params) => refusing(() => this.#serveSync(params)),
@@ -158,6 +186,10 @@ export class Tokens implements Disposable {
 
   #records(): readonly TokenRecord[] {
     return this.#stored.cluster === this.#options.membership()?.cluster ? this.#stored.tokens : [];
+  }
+
+  #tokens(): readonly TokenRecord[] {
+    return this.#records().filter((record) => !isLogout(record));
   }
 
   #time(inMs: number): string {
@@ -231,7 +263,7 @@ export class Tokens implements Disposable {
 
   async #list(): Promise<Result<"token.list">> {
     const { missing } = await this.#exchange(this.#requireMembership(), { push: false });
-    return this.#describe(this.#records(), missing);
+    return this.#describe(this.#tokens(), missing);
   }
 
   #describe(records: readonly TokenRecord[], missing: string[]): Result<"token.list"> {
@@ -250,7 +282,7 @@ export class Tokens implements Disposable {
         `a token named "${name}" exists; choose another name, or run "xenon token revoke ${name}"`,
       );
     }
-    if (this.#records().length >= tokensMax) {
+    if (this.#tokens().length >= tokensMax) {
       throw new Error(
         `the cluster has ${tokensMax} tokens, including revoked ones, which is the limit`,
       );
@@ -284,7 +316,7 @@ export class Tokens implements Disposable {
   ): Promise<Result<"token.list">> {
     const membership = this.#requireMembership();
     await this.#exchange(membership, { push: false });
-    const named = () => this.#records().filter((record) => record.name === name);
+    const named = () => this.#tokens().filter((record) => record.name === name);
     if (named().length === 0) throw new Error(`there is no token named "${name}"`);
     await this.#merge(membership.cluster, named().map((record) => ({ ...record, ...end })));
     const written = await this.#exchange(membership, { push: true });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { FakeClock } from "../../../../tests/fakes/clock.ts";
 import type { Peers } from "../../../transport/rpc/calls.ts";
+import { DashboardSessions, sessionMs } from "../dashboard/sessions.ts";
 import { createAuthenticate } from "./authenticate.ts";
 import { hashToken } from "../../../schemas/auth.ts";
 import { type TokenMembership, Tokens } from "./tokens.ts";
@@ -13,9 +14,11 @@ class Members {
   readonly clock = new FakeClock();
   readonly files = new Map<string, string>();
   readonly running = new Map<string, Tokens>();
+  readonly sessions = new Map<string, DashboardSessions>();
   ids = ["a", "b", "c"];
   cluster = "one";
   calls = 0;
+  codes = 0;
   readonly date = () => Date.UTC(2026, 0, 1) + this.clock.now();
 
   static async start(): Promise<Members> {
@@ -54,6 +57,11 @@ class Members {
       log: { write() {} },
     });
     this.running.set(self, tokens);
+    const randomCode = () => String(this.codes++);
+    this.sessions.set(
+      self,
+      new DashboardSessions({ tokens, date, randomCode, secrets: () => ["s"] }),
+    );
     return tokens;
   }
 
@@ -72,12 +80,23 @@ class Members {
     });
   }
 
+  openSession(id = "a", name = "root"): string {
+    return this.sessions.get(id)!.open({ name, role: "operator", token: false });
+  }
+
+  logOut(id: string, session: string): Promise<void> {
+    return this.sessions.get(id)!.end(session);
+  }
+
   /** The role, or why the login is denied. */
   async login(id: string, bearer = token): Promise<string> {
     const tokens = this.running.get(id);
     assert.ok(tokens);
     const headers = new Headers({ authorization: `Bearer ${bearer}` });
-    const result = await createAuthenticate({ tokens, date: this.date })({ headers });
+    const verifySession = (session: string) => this.sessions.get(id)!.verify(session);
+    const result = await createAuthenticate({ tokens, date: this.date, verifySession })({
+      headers,
+    });
     return "denied" in result ? result.denied : result.role;
   }
 }
@@ -180,4 +199,57 @@ Deno.test("a new member fetches the tokens unasked, and a flood of guesses costs
   members.calls = 0;
   for (let count = 0; count < 100; count++) await members.login("a", `xenon_${"0".repeat(64)}`);
   assert.equal(members.calls, 2);
+});
+
+Deno.test("a logout ends one session on every member, also on one that was down or restarts", async () => {
+  const members = await Members.start();
+  const ended = members.openSession();
+  const other = members.openSession();
+  members.running.delete("c");
+  await members.logOut("b", ended);
+  assert.equal(await members.login("a", ended), "invalid token");
+  await members.clock.advance(sessionMs - 1);
+  members.running.clear();
+  for (const id of ["a", "c"]) await members.start(id);
+  for (const id of ["c", "a"]) {
+    assert.equal(await members.login(id, ended), "invalid token");
+    assert.equal(await members.login(id, `${ended}x`), "invalid token");
+    assert.equal(await members.login(id, other), "operator");
+  }
+  assert.deepEqual(await members.call("a", "token.list", {}), { tokens: [], missing: ["b"] });
+  await members.clock.advance(2 * dayMs);
+  await members.create();
+  assert.doesNotMatch(members.files.get("a") ?? "", /logout/);
+});
+
+Deno.test("a logout without a quorum fails, holds where it was stored, and can be repeated", async () => {
+  const members = await Members.start();
+  const session = members.openSession();
+  for (const id of ["b", "c"]) members.running.delete(id);
+  await assert.rejects(members.logOut("a", session), /no quorum/);
+  assert.equal(await members.login("a", session), "invalid token");
+  await members.start("b");
+  await members.logOut("a", session);
+  members.running.delete("a");
+  await members.start("c");
+  assert.equal(await members.login("c", session), "invalid token");
+});
+
+Deno.test("a node outside the cluster accepts only its own sessions, until a logout", async () => {
+  const members = await Members.start();
+  const session = members.openSession("c");
+  members.ids = ["a", "b"];
+  assert.equal(await members.login("c", session), "invalid token");
+  const own = members.openSession("c");
+  assert.equal(await members.login("c", own), "operator");
+  assert.equal(await members.login("a", own), "invalid token");
+  await members.logOut("c", own);
+  assert.equal(await members.login("c", own), "invalid token");
+});
+
+Deno.test("the logouts of one user are limited, and do not keep another from logging out", async () => {
+  const members = await Members.start();
+  for (let count = 0; count < 500; count++) await members.logOut("a", members.openSession());
+  await assert.rejects(members.logOut("a", members.openSession()), /limit/);
+  await members.logOut("a", members.openSession("a", "alice"));
 });

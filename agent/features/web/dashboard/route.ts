@@ -1,7 +1,8 @@
-/** Serves the dashboard's files below /ui, and its login. The page gets all its data from the API. */
+/** Serves the dashboard's files below /ui, and its login and logout. The page gets all its data from the API. */
 import * as v from "valibot";
+import { messageOf } from "../../../../lib/text.ts";
 import type { AuditLog } from "../auth/audit_log.ts";
-import type { Authenticate } from "../auth/authenticate.ts";
+import { type Authenticate, bearerOf } from "../auth/authenticate.ts";
 import {
   HttpError,
   type HttpReply,
@@ -13,7 +14,7 @@ import assets from "./assets.json" with { type: "json" };
 import { type DashboardSessions, type Grant, linkMs } from "./sessions.ts";
 
 export interface DashboardOptions {
-  readonly sessions: Pick<DashboardSessions, "open" | "redeem">;
+  readonly sessions: Pick<DashboardSessions, "end" | "open" | "redeem">;
   readonly authenticate: Authenticate;
   readonly audit: Pick<AuditLog, "change" | "deny">;
 }
@@ -53,6 +54,7 @@ export function createDashboard(options: DashboardOptions): Route {
     handle(request) {
       const { method, url: { pathname } } = request;
       if (pathname === "/ui/session" && method === "POST") return logIn(options, request);
+      if (pathname === "/ui/logout" && method === "POST") return logOut(options, request);
       if (method !== "GET" && method !== "HEAD") throw new HttpError(404, "Not found");
       if (pathname === "/" || pathname === "/ui") {
         return { status: 302, headers: { location: "/ui/" }, body: null };
@@ -95,6 +97,21 @@ async function logIn(options: DashboardOptions, request: HttpRequest): Promise<H
   return jsonReply(200, { session });
 }
 
+async function logOut(
+  { authenticate, sessions, audit }: DashboardOptions,
+  request: HttpRequest,
+): Promise<HttpReply> {
+  const principal = await authenticate(request, { waits: false });
+  // A session that is already refused here may not have reached a quorum yet.
+  const error = await sessions.end(bearerOf(request.headers) ?? "").then(() => null, messageOf);
+  if (!("denied" in principal) && principal.session && principal.role === "operator") {
+    const event = { remote: request.remote, action: "dashboard logout", details: "", error };
+    await audit.change({ ...event, caller: `dashboard ${principal.name}` });
+  }
+  if (error !== null) throw new HttpError(503, `Cannot end the session on every member: ${error}`);
+  return jsonReply(200, {});
+}
+
 async function openWithToken({ authenticate, sessions }: DashboardOptions, token: string) {
   const principal = await authenticate({ headers: { get: () => `Bearer ${token}` } });
   // A session must not renew itself.
@@ -104,5 +121,5 @@ async function openWithToken({ authenticate, sessions }: DashboardOptions, token
     role: principal.role === "viewer" ? "viewer" : "operator",
     token: true,
   };
-  return { grant, session: await sessions.open(grant) };
+  return { grant, session: sessions.open(grant) };
 }

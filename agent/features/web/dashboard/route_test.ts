@@ -11,7 +11,11 @@ const principals: Readonly<Record<string, Principal>> = {
 function setUp() {
   const audited: string[] = [];
   const { handle } = createDashboard({
-    sessions: { open: ({ name }) => Promise.resolve(`session of ${name}`), redeem: () => null },
+    sessions: {
+      open: ({ name }) => `session of ${name}`,
+      redeem: () => null,
+      end: () => Promise.resolve(),
+    },
     authenticate: ({ headers }) =>
       Promise.resolve(principals[headers.get("authorization") ?? ""] ?? { denied: "unknown" }),
     audit: {

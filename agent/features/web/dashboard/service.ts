@@ -21,16 +21,13 @@ export function openDashboard({ config, clock, security, node }: DashboardParts,
       security.secret?.reveal() ?? ownSecret,
       ...security.otherSecrets().map((secret) => secret.reveal()),
     ],
-    async tokenHash(name) {
-      await tokens.refresh();
-      return tokens.find(name)?.hash;
-    },
+    tokens,
     randomCode,
     date: Date.now,
   });
-  async function createLink(grant: Grant): Promise<Result<"dashboard.link">> {
+  function createLink(grant: Grant): Result<"dashboard.link"> {
     const scheme = config.tls.mode === "off" ? "http" : "https";
-    const url = `${scheme}://${config.server.id}/ui/#login=${await sessions.createLink(grant)}`;
+    const url = `${scheme}://${config.server.id}/ui/#login=${sessions.createLink(grant)}`;
     return { url, role: grant.role, minutes: linkMs / 60_000 };
   }
   const samples = new Samples();
