@@ -20,6 +20,7 @@ import { findMysqld, fromExecutable } from "../tests/lab/checkout.ts";
 import { programOfCommit } from "../tests/lab/commits.ts";
 import { startCluster } from "../tests/lab/start_cluster.ts";
 import { requireTls } from "../tests/lab/tls.ts";
+import { unencrypted } from "../tests/lab/unencrypted.ts";
 import { conditions, positiveInteger, print, table } from "./measure.ts";
 import { type Meter, readTreeMeter, type Use, useOf } from "./process_use.ts";
 import { memoryLines, prepare, replicated, writeRate, xenonSystem } from "./write_load.ts";
@@ -101,6 +102,7 @@ async function measure(
 function withRepository(config: string, { setup }: ClusterNode): string {
   const directory = `${setup.directory}/repository`;
   Deno.mkdirSync(directory, { recursive: true });
+  unencrypted(directory);
   return `${config}[repository]\nurl = "${directory}"\nschedule = ""\ndrill-schedule = ""\n`;
 }
 

@@ -17,6 +17,7 @@ import { isRecord } from "../lib/json.ts";
 import { stopwatch } from "../lib/real_clock.ts";
 import { text } from "../mysql/sql/rows.ts";
 import { startCluster } from "../tests/lab/start_cluster.ts";
+import { unencrypted } from "../tests/lab/unencrypted.ts";
 import { conditions, positiveInteger, print, table } from "./measure.ts";
 
 const { values } = parseArgs({
@@ -41,6 +42,7 @@ await using cluster = await startCluster({
   size,
   edit(config, { setup: { directory } }) {
     Deno.mkdirSync(`${directory}/repository`, { recursive: true });
+    unencrypted(`${directory}/repository`);
     return `${config}[repository]\nurl = "${directory}/repository"\n`;
   },
 });

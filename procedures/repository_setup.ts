@@ -25,8 +25,6 @@ export interface SetupPorts extends ConfigurationPorts {
 type AccessTest = Input<"backup.test"> & { readonly ids: readonly string[] };
 
 export interface RepositorySetup extends Pick<AccessTest, "location" | "files"> {
-  /** The configuration names another repository, or none. */
-  readonly isNew: boolean;
   /** Why this host could not create a key, or null. The key is then empty. */
   readonly keyFailure: string | null;
 }
@@ -34,7 +32,7 @@ export interface RepositorySetup extends Pick<AccessTest, "location" | "files"> 
 /** Changes no configuration unless all members reach the same repository. Returns those members. */
 export async function configureRepository(
   ports: SetupPorts,
-  { isNew, keyFailure, ...request }: RepositorySetup,
+  { keyFailure, ...request }: RepositorySetup,
 ): Promise<readonly string[]> {
   const ids = await serversOf(ports);
   const files = byKey({ ...request.files, keyFile: request.files.keyFile || undefined });
@@ -44,7 +42,9 @@ export async function configureRepository(
   const write = await checkConfiguration(ports, { ids, retry, obstacles, settings, files });
   await ports.storeKey();
   // A repository in use that has disappeared, as by an unmount, is not created again.
-  const create = isNew && valuesIn(tested).every(({ repository }) => repository === null);
+  const members = valuesIn(tested);
+  const primary = members.find(({ id }) => id === ids.at(-1));
+  const create = !primary?.isInUse && members.every(({ repository }) => repository === null);
   await requireShared(ports, { ...request, ids, create }).catch(async (error) => {
     // Below a mount point, it would hide a later unmount.
     if (create && request.location.url.startsWith("/")) await ports.removeMarker();

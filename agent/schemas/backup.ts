@@ -149,8 +149,12 @@ export const testParamsSchema = v.object({
   create: v.boolean(),
 });
 
-/** The repository's ID; null if the location has none. */
-export const testedSchema = v.object({ repository: v.nullable(v.string()) });
+export const testedSchema = v.object({
+  /** The repository's ID; null if the location has none. */
+  repository: v.nullable(v.string()),
+  /** The location is the member's configured one, and the member has seen a repository there. */
+  isInUse: v.boolean(),
+});
 
 export const startParamsSchema = v.object({
   kind: v.optional(jobKindSchema, "backup"),

@@ -20,7 +20,7 @@ export class NoRepository extends Error {
   constructor(location: string) {
     super(
       `${location} has no ${markerKey}: check the address, and that a shared directory is mounted; ` +
-        "a new repository appears a few seconds after it is configured on the primary",
+        '"xenon backup setup" creates a new repository',
     );
   }
 }

@@ -98,6 +98,8 @@ export class Repository {
   static async open(settings: RepositorySettings, options: {
     /** Initialises a location that has no repository yet, and writes a lost repository.json again. */
     readonly create?: boolean;
+    /** Refuses to initialise a location without a key. */
+    readonly encryptedOnly?: boolean;
     /** For callers that add no data: accepts a repository that has lost its repository.json. */
     readonly withoutMarker?: boolean;
     /** For callers that have no key and read only the catalog, which is not encrypted. */
@@ -115,6 +117,12 @@ export class Repository {
     const recipient = keyFile?.recipients.join("\n") ?? null;
     let marker = await readMarker(store, name);
     if (marker instanceof NoRepository && options.create) {
+      if (keyFile === null && options.encryptedOnly) {
+        throw new Error(
+          `${name} has no repository, and a new one needs an encryption key: ` +
+            `run "xenon backup setup ${name}", or mount the repository if it exists`,
+        );
+      }
       await createMarker(store, recipient);
       marker = await readMarker(store, name);
     }

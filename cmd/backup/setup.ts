@@ -35,7 +35,6 @@ export async function setup(
   const options = { ...present, ...flags, url };
   checkedSettings(options, "The URL");
   const cluster = await openLocalCluster(context);
-  const isNew = present.url.replace(/\/+$/, "") !== url.replace(/\/+$/, "");
   const keyPath = present.keyFile ||
     `${dirname(found.path)}/${inheritedFiles.get("repository.key-file")}`;
   if (!flags.encryption && present.keyFile !== "") {
@@ -69,7 +68,7 @@ export async function setup(
     },
     removeMarker: () => Deno.remove(`${url}/${markerKey}`).catch(() => {}),
   };
-  const ids = await configureRepository(ports, { ...request, isNew, keyFailure });
+  const ids = await configureRepository(ports, { ...request, keyFailure });
   const names = await readMemberNames(cluster);
   env.report(`Tested and configured ${url} on ${ids.map((id) => names.of(id)).join(", ")}`);
   return await firstBackup(context, ports, names).finally(() =>

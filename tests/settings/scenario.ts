@@ -5,6 +5,7 @@ import type { ClusterNode } from "../../sandbox/cluster_node.ts";
 import { assertSameData } from "../../sandbox/safety.ts";
 import { findFreePorts } from "../../sandbox/sandbox.ts";
 import { startCluster } from "../lab/start_cluster.ts";
+import { unencrypted } from "../lab/unencrypted.ts";
 import { tableName, workloadSchema } from "../../sandbox/workload.ts";
 import { messageOf } from "../../lib/text.ts";
 import { has } from "../../mysql/capabilities.ts";
@@ -115,7 +116,7 @@ export async function runScenario(
       mysqld: catalog.mysqld,
       bootstrap: false,
       plainSessions: true,
-      edit: (config) => config + (archives ? repositorySection(repository.path) : ""),
+      edit: (config) => config + (archives ? repositorySection(unencrypted(repository.path)) : ""),
       editServer: (text, node) => text + optionText(lines, node),
       prepare: (node) => node.sql(...lines.filter(isStatement)),
     });

@@ -12,6 +12,7 @@ import {
 } from "../../lab/sites.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { requireTls } from "../../lab/tls.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { ownPasswordFiles, passwordsOf, useRotatedPassword } from "../support/passwords.ts";
 import {
@@ -31,7 +32,8 @@ Deno.test("mysql rotate", async (t) => {
   const clones = (node: ClusterNode) => has(node.sandbox.version, "the plugin clone");
   await using cluster = await startCluster({
     edit: (text, node) =>
-      ownPasswordFiles(text, node) + (clones(node) ? repositorySection(repository.path) : ""),
+      ownPasswordFiles(text, node) +
+      (clones(node) ? repositorySection(unencrypted(repository.path)) : ""),
   });
   const { primary } = await cluster.roles();
   if (clones(primary)) await untilRepository(primary, ({ overview }) => overview?.backups.length);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import { assertSameData } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { tableName } from "../../../sandbox/workload.ts";
 import { restoredAt } from "../recovery/recovery_lab.ts";
 import { clientFileIn, noSchedules, untilRepository } from "../recovery/repository_steps.ts";
@@ -20,7 +21,7 @@ const steps: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
 
 Deno.test("a cluster keeps every acknowledged write, and equal checksums", async (test) => {
   using repository = new TemporaryDirectory();
-  const section = `[repository]\nurl = "${repository.path}"\n${noSchedules}`;
+  const section = `[repository]\nurl = "${unencrypted(repository.path)}"\n${noSchedules}`;
   await using cluster = await startCluster({ edit: (config) => config + section });
   for (const [name, step] of Object.entries(steps)) {
     const passed = await test.step(name, async () => {

@@ -4,6 +4,7 @@ import { program } from "../../lab/checkout.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import type { AuditEntry } from "../../../agent/schemas/auth.ts";
 import { run, succeeded } from "../../../lib/process.ts";
@@ -286,6 +287,7 @@ async function backup({ cluster, contract, operator: token }: Scene): Promise<vo
   assert.match((await ask("/backup", { dryRun: true })).messages[0], /No backup repository/);
   await contract.expect(409, { agent: replica.id, path: "/backup" }, { token, body: {} });
   Deno.mkdirSync(`${cluster.directory}/repository`, { mode: 0o700 });
+  unencrypted(`${cluster.directory}/repository`);
   const section = `\n[repository]\nurl = "${cluster.directory}/repository"\n${noSchedules}`;
   for (const node of cluster.nodes) {
     Deno.writeTextFileSync(node.configPath, section, { append: true });

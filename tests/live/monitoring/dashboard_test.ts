@@ -4,6 +4,7 @@ import type { Browser, Page } from "playwright-core";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { succeeded } from "../../../lib/process.ts";
 import grafana from "../../../packaging/grafana/xenon.json" with { type: "json" };
 import { skippable, whyMissing } from "../../programs.ts";
@@ -34,7 +35,7 @@ Deno.test({
   async fn(t) {
     using repository = new TemporaryDirectory();
     const edit = (config: string) =>
-      `${config}[repository]\nurl = "${repository.path}"\n${noSchedules}`;
+      `${config}[repository]\nurl = "${unencrypted(repository.path)}"\n${noSchedules}`;
     await using cluster = await startCluster({ edit });
     await using monitor = prometheusIsThere
       ? Prometheus.start(cluster.nodes.map(({ id }) => id))

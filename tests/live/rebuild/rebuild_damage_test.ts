@@ -1,6 +1,7 @@
 /** A replica with a damaged InnoDB page, and a transaction that no replica can apply. */
 import assert from "node:assert/strict";
 import { findMysqld } from "../../lab/checkout.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { tableChecksums } from "../../../sandbox/safety.ts";
@@ -33,7 +34,7 @@ Deno.test(test, async (t) => {
       Deno.writeTextFileSync(`${sandbox.directory}/logs/list.index`, "");
       return `${text}log_bin=${sandbox.directory}/logs/bin\nlog_bin_index=${sandbox.directory}/logs/list.idx\n`;
     },
-    edit: (config) => config + repositorySection(directory.path),
+    edit: (config) => config + repositorySection(unencrypted(directory.path)),
   });
   const { primary, replica, other } = await cluster.roles();
   const { overview } = await untilBackups(primary, 1);

@@ -5,6 +5,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import { tableChecksums } from "../../../sandbox/safety.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { switchOverTo } from "../support/switchover.ts";
 import { createTable, inserts } from "./recovery_lab.ts";
@@ -18,7 +19,7 @@ import {
 
 Deno.test("differential backups continue through DDL, a failover and a rebuild", async (t) => {
   using repository = new TemporaryDirectory();
-  const edit = (config: string) => config + repositorySection(repository.path);
+  const edit = (config: string) => config + repositorySection(unencrypted(repository.path));
   await using cluster = await startCluster({ edit });
   const first = await cluster.waitHealthy();
   await untilBackups(first, 1);

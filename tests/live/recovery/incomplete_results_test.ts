@@ -4,6 +4,7 @@ import { removeRestore } from "../../../backup/restore/restore_state.ts";
 import { run } from "../../../lib/process.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { withoutSsh } from "../backup/copy_steps.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import {
@@ -29,7 +30,8 @@ const schema = [
 
 Deno.test("an incomplete result is no success", async (t) => {
   using repository = new TemporaryDirectory();
-  const edit = (config: string) => withoutSsh(config) + repositorySection(repository.path);
+  const edit = (config: string) =>
+    withoutSsh(config) + repositorySection(unencrypted(repository.path));
   await using cluster = await startCluster({ edit, size: 1, bootstrap: false });
   const node = await bootstrapAlone(cluster);
   const directory = `${node.setup.directory}/restore`;

@@ -5,6 +5,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode, NodeOptions } from "../../../sandbox/cluster_node.ts";
 import { tableChecksums } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { skippable, whyMissing } from "../../programs.ts";
 import { beforeFirstStart, namesIn } from "../backup/copy_steps.ts";
 import { withKeyringComponent } from "../backup/keyring_component.ts";
@@ -113,6 +114,7 @@ async function recover(
 
 async function refusedWithoutKeyFile(node: ClusterNode): Promise<void> {
   const config = await Deno.readTextFile(node.configPath);
+  unencrypted(`${node.setup.directory}/plain`);
   await Deno.writeTextFile(
     node.configPath,
     config.replace("/encrypted", "/plain").replace(/^key-file.*/m, ""),

@@ -6,6 +6,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { tableChecksums } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { count, parse, subtract } from "../../../mysql/gtid.ts";
 import { withoutSsh } from "../backup/copy_steps.ts";
 import { holdCopyBelow } from "../rebuild/held_copy.ts";
@@ -28,7 +29,8 @@ const lacking = "shop.in-MEMORY (MEMORY), shop.busy (MyISAM), shop.late (MyISAM)
 
 Deno.test("backups and restores continue, and report what they leave out", async (t) => {
   using repository = new TemporaryDirectory();
-  const edit = (config: string) => withoutSsh(config) + repositorySection(repository.path);
+  const edit = (config: string) =>
+    withoutSsh(config) + repositorySection(unencrypted(repository.path));
   using tablespaces = new TemporaryDirectory();
   // This rules out CLONE LOCAL, so a temporary server receives the copy, and the test can pause it.
   const serverLines = [`innodb_directories=${tablespaces.path}`];

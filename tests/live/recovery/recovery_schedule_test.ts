@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { timeOfName } from "../../../backup/local/directory.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
@@ -43,6 +44,7 @@ Deno.test("a repository is added to a running cluster", async (t) => {
     reconfigure(primary, (config) => config + section);
     await waitForWarning(primary, "repository_unusable", naming(path, " mount "));
     await Deno.mkdir(path);
+    unencrypted(path);
     await untilWarning(primary, /failover to \S+, \S+ .*\[repository\].*xenon config reload/);
     for (const node of [replica, other]) reconfigure(node, (config) => config + section);
     await untilRepository(primary, ({ overview }) => overview?.backups.length);

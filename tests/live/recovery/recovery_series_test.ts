@@ -4,6 +4,7 @@ import { formatTime } from "../../../backup/restore/target.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { tableChecksums } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";
 import { createTable, inserts } from "./recovery_lab.ts";
@@ -34,7 +35,7 @@ await testWithSeries(
       mysqld: older,
       edit: (config, node) =>
         config.replace(/^mysqld = .*$/m, `mysqld = "${install(node, older)}"`) +
-        repositorySection(repository.path),
+        repositorySection(unencrypted(repository.path)),
     });
     const node = await bootstrapAlone(cluster);
     await writeArchived(node, ...createTable, ...inserts(2));

@@ -4,6 +4,7 @@ import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { removeRestore } from "../../../backup/restore/restore_state.ts";
 import { tableName } from "../../../sandbox/workload.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
@@ -25,7 +26,7 @@ const limits = { deadlineMs: patienceMs };
 
 Deno.test("a dropped table comes back from the repository", async (t) => {
   using repository = new TemporaryDirectory();
-  const edit = (config: string) => config + repositorySection(repository.path);
+  const edit = (config: string) => config + repositorySection(unencrypted(repository.path));
   await using cluster = await startCluster({ edit });
   const primary = await cluster.waitForPrimary();
   const replica = cluster.nodes.find((node) => node !== primary)!;

@@ -8,6 +8,7 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { must } from "../../lab/hosts/cleanup.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { fakeClockLibrary } from "../../proof/faults_time.ts";
 import { skippable, whyNotRealRoot } from "../../programs.ts";
 import { advised } from "../remedies/steps.ts";
@@ -29,7 +30,8 @@ Deno.test(
     mounts.defer(async () => void await must(["umount", "--lazy", path]));
     await using cluster = await startCluster({
       hosts: "namespace",
-      edit: (config) => `${config}${repositorySection(path)}keep-count = 1\nkeep-months = 12\n`,
+      edit: (config) =>
+        `${config}${repositorySection(unencrypted(path))}keep-count = 1\nkeep-months = 12\n`,
     });
     const { primary: first, replica: next } = await cluster.roles();
     const [real] = (await untilBackups(first, 1)).overview!.backups;

@@ -4,6 +4,7 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { quoteShell } from "../../../lib/text.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
 import { TemporaryDirectory } from "../support/lab.ts";
 import {
   bootstrapAlone,
@@ -18,7 +19,7 @@ const limits = { deadlineMs: patienceMs };
 
 Deno.test("an operator undoes an UPDATE without WHERE", async (t) => {
   using repository = new TemporaryDirectory();
-  const edit = (config: string) => config + repositorySection(repository.path);
+  const edit = (config: string) => config + repositorySection(unencrypted(repository.path));
   await using cluster = await startCluster({ size: 1, bootstrap: false, edit });
   const node = await bootstrapAlone(cluster);
   await node.sql(

@@ -1,7 +1,9 @@
 /** The remedies for backups, and what is reported about them during an outage. */
 import assert from "node:assert/strict";
 import type { WebhookEvent } from "../../../agent/features/monitoring/webhooks/webhook_event.ts";
+import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { untilRepository } from "../recovery/repository_steps.ts";
 import { runSteps, type Steps } from "./steps.ts";
 
 const events: WebhookEvent[] = [];
@@ -57,5 +59,49 @@ Deno.test("the advice restores backups", async (test) => {
         `[repository]\nurl = "${directory}/repository"\nwork-dir = "${directory}/work/${number}"\n`;
     },
   });
+  const { primary, replica } = await cluster.roles();
+  const path = `${cluster.directory}/repository`;
+  await assertNotCreated(primary, path);
+  await replica.xenonOk("backup", "setup", path);
+  assert.match(recipientOf(path), /^age1/);
   await runSteps(test, cluster, steps);
 });
+
+Deno.test("only --no-encryption creates an unencrypted repository", async () => {
+  await using cluster = await startCluster({
+    size: 1,
+    bootstrap: false,
+    edit: (config, { setup: { directory } }) =>
+      `${config}[repository]\nurl = "${directory}/repository"\nkey-file = ""\n`,
+  });
+  const node = cluster.nodes[0]!;
+  const path = `${cluster.directory}/repository`;
+  Deno.mkdirSync(path);
+  await cluster.startAgents();
+  await node.xenonOk("cluster", "add", node.id, "--alone", "--wait");
+  await assertNotCreated(node, path);
+  const setup = ["backup", "setup", path, "--no-encryption"];
+  await node.xenonOk(...setup);
+  assert.equal(recipientOf(path), null);
+
+  // An empty mount point is not a new location.
+  Deno.renameSync(path, `${path}.unmounted`);
+  Deno.mkdirSync(path);
+  assert.match((await node.xenon(setup)).stderrTail, /repository is missing/);
+  Deno.removeSync(path);
+  Deno.renameSync(`${path}.unmounted`, path);
+});
+
+async function assertNotCreated(primary: ClusterNode, path: string): Promise<void> {
+  await untilRepository(primary, ({ error, overview }) => error ?? overview);
+  assert.deepEqual([...Deno.readDirSync(path)], []);
+  for (const command of [["backup", "now"], ["status"], ["doctor"]]) {
+    const { stdoutTail, stderrTail } = await primary.xenon([...command, "--timeout", "60"]);
+    const text = (stdoutTail + stderrTail).replace(/\s+/g, " ");
+    assert.ok(text.includes(`xenon backup setup ${path}`), text);
+  }
+}
+
+function recipientOf(path: string) {
+  return JSON.parse(Deno.readTextFileSync(`${path}/repository.json`)).recipient;
+}

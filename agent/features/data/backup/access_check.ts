@@ -1,5 +1,5 @@
 /** Tests repository settings on this member before `xenon backup setup` writes them. */
-import { settingsOf } from "../../../../backup/repository/settings.ts";
+import { describeLocation, settingsOf } from "../../../../backup/repository/settings.ts";
 import { lacksProgram } from "../../../../lib/process.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { Config } from "../../../config/config_shape.ts";
@@ -14,7 +14,7 @@ export async function checkAccess(
   config: Config,
   { location, files, create }: Params<"backup.test">,
   { signal, timeScale }: { readonly signal: AbortSignal; readonly timeScale: number },
-): Promise<{ readonly repository: string | null }> {
+): Promise<{ readonly repository: string | null; readonly location: string }> {
   const directory = await Deno.makeTempDir({ dir: config.raft.stateDirectory, prefix: "access-" });
   try {
     const options = { ...config.repository, ...location };
@@ -30,10 +30,11 @@ export async function checkAccess(
     const problems = await lacksProgram("tar")
       ? ["tar is not installed: install the package tar"]
       : [];
-    const repository = await runInWorker(settingsOf(options), task, { signal, silenceMs })
+    const settings = settingsOf(options);
+    const repository = await runInWorker(settings, task, { signal, silenceMs })
       .catch((error) => void problems.push(messageOf(error)));
     if (problems.length > 0) throw new Error(problems.join("; "));
-    return { repository: repository ?? null };
+    return { repository: repository ?? null, location: describeLocation(settings.location) };
   } finally {
     await Deno.remove(directory, { recursive: true });
   }

@@ -11,6 +11,7 @@ import { messageOf } from "../../../../lib/text.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
 import { read, writeDurably } from "../../../host/files.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
+import type { Params, Result } from "../../../schemas/methods.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
 import { checkAccess } from "./access_check.ts";
 import { Follower } from "./follower.ts";
@@ -152,12 +153,19 @@ export class BackupService implements AsyncDisposable {
         ...this.status(),
         retention: policyOf(this.#options.config.repository),
       }),
-      "backup.test": (params, { timeScale = 1 }) =>
-        refusing(() =>
-          checkAccess(this.#options.config, params, { signal: this.#abort.signal, timeScale })
-        ),
+      "backup.test": (params, { timeScale = 1 }) => refusing(() => this.#test(params, timeScale)),
       "backup.start": (params) => refusing(() => this.#startJob(params)),
     });
+  }
+
+  async #test(params: Params<"backup.test">, timeScale: number): Promise<Result<"backup.test">> {
+    const { config } = this.#options;
+    const { repository, location } = await checkAccess(config, params, {
+      signal: this.#abort.signal,
+      timeScale,
+    });
+    const own = [this.status().repository?.location, await this.#readLocation()];
+    return { repository, isInUse: own.every((name) => name === location) };
   }
 
   async #startJob(params: StartParams): Promise<Started> {

@@ -71,13 +71,10 @@ export class WorkerTasks {
     this.#emit = emit;
   }
 
-  /** `create` allows initialising an empty location. */
+  /** `create` allows initialising an empty location, if there is a key. */
   async archive(round: ArchiveRound & { readonly create: boolean }) {
     if (this.#archiver === null || await this.#archiver.repository.keyFile?.hasChanged()) {
-      const repository = await Repository.open(this.#settings, {
-        create: round.create,
-        signal: this.#signal,
-      });
+      const repository = await this.#openAsLeader(round.create);
       this.#archiver = { repository, archiver: new Archiver(repository) };
     }
     const { repository, archiver } = this.#archiver;
@@ -108,7 +105,7 @@ export class WorkerTasks {
   }
 
   async readRetention({ cluster, create }: { readonly cluster: string; readonly create: boolean }) {
-    const repository = await Repository.open(this.#settings, { create, signal: this.#signal });
+    const repository = await this.#openAsLeader(create);
     return { id: repository.id, ...await readRetention(repository, cluster) };
   }
 
@@ -223,6 +220,11 @@ export class WorkerTasks {
 
   async removeDrill({ directory }: { readonly directory: string }): Promise<boolean> {
     return await removeRestore(directory);
+  }
+
+  /** Only `xenon backup setup --no-encryption` creates an unencrypted repository, through `test`. */
+  #openAsLeader(create: boolean): Promise<Repository> {
+    return Repository.open(this.#settings, { create, encryptedOnly: true, signal: this.#signal });
   }
 
   async #open(id: string, patient = false): Promise<Repository> {
