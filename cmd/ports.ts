@@ -1,7 +1,7 @@
 /** The interfaces through which commands do I/O. cmd/host implements them; tests use fakes. */
 
 import type { VipPrivileges } from "../agent/diagnosis/checks/vip_privileges.ts";
-import type { StagingCopy } from "../mysql/operations/staging_copy.ts";
+import type { StagingAccounts, StagingCopy } from "../mysql/operations/staging_copy.ts";
 import type { Config } from "../agent/config/config_shape.ts";
 import type { FileFindings, FoundConfig, HostPaths } from "../agent/config/config.ts";
 import type { NodeReplication } from "../agent/schemas/replication.ts";
@@ -207,8 +207,9 @@ export interface Setup {
   configuredSocket?(defaultsFile?: string, mysqld?: string): Promise<string | null>;
   /** Tests a login without changing anything. */
   tryLogin(location: MysqlLocation, account: MysqlLogin): Promise<LoginResult>;
-  /** Disables the scheduled events of the server of this configuration. */
-  prepareStaging(config: Config): Promise<StagingCopy>;
+  /** Disables the scheduled events of the server of this configuration, and replaces the original's passwords. */
+  prepareStaging(config: Config, accounts: StagingAccounts): Promise<StagingCopy>;
+  removeFile(path: string): Promise<void>;
 }
 
 /** The socket takes precedence over the port. */

@@ -358,7 +358,10 @@ async function prepareData(
   const data = `${run.work}/${dataName}`;
   for (const name of await realDirectories.list(data) ?? []) {
     const isLog = /\.index$|\.\d{6,}$/.test(name);
-    if (isLog && (await Deno.lstat(`${data}/${name}`)).isFile) await Deno.remove(`${data}/${name}`);
+    // Unused after a clean shutdown, and its old pages may have the original's replication password.
+    const isDoublewrite = /^#ib_\d+_\d+\.b?dblwr$/.test(name);
+    const path = `${data}/${name}`;
+    if ((isLog || isDoublewrite) && (await Deno.lstat(path)).isFile) await Deno.remove(path);
   }
   await prepareFirstStart(realDirectories, layoutOf(run, locations), {
     version: `${version.major}.${version.minor}.${version.patch}`,

@@ -46,10 +46,12 @@ export function openSetup(): Setup {
     findServer,
     configuredSocket,
     tryLogin,
-    async prepareStaging(config) {
+    async prepareStaging(config, accounts) {
       await using connection = await connectAsAgent(config, {});
-      return await prepareStagingCopy((sql) => connection.query(sql, { deadlineMs: statementMs }));
+      const query = (sql: string) => connection.query(sql, { deadlineMs: statementMs });
+      return await prepareStagingCopy(query, accounts);
     },
+    removeFile: (path) => Deno.remove(path),
   };
 }
 

@@ -13,6 +13,7 @@ import type {
   Services,
   Setup,
 } from "../ports.ts";
+import { digestOfCopy } from "./restored.ts";
 import { run } from "../program.ts";
 
 const addresses = [
@@ -45,6 +46,7 @@ async function init(line: string, host: Host = {}) {
   const typed = [...host.typed ?? []];
   const written: Record<string, string> = {};
   const replaced: string[] = [];
+  const removed: string[] = [];
   const asked: string[] = [];
   const left = [...answers ?? []];
   const setup: Setup = {
@@ -59,7 +61,9 @@ async function init(line: string, host: Host = {}) {
     findServer: () => Promise.resolve(server),
     configuredSocket: () => Promise.resolve(host.socket ?? null),
     tryLogin: (location, login) => Promise.resolve(welcome(location, login)),
-    prepareStaging: () => Promise.resolve({ disabled: ["`shop`.`mail`"], hasFederated: true }),
+    prepareStaging: () =>
+      Promise.resolve({ disabled: ["`shop`.`mail`"], hasFederated: true, accounts: [] }),
+    removeFile: (path) => Promise.resolve(void removed.push(path)),
   };
   let waitedMs = 0;
   const sleep = (ms: number) => Promise.resolve(void (waitedMs += ms));
@@ -92,7 +96,7 @@ async function init(line: string, host: Host = {}) {
   });
   const words = line.split(" ").filter((word) => word !== "");
   const outcome = await run(["init", ...words], { env, services });
-  return { written, replaced, asked, said, waitedMs, ...outcome };
+  return { written, replaced, removed, asked, said, waitedMs, ...outcome };
 }
 
 function configOf(written: Readonly<Record<string, string>>, path = "/etc/xenon/xenon.toml") {
@@ -444,7 +448,24 @@ Deno.test("init --staging takes everything from a restore except the repository"
   const { written, said } = await init(`${flags} --staging`, afterRestore);
   assert.deepEqual(configOf(written).mysql.variables, { max_connections: "500" });
   assert.doesNotMatch(written["/etc/xenon/xenon.toml"]!, /repository|backup/);
-  assert.match(said.join(), /backup\.key.*Disabled 1 scheduled event: `shop`.`mail`.*FEDERATED/);
+  assert.match(said.join(), /Disabled 1 scheduled event: `shop`.`mail`.*FEDERATED/);
+});
+
+Deno.test("init --staging deletes only the unchanged copies of a restore, and names the user's files", async () => {
+  const path = "/etc/xenon/restored.json";
+  const copies = Object.fromEntries(
+    ["/same", "/edited", "/gone"].map((copy) => [copy, digestOfCopy("a")]),
+  );
+  const files = {
+    [path]: JSON.stringify({ ...JSON.parse(afterRestore.files![path]!), copies }),
+    "/same": "a",
+    "/edited": "b",
+    "/etc/xenon/backup.key": "a",
+  };
+  const { removed, said } = await init(`${flags} --staging`, { ...afterRestore, files });
+  assert.deepEqual(removed, ["/same"]);
+  assert.match(said.join(), /Remove .*backup\.key/);
+  assert.deepEqual((await init(flags, { ...afterRestore, files })).removed, []);
 });
 
 Deno.test("init --staging writes nothing without a restore or a running server", async () => {

@@ -13,6 +13,7 @@ export async function placeBeside(
     const present = await env.readText(path);
     if (present !== undefined && present !== text) continue;
     // The same text is written again, because the file's mode may be open.
-    return { path, write: () => services.writePrivate(path, text, { replace: present === text }) };
+    const exists = present === text;
+    return { path, exists, write: () => services.writePrivate(path, text, { replace: exists }) };
   }
 }

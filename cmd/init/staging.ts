@@ -1,13 +1,14 @@
 /** The difference between a recovery and a staging copy, which `xenon init` sets up after the same restore. */
 import type { FoundConfig } from "../../agent/config/config.ts";
 import { withoutControls } from "../../agent/diagnosis/cluster/text.ts";
+import { CLONE_USER } from "../../agent/schemas/jobs.ts";
 import { abbreviateNames } from "../../backup/physical/copy_losses.ts";
 import { messageOf, plural } from "../../lib/text.ts";
 import { requireConfirmation } from "../confirm.ts";
 import { CommandError } from "../exit.ts";
 import { readConfig } from "../lookup.ts";
 import type { CommandContext, Environment, Setup } from "../ports.ts";
-import { readRestored, type Restored, restoredPath } from "./restored.ts";
+import { digestOfCopy, readRestored, type Restored, restoredPath } from "./restored.ts";
 
 interface Ports {
   readonly setup: Setup;
@@ -40,11 +41,6 @@ export async function inheritFromRestore(
     return restored;
   }
   env.report(`Using the login and settings in ${path}, without the repository`);
-  // They are not deleted, because one may be the only copy of a key.
-  const files = secretFileKeys.flatMap((key) => settings[key] ?? []).join(" and ");
-  if (files !== "") {
-    env.report(`Remove the secrets of the original's repository from this host: ${files}`);
-  }
   const kept = Object.entries(settings).filter(([key]) => !key.startsWith("repository."));
   return { ...restored, settings: Object.fromEntries(kept) };
 }
@@ -84,9 +80,9 @@ export async function requireLostOriginal(
 /** `init --invite` keeps an existing configuration, which may have been written without --staging. */
 export async function prepareConfiguredStaging(found: FoundConfig, ports: Ports): Promise<void> {
   const { url } = readConfig(found).repository;
-  // The record is removed when the server is made writable.
-  const isRestored = await readRestored(ports.env, found.path) !== null;
   if (url) {
+    // The record is removed when the server is made writable.
+    const isRestored = await readRestored(ports.env, found.path) !== null;
     const problem = `Cannot set up a staging copy: ${found.path} names the repository ${url}`;
     const next = isRestored
       ? "add --force to write a new configuration"
@@ -94,14 +90,28 @@ export async function prepareConfiguredStaging(found: FoundConfig, ports: Ports)
         "disable the scheduled events; then run xenon invite";
     throw new CommandError(problem, { next });
   }
-  if (isRestored) await prepareStaging(found, ports);
+  await prepareStaging(found, ports);
 }
 
 export async function prepareStaging(
   found: FoundConfig,
   { setup, env }: Ports,
 ): Promise<void> {
-  const { disabled, hasFederated } = await setup.prepareStaging(readConfig(found));
+  const restored = await readRestored(env, found.path);
+  if (restored === null) return;
+  const { login, originalAdmin, settings } = restored;
+  const config = readConfig(found);
+  const replicationUser = settings["replication.user"]?.toString() ?? config.replication.user;
+  const { disabled, hasFederated, accounts } = await setup.prepareStaging(config, {
+    original: [replicationUser, CLONE_USER, ...originalAdmin === undefined ? [] : [originalAdmin]],
+    restoredAdmin: login.mysqlAdmin,
+    newSecret: () => setup.newSecret(),
+  });
+  if (accounts.length > 0) {
+    const names = withoutControls(accounts.join(", "));
+    env.report(`Replaced the original's passwords with random ones: ${names}`);
+  }
+  await removeCopies(restored, { setup, env });
   if (disabled.length > 0) {
     const names = withoutControls(abbreviateNames(disabled));
     env.report(`Disabled ${plural(disabled.length, "scheduled event")}: ${names}`);
@@ -111,4 +121,21 @@ export async function prepareStaging(
     "Warning: FEDERATED tables write to the same remote servers as in the original cluster: " +
       'remove "federated" from the option file of each staging host, and restart MySQL',
   );
+}
+
+/** Any other file is the user's, and may be the only copy of a key. */
+async function removeCopies(
+  { copies = {}, settings }: Restored,
+  { setup, env }: Ports,
+): Promise<void> {
+  for (const [path, digest] of Object.entries(copies)) {
+    const text = await env.readText(path);
+    if (text === undefined || digestOfCopy(text) !== digest) continue;
+    await setup.removeFile(path);
+    env.report(`Deleted ${path}, which the restore had copied`);
+  }
+  for (const path of secretFileKeys.flatMap((key) => settings[key]?.toString() ?? [])) {
+    if (await env.readText(path) === undefined) continue;
+    env.report(`Remove this secret of the original's repository from this host: ${path}`);
+  }
 }

@@ -10,7 +10,7 @@ import { newPassword } from "../../mysql/accounts/new_password.ts";
 import { formatLine } from "../../mysql/gtid.ts";
 import { quoteAccount } from "../../mysql/sql/quote.ts";
 import { placeBeside } from "../init/private_files.ts";
-import { type Restored, restoredPath } from "../init/restored.ts";
+import { digestOfCopy, readRestored, type Restored, restoredPath } from "../init/restored.ts";
 import { newConfigPath } from "../lookup.ts";
 import type { CommandContext } from "../ports.ts";
 import type { RestoreOptions } from "./options.ts";
@@ -32,10 +32,18 @@ export async function prepareInit(
   const store = async (key: string, text: string) => {
     const file = await placeBeside(context, configPath, { name: inheritedFiles.get(key)!, text });
     await file.write();
-    return file.path;
+    return file;
   };
-  const copy = async (key: string, path: string | undefined) =>
-    [key, path && await store(key, await readUserText(path))] as const;
+  // An earlier restore may have made the copies.
+  const earlier = await readRestored(context.env, configPath).catch(() => null);
+  const copies = { ...earlier?.copies };
+  const copy = async (key: string, source: string | undefined) => {
+    if (!source) return [key, source] as const;
+    const text = await readUserText(source);
+    const { path, exists } = await store(key, text);
+    if (!exists) copies[path] = digestOfCopy(text);
+    return [key, path] as const;
+  };
   const catalog = await readCatalog(repository);
   const { cluster = "" } = catalog.histories.find(({ number }) => number === history) ?? {};
   const recorded = leaseOf(catalog, cluster)?.settings;
@@ -56,10 +64,13 @@ export async function prepareInit(
     await copy("repository.s3-ca-file", options.s3CaFile),
   ].filter(([, value]) => value);
   const password = newPassword(crypto.getRandomValues(new Uint8Array(12)).toHex());
+  const passwordFile = await store("mysql.passwd-file", `${password}\n`);
   const restored: Restored = {
     gtids: formatLine(await executedOn(connection)),
-    login: { mysqlAdmin, mysqlPasswdFile: await store("mysql.passwd-file", `${password}\n`) },
+    login: { mysqlAdmin, mysqlPasswdFile: passwordFile.path },
     settings: { ...acceptedSettings(recorded ?? {}), ...Object.fromEntries(location) },
+    originalAdmin: recorded?.["mysql.admin"]?.toString(),
+    copies,
   };
   const account = quoteAccount(mysqlAdmin, "localhost");
   for (const { sql } of createAdministrator(mysqlAdmin, password)) {

@@ -28,6 +28,7 @@ export interface RoundOptions {
   /** The default is everything that the server has executed. */
   readonly committed?: string;
   readonly cluster?: string;
+  readonly settings?: Readonly<Record<string, string>>;
   readonly forcedTerm?: number;
   readonly damage?: Damage;
 }

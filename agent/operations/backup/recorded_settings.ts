@@ -22,7 +22,9 @@ const readers: Readonly<Record<string, (config: Recorded) => Value>> = {
 };
 
 export function recordedSettings(config: Recorded): Settings {
-  return Object.fromEntries(Object.entries(readers).map(([key, read]) => [key, read(config)]));
+  const inherited = Object.entries(readers).map(([key, read]) => [key, read(config)]);
+  // A recovery has its own account. A staging copy replaces the password of this one.
+  return { ...Object.fromEntries(inherited), "mysql.admin": config.mysql.admin };
 }
 
 /** Whoever can write to the repository must not be able to configure a command. */
