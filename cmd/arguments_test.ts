@@ -1,5 +1,5 @@
 /** What command lines send to the agents, and which ones are rejected. */
-import { normalPrivileges } from "../mysql/accounts/users.ts";
+import { applicationPrivileges } from "../mysql/accounts/users.ts";
 import { expectCalls, expectRefusals } from "../tests/fakes/commands.ts";
 
 Deno.test("membership commands send their nodes, and only the given options", async () => {
@@ -45,7 +45,7 @@ Deno.test("switches, durations and times reach the agent", async () => {
 
 Deno.test("account commands take a password from an argument, a file, standard input or a prompt", async () => {
   const app = { user: "app", host: "%" };
-  const grants = { kind: "some", privileges: normalPrivileges, database: "*", table: "*" };
+  const grants = { kind: "some", privileges: applicationPrivileges, database: "*", table: "*" };
   // The fake environment returns the kind of the source as the password.
   const create = { kind: "create", ...app, requireX509: false, grants, password: "prompt" };
   const some = { ...grants, privileges: ["SELECT", "INSERT"] };

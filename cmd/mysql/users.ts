@@ -3,8 +3,8 @@ import { InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { messageOf } from "../../lib/text.ts";
 import {
   type AccountRequest,
+  applicationPrivileges,
   type Grants,
-  normalPrivileges,
   parsePrivileges,
   type Scope,
 } from "../../mysql/accounts/users.ts";
@@ -17,7 +17,7 @@ import type { Output } from "../output/formats.ts";
 import type { CommandContext, SecretSource } from "../ports.ts";
 
 const everywhere = { database: "*", table: "*" } as const;
-const normal: Grants = { kind: "some", privileges: normalPrivileges, ...everywhere };
+const normal: Grants = { kind: "some", privileges: applicationPrivileges, ...everywhere };
 const everything: Grants = { kind: "everything" };
 
 const next =
@@ -26,7 +26,7 @@ const next =
 export const userCommands = [
   createCommand(
     "createuser",
-    "Create an account with application privileges on all databases",
+    "Create an account with application privileges on all databases except MySQL's own",
     normal,
   ),
   createCommand("createsuperuser", "Create an account with all privileges", everything),
@@ -40,7 +40,11 @@ export const userCommands = [
       line.requiredOption("--user <name>", "User name")
         .option("--passwd <password>", 'Password; "-" reads standard input')
         .addOption(passwordFileOption())
-        .option("--database <name>", "Database name or pattern", "*")
+        .option(
+          "--database <name>",
+          "Database name or pattern; MySQL's own databases must be named",
+          "*",
+        )
         .option("--table <name>", "Table name", "*")
         .option("--host <host>", "Host name or pattern", "%")
         .requiredOption(

@@ -7,7 +7,15 @@
  */
 
 import { mayBeLocked } from "../client/client_error.ts";
-import { type AccountPlan, type AccountRequest, planAccount, shownAccount } from "./users.ts";
+import {
+  type AccountFacts,
+  type AccountPlan,
+  type AccountRequest,
+  grantedEverywhere,
+  planAccount,
+  shownAccount,
+} from "./users.ts";
+import { sharingHostsQuery } from "./grant_scopes.ts";
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 import type { Connection } from "../client/client.ts";
 import type { ServerFacts } from "../facts/facts.ts";
@@ -305,13 +313,25 @@ export class Administration {
     if (flag(row, "read_only") || flag(row, "super_read_only")) {
       throw new Error(`Cannot change ${shownAccount(request)}: the server is read-only`);
     }
-    const plan = requirePlan(
-      request,
-      planAccount(request, { exists: integer(row, "found") > 0, isOwn }),
-    );
+    const facts = { exists: integer(row, "found") > 0, isOwn, ...await this.#grantFacts(request) };
+    const plan = requirePlan(request, planAccount(request, facts));
     const missing = missingAcknowledgers((await this.#parts.facts()).semiSyncSource);
     if (missing !== null) throw new Error(`Cannot change ${shownAccount(request)}: ${missing}`);
     return plan;
+  }
+
+  async #grantFacts(request: AccountRequest): Promise<Pick<AccountFacts, "server">> {
+    if (request.kind !== "create" || request.grants.kind === "everything") return {};
+    const sharing = await this.#ask(sharingHostsQuery(request, grantedEverywhere(request.grants)));
+    const databases = await this.#ask("SHOW DATABASES");
+    const globals = await this.globals(["partial_revokes"]);
+    return {
+      server: {
+        databases: databases.map((row) => text(row, "Database")),
+        partialRevokes: globals.get("partial_revokes") === "ON",
+        sharingHosts: sharing.map((row) => text(row, "host")),
+      },
+    };
   }
 
   async #ask(sql: string) {

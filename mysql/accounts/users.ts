@@ -8,6 +8,14 @@
 
 import { type Statement, statement } from "../plans/plan.ts";
 import { hasControl, quoteAccount, quoteIdentifier, quoteString } from "../sql/quote.ts";
+import {
+  anyDatabase,
+  grantableByName,
+  maskPrivilege,
+  masksFor,
+  namedDatabasesMax,
+  patternOf,
+} from "./grant_scopes.ts";
 import { createOwnAccounts, grantAll } from "./own_accounts.ts";
 
 /** MySQL identifies an account by user name and host pattern. */
@@ -23,7 +31,7 @@ export type Grants =
   | {
     readonly kind: "some";
     readonly privileges: readonly string[];
-    /** A database, or MySQL's pattern of names; "*" is all of them. */
+    /** A database, or MySQL's pattern of names; "*" is all of them except MySQL's own. */
     readonly database: string;
     /** "*" is all of them. */
     readonly table: string;
@@ -48,6 +56,13 @@ export interface AccountFacts {
   readonly exists: boolean;
   /** Whether the agent or the replicas log in with this name. */
   readonly isOwn: (user: string) => boolean;
+  /** For a new account with some privileges. */
+  readonly server?: {
+    readonly databases: readonly string[];
+    readonly partialRevokes: boolean;
+    /** The result of `sharingHostsQuery`. */
+    readonly sharingHosts: readonly string[];
+  };
 }
 
 /** The statements of a change, and those that undo a partial one. */
@@ -61,7 +76,7 @@ export type AccountPlan =
     readonly undo: readonly Statement[];
   };
 
-/** The privileges that `createuser` gives and that `createuserwithgrants` may choose from. */
+/** The privileges that `createuserwithgrants` may choose from. */
 export const normalPrivileges: readonly string[] = [
   "ALTER",
   "ALTER ROUTINE",
@@ -97,6 +112,14 @@ const globalOnly = new Set([
   "REPLICATION CLIENT",
 ]);
 
+/**
+ * What `createuser` gives. The other global privileges show binary logs or statements, which can
+ * contain password hashes, or affect the whole server.
+ */
+export const applicationPrivileges: readonly string[] = normalPrivileges.filter((word) =>
+  word === "SHOW DATABASES" || !globalOnly.has(word)
+);
+
 /** Privileges that can be granted on a table. */
 const ofTables = new Set([
   "ALTER",
@@ -117,7 +140,8 @@ const ofTables = new Set([
 const userCharactersMax = 32;
 const hostCharactersMax = 255;
 const nameCharactersMax = 64;
-const passwordBytesMax = 256;
+/** MySQL's programs cut a longer password at their prompt. */
+const passwordBytesMax = 79;
 
 /**
  * Parses a list such as `SELECT, insert,` into distinct upper-case privileges. `ALL` becomes
@@ -151,7 +175,8 @@ function allPrivilegesOn({ database, table }: Scope): readonly string[] {
 /** The statements for a request, or why it is refused. */
 export function planAccount(request: AccountRequest, facts: AccountFacts): AccountPlan {
   const reason = nameProblem(request, facts.isOwn) ?? passwordProblem(request) ??
-    grantProblem(request) ?? existenceProblem(request, facts.exists);
+    grantProblem(request) ?? existenceProblem(request, facts.exists) ??
+    serverProblem(request, facts);
   if (reason !== undefined) return { kind: "refuse", reason };
   const account = quoteAccount(request.user, request.host);
   const shown = shownAccount(request);
@@ -170,7 +195,8 @@ export function planAccount(request: AccountRequest, facts: AccountFacts): Accou
       const require = request.requireX509 ? " REQUIRE X509" : "";
       const sql = `CREATE USER ${account} IDENTIFIED BY ${quoteString(request.password)}${require}`;
       const first = change(sql, `create the account ${shown}`, { secret: true });
-      const rest = [change(grant(request.grants, account), `grant privileges to ${shown}`)];
+      const rest = grantStatements(request.grants, account, facts.server?.databases ?? [])
+        .map((grant) => change(grant, `grant privileges to ${shown}`));
       return { kind: "run", first, rest, undo: [drop] };
     }
   }
@@ -200,11 +226,50 @@ function change(sql: string, what: string, options: { readonly secret?: boolean 
   return statement(sql, what, { deadline: "acknowledged", connection: "marker", ...options });
 }
 
-function grant(grants: Grants, account: string): string {
-  if (grants.kind === "everything") return `GRANT ALL ON *.* TO ${account} WITH GRANT OPTION`;
+/** The masks come first, so that the account is never without them, on any server. */
+function grantStatements(
+  grants: Grants,
+  account: string,
+  databases: readonly string[],
+): readonly string[] {
+  if (grants.kind === "everything") return [`GRANT ALL ON *.* TO ${account} WITH GRANT OPTION`];
   const { privileges, database, table } = grants;
-  const scope = [database, table].map((name) => name === "*" ? "*" : quoteIdentifier(name));
-  return `GRANT ${privileges.join(", ")} ON ${scope.join(".")} TO ${account}`;
+  const grant = (words: readonly string[], scope: string) =>
+    words.length === 0 ? [] : [`GRANT ${words.join(", ")} ON ${scope} TO ${account}`];
+  if (table !== "*") {
+    return grant(privileges, `${quoteIdentifier(database)}.${quoteIdentifier(table)}`);
+  }
+  const grantOnEach = (words: readonly string[], names: readonly string[]) =>
+    names.flatMap((name) => grant(words, `${quoteIdentifier(name)}.*`));
+  const pattern = patternOf(database);
+  const local = privileges.filter((word) => !globalOnly.has(word));
+  const named = pattern === anyDatabase ? grantableByName(databases) : [];
+  return [
+    ...grantOnEach([maskPrivilege], local.length === 0 ? [] : masksFor(pattern)),
+    ...grantOnEach(local, [pattern, ...named.length > namedDatabasesMax ? [] : named]),
+    ...grant(privileges.filter((word) => globalOnly.has(word)), "*.*"),
+  ];
+}
+
+/** The privileges that are granted on `anyDatabase`. */
+export function grantedEverywhere(grants: Grants): readonly string[] {
+  if (grants.kind === "everything" || grants.table !== "*") return [];
+  if (patternOf(grants.database) !== anyDatabase) return [];
+  return grants.privileges.filter((word) => !globalOnly.has(word));
+}
+
+function serverProblem(request: AccountRequest, { server }: AccountFacts): string | undefined {
+  if (request.kind !== "create" || server === undefined) return undefined;
+  const [host] = server.sharingHosts;
+  if (host !== undefined) {
+    return `MySQL would share privileges between it and ${shownAccount({ ...request, host })}, ` +
+      "because one of them is for all databases: choose another user name";
+  }
+  if (!server.partialRevokes || grantedEverywhere(request.grants).length === 0) return undefined;
+  const { length } = grantableByName(server.databases);
+  if (length > 0 && length <= namedDatabasesMax) return undefined;
+  return `partial_revokes is ON, so each database is granted by name, and there are ${length}: ` +
+    "name one with xenon mysql createuserwithgrants --database";
 }
 
 function nameProblem(request: AccountRequest, isOwn: AccountFacts["isOwn"]): string | undefined {
@@ -238,7 +303,8 @@ function passwordProblem(request: AccountRequest): string | undefined {
   }
   if (hasControl(request.password)) return "the password contains a control character";
   if (bytes <= passwordBytesMax) return undefined;
-  return `the password has ${bytes} bytes; the maximum is ${passwordBytesMax}`;
+  return `the password has ${bytes} bytes, but the prompt of MySQL's clients reads only ` +
+    `${passwordBytesMax}: use a shorter one`;
 }
 
 function grantProblem(request: AccountRequest): string | undefined {

@@ -60,6 +60,30 @@ for (const [request, wanted] of made) {
   });
 }
 
+function scopesOf(database: string, databases: readonly string[] = [], partialRevokes = false) {
+  const server = { databases, partialRevokes, sharingHosts: [] };
+  return sqlOf(planAccount(creation(some(database, "*")), { ...free, server })).slice(1)
+    .map((sql) => sql.replace(/^GRANT (.*) ON `(.*)`\.\* TO .*/, "$1 $2"));
+}
+
+Deno.test("a pattern is masked first where it matches one of MySQL's databases", () => {
+  assert.deepEqual(scopesOf("my_ql"), ["LOCK TABLES mysql", "SELECT my_ql"]);
+  assert.deepEqual(scopesOf("%%YS"), ["LOCK TABLES sys", "SELECT %YS"]);
+  for (const name of ["my\\_ql", "my.ql", "my_app", "mysql", "performance_schema"]) {
+    assert.deepEqual(scopesOf(name), [`SELECT ${name}`]);
+  }
+});
+
+Deno.test("existing databases are also granted by name, unless that would match MySQL's", () => {
+  const databases = ["information_schema", "mysql", "my\\sql", "%", "shop"];
+  assert.deepEqual(scopesOf("*", databases).slice(4), ["SELECT _%", "SELECT shop"]);
+  const many = Array.from({ length: 201 }, (_, index) => `tenant${index}`);
+  assert.deepEqual(scopesOf("*", many).slice(4), ["SELECT _%"]);
+  for (const databases of [["mysql"], many]) {
+    assert.throws(() => scopesOf("*", databases, true), /partial_revokes is ON.*--database/);
+  }
+});
+
 Deno.test("planAccount() changes and drops an account that exists", () => {
   const name = { user: "app", host: "%" };
   assert.deepEqual(sqlOf(planAccount({ kind: "password", ...name, password: "it's" }, taken)), [
@@ -87,7 +111,7 @@ const refused: readonly (readonly [string, AccountRequest, RegExp])[] = [
   ["a non-ASCII host", creation({ host: "höst" }), /not a valid name, address or pattern/],
   ["a NUL", creation({ user: "a\0b" }), /control character/],
   ["an empty password", creation({ password: "" }), /password is empty/],
-  ["a long password", creation({ password: "x".repeat(257) }), /257 bytes/],
+  ["a long password", creation({ password: "x".repeat(80) }), /80 bytes.* only 79/],
   ["a table of no database", creation(some("*", "t")), /name the database/],
   ["an empty database", creation(some("", "*")), /"\*" is all/],
   ["a global privilege", creation(some("db", "*", ["PROCESS"])), /PROCESS cannot .* one database/],
@@ -141,7 +165,7 @@ Deno.test("no name or password can escape its quotes", () => {
       assert.match(plan.first.sql, create);
       const name = "`(?:[^`]|``)+`";
       assert.match(
-        plan.rest[0]?.sql ?? "",
+        plan.rest.at(-1)?.sql ?? "",
         new RegExp(`^GRANT SELECT ON ${name}\\.\\* TO ${literal}@${literal}$`, "u"),
       );
     }),

@@ -7,6 +7,7 @@ import { waitFor } from "../../../sandbox/wait.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { describeResult, type ProcessResult } from "../../../lib/process.ts";
+import { assertConfined, assertUsable } from "../support/application_account.ts";
 import { naming, waitForReason, waitForWarning } from "../support/reports.ts";
 
 const quick = { deadlineMs: 10_000 } as const;
@@ -22,6 +23,7 @@ Deno.test("an operator manages the servers and accounts of a real cluster", asyn
   await binaryLogs(test, cluster);
   await semiSync(test, cluster);
   await emptyCopy(test, cluster);
+  await application(test, cluster);
   await nobodyLeads(test, cluster);
 });
 
@@ -298,6 +300,20 @@ async function emptyCopy(test: Deno.TestContext, cluster: Cluster): Promise<void
     const [node] = await followersOf(cluster);
     await node.resetDataDirectory();
     await waitForWarning(node, "transactions_out_of_reach", /\(13114: .*rebuildme/);
+  });
+}
+
+async function application(test: Deno.TestContext, cluster: Cluster): Promise<void> {
+  await test.step("createuser's account keeps its limits after a switchover, restarts and a rebuild", async () => {
+    const [rebuilt] = await followersOf(cluster);
+    await succeed(rebuilt, ["mysql", "rebuildme", "--yes"]);
+    await cluster.waitHealthy();
+    const on = (node: ClusterNode) => {
+      const [host = "", port = ""] = node.mysql.split(":");
+      return { user: "app'`\\", password: passwords[2], host, port: Number(port) };
+    };
+    await assertUsable(on(await cluster.waitForPrimary()), "created_later");
+    for (const node of cluster.nodes) await assertConfined(on(node));
   });
 }
 

@@ -6,17 +6,21 @@
 import assert from "node:assert/strict";
 import {
   type AccountRequest,
-  normalPrivileges,
+  applicationPrivileges,
   parsePrivileges,
 } from "../../../mysql/accounts/users.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import { planPurge } from "../../../mysql/plans/plan_purge.ts";
 import { planSetGlobal } from "../../../mysql/sql/set_global.ts";
 import { DatabaseNode } from "../support/database_node.ts";
-import { replicationAccount } from "../../../mysql/accounts/replication_account.ts";
+import { replicationAccount, whyNoPassword } from "../../../mysql/accounts/replication_account.ts";
 import { LabServer } from "../support/lab.ts";
 import { loadPasswordPolicy } from "../support/password_policy.ts";
 import { connectAsRoot, runStatements } from "../../../sandbox/sandbox.ts";
+import { has } from "../../../mysql/capabilities.ts";
+import { quoteString } from "../../../mysql/sql/quote.ts";
+import { sourceKeyword } from "../../../mysql/sql/dialect.ts";
+import { assertConfined, assertUsable } from "../support/application_account.ts";
 import { parse } from "../../../mysql/gtid.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 
@@ -39,6 +43,8 @@ Deno.test("a server's accounts, settings and binary logs are administered", asyn
   };
   await node.database.promote(promotion, endless);
   await makesAccounts(test, node);
+  await confinesAccounts(test, node);
+  await keepsPasswords(test, node);
   await keepsSecrets(test, node);
   await setsGlobals(test, node);
   await purgesLogs(test, node);
@@ -120,7 +126,7 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
   }
 
   await test.step("normal and superuser privileges", async () => {
-    const grants = { kind: "some", privileges: normalPrivileges, database: "*", table: "*" };
+    const grants = { kind: "some", privileges: applicationPrivileges, database: "*", table: "*" };
     await administration.changeAccount({ ...create("normal", "10.%"), grants } as AccountRequest);
     await administration.changeAccount({ ...create("boss", "%"), requireX509: true });
     const accounts = await administration.accounts();
@@ -168,6 +174,101 @@ async function makesAccounts(test: Deno.TestContext, node: DatabaseNode): Promis
       change({ kind: "drop", user: "nobody", host: "%" }),
       /no account "nobody"/,
     );
+  });
+}
+
+async function confinesAccounts(test: Deno.TestContext, node: DatabaseNode): Promise<void> {
+  const sql = (...statements: readonly string[]) =>
+    runStatements(connectAsRoot(node.lab.sandbox), ...statements);
+  const onDatabase = parsePrivileges("ALL", { database: "any", table: "*" });
+  const make = (user: string, database: string, privileges = onDatabase, host = "%") =>
+    node.database.administration.changeAccount({
+      ...create(user, host),
+      grants: { kind: "some", privileges, database, table: "*" },
+    });
+  const as = (user: string) => ({ ...node.address, user, password: "a good password" });
+  const patterns = ["%", "my_ql", "m%", "%s%", "_____", "s_s", "p%", "%\\_schema"];
+  const users = ["wide", ...patterns.map((_, index) => `pattern${index}`)];
+  const { version } = await node.facts();
+  await sql("CREATE DATABASE early_shop", "CREATE DATABASE `my\\sql`", "CREATE DATABASE `%`");
+
+  await test.step("no account reaches MySQL's own databases or the binary log", async () => {
+    await make("wide", "*", applicationPrivileges);
+    for (const [index, pattern] of patterns.entries()) await make(`pattern${index}`, pattern);
+    for (const user of users) await assertConfined(as(user));
+    await sql("FLUSH PRIVILEGES");
+    for (const user of users) await assertConfined(as(user));
+    await assertUsable(as("wide"), "early_shop");
+    await assertUsable(as("wide"), "later");
+    await assertUsable(as("pattern1"), "my_ql");
+  });
+
+  await test.step("what is asked for by name is granted", async () => {
+    await make("named", "mysql", ["SELECT"]);
+    await make("reader", "*", ["SELECT", "REPLICATION SLAVE"]);
+    await using named = await Connection.connect({ ...as("named"), connectMs: 5_000 });
+    await named.query("SELECT * FROM mysql.user", quick);
+    await using reader = await Connection.connect({ ...as("reader"), connectMs: 5_000 });
+    await reader.query("SHOW BINLOG EVENTS LIMIT 1", quick);
+    await assert.rejects(reader.query("SELECT * FROM mysql.user", quick), /denied/);
+  });
+
+  await test.step("accounts with the same user name do not widen each other", async () => {
+    await make("twin", "later", ["SELECT"], "127.0.0.1");
+    await assert.rejects(make("twin", "*"), /"twin"@"127.0.0.1".*another user name/);
+    await assert.rejects(
+      make("wide", "later", ["SELECT"], "10.%"),
+      /"wide"@"%".*another user name/,
+    );
+    await make("pair", "*", applicationPrivileges, "localhost");
+    await make("pair", "*", applicationPrivileges, "%");
+    await make("pair", "*", applicationPrivileges, "10.%");
+  });
+
+  if (!has(version, "partial revokes")) return;
+  await test.step("an active role opens none of MySQL's databases", async () => {
+    const all = users.join(", ");
+    await sql("CREATE ROLE staff", `GRANT staff TO ${all}`, `SET DEFAULT ROLE ALL TO ${all}`);
+    for (const user of users) await assertConfined(as(user));
+    await assertUsable(as("wide"), "with_role");
+    await sql("DROP ROLE staff");
+  });
+
+  await test.step("with partial_revokes, an account has the databases that existed", async () => {
+    await sql("SET GLOBAL partial_revokes = ON");
+    await make("literal", "*", applicationPrivileges);
+    for (const user of ["wide", "literal"]) {
+      await assertConfined(as(user));
+      await assertUsable(as(user), "early_shop");
+    }
+    // MySQL refuses this while an account has a partial revoke, which would also stop an applier.
+    await sql("SET GLOBAL partial_revokes = OFF");
+    await assertConfined(as("literal"));
+  });
+}
+
+async function keepsPasswords(test: Deno.TestContext, node: DatabaseNode): Promise<void> {
+  const passwords = [" a ", "a\tb\r", "a\nb", "a\\n\\", `'a"#b`, "größe名", "a🙂b", "x".repeat(33)];
+  await test.step("a replication password is refused unless MySQL stores it unchanged", async () => {
+    await using root = await node.client();
+    const keyword = sourceKeyword((await node.facts()).version);
+    const change = keyword === "MASTER" ? "CHANGE MASTER" : "CHANGE REPLICATION SOURCE";
+    const reset = keyword === "MASTER" ? "RESET SLAVE" : "RESET REPLICA";
+    if (keyword === "MASTER") {
+      await root.query("SET GLOBAL master_info_repository = 'TABLE'", quick);
+    }
+    for (const password of passwords) {
+      const quoted = quoteString(password);
+      const options = `${keyword}_HOST = '127.0.0.1', ${keyword}_PASSWORD = ${quoted}`;
+      await root.query(`${change} TO ${options}`, quick).catch(() => {});
+      const [row] = await root.query(
+        "SELECT User_password AS p FROM mysql.slave_master_info",
+        quick,
+      );
+      const isKept = String(row?.p) === password;
+      assert.equal(whyNoPassword(password) === null, isKept, JSON.stringify(password));
+    }
+    await root.query(`${reset} ALL`, quick);
   });
 }
 
