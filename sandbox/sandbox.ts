@@ -263,9 +263,21 @@ async function makeTemplate(template: string, options: InitialiseOptions): Promi
       `Cannot initialize a data directory: ${failure}\n${result.stderrTail.trimEnd()}`,
     );
   }
+  if (!exists(`${unfinished}/data/server-key.pem`)) await addCertificate(`${unfinished}/data`);
   // Each server then generates its own server_uuid at first start.
   Deno.removeSync(`${unfinished}/data/auto.cnf`);
   Deno.renameSync(unfinished, template);
+}
+
+/** Builds of 5.7 with yaSSL generate none, and read only keys in the format of PKCS #1. */
+export async function addCertificate(directory: string): Promise<void> {
+  const script = `set -e
+openssl req -x509 -newkey rsa:2048 -nodes -days 3650 -subj /CN=CA -keyout ca-key.pem -out ca.pem
+openssl genrsa -traditional -out server-key.pem 2048
+openssl req -new -key server-key.pem -subj /CN=server |
+  openssl x509 -req -days 3650 -CA ca.pem -CAkey ca-key.pem -out server-cert.pem`;
+  const result = await run(["sh", "-c", script], { directory, deadlineMs: initialiseMs });
+  if (!succeeded(result)) throw new Error(`Cannot create a certificate: ${describeResult(result)}`);
 }
 
 /** Runs before the binary log exists, so it gets no GTID. */

@@ -78,6 +78,22 @@ Deno.test("confidential params reach their method and are unreadable on the netw
   assert.match(failureOf(kept, "denied"), /A password is not sent to .* without rpc.secret-file/);
 });
 
+Deno.test("the params, results and errors of ordinary calls are unreadable too", async () => {
+  const world = createWorld();
+  const seen: string[] = [];
+  const transport: Transport = async (url, init) => {
+    const response = await world.deliver({ ...init, url });
+    seen.push(new TextDecoder().decode(init.body), await response.clone().text());
+    return response;
+  };
+  const peers = createPeers({ self: null, secret, transport });
+  const echoed = await peers.call(endpoint, { method: "echo", params: "a row" }, options);
+  assert.match(JSON.stringify(echoed), /a row/);
+  const refused = await peers.call(endpoint, { method: "refuse", params: {} }, options);
+  assert.match(failureOf(refused, "rpc"), /Cannot remove/);
+  assert.doesNotMatch(seen.join(), /a row|Cannot remove/);
+});
+
 Deno.test("a call costs one more challenge after the receiver restarted or our host slept", async () => {
   const world = createWorld();
   await world.peers.call(endpoint, { method: "echo", params: 1 }, options);
@@ -182,17 +198,17 @@ Deno.test("a client that knows the receiver's time still needs the secret", asyn
   assert.equal(world.counted(), 1);
 });
 
-Deno.test("without a secret only callers on the same host are served, and no browser", async () => {
-  const world = createWorld({ secret: null });
+Deno.test("only the agent's owner needs no signature, and never from a browser", async () => {
+  const world = createWorld({ isOwner: ({ remote }) => Promise.resolve(remote === "127.0.0.1") });
   const peers = world.peersWith(null);
-  for (const remote of ["127.0.0.1", "::1", "10.0.0.2"]) {
-    world.remote = remote;
-    assert.ok("ok" in await peers.call(endpoint, { method: "echo", params: 1 }, options), remote);
-  }
-  world.remote = "10.0.0.1";
-  const result = await peers.call(endpoint, { method: "echo", params: 1 }, options);
-  assert.match(failureOf(result, "denied"), /has no secret and serves only callers on its host/);
+  const question = { method: "echo", params: 1 };
+  world.remote = "10.0.0.2";
+  assert.match(
+    failureOf(await peers.call(endpoint, question, options), "denied"),
+    /signed calls only/,
+  );
   world.remote = "127.0.0.1";
+  assert.ok("ok" in await peers.call(endpoint, question, options));
   const call = world.sent.at(-1);
   assert.ok(call !== undefined);
   for (const headers of [{ origin: "http://evil.example" }, { "content-type": "text/plain" }]) {
@@ -201,15 +217,13 @@ Deno.test("without a secret only callers on the same host are served, and no bro
   }
 });
 
-Deno.test("a node with a secret does not talk to one without", async () => {
-  const world = createWorld({ secret: null });
-  world.remote = "127.0.0.1";
-  const result = await world.peersWith(secret).call(
-    endpoint,
-    { method: "echo", params: 1 },
-    options,
-  );
-  assert.match(failureOf(result, "denied"), /did not prove/);
+Deno.test("an unsigned answer counts only if it is from a process of the same user", async () => {
+  const transport = () => Promise.resolve(new Response('{"jsonrpc":"2.0","id":1,"result":7}'));
+  const call = (isOwn: boolean) =>
+    createPeers({ self: null, secret, transport, isOwnProcess: () => Promise.resolve(isOwn) })
+      .call(endpoint, { method: "raft.message", params: 1 }, options);
+  assert.match(failureOf(await call(false), "denied"), /did not prove/);
+  assert.deepEqual(await call(true), { ok: 7 });
 });
 
 Deno.test("a refusal, an unknown method and an internal error are distinguished", async () => {

@@ -5,7 +5,7 @@ import { chainSchema, id } from "./membership.ts";
 const certificateSchema = v.variant("kind", [
   v.object({ kind: v.literal("chain"), chain: chainSchema }),
   v.object({ kind: v.literal("none") }),
-  v.object({ kind: v.literal("unreadable") }),
+  v.object({ kind: v.literal("unreadable"), chain: v.optional(chainSchema) }),
 ]);
 
 /** `address` is the `host:port` at which replicas connect. The certificate is null until it was read. */

@@ -17,8 +17,8 @@ export type ServerCertificate =
   | { readonly kind: "chain"; readonly chain: string }
   /** TLS is off. */
   | { readonly kind: "none" }
-  /** TLS is on, but only with protocols or keys that the runtime lacks. */
-  | { readonly kind: "unreadable" };
+  /** TLS is on, but only with protocols or keys that the runtime lacks. `chain` is from its files. */
+  | { readonly kind: "unreadable"; readonly chain?: string | undefined };
 
 /** `ca` is the content of a CA file. `problem` completes "The certificate cannot be verified, because". */
 export type Verification = { readonly ca: string } | { readonly problem: string };

@@ -92,6 +92,7 @@ export class Sessions implements AsyncDisposable {
   readonly #limit: ConnectionLimit;
   #makingRoom: Promise<boolean> | null = null;
   #promoting = false;
+  #lacksTls = false;
 
   constructor(settings: SessionSettings) {
     this.#settings = settings;
@@ -164,6 +165,8 @@ export class Sessions implements AsyncDisposable {
 
   /** What the server offers now, by a new login. Rejects if that fails for another reason than TLS. */
   async certificate(): Promise<ServerCertificate> {
+    // MySQL would count and log each attempt with TLS as an aborted connection.
+    if (this.#lacksTls && !await this.#offersTls()) return { kind: "none" };
     const how = { connectMs: this.#settings.connectMs, programName, signal: this.#ending.signal };
     // A new object, because a resumed TLS session has no certificate.
     const read = (login: Login) => login.connectWith({ mode: "REQUIRED", ca: null }, how);
@@ -177,9 +180,14 @@ export class Sessions implements AsyncDisposable {
     } catch (error) {
       if (!(error instanceof DatabaseError) || error.code !== tlsFailed) throw error;
       // Only a server that accepts this login has rejected the handshake, and not just ended.
-      await using connection = await this.#connect();
-      return { kind: connection.offersTls ? "unreadable" : "none" };
+      return { kind: await this.#offersTls() ? "unreadable" : "none" };
     }
+  }
+
+  async #offersTls(): Promise<boolean> {
+    await using connection = await this.#connect();
+    this.#lacksTls = !connection.offersTls;
+    return connection.offersTls;
   }
 
   /** A persistent connection if it is open. Never logs in. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { followerFacts, followerWith, statementsOf } from "../../tests/fakes/mysql_server.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { Channel } from "./channel.ts";
+import { members } from "../../tests/fakes/member_transports.ts";
 
 const source = { host: "10.0.0.2", port: 3306 };
 /** What a poll shows in the middle of a STOP REPLICA. */
@@ -13,8 +14,7 @@ const semiSyncOff = followerWith({
 function planner() {
   let nowMs = 0;
   const channel = new Channel({
-    replication: { password: "secret" },
-    sessions: { offersTls: false },
+    replication: { password: "secret", members },
     accounts: { renews: () => false, pointed: () => {} },
     now: () => nowMs,
   });

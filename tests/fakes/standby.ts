@@ -38,6 +38,7 @@ export function standbyFacts(
     receiverErrorNumber: 0,
     applierErrorNumber: 0,
     workerError: "",
+    tls: { ssl: true, sslCa: "", sslVerifyName: false },
     relayLogFile: "",
     relayLogSpace: null,
     received: gtids(received),

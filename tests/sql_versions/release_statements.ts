@@ -29,7 +29,14 @@ export function saidInRelease(version: Version): Readonly<Record<string, readonl
   };
   const facts = { state, startup, accounts: [] };
   const source = { host: "b", port: 3306 };
-  const goal = { user: "r", password: "p", createsAccount: true, semiSync: true, source };
+  const goal = {
+    user: "r",
+    password: "p",
+    sslCa: "",
+    createsAccount: true,
+    semiSync: true,
+    source,
+  };
   return {
     "agent/features/mysql/server/server_changes.ts": Object.values(persistedQueries(version) ?? {}),
     "mysql/facts/gtid_violations.ts": [violationsQuery(version)].filter((sql) => sql !== null),

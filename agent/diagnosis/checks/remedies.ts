@@ -19,7 +19,8 @@ export const remedies = {
     "set skip_name_resolve = ON in my.cnf, on a replica also super_read_only = ON, and restart MySQL",
   replicationPassword: "set the same replication.passwd on every node and restart those agents",
   replicationTls: (node: string) =>
-    `check the certificate of MySQL on ${node}, and replication.ssl-mode and replication.ssl-ca`,
+    `replication needs TLS: check ssl_cert, ssl_key and tls_version of MySQL on ${node} (on 5.7, ` +
+    "mysql_ssl_rsa_setup and a restart create a certificate), and replication.ssl-ca if it is set",
   initConnect: (node: string) =>
     `on ${node}, run SET GLOBAL init_connect = '' and remove it from my.cnf, or exempt the ` +
     "replication accounts with GRANT CONNECTION_ADMIN (in 5.7: SUPER)",

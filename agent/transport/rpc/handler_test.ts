@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { fakeRequest, responseOf } from "../../../tests/fakes/http_request.ts";
+import { Secret } from "../../config/secret.ts";
 import { jsonReply, type Route } from "../http/route.ts";
 import { createHandler, type HandlerOptions } from "./handler.ts";
 
@@ -12,7 +13,7 @@ const options: HandlerOptions = {
   self: "10.0.0.1:8801",
   version: "0.10.0",
   bootId: "boot-1",
-  secret: null,
+  secret: new Secret("a secret of this test"),
   nowMs: () => 0,
   after: () => () => {},
   clusterId: () => null,
@@ -30,6 +31,24 @@ Deno.test("an open endpoint has its own status and forbids caching by clients", 
     assert.equal(response.headers.get("cache-control"), "no-store");
     assert.deepEqual(await response.json(), { status });
   }
+});
+
+Deno.test("a route that takes tokens refuses plain HTTP from a client that may not use it", async () => {
+  const handle = () => jsonReply(200, {});
+  const handler = createHandler({
+    ...options,
+    routes: [{ prefix: "/api", handle }, { prefix: "/join", handle, encrypts: true }],
+    allowsCleartext: (remote) => remote === "127.0.0.1",
+  });
+  const ask = async (path: string, remote: string, encrypted = false) =>
+    await handler({ ...fakeRequest(path), remote, encrypted });
+  const refused = await ask("/api/v1", "10.0.0.9");
+  assert.equal(refused.status, 403);
+  assert.match(String(refused.body), /xenon tls enable/);
+  assert.equal((await ask("/api/v1", "10.0.0.9", true)).status, 200);
+  assert.equal((await ask("/api/v1", "127.0.0.1")).status, 200);
+  assert.equal((await ask("/join", "10.0.0.9")).status, 200);
+  assert.equal((await ask("/leader", "10.0.0.9")).status, 200);
 });
 
 Deno.test("HEAD gives the status, OPTIONS lists the methods, and other methods are refused", async () => {

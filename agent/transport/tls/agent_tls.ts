@@ -10,11 +10,18 @@ import type { Log } from "../../ports.ts";
 import { type CallFailure, callPeer } from "../rpc/calls.ts";
 import type { Result } from "../../schemas/methods.ts";
 import type { PeerConnections } from "../rpc/peers.ts";
-import { checkTls, loadTls, readTls, type TlsFiles, type TlsTexts } from "./files.ts";
+import {
+  checkTls,
+  loadTls,
+  readTls,
+  type TlsConfig,
+  type TlsFiles,
+  type TlsTexts,
+} from "./files.ts";
 
 export interface AgentTlsOptions {
   /** The running configuration. */
-  readonly config: Pick<Config, "tls" | "server">;
+  readonly config: Pick<Config, "server"> & { readonly tls: TlsConfig };
   readonly log: Log;
   readonly members: () => readonly string[];
   /** A client that uses these files. It is closed after use. */
@@ -52,7 +59,7 @@ export class AgentTls {
   readonly required = (): boolean => this.#files?.required === true;
 
   /** Rejects if these settings cannot be used. Otherwise the result applies them. */
-  async prepare(tls: Config["tls"]): Promise<() => void> {
+  async prepare(tls: TlsConfig): Promise<() => void> {
     const next = await loadTls(tls, this.#options.config.server.endpoint.host);
     if (isSame(next, this.#files) && next?.required === this.#files?.required) return () => {};
     await this.#requireCompatible(next);

@@ -27,7 +27,7 @@ export interface TlsFiles extends TlsTexts {
   readonly caExpiresAt: number;
 }
 
-type TlsConfig = Config["tls"];
+export type TlsConfig = Omit<Config["tls"], "isTurnedOff">;
 
 /** DER object identifiers. In Deno, `X509Certificate.keyUsage` omits the extended key usage. */
 const identifiers = {

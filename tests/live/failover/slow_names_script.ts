@@ -15,6 +15,7 @@ import {
   type Sandbox,
   startSandbox,
 } from "../../../sandbox/sandbox.ts";
+import { members } from "../../fakes/member_transports.ts";
 
 const patienceMs = 60_000;
 const quick = { deadlineMs: patienceMs };
@@ -59,7 +60,7 @@ function agentOf(sandbox: Sandbox, bySocket: boolean): MysqlDatabase {
   const place = bySocket ? { socketPath: sandbox.socket } : { host: sandbox.bindAddress };
   const database = new MysqlDatabase({
     endpoint: { user: "root", password: "", ...place },
-    replication: { user: "repl", password: "secret" },
+    replication: { user: "repl", password: "secret", members },
     leaderSysvars: { settings: [], statements: [], dropped: [] },
     followerSysvars: { settings: [], statements: [], dropped: [] },
     connectMs: 500,

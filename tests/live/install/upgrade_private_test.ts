@@ -25,7 +25,7 @@ Deno.test(skippable("an open cluster is upgraded under writes", missing), async 
     serverLines: ["ssl_cert=missing.pem", "ssl_key=missing.pem"],
     edit: (config) => config.replace(/^(secret-file = .*|passwd-file = .*replication.*)\n/gm, ""),
   });
-  const { primary, replicas: [first, second] } = await cluster.roles();
+  const { primary, replica: first, other: second } = await cluster.roles();
   const workload = cluster.startWorkload({ everyMs: 20 });
   const upgrade = async (node: ClusterNode) => {
     const before = await cluster.waitForPrimary();
@@ -55,8 +55,8 @@ Deno.test(skippable("an open cluster is upgraded under writes", missing), async 
   });
 
   await step("replication is encrypted and verified once MySQL offers TLS", async () => {
-    const { primary, replicas } = await cluster.roles();
-    await waitForWarning(replicas[0], "replication_cleartext");
+    const { primary, replica, replicas } = await cluster.roles();
+    await waitForWarning(replica, "replication_cleartext");
     for (const node of cluster.nodes) await replaceCertificate(node, "a CA of its own");
     await waitFor(async () => {
       const files = await Promise.all(replicas.map(channelCa));

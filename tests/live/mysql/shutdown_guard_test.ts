@@ -17,6 +17,7 @@ import { readReaders } from "../../../mysql/replication/state.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { LabServer } from "../support/lab.ts";
 import { testWithSeries } from "../support/series.ts";
+import { members } from "../../fakes/member_transports.ts";
 
 const shutdowns = Number(Deno.env.get("XENON_SHUTDOWNS") ?? 2);
 
@@ -44,7 +45,7 @@ async function testGuard(t: Deno.TestContext, mysqld?: string): Promise<void> {
 async function openPrimary(sandbox: Sandbox, guarded = true) {
   const database = new MysqlDatabase({
     endpoint: { user: "root", password: "", host: "127.0.0.1", port: sandbox.port },
-    replication: { user: "repl", password: "" },
+    replication: { user: "repl", password: "", members },
     ...{ leaderSysvars: parseSysvars(""), followerSysvars: parseSysvars("") },
     ...{ connectMs: deadlineMs, statementMs: deadlineMs, fenceMs: deadlineMs },
     now: () => performance.now(),

@@ -56,7 +56,7 @@ for (const [route, configOf] of Object.entries(routes)) {
       for (const { system } of others) system.write(secretPath, secret, 0o600);
       await cluster.startAgents(others);
       await first.xenonOk("cluster", "add", others.map(({ id }) => id).join());
-      const { primary, replicas: [replica] } = await cluster.roles();
+      const { primary, replica } = await cluster.roles();
       await primary.sql(
         "CREATE DATABASE shop",
         "CREATE TABLE shop.customers (name VARCHAR(50) PRIMARY KEY, credit INT)",
@@ -108,7 +108,7 @@ for (const [route, configOf] of Object.entries(routes)) {
     });
 
     await step("rebuild, failover, verification, backup, undo and report", async () => {
-      const { primary: former, replicas: [rebuilt] } = await cluster.roles();
+      const { primary: former, replica: rebuilt } = await cluster.roles();
       await rebuilt.sql(
         "SET GLOBAL super_read_only = OFF",
         `INSERT INTO shop.customers VALUES ('${marks.errant}', 1)`,
@@ -125,7 +125,7 @@ for (const [route, configOf] of Object.entries(routes)) {
       await former.signalServer("SIGKILL");
       await cluster.waitForPrimary({ except: former });
       await cluster.waitHealthy();
-      const { primary, replicas: [replica] } = await cluster.roles();
+      const { primary, replica } = await cluster.roles();
       await primary.xenonOk("cluster", "verify");
       await replica.xenonOk("mysql", "backup", "--to", "/var/backups/mysql");
       const before = await primary.executed();

@@ -6,6 +6,7 @@ import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { whyIneligible } from "../../../mysql/eligibility.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
+import { members } from "../../fakes/member_transports.ts";
 
 const quick = { deadlineMs: 20_000 } as const;
 const limitMs = 10_000;
@@ -62,7 +63,7 @@ Deno.test("without PROCESS a server is ineligible and a fence kills it; a role c
 function databaseOf({ lab }: DatabaseNode, user: string): MysqlDatabase {
   return new MysqlDatabase({
     endpoint: { user, password: "p", socketPath: lab.sandbox.socket },
-    replication: { user: "repl", password: "geheim" },
+    replication: { user: "repl", password: "geheim", members },
     leaderSysvars: parseSysvars(""),
     followerSysvars: parseSysvars(""),
     connectMs: limitMs,

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { addCertificate } from "../../../sandbox/sandbox.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { skippable, whyMissing } from "../../programs.ts";
@@ -30,7 +31,7 @@ Deno.test(
   async (test) => {
     const step = stepsOf(test);
     await using cluster = await startCluster();
-    const { primary, replicas: [first, second] } = await cluster.roles();
+    const { primary, replica: first, other: second } = await cluster.roles();
     const workload = cluster.startWorkload({ everyMs: 50 });
 
     await step("the receivers verify the certificate that MySQL has generated", async () => {
@@ -47,42 +48,30 @@ Deno.test(
       await untilReplicating(cluster, primary, true);
     });
 
-    for (const kind of [...unverifiable, ...verifiable]) {
-      await step(`writes continue with a new certificate: ${kind}`, async () => {
-        const verifies = verifiable.some((one) => one === kind);
-        // From a verified channel, which the new certificate breaks.
-        await replaceCertificate(primary, "a CA of its own");
-        await disconnectReplicas(primary);
-        await untilReplicating(cluster, primary, true);
-        await replaceCertificate(primary, kind);
-        await disconnectReplicas(primary);
-        await untilReplicating(cluster, primary, verifies);
-        await workload.waitForWrites(5);
-        if (!verifies) await waitForWarning(first, "source_unverified");
-        assert.equal((await cluster.waitForPrimary()).id, primary.id);
-      });
-    }
+    await step("replication and copies continue when the certificate expires", async () => {
+      for (const node of [second, primary]) await replaceCertificate(node, "valid for 20 s");
+      await waitForWarning(first, "source_unverified", /expired/);
+      await disconnectReplicas(primary);
+      await untilReplicating(cluster, primary, false);
+      await workload.waitForWrites(5);
+      assert.match(await rebuild(first, second), /not verified.*expired/);
+      for (const node of [second, primary]) await replaceCertificate(node, "an intermediate CA");
+      await untilReplicating(cluster, primary, true);
+      assert.equal((await cluster.waitHealthy()).id, primary.id);
+    });
 
-    await step("a copy verifies its donor, and works with an expired certificate", async () => {
-      const rebuild = () => first.xenonOk("mysql", "rebuildme", "--from", second.id, "--yes");
-      assert.doesNotMatch(await rebuild(), /not verified/);
-      await replaceCertificate(second, "expired");
-      await cluster.waitHealthy();
-      assert.match(await rebuild(), /not verified.*expired/);
+    await step("a copy verifies its donor", async () => {
+      assert.doesNotMatch(await rebuild(first, second), /not verified/);
       await cluster.waitHealthy();
     });
 
     await step("a replica without a certificate is no donor and no successor", async () => {
       await removeCertificate(second);
       await waitForWarning(second, "tls_unavailable");
-      const copy = ["mysql", "rebuildme", "--from", second.id, "--method", "clone", "--yes"];
-      const { ended, stderrTail } = await first.xenon(copy);
-      assert.deepEqual(ended, { how: "exit", code: 1 });
-      assert.match(stderrTail, /TLS/);
-      const switchover = await primary.xenon(["switchover", "--to", second.id, "--yes"]);
-      assert.deepEqual(switchover.ended, { how: "exit", code: 1 });
+      await assert.rejects(rebuild(first, second), /TLS/);
+      await assert.rejects(primary.xenonOk("switchover", "--to", second.id, "--yes"), /TLS/);
       await replaceCertificate(second, "a CA of its own");
-      await cluster.waitHealthy();
+      await second.waitForStatus(({ troubles }) => troubles.length === 0);
     });
 
     await step(
@@ -118,25 +107,51 @@ Deno.test(
   },
 );
 
-for (const series of ["5.7", "8.0"] as const) {
-  await testWithSeries(`MySQL ${series} verifies a certificate that a restart has generated`, {
-    series: [series],
-  }, async (_test, [mysqld]) => {
+// Later series refuse to load most of the faulty ones.
+await testWithSeries(
+  "writes continue with any new certificate",
+  { series: ["8.0"] },
+  async (test, [mysqld]) => {
     await using cluster = await startCluster({ mysqld: mysqld! });
-    const former = await cluster.waitForPrimary();
+    const { primary, replica } = await cluster.roles();
     const workload = cluster.startWorkload({ everyMs: 50 });
-    await untilReplicating(cluster, former, true);
-    const [{ datadir } = {}] = await former.sql("SELECT @@datadir AS datadir");
-    for (const name of ["ca", "ca-key", "server-cert", "server-key", "client-cert", "client-key"]) {
-      Deno.removeSync(`${datadir}/${name}.pem`);
+    // Each faulty one replaces one that is verified.
+    for (const [index, faulty] of unverifiable.entries()) {
+      for (const kind of [verifiable[index % verifiable.length]!, faulty]) {
+        await stepsOf(test)(kind, async () => {
+          await replaceCertificate(primary, kind);
+          await disconnectReplicas(primary);
+          await untilReplicating(cluster, primary, kind !== faulty);
+          await workload.waitForWrites(5);
+          if (kind === faulty) await waitForWarning(replica, "source_unverified");
+          assert.equal((await cluster.waitForPrimary()).id, primary.id);
+        });
+      }
     }
-    const successor = await crashPrimary(cluster);
-    await untilReplicating(cluster, successor, true);
-    await successor.xenonOk("switchover", "--to", former.id, "--yes");
-    await untilReplicating(cluster, former, true);
-    await workload.waitForWrites(5);
     await cluster.assertNothingLost();
-  });
+  },
+);
+
+await testWithSeries("MySQL 5.7 verifies a certificate that a restart has loaded", {
+  series: ["5.7"],
+}, async (_test, [mysqld]) => {
+  await using cluster = await startCluster({ mysqld: mysqld! });
+  const former = await cluster.waitForPrimary();
+  const workload = cluster.startWorkload({ everyMs: 50 });
+  await untilReplicating(cluster, former, true);
+  await addCertificate(former.sandbox.dataDirectory);
+  await disconnectReplicas(former);
+  await untilReplicating(cluster, former, true);
+  const successor = await crashPrimary(cluster);
+  await untilReplicating(cluster, successor, true);
+  await successor.xenonOk("switchover", "--to", former.id, "--yes");
+  await untilReplicating(cluster, former, true);
+  await workload.waitForWrites(5);
+  await cluster.assertNothingLost();
+});
+
+function rebuild(node: ClusterNode, donor: ClusterNode): Promise<string> {
+  return node.xenonOk("mysql", "rebuildme", "--from", donor.id, "--method", "clone", "--yes");
 }
 
 /** Waits until both replicas are connected with TLS, and verify the certificate or do not. */

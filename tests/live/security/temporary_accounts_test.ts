@@ -5,6 +5,7 @@ import { connectAsRoot } from "../../../sandbox/sandbox.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import { LabServer } from "../support/lab.ts";
 import { loadPasswordPolicy } from "../support/password_policy.ts";
+import { members } from "../../fakes/member_transports.ts";
 
 const deadlineMs = 10_000;
 
@@ -81,7 +82,7 @@ Deno.test("temporary accounts", async (test) => {
 function agentOf({ sandbox: { socket } }: LabServer): MysqlDatabase {
   return new MysqlDatabase({
     endpoint: { user: "root", password: "", socketPath: socket },
-    replication: { user: "repl", password: "short" },
+    replication: { user: "repl", password: "short", members },
     leaderSysvars: parseSysvars(""),
     followerSysvars: parseSysvars(""),
     connectMs: deadlineMs,

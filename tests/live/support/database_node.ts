@@ -7,6 +7,7 @@ import type { ServerFacts } from "../../../mysql/facts/facts.ts";
 import type { ReplicaName } from "../../../mysql/accounts/replication_account.ts";
 import { parseSysvars } from "../../../mysql/sql/sysvars.ts";
 import type { LabServer } from "./lab.ts";
+import { members } from "../../fakes/member_transports.ts";
 
 const replication = { user: "repl", password: "geheim'1" };
 /** A busy machine is slow. */
@@ -39,7 +40,7 @@ export class DatabaseNode implements AsyncDisposable {
   #createDatabase(password: string): MysqlDatabase {
     return new MysqlDatabase({
       endpoint: { user: "root", password: "", socketPath: this.lab.sandbox.socket },
-      replication: { ...replication, password },
+      replication: { ...replication, password, members },
       leaderSysvars: parseSysvars("sync_binlog=1"),
       followerSysvars: parseSysvars("sync_binlog=1000; no_such_variable=1"),
       connectMs: statementMs,

@@ -7,6 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { Periodic } from "../../../../lib/periodic.ts";
+import { has } from "../../../../mysql/capabilities.ts";
 import type { ServerCertificate } from "../../../../mysql/client/server_certificate.ts";
 import { verifiesServer } from "../../../../mysql/client/transport.ts";
 import type {
@@ -81,7 +82,9 @@ export class MemberCertificates implements MemberTransports, Disposable {
     if (transport.mode === "DISABLED" || verifiesServer(transport.mode)) return transport;
     const certificate = await this.#certificateOf(formatEndpoint(server), fresh);
     if (certificate.kind === "chain") return { ...required, pinned: certificate.chain };
-    if (certificate.kind === "unreadable") return use === "probe" ? preferred : required;
+    if (certificate.kind === "unreadable") {
+      return use === "probe" ? preferred : { ...required, pinned: certificate.chain };
+    }
     if (this.#requiresTls || use === "rows") return required;
     const hasTls = node()?.facts?.replication?.tls.ssl ?? this.#own?.kind !== "none";
     return certificate.kind === "unreported" && hasTls ? required : disabled;
@@ -158,6 +161,11 @@ export class MemberCertificates implements MemberTransports, Disposable {
     const { clock, read, node, config } = this.#options;
     if (config.raft.witness || clock.now() - this.#reading.at < freshMs) return this.#reading.done;
     const process = node()?.state.server.incarnation?.process ?? "";
+    const version = node()?.facts?.version;
+    const isFixed = version !== undefined && !has(version, "ALTER INSTANCE RELOAD TLS");
+    if (isFixed && this.#own !== null && process === this.#reading.process) {
+      return this.#reading.done;
+    }
     const done = read().then((certificate) => {
       if (!isDeepStrictEqual(certificate, this.#own)) this.#exchangeAt = -Infinity;
       this.#own = certificate;
@@ -182,7 +190,8 @@ export class MemberCertificates implements MemberTransports, Disposable {
       for (const id of this.#others()) void this.exchange(id, false);
     }
     const channel = running.state.role === "leader" ? null : running.facts?.replication ?? null;
-    const leadsWithTls = running.state.role === "leader" && this.#own?.kind === "chain";
+    const leadsWithTls = running.state.role === "leader" && this.#own !== null &&
+      this.#own.kind !== "none";
     if ((!isMember || leadsWithTls || channel?.tls.ssl) && !store.current.memory.requiresTls) {
       // An unwritable state file is reported elsewhere.
       await store.remember({ requiresTls: true }).catch(() => {});
