@@ -178,7 +178,7 @@ export const uiCommand = command({
     const reachable = statusesOf(nodes).map(({ id }) => id);
     const node = reachable.includes(cluster.local) ? cluster.local : reachable[0] ?? cluster.local;
     const user = context.env.variable("SUDO_USER") || context.env.variable("USER") || "admin";
-    const { url, role, minutes } = await callOrRefuse(cluster, {
+    const { url, role, minutes, isLocal } = await callOrRefuse(cluster, {
       node,
       method: "dashboard.link",
       params: { user, viewer },
@@ -188,7 +188,14 @@ export const uiCommand = command({
     });
     return {
       ...success(`${url}\n`),
-      stderr: `The link logs in with the ${role} role. It works once, within ${minutes} minutes.\n`,
+      stderr:
+        `The link logs in with the ${role} role. It works once, within ${minutes} minutes.\n` +
+        (isLocal ? tunnelAdvice(new URL(url)) : ""),
     };
   },
 });
+
+function tunnelAdvice({ host, hostname, port }: URL): string {
+  return 'Without TLS, it opens only on that host. Turn TLS on with "xenon tls enable", or run ' +
+    `"ssh -L ${port}:${host} ${hostname}" and replace its host with localhost.\n`;
+}

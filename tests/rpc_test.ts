@@ -81,8 +81,8 @@ Deno.test("confidential params reach their method and are unreadable on the netw
 Deno.test("the params, results and errors of ordinary calls are unreadable too", async () => {
   const world = createWorld();
   const seen: string[] = [];
-  const transport: Transport = async (url, init) => {
-    const response = await world.deliver({ ...init, url });
+  const transport: Transport = async (_url, init) => {
+    const response = await world.deliver(init);
     seen.push(new TextDecoder().decode(init.body), await response.clone().text());
     return response;
   };

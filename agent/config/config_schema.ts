@@ -223,7 +223,7 @@ const replication = {
     .doc("Prefix of the replication accounts.", "The leader creates one for each member."),
   passwd: password("passwd").doc(
     "Their password; generated if empty.",
-    "At most 32 bytes. Prefer passwd-file.",
+    "At most 32 bytes, without characters beyond U+FFFF. Prefer passwd-file.",
   ),
   passwdFile: path("passwd-file", "/etc/xenon/replication.passwd").optional()
     .doc("Password file, mode 0600.", "Its first line is used."),
@@ -356,7 +356,10 @@ const repository = {
   s3CredentialsCommand: text("s3-credentials-command", "", "a command").reload().secret()
     .doc("Command that prints credentials.", "Its output is that of an AWS credential_process."),
   keyFile: path("key-file", "").reload()
-    .doc("Encrypts with this age key.", "Create it with age-keygen, and keep a copy elsewhere."),
+    .doc(
+      "Encrypts with this age key.",
+      "Without one, the agent creates no repository; see `xenon backup setup`. Keep a copy elsewhere.",
+    ),
   schedule: text("schedule", "0 2 * * *", cronFormat).reload().shared().doc(
     "Cron schedule of backups.",
   ),

@@ -250,7 +250,13 @@ export const methods = {
   "token.revoke": admin(auth.revokeParams, auth.tokenListSchema),
   "dashboard.link": admin(
     v.object({ user: v.pipe(v.string(), v.maxLength(64)), viewer: v.boolean() }),
-    v.object({ url: v.string(), role: v.picklist(auth.tokenRoles), minutes: v.number() }),
+    v.object({
+      url: v.string(),
+      role: v.picklist(auth.tokenRoles),
+      minutes: v.number(),
+      /** Only a browser on the agent's host may open it. */
+      isLocal: v.optional(v.boolean()),
+    }),
   ),
   "audit.read": inspect(auth.auditParams, auth.auditPageSchema),
   "undo.record": admin(auth.undoRecordParams, none),

@@ -65,7 +65,7 @@ function initOptions(line: CommandLine) {
     .option("--interface <name>", "Interface for the virtual IP; by default that of --address")
     .option("--repluser <name>", "Replication account", parseName)
     .option("--replpwd <password>", 'Replication password; "-" reads it from standard input')
-    .option("--replpwd-file <file>", "File with the replication password, mode 0600");
+    .option("--replpwd-file <file>", "File with the replication password (default: generated)");
   return serverOptions(own).option(
     "--secret-file <file>",
     "File with the cluster secret",
@@ -138,7 +138,7 @@ async function writeConfig(
     ? withDefaults(options, prompting)
     : await complete(options, prompting);
   const network = networkSettings(request, addresses);
-  const replication = await replicationOf(request, env);
+  const replication = await replicationOf(request, { env, setup });
   const server = await describeServer(options, { setup, env });
   const needsServer = options.invite || options.staging;
   if (needsServer && !server.loggedIn) throw loginError(server, "repeat the command");
@@ -228,16 +228,11 @@ function withDefaults(request: InitRequest, { setup, addresses }: Prompting): Co
 /** Prompts for missing values on a terminal, and fails otherwise. */
 async function complete(request: InitRequest, prompting: Prompting): Promise<Complete> {
   const { address, repluser } = request;
-  const password = request.replpwd ?? request.replpwdFile;
   if (!prompting.setup.interactive) {
-    const missing = [
-      ...(address === undefined ? ["--address IP"] : []),
-      ...(password === undefined ? ["--replpwd-file FILE"] : []),
-    ];
-    if (address === undefined || password === undefined) {
-      throw new CommandError(`Cannot ask for ${missing.join(" and ")} without a terminal`, {
+    if (address === undefined) {
+      throw new CommandError("Cannot ask for --address IP without a terminal", {
         code: exitCodes.usage,
-        next: `give ${missing.join(" and ")}, see xenon help init`,
+        next: "give --address IP, see xenon help init",
       });
     }
     return { ...request, address, repluser: repluser ?? "repl" };
@@ -367,13 +362,18 @@ function timingSettings({ timing, vip }: Complete): Settings {
   return { "raft.election-timeout": electionMs, ...vip && { "vip.lease": vipLeaseMs } };
 }
 
-async function replicationOf(request: Complete, env: Environment): Promise<Settings> {
+/** Empty if the agent is to generate the password. */
+async function replicationOf(
+  request: Complete,
+  { env, setup }: { readonly env: Environment; readonly setup: Setup },
+): Promise<Settings> {
   const { replpwd: argument, replpwdFile: path } = request;
   const key = "replication.passwd";
   if (path !== undefined) {
     await env.readSecret({ kind: "file", path }, "--replpwd-file");
     return { "replication.passwd-file": resolvePath(env.workingDirectory, path) };
   }
+  if (argument === undefined && !setup.interactive) return {};
   for (let tries = 1;; tries++) {
     if (argument === undefined) {
       env.report(

@@ -159,10 +159,25 @@ var algorithm = "aes-256-gcm";
 var keyBytes = 32;
 var tagBytes = 16;
 function seal(text, { secret, method }, nonce) {
-  const cipher = createCipheriv(algorithm, keyOf(secret), nonce, {
+  return encrypt(text, {
+    key: keyOf(secret, "params", ""),
+    label: method
+  }, nonce);
+}
+function unsealAnswer(sealed, { secret, nonce }) {
+  return decrypt(sealed, {
+    key: keyOf(secret, "answer", nonce),
+    label: ""
+  });
+}
+function sealedLength(bytes) {
+  return 4 * Math.ceil((SEAL_NONCE_BYTES + bytes + tagBytes) / 3);
+}
+function encrypt(text, { key, label }, nonce) {
+  const cipher = createCipheriv(algorithm, key, nonce, {
     authTagLength: tagBytes
   });
-  cipher.setAAD(Buffer2.from(method));
+  cipher.setAAD(Buffer2.from(label));
   const parts = [
     nonce,
     cipher.update(text, "utf8"),
@@ -171,8 +186,27 @@ function seal(text, { secret, method }, nonce) {
   ];
   return Buffer2.concat(parts).toString("base64");
 }
-function keyOf(secret) {
-  const key = hkdfSync("sha256", secret.reveal(), "", "xenon sealed params 1", keyBytes);
+function decrypt(sealed, { key, label }) {
+  const bytes = Buffer2.from(sealed, "base64");
+  if (bytes.length < SEAL_NONCE_BYTES + tagBytes) return null;
+  const nonce = bytes.subarray(0, SEAL_NONCE_BYTES);
+  const decipher = createDecipheriv(algorithm, key, nonce, {
+    authTagLength: tagBytes
+  });
+  decipher.setAAD(Buffer2.from(label));
+  decipher.setAuthTag(bytes.subarray(-tagBytes));
+  try {
+    const text = decipher.update(bytes.subarray(SEAL_NONCE_BYTES, -tagBytes));
+    return Buffer2.concat([
+      text,
+      decipher.final()
+    ]).toString("utf8");
+  } catch {
+    return null;
+  }
+}
+function keyOf(secret, purpose, salt) {
+  const key = hkdfSync("sha256", secret.reveal(), salt, `xenon sealed ${purpose} 1`, keyBytes);
   return new Uint8Array(key);
 }
 
@@ -185,6 +219,11 @@ function after(ms, call) {
 }
 
 // agent/transport/rpc/peers.ts
+var unsealedMethods = /* @__PURE__ */ new Set([
+  "raft.message",
+  "node.reads"
+]);
+var answerBytesMax = sealedLength(RPC_ANSWER_BYTES_MAX) + '{"sealed":""}'.length;
 function createPeers(options) {
   const http = createHttpTransport(options);
   const caller = {
@@ -233,13 +272,13 @@ async function callWithin(caller, request, { deadlineMs, signal }) {
     signal?.removeEventListener("abort", cancel);
   }
 }
-async function ask(caller, request, { deadlineMs, signal }) {
+async function ask(caller, request, { deadlineMs, signal }, secret = caller.options.secret) {
   const { endpoint, method } = request;
-  const url = parseEndpoint(endpoint) === null ? null : new URL(`http://${endpoint}/rpc`);
-  if (url === null) {
+  const address = parseEndpoint(endpoint);
+  if (address === null) {
     return failed("unreachable", `Node ${JSON.stringify(endpoint)} is not host:port`);
   }
-  const { self, clusterId, secret, user, version } = caller.options;
+  const { self, clusterId, user, version, isOwnProcess } = caller.options;
   if (request.confidential === true && secret === null && leavesHost(endpoint, self)) {
     const reason = `A password is not sent to ${endpoint} without rpc.secret-file to encrypt it`;
     return failed("denied", reason);
@@ -264,14 +303,29 @@ async function ask(caller, request, { deadlineMs, signal }) {
     const reason = `The call of ${method} has ${body.length} bytes; the limit is ${RPC_CALL_BYTES_MAX}`;
     return failed("decode", reason);
   }
+  const attempt = {
+    endpoint,
+    url: new URL(`http://${endpoint}/rpc`),
+    id,
+    body,
+    secret,
+    signal
+  };
   try {
-    return await callWithChallenge(caller, {
-      endpoint,
-      url,
-      id,
-      body,
-      secret,
+    const received = await callWithChallenge(caller, attempt);
+    if (received === null) {
+      return failed("decode", `Node ${endpoint} sent an answer that is too large or broke off`);
+    }
+    if (received.proven || received.isSigned || !await isOwnProcess?.(address)) {
+      return resultOf(attempt, received);
+    }
+    if (sent.sealed) return await ask(caller, request, {
+      deadlineMs,
       signal
+    }, null);
+    return resultOf(attempt, {
+      ...received,
+      proven: true
     });
   } catch (error) {
     return connectionFailure(endpoint, error);
@@ -281,26 +335,27 @@ function leavesHost(endpoint, self) {
   const host = parseEndpoint(endpoint)?.host ?? "";
   return self !== null && host !== parseEndpoint(self)?.host && !isLoopback(host);
 }
-function sendable({ method, params, confidential }, secret) {
-  if (confidential !== true || secret === null) return {
+function sendable({ method, params = null }, secret) {
+  if (secret === null || unsealedMethods.has(method)) return {
     params,
     sealed: false
   };
   const nonce = crypto.getRandomValues(new Uint8Array(SEAL_NONCE_BYTES));
+  const sealed = seal(JSON.stringify(params), {
+    secret,
+    method
+  }, nonce);
   return {
-    params: seal(JSON.stringify(params), {
-      secret,
-      method
-    }, nonce),
-    sealed: true
+    params: sealed,
+    sealed: true,
+    sealAnswer: true
   };
 }
 async function callWithChallenge(caller, attempt) {
   const first = await exchange(caller, attempt);
   const signed = attempt.secret !== null;
   const challenged = signed && first !== null && first.status === 401 && first.proven;
-  const last = challenged ? await exchange(caller, attempt) : first;
-  return last === null ? failed("decode", `Node ${attempt.endpoint} sent an answer that is too large or broke off`) : resultOf(attempt, last);
+  return challenged ? await exchange(caller, attempt) : first;
 }
 async function exchange(caller, attempt) {
   const { endpoint, url, body, secret, signal } = attempt;
@@ -338,7 +393,7 @@ async function exchange(caller, attempt) {
   };
   const response = await caller.send(url, init);
   const read = await readBody(response, {
-    bytesMax: RPC_ANSWER_BYTES_MAX,
+    bytesMax: answerBytesMax,
     signal
   });
   if (read.kind !== "read") return null;
@@ -347,11 +402,21 @@ async function exchange(caller, attempt) {
     secret,
     stamp
   }, response, read.bytes);
+  const text = new TextDecoder().decode(read.bytes);
   return {
     status: response.status,
-    text: new TextDecoder().decode(read.bytes),
-    proven
+    text: secret !== null && proven ? opened(text, {
+      secret,
+      nonce: stamp.nonce
+    }) : text,
+    proven,
+    isSigned: response.headers.get(HEADER_MAC) !== null
   };
+}
+function opened(text, sealing) {
+  const prefix2 = '{"sealed":"';
+  if (!text.startsWith(prefix2)) return text;
+  return unsealAnswer(text.slice(prefix2.length, -'"}'.length), sealing) ?? "";
 }
 function verifyAnswer(caller, { endpoint, secret, stamp }, response, body) {
   const boot = response.headers.get(HEADER_BOOT) ?? "";

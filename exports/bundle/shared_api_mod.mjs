@@ -5,7 +5,7 @@ import {
 } from "./shared_api_gtid_mod.mjs";
 
 // agent/api/client.ts
-import * as v38 from "valibot";
+import * as v39 from "valibot";
 
 // lib/text.ts
 function messageOf(error) {
@@ -670,6 +670,9 @@ var betweenVersions = /* @__PURE__ */ new Set([
   "logs.read",
   "mysql.start",
   "errant.commit",
+  // Replication.
+  "certificate.exchange",
+  "certificate.transport",
   // Fencing.
   "raft.prepareStop",
   "mysql.prestop",
@@ -734,10 +737,10 @@ function isRecord(value2) {
 }
 
 // agent/transport/rpc/calls.ts
-import * as v35 from "valibot";
+import * as v36 from "valibot";
 
 // agent/schemas/methods.ts
-import * as v34 from "valibot";
+import * as v35 from "valibot";
 
 // backup/physical/clone/offer.ts
 import * as v from "valibot";
@@ -812,6 +815,10 @@ var spans = {
   "GET_SOURCE_PUBLIC_KEY": {
     from: "8.0.4",
     source: `${notes("8.0.4")}, as GET_MASTER_PUBLIC_KEY`
+  },
+  "ALTER INSTANCE RELOAD TLS": {
+    from: "8.0.16",
+    source: notes("8.0.16")
   },
   "RETAIN CURRENT PASSWORD": {
     from: "8.0.14",
@@ -2843,14 +2850,17 @@ var membersMax = 64;
 var formerMax = 1e3;
 var id = v5.pipe(v5.string(), v5.minLength(1), v5.maxLength(idMax));
 var count = v5.pipe(v5.number(), v5.safeInteger(), v5.minValue(0));
+var chainSchema = v5.pipe(v5.string(), v5.maxLength(32768));
+var transportSchema = v5.object({
+  mode: v5.picklist(sslModes),
+  caFile: v5.nullable(id),
+  pinned: v5.optional(chainSchema)
+});
 var upstreamSchema = v5.object({
   cluster: v5.nullable(id),
   addresses: v5.pipe(v5.array(id), v5.minLength(1), v5.maxLength(membersMax)),
   user: id,
-  transport: v5.object({
-    mode: v5.picklist(sslModes),
-    caFile: v5.nullable(id)
-  }),
+  transport: transportSchema,
   sealed: v5.pipe(v5.string(), v5.maxLength(65536)),
   own: v5.exactOptional(v5.pipe(v5.array(id), v5.maxLength(formerMax), v5.readonly()))
 });
@@ -3290,7 +3300,10 @@ var testParamsSchema = v9.object({
   create: v9.boolean()
 });
 var testedSchema = v9.object({
-  repository: v9.nullable(v9.string())
+  /** The repository's ID; null if the location has none. */
+  repository: v9.nullable(v9.string()),
+  /** The location is the member's configured one, and the member has seen a repository there. */
+  isInUse: v9.boolean()
 });
 var startParamsSchema = v9.object({
   kind: v9.optional(jobKindSchema, "backup"),
@@ -3339,9 +3352,14 @@ var RPC_ERROR_CODES = {
 };
 function encodeCall(call, envelope = RPC_VERSION) {
   const { id: id2, method, params, from, cluster, user, version, deadlineMs = 0 } = call;
-  const sealed = call.sealed ? {
-    sealed: true
-  } : {};
+  const sealed = {
+    ...call.sealed && {
+      sealed: true
+    },
+    ...call.sealAnswer && {
+      sealAnswer: true
+    }
+  };
   return JSON.stringify({
     jsonrpc: "2.0",
     xenon: envelope,
@@ -6476,122 +6494,150 @@ var copyParams = v31.object({
   from: v31.string()
 });
 
-// agent/schemas/settings.ts
+// agent/schemas/server_certificate.ts
 import * as v32 from "valibot";
+var certificateSchema = v32.variant("kind", [
+  v32.object({
+    kind: v32.literal("chain"),
+    chain: chainSchema
+  }),
+  v32.object({
+    kind: v32.literal("none")
+  }),
+  v32.object({
+    kind: v32.literal("unreadable"),
+    chain: v32.optional(chainSchema)
+  })
+]);
+var reportSchema4 = v32.object({
+  address: id,
+  certificate: v32.nullable(certificateSchema)
+});
+var exchangeParams = v32.object({
+  ...reportSchema4.entries,
+  fresh: v32.boolean()
+});
+var transportParams = v32.object({
+  host: id,
+  port: v32.number()
+});
+
+// agent/schemas/settings.ts
+import * as v33 from "valibot";
 var rotatedAccounts = [
   "admin",
   "replication"
 ];
-var passwordStepParams = v32.object({
-  account: v32.picklist(rotatedAccounts),
-  step: v32.picklist([
+var passwordStepParams = v33.object({
+  account: v33.picklist(rotatedAccounts),
+  step: v33.picklist([
     "check",
     "accept",
     "use",
     "apply",
     "finish"
   ]),
-  password: v32.pipe(v32.string(), v32.regex(/^[!-~]{16,32}$/)),
+  password: v33.pipe(v33.string(), v33.regex(/^[!-~]{16,32}$/)),
   /** The members that take part. */
-  members: v32.array(v32.string()),
+  members: v33.array(v33.string()),
   /** For "finish": the result of "apply". */
-  executed: v32.optional(v32.string(), "")
+  executed: v33.optional(v33.string(), "")
 });
-var passwordStepSchema = v32.object({
+var passwordStepSchema = v33.object({
   /** From "check", except on a witness. */
-  login: v32.optional(v32.object({
-    accounts: v32.string(),
-    hasPassword: v32.boolean()
+  login: v33.optional(v33.object({
+    accounts: v33.string(),
+    hasPassword: v33.boolean()
   })),
   /** From "apply": a GTID set that contains the change. */
-  executed: v32.optional(v32.string(), ""),
+  executed: v33.optional(v33.string(), ""),
   /** From "finish": the server has not applied the change yet. */
-  behind: v32.optional(v32.boolean(), false)
+  behind: v33.optional(v33.boolean(), false)
 });
-var variables = v32.record(v32.string(), v32.string());
-var revision = v32.pipe(v32.number(), v32.safeInteger(), v32.minValue(0));
-var readParams4 = v32.object({
-  refresh: v32.optional(v32.boolean(), false),
+var variables = v33.record(v33.string(), v33.string());
+var revision = v33.pipe(v33.number(), v33.safeInteger(), v33.minValue(0));
+var readParams4 = v33.object({
+  refresh: v33.optional(v33.boolean(), false),
   /** A refresh also reports the values of these. */
-  names: v32.optional(v32.array(v32.string()))
+  names: v33.optional(v33.array(v33.string()))
 });
-var checkParams2 = v32.object({
+var checkParams2 = v33.object({
   variables
 });
-var writeParams = v32.object({
+var writeParams = v33.object({
   variables,
   revision,
   /** The revision that the command has read. */
   previous: revision,
   /** These are set even if only the server's value has changed. */
-  named: v32.array(v32.string()),
+  named: v33.array(v33.string()),
   /** The server gets the values first. If one fails, all are undone and the list is not stored. */
-  trial: v32.optional(v32.boolean(), false)
+  trial: v33.optional(v33.boolean(), false)
 });
-var memberVariablesSchema = v32.object({
+var memberVariablesSchema = v33.object({
   /** The cluster's list, as far as this member knows it. */
   variables,
   revision,
   /** The values of the listed variables and of those that change results; null without a server. */
-  running: v32.nullable(variables),
+  running: v33.nullable(variables),
   /** The variables that wait for a restart. */
-  pending: v32.array(v32.string()),
+  pending: v33.array(v33.string()),
   /** Why a variable does not have its value. */
   problems: variables,
   /** Those of them whose value the server has undone, and does not try again. */
-  undone: v32.exactOptional(v32.array(v32.string()))
+  undone: v33.exactOptional(v33.array(v33.string()))
 });
 var resultValues = {
   values: variables,
-  zone: v32.object({
-    offsets: v32.string(),
-    now: v32.string(),
-    host: v32.exactOptional(v32.string())
+  zone: v33.object({
+    offsets: v33.string(),
+    now: v33.string(),
+    host: v33.exactOptional(v33.string())
   })
 };
-var resultsSchema = v32.object({
+var resultsSchema = v33.object({
   ...resultValues,
-  isPrimary: v32.boolean()
+  isPrimary: v33.boolean()
 });
-var inheritanceSchema = v32.object({
-  cluster: v32.string(),
+var inheritanceSchema = v33.object({
+  cluster: v33.string(),
   /** The last reading of its own server. `run` identifies the mysqld process. */
-  own: v32.nullable(v32.object({
+  own: v33.nullable(v33.object({
     ...resultValues,
-    serverUuid: v32.string(),
-    run: v32.string()
+    serverUuid: v33.string(),
+    run: v33.string()
   })),
-  primary: v32.nullable(v32.object({
+  primary: v33.nullable(v33.object({
     ...resultValues,
-    id: v32.string()
+    id: v33.string()
   })),
   /** What an operator has changed here, and not on the primary. */
-  changed: v32.pipe(v32.array(v32.string()), v32.readonly()),
+  changed: v33.pipe(v33.array(v33.string()), v33.readonly()),
   /** For each variable that was set in this run, the value at the start; null if it is unknown. */
-  atStart: v32.record(v32.string(), v32.nullable(v32.string())),
+  atStart: v33.record(v33.string(), v33.nullable(v33.string())),
   /** The value of time_zone that was set in place of the last primary's. */
-  substitute: v32.exactOptional(v32.nullable(v32.string()))
+  substitute: v33.exactOptional(v33.nullable(v33.string()))
 });
-var values = v32.object({
-  running: v32.string(),
-  stored: v32.nullable(v32.string())
+var values = v33.object({
+  running: v33.string(),
+  stored: v33.nullable(v33.string())
 });
-var appliedSchema = v32.object({
+var appliedSchema = v33.object({
   /** Null after a reset, until the server restarts. */
-  value: v32.nullable(v32.string()),
-  serverUuid: v32.string(),
+  value: v33.nullable(v33.string()),
+  serverUuid: v33.string(),
   /** The mysqld process at that time. */
-  incarnation: v32.string(),
+  incarnation: v33.string(),
   before: values,
   after: values,
   /** The stored value to return to if the server does not start. */
-  lastStarted: v32.nullable(v32.string()),
+  lastStarted: v33.nullable(v33.string()),
   /** The change has begun, and the server may have either value. */
-  incomplete: v32.exactOptional(v32.boolean()),
+  incomplete: v33.exactOptional(v33.boolean()),
   /** The server started with this value, but was unusable. The next start withdraws it. */
-  unusable: v32.exactOptional(v32.boolean()),
+  unusable: v33.exactOptional(v33.boolean()),
   /** "withdrawn" if the server did not start with it, or was unusable. */
-  state: v32.picklist([
+  state: v33.picklist([
     "active",
     "pending",
     "withdrawn"
@@ -6599,55 +6645,55 @@ var appliedSchema = v32.object({
 });
 
 // agent/schemas/reads.ts
-import * as v33 from "valibot";
-var name5 = v33.pipe(v33.string(), v33.maxLength(300));
-var lagSeconds = v33.nullable(v33.number());
-var grade = v33.picklist([
+import * as v34 from "valibot";
+var name5 = v34.pipe(v34.string(), v34.maxLength(300));
+var lagSeconds = v34.nullable(v34.number());
+var grade = v34.picklist([
   "current",
   "behind",
   "interrupted",
   "leaving",
   "unusable"
 ]);
-var reportSchema4 = v33.object({
+var reportSchema5 = v34.object({
   /** Absent unless it replicates without a delay. */
-  lagSeconds: v33.exactOptional(lagSeconds),
+  lagSeconds: v34.exactOptional(lagSeconds),
   /** Absent without a read address. */
-  offer: v33.exactOptional(v33.object({
+  offer: v34.exactOptional(v34.object({
     address: name5,
     grade,
-    priority: v33.number(),
-    holds: v33.boolean()
+    priority: v34.number(),
+    holds: v34.boolean()
   }))
 });
-var noticeSchema = v33.object({
-  term: v33.number(),
-  run: v33.number(),
-  number: v33.number(),
+var noticeSchema = v34.object({
+  term: v34.number(),
+  run: v34.number(),
+  number: v34.number(),
   leader: name5,
-  writable: v33.boolean(),
+  writable: v34.boolean(),
   /** The last known end of its binary log, however old. */
-  logEnd: v33.nullable(v33.string()),
+  logEnd: v34.nullable(v34.string()),
   /** It is older than an election timeout, so the reported lags may be too low. */
-  endIsOld: v33.boolean(),
+  endIsOld: v34.boolean(),
   /** The voter with the highest lag. */
-  slowest: v33.nullable(v33.object({
+  slowest: v34.nullable(v34.object({
     id: name5,
     lagSeconds
   })),
   /** With null, a member may keep the address, but none may take it. */
-  holder: v33.nullable(name5),
+  holder: v34.nullable(name5),
   /** The member that was named before `holder`. */
-  former: v33.nullable(name5)
+  former: v34.nullable(name5)
 });
-var readsMessageSchema = v33.object({
+var readsMessageSchema = v34.object({
   from: name5,
-  report: reportSchema4,
-  notice: v33.nullable(noticeSchema),
+  report: reportSchema5,
+  notice: v34.nullable(noticeSchema),
   /** The sender has just removed the address. */
-  released: v33.exactOptional(v33.boolean())
+  released: v34.exactOptional(v34.boolean())
 });
-var attachmentSchema = v33.object({
+var attachmentSchema = v34.object({
   reads: readsMessageSchema
 });
 
@@ -6686,23 +6732,23 @@ var internal = withAccess({
   changes: false
 });
 function renamed(result) {
-  const decoded = v34.transform((value2) => decodeKeys(value2));
-  return Object.assign(v34.pipe(result, decoded), {
+  const decoded = v35.transform((value2) => decodeKeys(value2));
+  return Object.assign(v35.pipe(result, decoded), {
     renamed: true
   });
 }
-var none = v34.unknown();
-var report = renamed(v34.object({
-  sentences: v34.array(v34.string())
+var none = v35.unknown();
+var report = renamed(v35.object({
+  sentences: v35.array(v35.string())
 }));
 var methods = {
   // The envelope has its own version and decoder, in raft.ts.
-  "raft.message": internal(v34.unknown(), v34.unknown()),
+  "raft.message": internal(v35.unknown(), v35.unknown()),
   "raft.mayLead": internal(none, none),
-  "raft.prepareStop": internal(v34.object({
-    node: v34.string()
-  }), v34.object({
-    loweredTo: v34.nullable(v34.number())
+  "raft.prepareStop": internal(v35.object({
+    node: v35.string()
+  }), v35.object({
+    loweredTo: v35.nullable(v35.number())
   })),
   "raft.successors": read(none, renamed(successorsSchema)),
   "raft.tryToLeader": change(none, report),
@@ -6718,17 +6764,17 @@ var methods = {
   "node.log": read(logParams, logPageSchema),
   "node.settings": read(none, settingsSchema2),
   "node.takenBack": read(none, rewindsSchema),
-  "node.samples": read(none, v34.object({
-    samples: v34.array(sampleSchema)
+  "node.samples": read(none, v35.object({
+    samples: v35.array(sampleSchema)
   })),
-  "node.vip": read(none, v34.object({
-    held: v34.boolean()
+  "node.vip": read(none, v35.object({
+    held: v35.boolean()
   })),
   "node.probeLinks": internal(none, linkRoundsSchema),
   "node.vipConnections": internal(connectionsParams, none),
   "node.readConnections": internal(connectionsParams, none),
   "node.reads": internal(readsMessageSchema, readsMessageSchema),
-  "node.variables": read(none, v34.record(v34.string(), v34.string())),
+  "node.variables": read(none, v35.record(v35.string(), v35.string())),
   "node.checkup": read(checkupParams, diagnosticsSchema),
   "node.replication": read(none, nodeReplicationSchema),
   "node.reload": change(none, reloadedSchema),
@@ -6742,8 +6788,8 @@ var methods = {
   },
   "node.admit": internal(admitParams, admissionSchema),
   "node.visit": internal(visitParams, visitSchema),
-  "node.dismiss": internal(v34.object({
-    user: v34.string()
+  "node.dismiss": internal(v35.object({
+    user: v35.string()
   }), none),
   "tls.hello": internal(none, helloSchema),
   "tls.status": read(none, statusSchema),
@@ -6756,6 +6802,11 @@ var methods = {
     ...admin(secretStepParams, none),
     confidential: true
   },
+  "certificate.exchange": internal(exchangeParams, reportSchema4),
+  "certificate.transport": read(transportParams, transportSchema),
+  "password.read": internal(none, v35.object({
+    passwords: v35.nullable(v35.array(v35.string()))
+  })),
   "password.step": {
     ...admin(passwordStepParams, passwordStepSchema),
     confidential: true
@@ -6779,8 +6830,8 @@ var methods = {
     ...admin(inviteParams, invitedSchema),
     confidential: true
   },
-  "join.finish": admin(none, v34.object({
-    changed: v34.boolean()
+  "join.finish": admin(none, v35.object({
+    changed: v35.boolean()
   })),
   "cluster.examine": read(none, proofSchema),
   "cluster.survey": read(none, renamed(failoverInventorySchema)),
@@ -6802,9 +6853,9 @@ var methods = {
     changes: false
   },
   "mysql.work": read(none, renamed(workPageSchema)),
-  "mysql.errorLog": inspect(none, v34.object({
-    path: v34.string(),
-    lines: v34.array(v34.string())
+  "mysql.errorLog": inspect(none, v35.object({
+    path: v35.string(),
+    lines: v35.array(v35.string())
   })),
   "mysql.start": change(none, renamed(workPageSchema)),
   "mysql.shutdown": change(shutdownParams, renamed(workPageSchema)),
@@ -6814,7 +6865,7 @@ var methods = {
   "mysql.prestop": admin(prestopParams, report),
   "mysql.setGlobal": admin(setGlobalParams, report),
   "restart.inspect": inspect(inspectParams, inspectionSchema2),
-  "restart.removals": inspect(v34.object({}), removalsSchema),
+  "restart.removals": inspect(v35.object({}), removalsSchema),
   "user.list": read(none, accountsSchema),
   "user.change": {
     ...admin(accountChangeParams, report),
@@ -6830,8 +6881,8 @@ var methods = {
   "site.verified": admin(upstreamResultParams, none),
   "site.prepare": site(prepareParams, preparedSchema),
   "site.demote": {
-    ...site(demoteParams, v34.object({
-      executed: v34.string()
+    ...site(demoteParams, v35.object({
+      executed: v35.string()
     })),
     confidential: true
   },
@@ -6863,21 +6914,21 @@ var methods = {
   "verify.record": admin(recordParams, none),
   "verify.request": internal(none, requestResult),
   "verify.waive": admin(none, none),
-  "copy.size": internal(none, v34.object({
-    bytes: v34.nullable(v34.pipe(v34.number(), v34.minValue(0)))
+  "copy.size": internal(none, v35.object({
+    bytes: v35.nullable(v35.pipe(v35.number(), v35.minValue(0)))
   })),
   "copy.settings": internal(none, settingsSchema),
   "copy.inventory": internal(none, inventorySchema),
-  "copy.tables": internal(none, v34.object({
-    packed: v34.string()
+  "copy.tables": internal(none, v35.object({
+    packed: v35.string()
   })),
   "copy.targets": internal(targetsParams, targetsSchema),
-  "copy.position": internal(v34.object({
-    bound: v34.exactOptional(v34.boolean())
-  }), v34.object({
-    executed: v34.string(),
-    owned: v34.string(),
-    bound: v34.exactOptional(v34.string())
+  "copy.position": internal(v35.object({
+    bound: v35.exactOptional(v35.boolean())
+  }), v35.object({
+    executed: v35.string(),
+    owned: v35.string(),
+    bound: v35.exactOptional(v35.string())
   })),
   "copy.offer": site(none, offerSchema),
   "copy.checked": admin(checkedParams, none),
@@ -6891,13 +6942,15 @@ var methods = {
   "token.create": admin(createParams, tokenListSchema),
   "token.expire": admin(expireParams, tokenListSchema),
   "token.revoke": admin(revokeParams, tokenListSchema),
-  "dashboard.link": admin(v34.object({
-    user: v34.pipe(v34.string(), v34.maxLength(64)),
-    viewer: v34.boolean()
-  }), v34.object({
-    url: v34.string(),
-    role: v34.picklist(tokenRoles),
-    minutes: v34.number()
+  "dashboard.link": admin(v35.object({
+    user: v35.pipe(v35.string(), v35.maxLength(64)),
+    viewer: v35.boolean()
+  }), v35.object({
+    url: v35.string(),
+    role: v35.picklist(tokenRoles),
+    minutes: v35.number(),
+    /** Only a browser on the agent's host may open it. */
+    isLocal: v35.optional(v35.boolean())
   })),
   "audit.read": inspect(auditParams, auditPageSchema),
   "undo.record": admin(undoRecordParams, none),
@@ -6946,7 +6999,7 @@ function reasonsOf(failure) {
 }
 
 // agent/api/routes.ts
-import * as v37 from "valibot";
+import * as v38 from "valibot";
 
 // agent/api/schemas.ts
 var schemas_exports = {};
@@ -6969,7 +7022,7 @@ __export(schemas_exports, {
   whoamiSchema: () => whoamiSchema,
   whySchema: () => whySchema
 });
-import * as v36 from "valibot";
+import * as v37 from "valibot";
 
 // agent/schemas/assessment.ts
 var verdictNames = [
@@ -6997,240 +7050,240 @@ var ratingLevels = [
 ];
 
 // agent/api/schemas.ts
-var list3 = (item) => v36.pipe(v36.array(item), v36.readonly());
-var about = (description2, schema) => v36.pipe(schema, v36.description(description2));
-var text10 = v36.string();
+var list3 = (item) => v37.pipe(v37.array(item), v37.readonly());
+var about = (description2, schema) => v37.pipe(schema, v37.description(description2));
+var text10 = v37.string();
 var time3 = about("ISO 8601, by the clock of the node that reports it", text10);
 var gtids3 = about("A GTID set", text10);
-var nodeId = about("A member's agent, as host:port", v36.pipe(text10, v36.maxLength(300)));
+var nodeId = about("A member's agent, as host:port", v37.pipe(text10, v37.maxLength(300)));
 var unreachable = about("Members whose data is missing from the response", list3(nodeId));
-var errorSchema = v36.object({
+var errorSchema = v37.object({
   because: text10,
-  next: about("What to do about it", v36.optional(text10)),
-  details: v36.optional(list3(text10))
+  next: about("What to do about it", v37.optional(text10)),
+  details: v37.optional(list3(text10))
 });
-var whoamiSchema = v36.object({
+var whoamiSchema = v37.object({
   name: text10,
-  role: v36.picklist(tokenRoles),
+  role: v37.picklist(tokenRoles),
   node: about("The agent that responded", text10)
 });
-var verdictSchema = v36.object({
-  name: v36.picklist(verdictNames),
+var verdictSchema = v37.object({
+  name: v37.picklist(verdictNames),
   message: text10
 });
-var warningSchema = v36.object({
+var warningSchema = v37.object({
   node: nodeId,
   name: text10,
   message: text10,
-  fix: about("The command that resolves it; null if the message has the remedy", v36.nullable(text10))
+  fix: about("The command that resolves it; null if the message has the remedy", v37.nullable(text10))
 });
-var problemSchema = v36.object({
+var problemSchema = v37.object({
   title: text10,
   nodes: about("Empty for the whole cluster", list3(nodeId)),
-  steps: list3(v36.object({
+  steps: list3(v37.object({
     nodes: list3(nodeId),
     message: text10,
-    fix: about("The command to run, if it can run now", v36.nullable(text10))
+    fix: about("The command to run, if it can run now", v37.nullable(text10))
   }))
 });
-var jobSchema = v36.object({
+var jobSchema = v37.object({
   node: nodeId,
   ...jobSummarySchema.entries
 });
-var ratingSchema = v36.object({
-  level: v36.picklist(ratingLevels),
+var ratingSchema = v37.object({
+  level: v37.picklist(ratingLevels),
   message: text10
 });
-var memberSchema2 = v36.object({
+var memberSchema2 = v37.object({
   id: nodeId,
-  answered: v36.boolean(),
-  error: about("Why there is no status", v36.nullable(text10)),
-  status: v36.nullable(nodeStatusSchema)
+  answered: v37.boolean(),
+  error: about("Why there is no status", v37.nullable(text10)),
+  status: v37.nullable(nodeStatusSchema)
 });
-var clusterSchema = v36.object({
+var clusterSchema = v37.object({
   at: time3,
   node: about("The agent that responded", text10),
-  cluster: about("The cluster id; null before the bootstrap", v36.nullable(text10)),
-  term: v36.number(),
+  cluster: about("The cluster id; null before the bootstrap", v37.nullable(text10)),
+  term: v37.number(),
   verdict: verdictSchema,
-  primary: about("The elected node; the verdict says whether it is writable", v36.nullable(text10)),
-  tolerance: v36.nullable(v36.object({
-    failures: v36.number(),
+  primary: about("The elected node; the verdict says whether it is writable", v37.nullable(text10)),
+  tolerance: v37.nullable(v37.object({
+    failures: v37.number(),
     message: text10
   })),
-  predictedDowntime: about("If the primary's host failed now", v36.nullable(v36.object({
-    ms: v36.number(),
+  predictedDowntime: about("If the primary's host failed now", v37.nullable(v37.object({
+    ms: v37.number(),
     message: text10
   }))),
-  outageIfPrimaryFails: v36.exactOptional(about("Present if no failover would restore writes, whatever the predicted downtime", v36.boolean())),
-  readOnly: v36.nullable(v36.object({
+  outageIfPrimaryFails: v37.exactOptional(about("Present if no failover would restore writes, whatever the predicted downtime", v37.boolean())),
+  readOnly: v37.nullable(v37.object({
     reason: text10,
-    replacedBy: v36.exactOptional(text10)
+    replacedBy: v37.exactOptional(text10)
   })),
-  upstream: v36.exactOptional(about("Present if the cluster is a standby", v36.object({
+  upstream: v37.exactOptional(about("Present if the cluster is a standby", v37.object({
     ...upstreamStatusSchema.entries,
     replication: ratingSchema
   }))),
-  pause: v36.nullable(v36.object({
+  pause: v37.nullable(v37.object({
     until: time3,
     reason: text10
   })),
-  verification: v36.exactOptional(about("The last result of xenon cluster verify; absent before the first", v36.object({
+  verification: v37.exactOptional(about("The last result of xenon cluster verify; absent before the first", v37.object({
     result: summarySchema.entries.result,
     endedAt: time3,
     message: text10
   }))),
-  vip: v36.nullable(v36.object({
+  vip: v37.nullable(v37.object({
     address: text10,
-    holder: v36.nullable(text10)
+    holder: v37.nullable(text10)
   })),
-  readAddress: v36.exactOptional(about("The virtual IP for readers; absent without one", v36.object({
+  readAddress: v37.exactOptional(about("The virtual IP for readers; absent without one", v37.object({
     address: text10,
-    holder: v36.nullable(text10)
+    holder: v37.nullable(text10)
   }))),
-  tls: about("Whether the agent that responded has TLS enabled", v36.boolean()),
-  members: list3(v36.object({
+  tls: about("Whether the agent that responded has TLS enabled", v37.boolean()),
+  members: list3(v37.object({
     ...memberSchema2.entries,
     health: ratingSchema,
-    replication: v36.exactOptional(about("Absent for the primary", ratingSchema))
+    replication: v37.exactOptional(about("Absent for the primary", ratingSchema))
   })),
   warnings: list3(warningSchema),
   problems: about("As in xenon status: each once, the worst first", list3(problemSchema)),
   jobs: about("The running jobs of all members", list3(jobSchema))
 });
-var whySchema = v36.object({
-  verdict: v36.object({
+var whySchema = v37.object({
+  verdict: v37.object({
     name: text10,
     message: text10
   }),
   warnings: list3(warningSchema),
-  sections: list3(v36.object({
+  sections: list3(v37.object({
     title: text10,
-    lines: list3(v36.object({
+    lines: list3(v37.object({
       node: text10,
       message: text10
     }))
   }))
 });
-var causeSchema = v36.object({
+var causeSchema = v37.object({
   name: text10,
   message: text10
 });
-var changeSchema = v36.object({
-  term: v36.number(),
+var changeSchema = v37.object({
+  term: v37.number(),
   at: time3,
   primary: nodeId,
-  previous: about("Null for the bootstrap", v36.nullable(text10)),
+  previous: about("Null for the bootstrap", v37.nullable(text10)),
   cause: causeSchema,
-  becameWritable: v36.boolean(),
-  writeDowntime: v36.nullable(v36.object({
-    ms: v36.number(),
-    atMost: v36.boolean()
+  becameWritable: v37.boolean(),
+  writeDowntime: v37.nullable(v37.object({
+    ms: v37.number(),
+    atMost: v37.boolean()
   })),
-  votes: list3(v36.object({
+  votes: list3(v37.object({
     node: nodeId,
     granted: text10,
-    gtids: v36.nullable(text10)
+    gtids: v37.nullable(text10)
   })),
-  steps: list3(v36.object({
+  steps: list3(v37.object({
     name: text10,
     message: text10,
-    ms: about("Since the first step", v36.number())
+    ms: about("Since the first step", v37.number())
   })),
   rewound: about("Unacknowledged transactions that the previous primary rewound", text10),
-  ended: v36.nullable(v36.object({
+  ended: v37.nullable(v37.object({
     at: time3,
     ...causeSchema.entries
   }))
 });
-var historySchema2 = v36.object({
+var historySchema2 = v37.object({
   changes: about("Newest first", list3(changeSchema)),
   unreachable
 });
-var samplesSchema = v36.object({
-  nodes: list3(v36.object({
+var samplesSchema = v37.object({
+  nodes: list3(v37.object({
     node: nodeId,
     samples: about("Oldest first", list3(sampleSchema))
   })),
   unreachable
 });
-var jobsSchema = v36.object({
+var jobsSchema = v37.object({
   jobs: list3(jobSchema),
   unreachable
 });
-var jobLogSchema = v36.object({
+var jobLogSchema = v37.object({
   job: jobSchema,
-  from: about("The number of the first line, counted from 0", v36.number()),
+  from: about("The number of the first line, counted from 0", v37.number()),
   lines: list3(text10)
 });
-var settingValue = v36.nullable(v36.union([
+var settingValue = v37.nullable(v37.union([
   text10,
-  v36.number(),
-  v36.boolean()
+  v37.number(),
+  v37.boolean()
 ]));
-var nodeDetailsSchema = v36.object({
+var nodeDetailsSchema = v37.object({
   ...memberSchema2.entries,
-  primary: v36.nullable(text10),
-  gtids: v36.nullable(v36.object({
+  primary: v37.nullable(text10),
+  gtids: v37.nullable(v37.object({
     executed: gtids3,
     retrieved: gtids3,
-    missing: about("Executed on the primary but not here; null if either is unknown", v36.nullable(text10)),
-    extra: about("Executed here but not on the primary; null if either is unknown", v36.nullable(text10))
+    missing: about("Executed on the primary but not here; null if either is unknown", v37.nullable(text10)),
+    extra: about("Executed here but not on the primary; null if either is unknown", v37.nullable(text10))
   })),
-  errant: v36.nullable(v36.object({
+  errant: v37.nullable(v37.object({
     gtids: gtids3,
     unverified: about("These block a switchover until the data is verified", text10),
-    diverged: v36.boolean(),
-    classes: list3(v36.object({
+    diverged: v37.boolean(),
+    classes: list3(v37.object({
       kind: text10,
       gtids: gtids3
     })),
     tables: list3(text10)
   })),
-  settings: about('The configuration of the agent without its secrets, and MySQL variables as "mysqld.NAME"', list3(v36.object({
+  settings: about('The configuration of the agent without its secrets, and MySQL variables as "mysqld.NAME"', list3(v37.object({
     key: text10,
     value: settingValue,
     primaryValue: settingValue,
-    differs: v36.boolean()
+    differs: v37.boolean()
   }))),
   log: about("The newest lines of the agent's log", list3(text10)),
   errors: about("The parts that could not be read, and why", list3(text10))
 });
-var auditSchema = v36.object({
+var auditSchema = v37.object({
   entries: about("Oldest first", list3(auditEntrySchema)),
   unreachable
 });
-var backupsSchema = v36.object({
-  repository: about("Null if no repository is configured. Its times are milliseconds since 1970", v36.nullable(repositoryStatusSchema))
+var backupsSchema = v37.object({
+  repository: about("Null if no repository is configured. Its times are milliseconds since 1970", v37.nullable(repositoryStatusSchema))
 });
-var dryRun = about("Run the checks and change nothing", v36.optional(v36.boolean(), false));
-var actionSchema = v36.object({
-  ok: about("False only if a dry run found that the action would be refused", v36.boolean()),
-  dryRun: v36.boolean(),
+var dryRun = about("Run the checks and change nothing", v37.optional(v37.boolean(), false));
+var actionSchema = v37.object({
+  ok: about("False only if a dry run found that the action would be refused", v37.boolean()),
+  dryRun: v37.boolean(),
   messages: list3(text10),
-  job: about("The job that was started", v36.nullable(v36.object({
+  job: about("The job that was started", v37.nullable(v37.object({
     node: nodeId,
-    number: v36.number()
+    number: v37.number()
   })))
 });
-var rpcAnswerSchema = v36.variant("kind", [
-  v36.object({
-    kind: v36.literal("answered"),
-    result: v36.unknown()
+var rpcAnswerSchema = v37.variant("kind", [
+  v37.object({
+    kind: v37.literal("answered"),
+    result: v37.unknown()
   }),
-  v36.object({
-    kind: v36.literal("refused"),
+  v37.object({
+    kind: v37.literal("refused"),
     because: text10,
-    reasons: v36.exactOptional(list3(text10)),
-    denied: v36.exactOptional(v36.boolean()),
-    busy: v36.exactOptional(v36.boolean()),
-    otherVersion: v36.exactOptional(v36.boolean())
+    reasons: v37.exactOptional(list3(text10)),
+    denied: v37.exactOptional(v37.boolean()),
+    busy: v37.exactOptional(v37.boolean()),
+    otherVersion: v37.exactOptional(v37.boolean())
   }),
-  v36.object({
-    kind: v36.literal("silent"),
+  v37.object({
+    kind: v37.literal("silent"),
     because: text10,
-    late: v36.exactOptional(v36.boolean()),
-    gone: v36.exactOptional(v36.boolean())
+    late: v37.exactOptional(v37.boolean()),
+    gone: v37.exactOptional(v37.boolean())
   })
 ]);
 function encodeRelayed(result) {
@@ -7309,8 +7362,8 @@ function decodeRelayed(body) {
 // agent/api/routes.ts
 var apiPrefix = "/api/v1";
 var { nodeId: node, dryRun: dryRun2 } = schemas_exports;
-var input = v37.strictObject;
-var integer7 = (min, max) => v37.pipe(v37.number(), v37.integer(), v37.minValue(min), v37.maxValue(max));
+var input = v38.strictObject;
+var integer7 = (min, max) => v38.pipe(v38.number(), v38.integer(), v38.minValue(min), v38.maxValue(max));
 var jobNumber2 = integer7(1, Number.MAX_SAFE_INTEGER);
 var read2 = {
   method: "GET",
@@ -7351,7 +7404,7 @@ var routes = {
     path: "/why",
     summary: "An explanation of the cluster's state, or of one node's",
     input: input({
-      node: v37.optional(node)
+      node: v38.optional(node)
     }),
     result: whySchema
   },
@@ -7375,7 +7428,7 @@ var routes = {
     summary: "One member's GTID sets, errant transactions, settings and log",
     input: input({
       node,
-      logLines: v37.optional(integer7(0, 1e3), 100)
+      logLines: v38.optional(integer7(0, 1e3), 100)
     }),
     result: nodeDetailsSchema
   },
@@ -7393,7 +7446,7 @@ var routes = {
     input: input({
       node,
       number: jobNumber2,
-      from: v37.optional(integer7(0, Number.MAX_SAFE_INTEGER), 0)
+      from: v38.optional(integer7(0, Number.MAX_SAFE_INTEGER), 0)
     }),
     result: jobLogSchema
   },
@@ -7410,13 +7463,13 @@ var routes = {
     path: "/audit",
     summary: "The audit log of all members",
     input: input({
-      kind: v37.optional(v37.picklist([
+      kind: v38.optional(v38.picklist([
         "all",
         "changes",
         "denied"
       ]), "all"),
-      since: v37.optional(v37.pipe(v37.string(), v37.isoTimestamp())),
-      limit: v37.optional(integer7(1, auditEntriesMax), 100)
+      since: v38.optional(v38.pipe(v38.string(), v38.isoTimestamp())),
+      limit: v38.optional(integer7(1, auditEntriesMax), 100)
     }),
     result: auditSchema
   },
@@ -7425,8 +7478,8 @@ var routes = {
     path: "/switchover",
     summary: "Promote a replica, by default the best candidate",
     input: input({
-      to: v37.optional(node),
-      force: v37.optional(v37.boolean(), false),
+      to: v38.optional(node),
+      force: v38.optional(v38.boolean(), false),
       dryRun: dryRun2
     })
   },
@@ -7435,8 +7488,8 @@ var routes = {
     path: "/pause",
     summary: "Pause automatic failovers",
     input: input({
-      seconds: v37.optional(integer7(1, pauseMsMax / 1e3), 3600),
-      reason: v37.optional(v37.pipe(v37.string(), v37.maxLength(200)), ""),
+      seconds: v38.optional(integer7(1, pauseMsMax / 1e3), 3600),
+      reason: v38.optional(v38.pipe(v38.string(), v38.maxLength(200)), ""),
       dryRun: dryRun2
     })
   },
@@ -7454,8 +7507,8 @@ var routes = {
     summary: "Start a job that replaces a replica's data with a donor's",
     input: input({
       node,
-      from: v37.optional(node),
-      force: v37.optional(v37.boolean(), false),
+      from: v38.optional(node),
+      force: v38.optional(v38.boolean(), false),
       dryRun: dryRun2
     })
   },
@@ -7464,8 +7517,8 @@ var routes = {
     path: "/backup",
     summary: "Start a backup to the repository, or a restore drill",
     input: input({
-      kind: v37.optional(jobKindSchema, "backup"),
-      full: v37.optional(v37.boolean()),
+      kind: v38.optional(jobKindSchema, "backup"),
+      full: v38.optional(v38.boolean()),
       dryRun: dryRun2
     })
   },
@@ -7487,10 +7540,10 @@ var routes = {
     summary: "Relay a call of the xenon command to a member; the methods are not a stable interface",
     input: input({
       node,
-      method: v37.pipe(v37.string(), v37.maxLength(256)),
-      params: v37.optional(v37.record(v37.string(), v37.unknown()), {}),
-      deadlineMs: v37.optional(v37.pipe(v37.number(), v37.minValue(1))),
-      version: v37.optional(v37.pipe(v37.string(), v37.maxLength(256)))
+      method: v38.pipe(v38.string(), v38.maxLength(256)),
+      params: v38.optional(v38.record(v38.string(), v38.unknown()), {}),
+      deadlineMs: v38.optional(v38.pipe(v38.number(), v38.minValue(1))),
+      version: v38.optional(v38.pipe(v38.string(), v38.maxLength(256)))
     }),
     result: rpcAnswerSchema
   }
@@ -7574,11 +7627,15 @@ function createApiClient({ agent, token, ca }) {
   const open = () => createHttpTransport({
     tls: () => credentials
   });
+  const isAllowed = credentials !== null || isLoopback(base.hostname.replace(/^\[|\]$/g, ""));
   const connection = {
     base,
     token: token.trim(),
     open,
-    shared: open()
+    shared: open(),
+    route: {
+      isAllowed
+    }
   };
   const methods2 = Object.entries(routes).map(([name6, route]) => [
     name6,
@@ -7621,8 +7678,9 @@ async function request3(connection, route, sent) {
 }
 async function send2(connection, route, { input: input2, signal }) {
   const { base, token, shared } = connection;
+  if (!connection.route.isAllowed) await requireCleartext(connection, signal);
   const path3 = route.path.replace(/\{(\w+)\}/g, (_, name6) => encodeURIComponent(String(input2[name6])));
-  const url = new URL(`${base.pathname.replace(/\/$/, "")}${apiPrefix}${path3}`, base);
+  const url = urlOf(base, path3);
   const rest = Object.entries(input2).filter(([name6, value2]) => value2 !== void 0 && !pathParameters(route).includes(name6));
   if (route.method === "GET") {
     for (const [name6, value2] of rest) url.searchParams.set(name6, String(value2));
@@ -7637,13 +7695,35 @@ async function send2(connection, route, { input: input2, signal }) {
     headers,
     body,
     signal
-  }).catch((error2) => {
-    throw unreachable2(connection, messageOf(error2));
+  }).catch((error) => {
+    throw unreachable2(connection, messageOf(error));
   });
   if (response.status === 200) return response;
-  const error = v38.safeParse(errorSchema, parseJson(await readText(connection, response, signal)));
+  throw await errorOf(connection, response, signal);
+}
+async function requireCleartext(connection, signal) {
+  const { base, shared, route } = connection;
+  const request4 = {
+    method: "GET",
+    headers: {},
+    body: new Uint8Array(),
+    signal
+  };
+  const response = await shared.send(urlOf(base, "/openapi.json"), request4).catch((error) => {
+    throw unreachable2(connection, messageOf(error));
+  });
+  if (response.status !== 200) throw await errorOf(connection, response, signal);
+  await readText(connection, response, signal);
+  route.isAllowed = true;
+}
+function urlOf(base, path3) {
+  return new URL(`${base.pathname.replace(/\/$/, "")}${apiPrefix}${path3}`, base);
+}
+async function errorOf(connection, response, signal) {
+  const { base } = connection;
+  const error = v39.safeParse(errorSchema, parseJson(await readText(connection, response, signal)));
   const reason = `${base.host} responded with HTTP status ${response.status}` + (response.status === 404 ? ": it may run a version of xenon without the API" : "");
-  throw new ApiError(response.status, error.success ? error.output : {
+  return new ApiError(response.status, error.success ? error.output : {
     because: reason
   });
 }
@@ -7656,10 +7736,10 @@ async function readText(connection, response, signal) {
   throw unreachable2(connection, body.kind === "broken" ? body.reason : "the response is too large");
 }
 function decode(schema, text11, status) {
-  const decoded = v38.safeParse(schema, parseJson(text11));
+  const decoded = v39.safeParse(schema, parseJson(text11));
   if (decoded.success) return decoded.output;
   throw new ApiError(status, {
-    because: `Cannot read the response: ${v38.summarize([
+    because: `Cannot read the response: ${v39.summarize([
       decoded.issues[0]
     ])}`
   });

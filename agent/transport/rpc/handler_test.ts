@@ -41,7 +41,7 @@ Deno.test("a route that takes tokens refuses plain HTTP from a client that may n
     allowsCleartext: (remote) => remote === "127.0.0.1",
   });
   const ask = async (path: string, remote: string, encrypted = false) =>
-    await handler({ ...fakeRequest(path), remote, encrypted });
+    await handler(fakeRequest({ path, remote, encrypted }));
   const refused = await ask("/api/v1", "10.0.0.9");
   assert.equal(refused.status, 403);
   assert.match(String(refused.body), /xenon tls enable/);

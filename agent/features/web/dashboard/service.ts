@@ -1,5 +1,6 @@
 /** Assembles the dashboard's login and the samples for its charts. */
 import { Periodic } from "../../../../lib/periodic.ts";
+import { isLoopback } from "../../../config/endpoint.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import { DashboardSessions, type Grant, linkMs } from "./sessions.ts";
 import type { Result } from "../../../schemas/methods.ts";
@@ -28,7 +29,9 @@ export function openDashboard({ config, clock, security, node }: DashboardParts,
   function createLink(grant: Grant): Result<"dashboard.link"> {
     const scheme = config.tls.mode === "off" ? "http" : "https";
     const url = `${scheme}://${config.server.id}/ui/#login=${sessions.createLink(grant)}`;
-    return { url, role: grant.role, minutes: linkMs / 60_000 };
+    const isLocal = scheme === "http" && !config.tls.isTurnedOff &&
+      !isLoopback(config.server.endpoint.host);
+    return { url, role: grant.role, minutes: linkMs / 60_000, ...isLocal && { isLocal } };
   }
   const samples = new Samples();
   const run = () => samples.add(Date.now(), node.status());
