@@ -5,7 +5,16 @@
  * compares issuer names, which anyone can copy. Every verified connection made with it must also
  * pass `peerProblem` before it sends anything. `fetch` is not affected.
  */
-import { type BaseBlock, BitString, Constructed, fromBER, Integer, ObjectIdentifier } from "asn1js";
+import {
+  type BaseBlock,
+  BitString,
+  Boolean as AsnBoolean,
+  Constructed,
+  fromBER,
+  Integer,
+  ObjectIdentifier,
+  OctetString,
+} from "asn1js";
 import { Buffer } from "node:buffer";
 import { constants, type KeyObject, verify, X509Certificate } from "node:crypto";
 import { pemCertificates } from "./trust_store.ts";
@@ -34,7 +43,7 @@ interface SignatureAlgorithm {
 }
 
 const chainLengthMax = 8;
-const tags = { version: 0, pssHash: 0, pssSalt: 2 };
+const tags = { version: 0, extensions: 3, pssHash: 0, pssSalt: 2 };
 const contextSpecific = 3;
 const rsaPss = "1.2.840.113549.1.1.10";
 const hashes: ReadonlyMap<string, string | null> = new Map([
@@ -216,6 +225,25 @@ function fieldsOf({ raw }: X509Certificate) {
   };
 }
 
+export interface Extension {
+  readonly critical: boolean;
+  readonly value: BaseBlock;
+}
+
+/** By object identifier, such as "2.5.29.15". */
+export function extensionsOf({ raw }: X509Certificate): ReadonlyMap<string, Extension> {
+  const [body] = childrenOf(fromBER(raw).result);
+  return new Map(
+    childrenOf(tagged(body, tags.extensions)).flatMap((extension) => {
+      const [id, ...rest] = childrenOf(extension);
+      const content = rest.at(-1);
+      if (!(id instanceof ObjectIdentifier && content instanceof OctetString)) return [];
+      const critical = rest[0] instanceof AsnBoolean && rest[0].getValue();
+      return [[id.getValue(), { critical, value: fromBER(content.getValue()).result }] as const];
+    }),
+  );
+}
+
 function algorithmOf(identifier: BaseBlock | undefined): SignatureAlgorithm {
   const [oid, parameters] = childrenOf(identifier);
   const id = oid instanceof ObjectIdentifier ? oid.getValue() : "";
@@ -240,6 +268,6 @@ function tagged(parent: BaseBlock | undefined, tag: number): BaseBlock | undefin
   return childrenOf(field)[0];
 }
 
-function childrenOf(parent: BaseBlock | undefined): readonly BaseBlock[] {
+export function childrenOf(parent: BaseBlock | undefined): readonly BaseBlock[] {
   return parent instanceof Constructed ? parent.valueBlock.value : [];
 }

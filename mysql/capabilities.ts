@@ -42,7 +42,7 @@ const spans = {
 
   // Clauses and limits.
   "GET_SOURCE_PUBLIC_KEY": { from: "8.0.4", source: `${notes("8.0.4")}, as GET_MASTER_PUBLIC_KEY` },
-  "ALTER INSTANCE RELOAD TLS": { from: "8.0.16", source: notes("8.0.16") },
+  "the reloading of certificates": { from: "8.0.16", source: notes("8.0.16") },
   "RETAIN CURRENT PASSWORD": { from: "8.0.14", source: notes("8.0.14") },
   "validating a buffer pool size without effect": {
     from: "8.0.33",

@@ -138,7 +138,11 @@ Deno.test("a call that was changed on its way is refused", async () => {
   const world = createWorld();
   await world.peers.call(endpoint, { method: "count", params: null }, options);
   world.tamper = (init) => ({ ...init, body: changed(init.body) });
-  const result = await world.peers.call(endpoint, { method: "count", params: "aaaa" }, options);
+  const result = await world.peers.call(
+    endpoint,
+    { method: "raft.message", params: "aaaa" },
+    options,
+  );
   assert.match(failureOf(result, "denied"), /wrong signature/);
   assert.equal(world.counted(), 1);
 });
@@ -146,7 +150,7 @@ Deno.test("a call that was changed on its way is refused", async () => {
 Deno.test("an answer that was modified in transit is rejected", async () => {
   const world = createWorld();
   world.forge = async (response) => {
-    const text = (await response.text()).replace('"a":1', '"a":2');
+    const text = (await response.text()).replace(/"sealed":"./, '"sealed":"-');
     return new Response(text, { status: response.status, headers: without(response.headers) });
   };
   const result = await world.peers.call(endpoint, { method: "echo", params: { a: 1 } }, options);
@@ -173,7 +177,7 @@ Deno.test("a wrong secret and a missing secret each get their own message", asyn
       new Secret("another one"),
       /did not prove that it knows the cluster secret: its rpc.secret-file differs/,
     ],
-    [null, /serves signed calls only: set rpc.secret-file/],
+    [null, /serves signed calls only: .* set rpc.secret-file/],
   ];
   for (const [wrong, reason] of strangers) {
     const stranger = world.peersWith(wrong);

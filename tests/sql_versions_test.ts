@@ -48,6 +48,7 @@ const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "cmd/restore/next_steps.ts": "SET PERSIST",
   "mysql/operations/clone_donor.ts": "the plugin clone",
   "mysql/operations/prepared_xa.ts": "SET PERSIST",
+  "mysql/operations/staging_copy.ts": "RETAIN CURRENT PASSWORD",
   "mysql/operations/upstream.ts": "the applier's current transaction",
   "mysql/variables/results.ts": "the table variables_info",
 };

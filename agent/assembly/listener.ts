@@ -51,8 +51,9 @@ export async function listen(
       return security.secret;
     },
     otherSecrets: security.otherSecrets,
-    isOwner: async ({ remote: host, remotePort: port = 0 }) =>
-      config.rpc.hasDefaultSecret && await isOwnClient({ host, port }, address.port),
+    isOwner: async ({ ends }) =>
+      config.rpc.hasDefaultSecret && ends !== undefined &&
+      await isOwnClient(ends.client, ends.server),
     requiresTls: security.tls.required,
     offersTls: () => security.tls.files() !== null,
     allowsCleartext: (remote) => config.tls.isTurnedOff || isOnThisHost(remote),

@@ -20,6 +20,7 @@ Deno.test("parseConfig() of a file of comments returns the defaults without warn
   assert.equal(raft.leaderStartCommand, null);
   assert.equal(vip, null);
   assert.deepEqual(rpc, {
+    hasDefaultSecret: true,
     requestMs: 500,
     secretFile: null,
     bindHost: "127.0.0.1",
@@ -219,14 +220,8 @@ slave-sysvars = "Rpl_Semi_Sync_Source_Enabled=OFF;sql_mode='A,B';sync_binlog=100
   ]);
 });
 
-Deno.test("parseConfig() warns about a missing cluster secret or replication password", () => {
-  const shown = warningsOf('[server]\nendpoint = "192.168.0.1:8801"\n');
-  assert.equal(shown.length, 2);
-  assert.match(
-    shown.join("\n"),
-    /:2:1 server.endpoint: No rpc.secret-file: only callers on this host/,
-  );
-  assert.match(shown.join("\n"), /replication.user: Account "repl" has no password/);
+Deno.test("parseConfig() needs neither a cluster secret nor a replication password", () => {
+  assert.deepEqual(warningsOf('[server]\nendpoint = "192.168.0.1:8801"\n'), []);
 });
 
 Deno.test("parseConfig() never shows a password: not in errors, not in the record", () => {

@@ -23,6 +23,9 @@ const FILE_BYTES_MAX = 4096;
 const RPC_SECRET_CHARACTERS_MIN = 16;
 const GROUP_OR_OTHERS = 0o077;
 
+/** For a check of the configuration before the first start, which creates the real one. */
+const provisionalSecret = new Secret(crypto.randomUUID());
+
 export interface LoadedSecrets {
   readonly mysqlPassword: Secret;
   readonly replicationPassword: Secret;
@@ -137,8 +140,7 @@ export async function existingSecretFile({ rpc }: Config): Promise<string | null
 
 async function loadRpcSecret(config: Config): Promise<SecretRing> {
   const path = await existingSecretFile(config);
-  // For a check of the configuration. The agent creates the file before it loads it.
-  if (path === null) return { current: new Secret(crypto.randomUUID()), others: [] };
+  if (path === null) return { current: provisionalSecret, others: [] };
   const ring = await readSecretRing(path, "rpc.secret-file");
   const length = Math.min(
     ...[ring.current, ...ring.others].map((secret) => secret.reveal().length),

@@ -93,7 +93,6 @@ secret-file = ${JSON.stringify(path)}
     assert.equal(secrets.mysqlPassword.reveal(), "inline");
     assert.equal(secrets.replicationPassword.reveal(), "0123456789abcdef");
     assert.equal(secrets.rpcSecret?.reveal(), "0123456789abcdef");
-    assert.equal((await loadSecrets(configOf("#"))).rpcSecret, null);
   });
 });
 

@@ -16,33 +16,39 @@ export interface TcpSocket {
   readonly uid: number;
 }
 
-/** Only these have an owner: the kernel lists a closed socket as root's. */
 const states = { established: "01", listening: "0A" };
 
-/** Whether the connection from `client` to the local `port` belongs to this user or root. */
-export async function isOwnClient(client: Endpoint, port: number): Promise<boolean> {
+/** Whether this user or root has the client's end of that connection, and has not closed it. */
+export async function isOwnClient(client: Endpoint, server: Endpoint): Promise<boolean> {
+  const isAt = (one: Endpoint, other: Endpoint) =>
+    one.port === other.port && sameAddress(one.host, other.host);
   return isOnThisHost(client.host) &&
-    await areOwn(({ local, remote, state }) =>
-      state === states.established && remote.port === port && local.port === client.port &&
-      sameAddress(local.host, client.host)
-    );
+    await areOwn(({ local, remote }) => isAt(local, client) && isAt(remote, server), "established");
 }
 
-/** Whether a process of this user or root listens there. */
+/**
+ * Whether a process of this user or root listens there. A connection that another user has accepted on
+ * that port earlier could be the one that answered.
+ */
 export async function isOwnAgent({ host, port }: Endpoint): Promise<boolean> {
   return isOnThisHost(await addressOf(host) ?? "") &&
-    await areOwn(({ local, state }) => state === states.listening && local.port === port);
+    await areOwn(({ local }) => local.port === port, "listening");
 }
 
 export function isOnThisHost(address: string): boolean {
   return isLoopback(address) || hasAddress(address);
 }
 
-async function areOwn(matches: (socket: TcpSocket) => boolean): Promise<boolean> {
+/** One of the sockets must have that state, because the kernel lists a closed one as root's. */
+async function areOwn(
+  matches: (socket: TcpSocket) => boolean,
+  state: keyof typeof states,
+): Promise<boolean> {
   // A kernel without IPv6 has no second file.
   const read = (name: string) => readFile(`/proc/self/net/${name}`, "utf8").catch(() => "");
   const sockets = (await Promise.all(["tcp", "tcp6"].map(read))).flatMap(socketsIn).filter(matches);
-  return sockets.length > 0 && sockets.every(({ uid }) => uid === 0 || uid === Deno.uid());
+  return sockets.some((socket) => socket.state === states[state]) &&
+    sockets.every(({ uid }) => uid === 0 || uid === Deno.uid());
 }
 
 /** Parses lines such as "0: 0100007F:2261 00000000:0000 0A 0:0 00:0 0 1000 0 4242". */

@@ -19,12 +19,16 @@ Deno.test("a socket has an owner only while it is open", async () => {
   const client = await Deno.connect({ hostname: host, port });
   using _accepted = await listener.accept();
   const from = { host, port: client.localAddr.port };
-  assert.deepEqual([await isOwnAgent({ host, port }), await isOwnClient(from, port)], [true, true]);
-  assert.equal(await isOwnClient({ ...from, host: "192.0.2.1" }, port), false);
+  assert.deepEqual([await isOwnAgent({ host, port }), await isOwnClient(from, { host, port })], [
+    true,
+    true,
+  ]);
+  assert.equal(await isOwnClient({ ...from, host: "192.0.2.1" }, { host, port }), false);
+  assert.equal(await isOwnClient(from, { host: "127.0.0.2", port }), false);
   // The kernel then lists it as root's.
   client.close();
   listener.close();
-  assert.deepEqual([await isOwnAgent({ host, port }), await isOwnClient(from, port)], [
+  assert.deepEqual([await isOwnAgent({ host, port }), await isOwnClient(from, { host, port })], [
     false,
     false,
   ]);

@@ -20,6 +20,7 @@ export async function replicationLogin(
   if (!own) throw new Error("this host is no member with MySQL");
   const passwords = await loadReplicationPasswords(config);
   const { route } = await findPrimary(context, await openLocalCluster(context));
+  const server = await route();
   const user = replicationAccount(config.replication.user, own);
-  return () => Connection.connect({ ...route, user, password: passwords.inUse, passwords });
+  return () => Connection.connect({ ...server, user, password: passwords.inUse, passwords });
 }

@@ -198,7 +198,7 @@ Deno.test("init names the missing options if there is no terminal", async () => 
   assert.equal(code, exitCodes.usage);
   assert.match(
     stderr,
-    /Cannot ask for --address IP and --replpwd-file FILE without a terminal/,
+    /Cannot ask for --address IP without a terminal/,
   );
   assert.deepEqual(written, {});
 });
@@ -351,12 +351,25 @@ Deno.test("init refuses an empty replication password, and replaces no password 
   const files = { "/etc/xenon/replication.passwd": "former\n" };
   const { written, replaced } = await init("", {
     answers: ["192.168.0.109"],
-    typed: ["", "new"],
+    typed: ["new"],
     files,
   });
   const path = "/etc/xenon/replication.passwd.2";
   assert.deepEqual(configOf(written).replication.password, { kind: "file", path });
   assert.deepEqual([written[path], replaced], ["new\n", []]);
+});
+
+Deno.test("init leaves the replication password to the agent if none is given", async () => {
+  const asked = await init("", { answers: ["192.168.0.109"], typed: [""] });
+  for (const { written } of [asked, await init("--address 192.168.0.109")]) {
+    assert.equal(configOf(written).replication.password.kind, "inline");
+    assert.equal(written["/etc/xenon/replication.passwd"], undefined);
+  }
+});
+
+Deno.test("only init --no-tls allows tokens over plain HTTP", async () => {
+  const isOff = async (line: string) => configOf((await init(line)).written).tls.isTurnedOff;
+  assert.deepEqual([await isOff(flags), await isOff(`${flags} --no-tls`)], [false, true]);
 });
 
 Deno.test("init writes the socket of a stopped server, and what a restore has left", async () => {

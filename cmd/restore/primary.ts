@@ -31,7 +31,7 @@ const lagSecondsMax = 2;
 const lagCheckMs = 1_000;
 const leaderCheckMs = 1_000;
 
-/** `route` leads from this host to its server. */
+/** `route` returns how to connect from this host to its server. */
 export async function findPrimary(context: CommandContext, cluster: Cluster) {
   const config = readConfig(await findConfig(context.env, context.config));
   const { nodes, view } = await gather(cluster, queryDeadlineMs(context));
@@ -43,18 +43,18 @@ export async function findPrimary(context: CommandContext, cluster: Cluster) {
   const own = primary.id === config.server.id && hasAgent(config)
     ? await ownServerRoute(config)
     : null;
-  const transport = own !== null ? config.mysql.transport : await callOrRefuse(cluster, {
-    method: "certificate.transport",
-    params: address,
-    deadlineMs: changeDeadlineMs(context),
-    action: "read the TLS certificate of the primary",
-    next: "see xenon why",
-  });
-  return {
-    primary,
-    view,
-    route: { ...own ?? address, transport, connectMs: changeDeadlineMs(context) },
+  const deadlineMs = changeDeadlineMs(context);
+  const route = async () => {
+    const transport = own !== null ? config.mysql.transport : await callOrRefuse(cluster, {
+      method: "certificate.transport",
+      params: address,
+      deadlineMs,
+      action: "read the TLS certificate of the primary",
+      next: "see xenon why",
+    });
+    return { ...own ?? address, transport, connectMs: deadlineMs };
   };
+  return { primary, view, route };
 }
 
 /** The account is locked after these logins, in case this process cannot drop it. */
@@ -70,6 +70,7 @@ export async function connectToPrimary(
       next: "see xenon why; a standby cluster gets its changes from its upstream",
     });
   }
+  const server = await route();
   const user = temporaryName();
   const deadlineMs = changeDeadlineMs(context);
   const password = newPassword(crypto.randomUUID(), Infinity);
@@ -98,7 +99,7 @@ export async function connectToPrimary(
       context.screen.line(`Warning: the account ${user} remains until the next copy or undo`);
     }
   });
-  const login = { ...route, user, password };
+  const login = { ...server, user, password };
   const connect = async () => resources.use(await Connection.connect(login));
   const connections = await Array.fromAsync({ length: count }, connect);
   await connections[0]!.query(`ALTER USER ${quoteAccount(user, "%")} ACCOUNT LOCK`, { deadlineMs });

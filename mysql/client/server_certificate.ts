@@ -10,6 +10,7 @@ import {
   unsupportedAlgorithm,
   validityProblem,
 } from "../../lib/certificate_chain.ts";
+import { extensionProblem } from "../../lib/certificate_extensions.ts";
 import { pemCertificates } from "../../lib/trust_store.ts";
 
 /** What a server offers to a client. */
@@ -20,15 +21,8 @@ export type ServerCertificate =
   /** TLS is on, but only with protocols or keys that the runtime lacks. `chain` is from its files. */
   | { readonly kind: "unreadable"; readonly chain?: string | undefined };
 
-/** `ca` is the content of a CA file. `problem` completes "The certificate cannot be verified, because". */
+/** `ca` is the content of a CA file. */
 export type Verification = { readonly ca: string } | { readonly problem: string };
-
-/** DER object identifiers. In Deno, `X509Certificate.keyUsage` omits the extended key usage. */
-const identifiers = {
-  extendedKeyUsage: "0603551d25",
-  serverAuth: "06082b06010505070301",
-  nameConstraints: "0603551d1e",
-};
 
 /**
  * Whether the server has the pinned certificate, or another one from the pinned issuers. Dates do not
@@ -50,8 +44,8 @@ export async function verificationOf(chain: string): Promise<Verification> {
   const path = await pathToRoot(certificatesIn(chain));
   if (path === null) return { problem: "the server does not have the certificate of its CA" };
   for (const [index, certificate] of path.entries()) {
-    const problem = problemOf(certificate, index, path.length - 1);
-    if (problem !== null) return { problem: index === 0 ? problem : `of its CA: ${problem}` };
+    const problem = problemOf(certificate, index, path[index + 1] ?? certificate);
+    if (problem !== null) return { problem: index === 0 ? problem : `its CA: ${problem}` };
   }
   return { ca: path.slice(Math.min(1, path.length - 1)).map(pemOf).join("") };
 }
@@ -83,15 +77,16 @@ async function pathToRoot(
   return null;
 }
 
-/** `index` is 0 for the server's own certificate, and `last` for the root. */
-function problemOf(certificate: X509Certificate, index: number, last: number): string | null {
-  const has = (name: keyof typeof identifiers) =>
-    certificate.raw.includes(identifiers[name], 0, "hex");
-  if (index < last && certificate.subject === certificate.issuer) {
+/** `depth` is 0 for the server's own certificate. A root is its own issuer. */
+function problemOf(
+  certificate: X509Certificate,
+  depth: number,
+  issuer: X509Certificate,
+): string | null {
+  if (issuer !== certificate && certificate.subject === certificate.issuer) {
     return "it has the same name as its issuer";
   }
-  if (index > 0 && !certificate.ca) return "it is not marked as a CA";
-  if (has("extendedKeyUsage") && !has("serverAuth")) return "its key usage excludes servers";
-  if (has("nameConstraints")) return "it has name constraints";
-  return validityProblem(certificate) ?? unsupportedAlgorithm(certificate);
+  if (depth > 0 && !certificate.ca) return "it is not marked as a CA";
+  return validityProblem(certificate) ?? unsupportedAlgorithm(certificate) ??
+    extensionProblem(certificate, { depth, issuer });
 }

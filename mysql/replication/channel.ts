@@ -20,6 +20,8 @@ export interface ChannelParts {
 
 /** A stopping receiver turns its semi-sync status off shortly before it ends. */
 const stoppingMsMax = 1_000;
+/** The receiver retries every second. */
+const fileErrorMs = 2_000;
 
 /** The default channel of one server. */
 export class Channel {
@@ -27,6 +29,8 @@ export class Channel {
   /** Why the source's certificate is not verified. */
   tlsProblem: string | null = null;
   readonly #caFile = new CaFile("source");
+  #fileErrorSince: number | null = null;
+  #isFileUnreadable = false;
   /** replica_net_timeout was raised for a slow source. */
   #timeoutRaised = false;
   /** Since when the receiver has run with semi-sync enabled, but not in effect. */
@@ -56,10 +60,28 @@ export class Channel {
       },
     );
     if (!transport) return replication!.tls;
-    const check = replication?.receiver !== "running";
-    const { options, problem } = await this.#caFile.prepare(transport, { directory, check });
-    this.tlsProblem = problem;
-    return options;
+    const runs = stays && replication.receiver === "running";
+    // A source that has lost its certificate would not accept the receiver again.
+    if (runs && replication.tls.ssl && transport.mode === "REQUIRED" && !transport.pinned) {
+      return replication.tls;
+    }
+    const { options, problem } = await this.#caFile.prepare(transport, { directory, check: !runs });
+    const isUnreadable = this.#cannotReadFile(replication) && Boolean(transport.pinned);
+    this.tlsProblem = isUnreadable
+      ? "mysqld cannot read the CA file in its data directory"
+      : problem;
+    return isUnreadable ? { ...options, sslCa: "" } : options;
+  }
+
+  /**
+   * As if mysqld runs in a container. The error arises before the handshake, so the network cannot cause
+   * it. It must last, because a file that was only missing has been written again by now.
+   */
+  #cannotReadFile(replication: ServerFacts["replication"]): boolean {
+    const now = this.#parts.now();
+    const fails = replication?.receiverError.includes("set_default_verify_paths") === true;
+    this.#fileErrorSince = fails ? this.#fileErrorSince ?? now : null;
+    return this.#isFileUnreadable ||= now - (this.#fileErrorSince ?? now) >= fileErrorMs;
   }
 
   /** The next statements toward the requested state. */

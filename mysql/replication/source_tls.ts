@@ -62,7 +62,8 @@ export class CaFile {
     { directory, check = true }: { readonly directory: string; readonly check?: boolean },
   ): Promise<PreparedTls> {
     const options = channelTls(transport);
-    if (!transport.pinned) return { options, problem: null };
+    if (transport.pinned === undefined) return { options, problem: null };
+    if (transport.pinned === "") return { options, problem: "its agent cannot read it" };
     const verification = await this.#judge(transport.pinned);
     if ("problem" in verification) return { options, problem: verification.problem };
     const path = `${directory}/${this.#name}`;

@@ -51,7 +51,10 @@ export const everywhere: ReadonlySet<string> = new Set([
   ...list(`
     function procedure real returns time_zone_id time_zone_transition time_zone_transition_type use`),
   ...list(`engines local sleep support`),
-  ...list(`enabled_ssl slave_master_info table_schema user_name user_password`),
+  ...list(
+    `enabled_ssl slave_master_info ssl_verify_server_cert table_schema user_name user_password`,
+  ),
+  ...list(`db ssl_ca ssl_cert`),
   ...list(
     `member_state replication_group_members schema_name schemata log_error_verbosity uninstall warn off_permissive on_permissive`,
   ),

@@ -11,6 +11,8 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { pauseReading } from "../../../lib/flow_control.ts";
 import { IDLE_MS_MAX, PIPELINED_BYTES_MAX, READ_MS_MAX } from "./limits.ts";
+import { unmapped } from "../../config/endpoint.ts";
+import type { HttpRequest } from "./route.ts";
 import type { TurnScheduler } from "./scheduler.ts";
 
 export interface ConnectionOptions {
@@ -40,7 +42,7 @@ const empty = Buffer.alloc(0);
 
 export class AcceptedConnection extends Duplex {
   readonly remote: string;
-  readonly clientPort: number | undefined;
+  readonly ends: HttpRequest["ends"];
   readonly openedAt = performance.now();
   trust: "anonymous" | "client" | "member" = "anonymous";
   secured: Secured | null = null;
@@ -65,7 +67,11 @@ export class AcceptedConnection extends Duplex {
     super({ highWaterMark: sliceBytesMax });
     this.#options = options;
     this.remote = options.remote;
-    this.clientPort = options.socket.remotePort;
+    const { remotePort = 0, localAddress = "", localPort = 0 } = options.socket;
+    this.ends = {
+      client: { host: options.remote, port: remotePort },
+      server: { host: unmapped(localAddress), port: localPort },
+    };
     this.#socket = options.socket;
     // The stream closes itself after an error. Without a listener, the error would end the process.
     this.on("error", () => {});

@@ -19,7 +19,7 @@ export function createRequest(parts: RequestParts): HttpRequest {
     url,
     headers,
     remote,
-    remotePort: parts.remotePort,
+    ends: parts.ends,
     encrypted,
     peerName,
     authenticated,

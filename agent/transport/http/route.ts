@@ -15,7 +15,8 @@ export interface HttpRequest {
   readonly headers: HeaderReader;
   /** The client's IP address, without a port. */
   readonly remote: string;
-  readonly remotePort?: number | undefined;
+  /** Both ends of the TCP connection. */
+  readonly ends?: Readonly<Record<"client" | "server", { host: string; port: number }>> | undefined;
   /** True if the connection uses TLS. */
   readonly encrypted: boolean;
   /** Common name of the client certificate; null unless one was sent and the CA signed it. */

@@ -153,7 +153,7 @@ class HttpServer implements Listener {
       headers: headerReader(incoming.headers),
       body: incoming,
       remote,
-      remotePort: connection.clientPort,
+      ends: connection.ends,
       encrypted: secured !== null,
       peerName: secured?.peerName ?? null,
       signal: () => signal ??= closeSignal(response),

@@ -34,6 +34,8 @@ export const defaults: Readonly<Record<string, string>> = {
   persisted_globals_load: "ON",
   protocol_compression_algorithms: "zlib,zstd,uncompressed",
   read_only: "OFF",
+  ssl_ca: "",
+  ssl_cert: "",
   replica_exec_mode: "STRICT",
   replica_max_allowed_packet: "1073741824",
   replica_skip_errors: "OFF",

@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { createApiClient } from "../../../agent/api/client.ts";
-import { waitFor } from "../../../sandbox/wait.ts";
 import { whyNoPackagedHosts } from "../../lab/hosts/packaged_host.ts";
 import type { PackagedNode } from "../../lab/hosts/packaged_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
@@ -114,10 +113,7 @@ for (const [route, configOf] of Object.entries(routes)) {
         `INSERT INTO shop.customers VALUES ('${marks.errant}', 1)`,
         "SET GLOBAL super_read_only = ON",
       );
-      await waitFor(
-        async () => (await rebuilt.status())?.role === "INVALID",
-        () => cluster.describe(),
-      );
+      await rebuilt.waitForLog(/errant/);
       await former.xenon(["errant", "show", rebuilt.id]);
       await former.xenon(["cluster", "verify"]);
       await rebuilt.xenonOk("mysql", "rebuildme", "--force", "--yes");

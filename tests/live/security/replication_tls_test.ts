@@ -24,6 +24,8 @@ const unverifiable = [
   "another CA in ssl_ca",
   "the name of its CA",
   "only for clients",
+  "a renewed CA",
+  "a CA that may not sign",
 ] as const;
 
 Deno.test(
@@ -55,7 +57,7 @@ Deno.test(
       await untilReplicating(cluster, primary, false);
       await workload.waitForWrites(5);
       assert.match(await rebuild(first, second), /not verified.*expired/);
-      for (const node of [second, primary]) await replaceCertificate(node, "an intermediate CA");
+      for (const node of [second, primary]) await replaceCertificate(node, "a CA of its own");
       await untilReplicating(cluster, primary, true);
       assert.equal((await cluster.waitHealthy()).id, primary.id);
     });

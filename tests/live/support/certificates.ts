@@ -7,7 +7,7 @@ const functions = `set -e
 new="req -newkey rsa:2048 -nodes"
 echo basicConstraints=critical,CA:TRUE >ca.ext
 echo subjectAltName=DNS:db >server.ext
-root() { openssl $new -x509 -days 400 -subj "/CN=$1" -keyout ca.key -out ca.pem; }
+root() { name=$1; shift; openssl $new -x509 -days 400 -subj "/CN=$name" -keyout ca.key -out ca.pem "$@"; }
 # sign NAME SUBJECT ISSUER OPTION...
 sign() {
   name=$1 subject=$2 issuer=$3; shift 3
@@ -18,7 +18,10 @@ sign() {
 
 /** Each makes server.pem, server.key and ca.pem. */
 const recipes = {
-  "a CA of its own": "root CA; sign server db ca -extfile server.ext",
+  "a CA of its own":
+    "root CA -addext keyUsage=critical,keyCertSign; printf '%s\\n' extendedKeyUsage=serverAuth " +
+    "keyUsage=critical,digitalSignature authorityKeyIdentifier=keyid,issuer:always >>server.ext; " +
+    "sign server db ca -extfile server.ext",
   "version 1": "root CA; sign server db ca",
   "self-signed":
     "openssl $new -x509 -subj /CN=db -keyout server.key -out server.pem; cp server.pem ca.pem",
@@ -29,6 +32,9 @@ const recipes = {
   "not yet valid": "root CA; clock='faketime -f +2d'; sign server db ca -extfile server.ext",
   "another CA in ssl_ca": "root CA; sign server db ca -extfile server.ext; root other",
   "the name of its CA": "root db; sign server db ca -extfile server.ext",
+  "a renewed CA": "root CA; echo authorityKeyIdentifier=keyid,issuer:always >server.ext; " +
+    "sign server db ca -extfile server.ext; openssl req -x509 -key ca.key -subj /CN=CA -out ca.pem",
+  "a CA that may not sign": "root CA -addext keyUsage=digitalSignature; sign server db ca",
   "only for clients":
     "root CA; echo extendedKeyUsage=clientAuth >server.ext; sign server db ca -extfile server.ext",
 } as const;

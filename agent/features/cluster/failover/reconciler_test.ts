@@ -168,6 +168,7 @@ Deno.test("a voter does not reconnect to an unreachable primary while its term i
     protocol: { heartbeatMs: 200 },
     takesConnections: () => Promise.resolve(false),
     database: {
+      prepareTls: () => Promise.resolve(),
       follow: ({ source }: { readonly source: unknown }) => {
         sources.push(source);
         return Promise.resolve({ settled: false, reason: null });

@@ -20,6 +20,7 @@ import { intersection, minus, plus } from "../../../schemas/errant_record.ts";
 import { position } from "../../../schemas/positions.ts";
 import type { Context } from "../../context.ts";
 import type { UpstreamSecrets } from "../../../schemas/standby.ts";
+import { isDeepStrictEqual } from "node:util";
 import { PositionTracker } from "./position.ts";
 import { pinAdvice, siteTransport } from "./upstream_tls.ts";
 import { sitePeers } from "./site_peers.ts";
@@ -241,7 +242,11 @@ export class Replicator implements Disposable {
     try {
       const { address, relayLog } = await this.#check(source, facts, runs ? [] : members);
       if (wanted === this.#created) refuseRetry(facts);
-      if (wanted !== this.#created || relayLog === "onlyCopy") {
+      const { ssl, sslCa, sslVerifyName } = address;
+      // As when the source's certificate has expired, or was renewed.
+      const tlsDiffers = !runs && facts.upstream !== undefined &&
+        !isDeepStrictEqual({ ssl, sslCa, sslVerifyName }, facts.upstream.tls);
+      if (wanted !== this.#created || relayLog === "onlyCopy" || tlsDiffers) {
         await database.upstream.remove(relayLog);
       }
       await database.upstream.change((now) => {

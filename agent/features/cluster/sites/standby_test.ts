@@ -16,7 +16,7 @@ Deno.test("a standby connects without delay after a forced promotion", async () 
     clock,
     date: () => 0,
     log: { write() {} },
-    secrets: { rpcSecret: null, replicationPassword: { reveal: () => "secret" } },
+    secrets: { rpcSecret: { reveal: () => "secret" }, replicationPassword: { reveal: () => "" } },
     store: fakeStore(),
     state: () => ({
       ...memberState({ members: [], access: { ...access, version: "1" } }),

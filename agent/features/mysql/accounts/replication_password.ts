@@ -120,14 +120,17 @@ export class ReplicationPassword implements Disposable {
     running?.reportFindings("password", this.#isUnset && running.isPrimary() ? [finding] : []);
   }
 
-  /** The file may be missing for another reason, and a password must never be removed. */
+  /**
+   * A JSON file may have set an empty password. And the stored one may be missing for another reason
+   * than an upgrade, in which case the accounts must not lose theirs.
+   */
   async #checkAccounts(deadlineMs?: number): Promise<void> {
     const { query, secrets } = this.#context;
-    if (secrets.passwords.replication.inUse !== "") return;
+    const ring = secrets.passwords.replication;
     const rows = accountRows(await query(accountsQuery(this.#accounts()), deadlineMs));
-    if (rows.some(({ hasPassword }) => hasPassword)) {
-      await this.#store([derivedPassword(secrets.rpcSecret)]);
-    }
+    if (rows.length === 0 || !this.#isUnset) return;
+    if (rows.every(({ hasPassword }) => !hasPassword)) ring.replace([""]);
+    else if (ring.inUse === "") await this.#store([derivedPassword(secrets.rpcSecret)]);
   }
 
   /** Replicas stay connected. An agent of the previous release could not reconnect its own. */

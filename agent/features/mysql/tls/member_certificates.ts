@@ -83,7 +83,7 @@ export class MemberCertificates implements MemberTransports, Disposable {
     const certificate = await this.#certificateOf(formatEndpoint(server), fresh);
     if (certificate.kind === "chain") return { ...required, pinned: certificate.chain };
     if (certificate.kind === "unreadable") {
-      return use === "probe" ? preferred : { ...required, pinned: certificate.chain };
+      return use === "probe" ? preferred : { ...required, pinned: certificate.chain ?? "" };
     }
     if (this.#requiresTls || use === "rows") return required;
     const hasTls = node()?.facts?.replication?.tls.ssl ?? this.#own?.kind !== "none";
@@ -162,7 +162,7 @@ export class MemberCertificates implements MemberTransports, Disposable {
     if (config.raft.witness || clock.now() - this.#reading.at < freshMs) return this.#reading.done;
     const process = node()?.state.server.incarnation?.process ?? "";
     const version = node()?.facts?.version;
-    const isFixed = version !== undefined && !has(version, "ALTER INSTANCE RELOAD TLS");
+    const isFixed = version !== undefined && !has(version, "the reloading of certificates");
     if (isFixed && this.#own !== null && process === this.#reading.process) {
       return this.#reading.done;
     }
