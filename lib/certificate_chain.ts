@@ -111,7 +111,9 @@ export async function authoritiesOf(
   return authorities.filter((ca) => reached.has(ca));
 }
 
-export function validityProblem({ validFrom, validTo }: X509Certificate): string | null {
+export function validityProblem(
+  { validFrom, validTo }: Pick<X509Certificate, "validFrom" | "validTo">,
+): string | null {
   const from = Date.parse(validFrom);
   const until = Date.parse(validTo);
   if (until < Date.now()) return `it expired at ${new Date(until).toISOString()}`;

@@ -81,7 +81,7 @@ export interface Wire {
 export type TcpAddress = { readonly host: string; readonly port: number };
 type Address = TcpAddress | { readonly path: string };
 
-export const otherCertificate = "the server has another TLS certificate than expected";
+const otherCertificate = "the server has another TLS certificate than expected";
 
 const portDefault = 3306;
 /** The first packet is a short greeting or an error. */

@@ -3,6 +3,7 @@
  * mysqld can do the same. A chain is PEM text: the server's certificate first, then issuers in any order.
  */
 import type { X509Certificate } from "node:crypto";
+import { cacheLast } from "../../lib/cache_last.ts";
 import {
   authoritiesOf,
   isSignedBy,
@@ -41,19 +42,33 @@ export async function matchesPin(chain: string, pinned: string): Promise<boolean
  * at its usual security levels: a valid chain that ends with a self-signed certificate.
  */
 export async function verificationOf(chain: string): Promise<Verification> {
-  const path = await pathToRoot(certificatesIn(chain));
-  if (path === null) return { problem: "the server does not have the certificate of its CA" };
-  for (const [index, certificate] of path.entries()) {
-    const problem = problemOf(certificate, index, path[index + 1] ?? certificate);
-    if (problem !== null) return { problem: index === 0 ? problem : `its CA: ${problem}` };
+  const path = await examine(chain);
+  if (path === undefined) return { problem: "the server does not have the certificate of its CA" };
+  for (const [depth, link] of path.entries()) {
+    const problem = validityProblem(link) ?? link.problem;
+    if (problem !== null) return { problem: depth === 0 ? problem : `its CA: ${problem}` };
   }
-  return { ca: path.slice(Math.min(1, path.length - 1)).map(pemOf).join("") };
+  return { ca: path.slice(Math.min(1, path.length - 1)).map(({ pem }) => pem).join("") };
 }
 
+/** What does not depend on the time. A replica asks at every poll. */
+const examine = cacheLast(async (chain: string) =>
+  (await pathToRoot(certificatesIn(chain)))?.map((certificate, depth, path) => ({
+    pem: pemOf(certificate),
+    validFrom: certificate.validFrom,
+    validTo: certificate.validTo,
+    problem: problemOf(certificate, depth, path[depth + 1] ?? certificate),
+  }))
+);
+
 /** The certificate and those of its issuers that are in either text. */
-export async function completeChain(chain: string, authorities: string): Promise<string> {
-  return (await pathToRoot(certificatesIn(chain + authorities)))?.map(pemOf).join("") ?? chain;
+export function completeChain(chain: string, authorities: string): Promise<string> {
+  return pathIn(chain + authorities).then((path) => path ?? chain);
 }
+
+const pathIn = cacheLast(async (text: string) =>
+  (await pathToRoot(certificatesIn(text)))?.map(pemOf).join("")
+);
 
 export function pemOf(certificate: X509Certificate): string {
   return `${certificate.toString().trim()}\n`;
@@ -87,6 +102,6 @@ function problemOf(
     return "it has the same name as its issuer";
   }
   if (depth > 0 && !certificate.ca) return "it is not marked as a CA";
-  return validityProblem(certificate) ?? unsupportedAlgorithm(certificate) ??
+  return unsupportedAlgorithm(certificate) ??
     extensionProblem(certificate, { depth, issuer });
 }

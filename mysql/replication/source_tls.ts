@@ -5,7 +5,7 @@
 import { open, rename, rm } from "node:fs/promises";
 import { replaceable } from "../../lib/replaceable.ts";
 import { messageOf } from "../../lib/text.ts";
-import { type Verification, verificationOf } from "../client/server_certificate.ts";
+import { verificationOf } from "../client/server_certificate.ts";
 import { type TransportSettings, verifiesServer } from "../client/transport.ts";
 import type { ChannelTls, SourceAddress } from "../sql/dialect.ts";
 
@@ -29,8 +29,6 @@ export interface PreparedTls {
   readonly problem: string | null;
 }
 
-const judgeEveryMs = 5_000;
-
 /** For a process that does not hear from the other agents. */
 export function fixedTransport(transport: SourceTransport): MemberTransports {
   return { transportTo: () => Promise.resolve(transport) };
@@ -48,7 +46,6 @@ export function channelTls({ mode, caFile }: SourceTransport): ChannelTls {
 /** mysqld reads the file at each connection, so a new certificate needs no change of the channel. */
 export class CaFile {
   readonly #name: string;
-  #judged: { readonly key: string; readonly verification: Verification } | null = null;
   #written = "";
 
   /** The prefix keeps the file out of copies, and out of the moves of a rebuild. */
@@ -64,7 +61,7 @@ export class CaFile {
     const options = channelTls(transport);
     if (transport.pinned === undefined) return { options, problem: null };
     if (transport.pinned === "") return { options, problem: "its agent cannot read it" };
-    const verification = await this.#judge(transport.pinned);
+    const verification = await verificationOf(transport.pinned);
     if ("problem" in verification) return { options, problem: verification.problem };
     const path = `${directory}/${this.#name}`;
     try {
@@ -73,15 +70,6 @@ export class CaFile {
     } catch (error) {
       return { options, problem: `the agent cannot write ${path} (${messageOf(error)})` };
     }
-  }
-
-  /** Judged again every few seconds, because a certificate expires. */
-  async #judge(chain: string): Promise<Verification> {
-    const key = `${Math.floor(Date.now() / judgeEveryMs)} ${chain}`;
-    if (this.#judged?.key !== key) {
-      this.#judged = { key, verification: await verificationOf(chain) };
-    }
-    return this.#judged.verification;
   }
 
   async #write(path: string, ca: string, check: boolean): Promise<void> {

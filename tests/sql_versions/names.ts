@@ -161,6 +161,8 @@ export const limited: Readonly<Record<string, Capability>> = {
   keyring_component_status: "the table keyring_component_status",
   clone: "the plugin clone",
   clone_progress: "the plugin clone",
+  discard: "RETAIN CURRENT PASSWORD",
+  old: "RETAIN CURRENT PASSWORD",
   clone_ssl_ca: "the plugin clone",
   clone_status: "the plugin clone",
   pid: "the plugin clone",

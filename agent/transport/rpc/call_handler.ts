@@ -9,7 +9,7 @@ import { exceededJsonLimit } from "../http/limits.ts";
 import { HttpError, type HttpReply, type HttpRequest } from "../http/route.ts";
 import { type AuthenticationOptions, Authenticator } from "./authentication.ts";
 import { parseJson } from "../../../lib/json.ts";
-import { type AnswerSealing, SEAL_NONCE_BYTES, sealAnswer, unseal } from "./sealing.ts";
+import { sealAnswer, unseal } from "./sealing.ts";
 import { HEADER_BOOT, HEADER_MAC, HEADER_TIME, readStamp, signAnswer } from "./signing.ts";
 import { createSlots, type Slots } from "./slots.ts";
 import {
@@ -87,7 +87,9 @@ export function createCallHandler(
       return serveBody(rpc, decoder.decode(passed.body), { request, secret });
     }).catch(refusal);
     const sealing = seals && secret !== null && stamp !== null && { secret, nonce: stamp.nonce };
-    const body = encoder.encode(sealing ? sealedText(text, sealing) : text);
+    const body = encoder.encode(
+      sealing ? JSON.stringify({ sealed: sealAnswer(text, sealing) }) : text,
+    );
     const headers: Record<string, string> = { "content-type": "application/json" };
     // A signature without the caller's nonce would prove nothing.
     if (secret !== null && stamp !== null) {
@@ -99,11 +101,6 @@ export function createCallHandler(
     }
     return { status, headers, body };
   };
-}
-
-function sealedText(text: string, sealing: AnswerSealing): string {
-  const nonce = crypto.getRandomValues(new Uint8Array(SEAL_NONCE_BYTES));
-  return JSON.stringify({ sealed: sealAnswer(text, sealing, nonce) });
 }
 
 async function serveBody(rpc: Rpc, text: string, received: Received): Promise<Answer> {

@@ -22,7 +22,7 @@ export interface Sealing {
   readonly method: string;
 }
 
-/** An answer has its own key, derived with the random nonce of its request. */
+/** An answer has its own key, derived with the nonce of its request, which is served only once. */
 export interface AnswerSealing {
   readonly secret: Secret;
   readonly nonce: string;
@@ -37,8 +37,9 @@ export function unseal(sealed: string, { secret, method }: Sealing): string | nu
   return decrypt(sealed, { key: keyOf(secret, "params", ""), label: method });
 }
 
-export function sealAnswer(text: string, request: AnswerSealing, nonce: Uint8Array): string {
-  return encrypt(text, { key: keyOf(request.secret, "answer", request.nonce), label: "" }, nonce);
+export function sealAnswer(text: string, { secret, nonce }: AnswerSealing): string {
+  const cipher = { key: keyOf(secret, "answer", nonce), label: "" };
+  return encrypt(text, cipher, new Uint8Array(SEAL_NONCE_BYTES));
 }
 
 export function unsealAnswer(sealed: string, { secret, nonce }: AnswerSealing): string | null {

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { createApiClient } from "../../../agent/api/client.ts";
+import type { NamespaceCluster } from "../../lab/hosts/namespace_cluster.ts";
 import { whyNoPackagedHosts } from "../../lab/hosts/packaged_host.ts";
 import type { PackagedNode } from "../../lab/hosts/packaged_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
@@ -30,7 +31,7 @@ const routes: Record<string, ((node: PackagedNode) => string) | null> = {
     }),
 };
 
-for (const [route, configOf] of Object.entries(routes)) {
+for (const route of Object.keys(routes)) {
   Deno.test(skippable(`a cluster is private: ${route}`, missing), async (test) => {
     const step = stepsOf(test);
     await using cluster = await startCluster({ hosts: "packaged", vip: false, bootstrap: false });
@@ -38,39 +39,8 @@ for (const [route, configOf] of Object.entries(routes)) {
     const endCapture = await cluster.network.capture(`${cluster.directory}/packets`);
     const mark = () => `Mark-1${crypto.randomUUID().slice(0, 18)}`;
     const marks: Record<string, string> = { row: mark(), errant: mark(), password: mark() };
-    const read = (node: PackagedNode, path: string) =>
-      Deno.readTextFileSync(node.system.path(path));
 
-    await step("bootstrap", async () => {
-      for (const node of configOf === null ? [] : cluster.nodes) {
-        Deno.writeTextFileSync(node.configPath, configOf!(node));
-        Deno.removeSync(node.system.path("/etc/xenon/replication.passwd"));
-        if (route === "TOML") Deno.removeSync(node.system.path(secretPath));
-      }
-      await cluster.startAgents([first]);
-      assert.equal(Deno.statSync(first.system.path(secretPath)).mode! & 0o777, 0o600);
-      const secret = read(first, secretPath);
-      marks.secret = secret.trim();
-      cluster.writeSecret("secret", marks.secret);
-      for (const { system } of others) system.write(secretPath, secret, 0o600);
-      await cluster.startAgents(others);
-      await first.xenonOk("cluster", "add", others.map(({ id }) => id).join());
-      const { primary, replica } = await cluster.roles();
-      await primary.sql(
-        "CREATE DATABASE shop",
-        "CREATE TABLE shop.customers (name VARCHAR(50) PRIMARY KEY, credit INT)",
-        `INSERT INTO shop.customers VALUES ('${marks.row}', 1)`,
-      );
-      const created = await replica.xenon(["mysql", "createuser", "app", "%", "-", "NO"], {
-        stdin: `${marks.password}\n`,
-      });
-      assert.deepEqual(created.ended, { how: "exit", code: 0 }, created.stderrTail);
-      const [row] = await replica.sql(
-        "SELECT User_password AS password FROM mysql.slave_master_info",
-      );
-      marks.replication = String(row?.password);
-      assert.ok(marks.replication.length >= 20);
-    });
+    await step("bootstrap", () => bootstrap(cluster, route, marks));
 
     await step("another user of the host cannot command the agent", async () => {
       const call = JSON.stringify({
@@ -106,33 +76,10 @@ for (const [route, configOf] of Object.entries(routes)) {
       assert.deepEqual([page.status, /xenon tls enable/.test(await page.text())], [403, true]);
     });
 
-    await step("rebuild, failover, verification, backup, undo and report", async () => {
-      const { primary: former, replica: rebuilt } = await cluster.roles();
-      await rebuilt.sql(
-        "SET GLOBAL super_read_only = OFF",
-        `INSERT INTO shop.customers VALUES ('${marks.errant}', 1)`,
-        "SET GLOBAL super_read_only = ON",
-      );
-      await rebuilt.waitForLog(/errant/);
-      await former.xenon(["errant", "show", rebuilt.id]);
-      await former.xenon(["cluster", "verify"]);
-      await rebuilt.xenonOk("mysql", "rebuildme", "--force", "--yes");
-      await cluster.waitHealthy();
-      await former.signalServer("SIGKILL");
-      await cluster.waitForPrimary({ except: former });
-      await cluster.waitHealthy();
-      const { primary, replica } = await cluster.roles();
-      await primary.xenonOk("cluster", "verify");
-      await replica.xenonOk("mysql", "backup", "--to", "/var/backups/mysql");
-      const before = await primary.executed();
-      await primary.sql("DELETE FROM shop.customers");
-      const [{ gtid } = {}] = await primary.sql(
-        `SELECT GTID_SUBTRACT(@@gtid_executed, '${before}') AS gtid`,
-      );
-      await replica.xenonOk("undo", String(gtid), "--yes");
-      assert.deepEqual(await primary.sql("SELECT name FROM shop.customers"), [{ name: marks.row }]);
-      await replica.system.must(["sh", "-c", "cd /var/cache && xenon report && xenon cluster log"]);
-    });
+    await step(
+      "rebuild, failover, verification, backup, undo and report",
+      () => runJobs(cluster, marks),
+    );
 
     await step("no mark is in a packet or a readable file", async () => {
       const packets = await endCapture();
@@ -151,4 +98,68 @@ for (const [route, configOf] of Object.entries(routes)) {
       }
     });
   });
+}
+
+type Marks = Record<string, string>;
+
+/** Adds the secret and the replication password to the marks. */
+async function bootstrap(cluster: NamespaceCluster<PackagedNode>, route: string, marks: Marks) {
+  const [first, ...others] = cluster.nodes as [PackagedNode, ...PackagedNode[]];
+  const configOf = routes[route];
+  for (const node of configOf === null ? [] : cluster.nodes) {
+    Deno.writeTextFileSync(node.configPath, configOf!(node));
+    Deno.removeSync(node.system.path("/etc/xenon/replication.passwd"));
+    if (route === "TOML") Deno.removeSync(node.system.path(secretPath));
+  }
+  await cluster.startAgents([first]);
+  assert.equal(Deno.statSync(first.system.path(secretPath)).mode! & 0o777, 0o600);
+  const secret = Deno.readTextFileSync(first.system.path(secretPath));
+  marks.secret = secret.trim();
+  cluster.writeSecret("secret", marks.secret);
+  for (const { system } of others) system.write(secretPath, secret, 0o600);
+  await cluster.startAgents(others);
+  await first.xenonOk("cluster", "add", others.map(({ id }) => id).join());
+  const { primary, replica } = await cluster.roles();
+  await primary.sql(
+    "CREATE DATABASE shop",
+    "CREATE TABLE shop.customers (name VARCHAR(50) PRIMARY KEY, credit INT)",
+    `INSERT INTO shop.customers VALUES ('${marks.row}', 1)`,
+  );
+  const created = await replica.xenon(["mysql", "createuser", "app", "%", "-", "NO"], {
+    stdin: `${marks.password}\n`,
+  });
+  assert.deepEqual(created.ended, { how: "exit", code: 0 }, created.stderrTail);
+  const [row] = await replica.sql(
+    "SELECT User_password AS password FROM mysql.slave_master_info",
+  );
+  marks.replication = String(row?.password);
+  assert.ok(marks.replication.length >= 20);
+}
+
+async function runJobs(cluster: NamespaceCluster<PackagedNode>, marks: Marks) {
+  const { primary: former, replica: rebuilt } = await cluster.roles();
+  await rebuilt.sql(
+    "SET GLOBAL super_read_only = OFF",
+    `INSERT INTO shop.customers VALUES ('${marks.errant}', 1)`,
+    "SET GLOBAL super_read_only = ON",
+  );
+  await rebuilt.waitForLog(/errant/);
+  await former.xenon(["errant", "show", rebuilt.id]);
+  await former.xenon(["cluster", "verify"]);
+  await rebuilt.xenonOk("mysql", "rebuildme", "--force", "--yes");
+  await cluster.waitHealthy();
+  await former.signalServer("SIGKILL");
+  await cluster.waitForPrimary({ except: former });
+  await cluster.waitHealthy();
+  const { primary, replica } = await cluster.roles();
+  await primary.xenonOk("cluster", "verify");
+  await replica.xenonOk("mysql", "backup", "--to", "/var/backups/mysql");
+  const before = await primary.executed();
+  await primary.sql("DELETE FROM shop.customers");
+  const [{ gtid } = {}] = await primary.sql(
+    `SELECT GTID_SUBTRACT(@@gtid_executed, '${before}') AS gtid`,
+  );
+  await replica.xenonOk("undo", String(gtid), "--yes");
+  assert.deepEqual(await primary.sql("SELECT name FROM shop.customers"), [{ name: marks.row }]);
+  await replica.system.must(["sh", "-c", "cd /var/cache && xenon report && xenon cluster log"]);
 }

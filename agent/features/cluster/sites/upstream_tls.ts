@@ -2,8 +2,7 @@
  * Verifies the certificate of a standby's source without a CA from the user. An empty `pinned` asks for
  * that: a cluster's agents report their certificates, and a plain server keeps that of the first contact.
  */
-import { messageOf } from "../../../../lib/text.ts";
-import { otherCertificate } from "../../../../mysql/client/client_wire.ts";
+import { DatabaseError, tlsFailed } from "../../../../mysql/client/client_error.ts";
 import type { TransportSettings } from "../../../../mysql/client/transport.ts";
 import type { Upstream } from "../../../../raft/model/types.ts";
 import { parseEndpoint } from "../../../config/endpoint.ts";
@@ -33,8 +32,8 @@ export async function siteTransport(
 }
 
 /** The end of an error message, or "". */
-export function pinAdvice(error: unknown, { cluster }: Upstream): string {
-  return cluster === null && messageOf(error).includes(otherCertificate)
-    ? '; if it was replaced, repeat "xenon cluster follow"'
+export function pinAdvice(error: unknown, { transport }: Upstream): string {
+  return transport.pinned && error instanceof DatabaseError && error.code === tlsFailed
+    ? '; if its certificate was replaced, repeat "xenon cluster follow"'
     : "";
 }
