@@ -85,7 +85,7 @@ import * as net from "node:net";
 import { checkServerIdentity, connect as connect2, createSecureContext } from "node:tls";
 
 // lib/certificate_chain.ts
-import { BitString, Constructed, fromBER, Integer, ObjectIdentifier } from "asn1js";
+import { BitString, Boolean as AsnBoolean, Constructed, fromBER, Integer, ObjectIdentifier, OctetString } from "asn1js";
 import { Buffer as Buffer2 } from "node:buffer";
 import { constants, verify, X509Certificate as X509Certificate2 } from "node:crypto";
 
@@ -195,6 +195,7 @@ function pemCertificates(text11) {
 var chainLengthMax = 8;
 var tags = {
   version: 0,
+  extensions: 3,
   pssHash: 0,
   pssSalt: 2
 };
@@ -816,7 +817,7 @@ var spans = {
     from: "8.0.4",
     source: `${notes("8.0.4")}, as GET_MASTER_PUBLIC_KEY`
   },
-  "ALTER INSTANCE RELOAD TLS": {
+  "the reloading of certificates": {
     from: "8.0.16",
     source: notes("8.0.16")
   },

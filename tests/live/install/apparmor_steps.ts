@@ -31,6 +31,11 @@ const slowTiming = String.raw`/^election-timeout/d
 
 export const steps: Readonly<Record<string, (members: Members) => Promise<void>>> = {
   "join installs the rule after the operator's, and copies the data": join,
+  "the receiver reads its CA file, and verifies the primary": async ({ confined }) => {
+    const status = await confined.must("mysql -E -e 'SHOW REPLICA STATUS'");
+    assert.match(status, /Replica_IO_Running: Yes/);
+    assert.match(status, /Source_SSL_CA_File: \S+\.pem/);
+  },
   "doctor names the cause of a failed undo, and its fix works": undo,
   "doctor checks the loaded profile, also for the user mysql": diagnose,
   "a backup in a local directory": async ({ confined }) => {
