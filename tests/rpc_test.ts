@@ -74,8 +74,6 @@ Deno.test("confidential params reach their method and are unreadable on the netw
   for (const { body } of world.sent) {
     assert.doesNotMatch(new TextDecoder().decode(body as Uint8Array<ArrayBuffer>), /geheim/);
   }
-  const kept = await world.peersWith(null).call(endpoint, question, options);
-  assert.match(failureOf(kept, "denied"), /A password is not sent to .* without rpc.secret-file/);
 });
 
 Deno.test("the params, results and errors of ordinary calls are unreadable too", async () => {

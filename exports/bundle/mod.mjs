@@ -15,7 +15,6 @@ import {
   encodeCall,
   encodeKeys,
   errorResult,
-  isLoopback,
   isRecord,
   messageOf,
   parseEndpoint,
@@ -279,10 +278,6 @@ async function ask(caller, request, { deadlineMs, signal }, secret = caller.opti
     return failed("unreachable", `Node ${JSON.stringify(endpoint)} is not host:port`);
   }
   const { self, clusterId, user, version, isOwnProcess } = caller.options;
-  if (request.confidential === true && secret === null && leavesHost(endpoint, self)) {
-    const reason = `A password is not sent to ${endpoint} without rpc.secret-file to encrypt it`;
-    return failed("denied", reason);
-  }
   const id = caller.nextId++;
   const sent = sendable(request, secret);
   const call = {
@@ -330,10 +325,6 @@ async function ask(caller, request, { deadlineMs, signal }, secret = caller.opti
   } catch (error) {
     return connectionFailure(endpoint, error);
   }
-}
-function leavesHost(endpoint, self) {
-  const host = parseEndpoint(endpoint)?.host ?? "";
-  return self !== null && host !== parseEndpoint(self)?.host && !isLoopback(host);
 }
 function sendable({ method, params = null }, secret) {
   if (secret === null || unsealedMethods.has(method)) return {

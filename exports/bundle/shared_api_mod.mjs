@@ -7811,7 +7811,6 @@ export {
   cacheLast,
   errorResult,
   parseEndpoint,
-  isLoopback,
   ApiError,
   createApiClient
 };

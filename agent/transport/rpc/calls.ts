@@ -45,7 +45,7 @@ export type CallFailure =
 export interface RpcRequest {
   readonly method: string;
   readonly params: unknown;
-  /** The params contain a password, so they do not leave this host without a secret. */
+  /** The params contain a password, so a command with a token does not send them. */
   readonly confidential?: boolean;
 }
 

@@ -10,7 +10,7 @@ const usualMs = 1_500;
 
 /** The credentials and the default timeout for {@linkcode createClient}. */
 export interface ClientOptions {
-  /** The contents of `rpc.secret-file`. Null if the agents have none, and serve only local callers. */
+  /** The contents of `rpc.secret-file`. If that key is unset, root and the agent's user may pass null on its host. */
   readonly secret: string | null;
   /** PEM texts, for agents with `tls.mode = "require"`. */
   readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
@@ -32,7 +32,7 @@ export interface CallLimits {
 export interface CallOptions extends CallLimits {
   /** The method's parameters, which are sent as a JSON object; empty if absent. */
   readonly params?: Readonly<Record<string, unknown>>;
-  /** The params contain a password, and are encrypted with the secret. */
+  /** Marks params that contain a password. All params are encrypted if there is a secret. */
   readonly confidential?: boolean;
 }
 

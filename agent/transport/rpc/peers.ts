@@ -4,7 +4,7 @@
  */
 import { readBody } from "../http/body.ts";
 import { BODY_BYTES_MAX } from "../http/route.ts";
-import { type Endpoint, isLoopback, parseEndpoint } from "../../config/endpoint.ts";
+import { type Endpoint, parseEndpoint } from "../../config/endpoint.ts";
 import type { Secret } from "../../config/secret.ts";
 import { sameSignature } from "../../credentials/hashes.ts";
 import {
@@ -177,10 +177,6 @@ async function ask(
     return failed("unreachable", `Node ${JSON.stringify(endpoint)} is not host:port`);
   }
   const { self, clusterId, user, version, isOwnProcess } = caller.options;
-  if (request.confidential === true && secret === null && leavesHost(endpoint, self)) {
-    const reason = `A password is not sent to ${endpoint} without rpc.secret-file to encrypt it`;
-    return failed("denied", reason);
-  }
   const id = caller.nextId++;
   const sent = sendable(request, secret);
   const call = { id, method, ...sent, from: self, cluster: clusterId?.() ?? null, deadlineMs };
@@ -208,12 +204,6 @@ async function ask(
   } catch (error) {
     return connectionFailure(endpoint, error);
   }
-}
-
-/** True if the call leaves this host. A command sends passwords only to the local agent. */
-function leavesHost(endpoint: string, self: string | null): boolean {
-  const host = parseEndpoint(endpoint)?.host ?? "";
-  return self !== null && host !== parseEndpoint(self)?.host && !isLoopback(host);
 }
 
 /** Without a secret nothing is encrypted; such a call stays on this host. */

@@ -93,7 +93,7 @@ export async function openApi(parts: ApiParts): Promise<OpenApi> {
       createDashboard({ sessions, authenticate, audit }),
     ],
     audit,
-    hooks: auditHooks(audit, config.rpc.secretFile !== null),
+    hooks: auditHooks(audit),
     methods,
     async [Symbol.asyncDispose]() {
       dashboard[Symbol.dispose]();

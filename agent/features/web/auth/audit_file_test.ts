@@ -106,7 +106,7 @@ Deno.test("calls that change something are audited without their secrets, and re
       user: "bob@db1",
     };
     const error = method === "mysql.setGlobal" ? "Cannot set report_password to 'hunter2'" : null;
-    auditHooks(audit, true).onCall({ call, remote: "10.0.0.1", peerName: null, error });
+    auditHooks(audit).onCall({ call, remote: "10.0.0.1", peerName: null, error });
   }
   const entries = await audit.read(all);
   assert.deepEqual(entries.map(({ action }) => action), Object.keys(calls).slice(1));

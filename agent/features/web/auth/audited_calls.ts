@@ -29,10 +29,9 @@ function withoutValue(text: string): string {
   return text.replace(/["'`][^]*/, "...");
 }
 
-/** Audits the calls on /rpc. `signed` is false if the agent has no cluster secret. */
+/** Audits the calls on /rpc. */
 export function auditHooks(
   audit: Pick<AuditLog, "change" | "deny">,
-  signed: boolean,
 ): Required<CallerHooks> {
   return {
     onRefusedLogin({ remote, peerName, reason }) {
@@ -48,7 +47,7 @@ export function auditHooks(
       }
       const details = auditDetails(method, params);
       void audit.change({
-        caller: callerOf(finished, signed),
+        caller: callerOf(finished),
         remote,
         action: method,
         details,
@@ -58,9 +57,9 @@ export function auditHooks(
   };
 }
 
-function callerOf({ call: { from, user }, peerName }: FinishedCall, signed: boolean): string {
+function callerOf({ call: { from, user }, peerName }: FinishedCall): string {
   if (from !== null) return `agent ${from}`;
   const known = [user ?? [], peerName === null ? [] : `certificate ${peerName}`].flat();
   const identity = known.length === 0 ? "" : ` (${known.join(", ")})`;
-  return `${signed ? "cluster secret" : "local command"}${identity}`;
+  return `cluster secret${identity}`;
 }

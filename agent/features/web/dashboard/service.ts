@@ -15,11 +15,9 @@ export interface DashboardParts extends Pick<Context, "config" | "clock"> {
 }
 
 export function openDashboard({ config, clock, security, node }: DashboardParts, tokens: Tokens) {
-  // Without a cluster secret, sessions end with the agent.
-  const ownSecret = randomCode();
   const sessions = new DashboardSessions({
     secrets: () => [
-      security.secret?.reveal() ?? ownSecret,
+      security.secret.reveal(),
       ...security.otherSecrets().map((secret) => secret.reveal()),
     ],
     tokens,
