@@ -19,7 +19,12 @@ export interface MemberTransports {
    */
   transportTo(
     server: Pick<SourceAddress, "host" | "port">,
-    how: { readonly use: "channel" | "probe" | "rows"; readonly fresh: boolean },
+    how: {
+      readonly use: "channel" | "probe" | "rows";
+      readonly fresh: boolean;
+      /** The server's agent, for a node that has no member list. */
+      readonly agent?: string;
+    },
   ): Promise<SourceTransport>;
 }
 

@@ -41,8 +41,8 @@ export interface CloneOptions {
   readonly ownDirectory: string;
   /** The donor account with BACKUP_ADMIN. Every node can derive its password. */
   readonly account: { readonly user: string; readonly password: string };
-  /** The TLS settings for a donor, by the address at which other members reach it. */
-  readonly transport: (donor: CopyRequest["donor"]["mysql"]) => Promise<SourceTransport>;
+  /** The TLS settings for a donor. */
+  readonly transport: (donor: CopyRequest["donor"]) => Promise<SourceTransport>;
   /** Asks the donor's agent to load the plugin and report its settings. */
   readonly offer: (donor: string, control: CopyControl) => Promise<CloneOffer>;
   /** Asks a member's agent to have the account created on the primary. */
@@ -63,16 +63,10 @@ const admittedPollMsMax = 5_000;
 const donorBusyRetryMs = 2_000;
 
 /** Creates the method for one job. */
-export function createClone(given: CloneOptions): CopyMethod {
-  const { local } = given;
-  let advertised: CopyRequest["donor"]["mysql"] | undefined;
-  const options: CloneOptions = {
-    ...given,
-    transport: (donor) => given.transport(advertised ?? donor),
-  };
+export function createClone(options: CloneOptions): CopyMethod {
+  const { local } = options;
   let isolation: Isolation | null = null;
   const routed = async (request: CopyRequest): Promise<CopyRequest> => {
-    advertised = request.donor.mysql;
     const mysql = local?.id === request.donor.id ? await local.route?.() : null;
     return mysql ? { ...request, donor: { ...request.donor, mysql } } : request;
   };
@@ -165,7 +159,7 @@ async function ensureAccount(
 
 /** False if the account is missing or lacks BACKUP_ADMIN. Other failures throw. */
 async function mayClone(options: CloneOptions, { donor }: CopyRequest): Promise<boolean> {
-  const transport = await options.transport(donor.mysql).catch((error) => {
+  const transport = await options.transport(donor).catch((error) => {
     throw new DonorUnreachable(messageOf(error));
   });
   try {
@@ -229,7 +223,7 @@ async function copy(
     `Cloning from ${formatAddress(donor.mysql.host, donor.mysql.port)}`,
     "detail",
   );
-  const transport = await options.transport(donor.mysql);
+  const transport = await options.transport(donor);
   const directory = request.workDirectory;
   const { options: tls, problem } = await new CaFile("donor").prepare(transport, { directory });
   if (problem !== null) control.report(`The donor's certificate is not verified (${problem})`);

@@ -71,6 +71,7 @@ Deno.test(
       await removeCertificate(second);
       await waitForWarning(second, "tls_unavailable");
       await assert.rejects(rebuild(first, second), /TLS/);
+      await second.xenonOk("mysql", "backup", "--to", `${cluster.directory}/backups`);
       await assert.rejects(primary.xenonOk("switchover", "--to", second.id, "--yes"), /TLS/);
       await replaceCertificate(second, "a CA of its own");
       await second.waitForStatus(({ troubles }) => troubles.length === 0);

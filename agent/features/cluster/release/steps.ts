@@ -51,7 +51,7 @@ export function probeServer(
     const exists = accountRows(await session.query(accountsQuery([user]))).length > 0;
     let account: Probe["account"] = "absent";
     if (exists) {
-      const usable = isPrimary || await canReplicate(parts, { source, user });
+      const usable = isPrimary || await canReplicate(parts, { source, user, primary });
       account = usable ? "usable" : "other";
     }
     return {
@@ -128,11 +128,15 @@ async function clusterAccounts(
 
 async function canReplicate(
   { memberTransports, secrets }: StepParts,
-  { source, user }: Pick<ReleasePlan, "source" | "user">,
+  { source, user, primary: agent }: Pick<ReleasePlan, "source" | "user" | "primary">,
 ): Promise<boolean> {
   const login = { ...source, user, password: secrets.replicationPassword.reveal() };
   try {
-    const transport = await memberTransports.transportTo(source, { use: "probe", fresh: true });
+    const transport = await memberTransports.transportTo(source, {
+      use: "probe",
+      fresh: true,
+      agent,
+    });
     await using connection = await Connection.connect({ ...login, transport, connectMs: loginMs });
     const rows = await connection.query("SHOW GRANTS", { deadlineMs: loginMs });
     const grants = rows.flatMap((row) => Object.values(row)).map(String);

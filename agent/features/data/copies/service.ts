@@ -5,7 +5,8 @@ import type { Host } from "../../../../backup/job/ports.ts";
 import { copyAccount } from "./clone_donor.ts";
 import { createCopyCalls } from "./copy_calls.ts";
 import { createClone } from "../../../../backup/physical/clone/clone.ts";
-import type { CopyMethod } from "../../../../backup/physical/copy_method.ts";
+import type { SourceTransport } from "../../../../mysql/replication/source_tls.ts";
+import type { CopyMethod, CopyRequest } from "../../../../backup/physical/copy_method.ts";
 import { Sender } from "./sender.ts";
 import { createXtrabackupMethod } from "./xtrabackup_method.ts";
 import { Receiving } from "../../../../backup/physical/xtrabackup/receiving.ts";
@@ -20,14 +21,14 @@ export function copyMethods(
   context: AgentContext,
   variables: Host["variables"],
 ): readonly CopyMethod[] {
-  const { config, secrets, peers, location, memberTransports } = context;
+  const { config, secrets, peers, location } = context;
   const { offer, admit, position } = createCopyCalls(peers);
   return [
     createClone({
       mysqld: location.mysqld,
       ownDirectory: config.raft.stateDirectory,
       account: copyAccount(secrets),
-      transport: (donor) => memberTransports.transportTo(donor, { use: "rows", fresh: true }),
+      transport: (donor) => transportTo(context, donor),
       offer,
       admit,
       position,
@@ -36,6 +37,17 @@ export function copyMethods(
     }),
     createXtrabackup(context),
   ];
+}
+
+/** A member that backs itself up sends nothing over the network, so it needs no certificate. */
+function transportTo(
+  { self, config, memberTransports }: AgentContext,
+  { id, mysql }: CopyRequest["donor"],
+): Promise<SourceTransport> {
+  const { transport } = config.replication;
+  return id === self && ["REQUIRED", "PREFERRED"].includes(transport.mode)
+    ? Promise.resolve({ ...transport, mode: "PREFERRED" })
+    : memberTransports.transportTo(mysql, { use: "rows", fresh: true, agent: id });
 }
 
 function localServer({ self, config, endpoint, mysqlServer }: AgentContext): LocalServer {

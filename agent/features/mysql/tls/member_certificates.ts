@@ -38,7 +38,7 @@ const tickMs = 500;
 const exchangeEveryMs = 15_000;
 /** A certificate that was read this recently is not read again. */
 const freshMs = 500;
-const callMs = 2_000;
+const retryMs = 2_000;
 
 export class MemberCertificates implements MemberTransports, Disposable {
   readonly #options: MemberCertificatesOptions;
@@ -75,12 +75,12 @@ export class MemberCertificates implements MemberTransports, Disposable {
 
   async transportTo(
     server: Endpoint,
-    { use, fresh }: Parameters<MemberTransports["transportTo"]>[1],
+    { use, fresh, agent }: Parameters<MemberTransports["transportTo"]>[1],
   ): Promise<SourceTransport> {
     const { config, node } = this.#options;
     const { transport } = config.replication;
     if (transport.mode === "DISABLED" || verifiesServer(transport.mode)) return transport;
-    const certificate = await this.#certificateOf(formatEndpoint(server), fresh);
+    const certificate = await this.#certificateOf(formatEndpoint(server), fresh, agent);
     if (certificate.kind === "chain") return { ...required, pinned: certificate.chain };
     if (certificate.kind === "unreadable") {
       return use === "probe" ? preferred : { ...required, pinned: certificate.chain ?? "" };
@@ -108,13 +108,13 @@ export class MemberCertificates implements MemberTransports, Disposable {
     return memory.requiresTls === true || durable.membership === null;
   }
 
-  async #certificateOf(address: string, fresh: boolean): Promise<Known> {
+  async #certificateOf(address: string, fresh: boolean, agent?: string): Promise<Known> {
     if (address === this.#report().address) {
       await this.#readOwn();
       if (this.#own !== null) return this.#own;
     }
-    const id = this.#known.get(address)?.id;
-    if (id !== undefined && fresh) await this.exchange(id);
+    const id = agent ?? this.#known.get(address)?.id;
+    if (id !== undefined && (fresh || !this.#known.has(address))) await this.exchange(id);
     if (id === undefined) {
       // A member that is down must not delay the answer of the one that has this address.
       const found = (other: string) =>
@@ -127,10 +127,12 @@ export class MemberCertificates implements MemberTransports, Disposable {
   }
 
   async #exchange(id: string, fresh: boolean): Promise<void> {
-    const { peers, self } = this.#options;
+    const { peers, self, config } = this.#options;
     if (id === self) return;
+    // The other agent may have to log in to its server.
+    const deadlineMs = config.rpc.requestMs + config.mysql.statementMs;
     const params = { ...this.#report(), fresh };
-    const call = { method: "certificate.exchange", params, deadlineMs: callMs } as const;
+    const call = { method: "certificate.exchange", params, deadlineMs } as const;
     const answer = await callPeer(peers, id, call);
     if ("ok" in answer) return this.#learn(id, answer.ok);
     if (answer.failed.kind !== "rpc" || !reportsNoCertificate(answer.failed.name)) return;
@@ -182,9 +184,9 @@ export class MemberCertificates implements MemberTransports, Disposable {
     const isMember = store.current.durable.membership !== null;
     const hasRestarted = this.#reading.process !== running.state.server.incarnation?.process;
     const ageMs = clock.now() - this.#reading.at;
-    if (isMember && ageMs >= (hasRestarted ? callMs : exchangeEveryMs)) await this.#readOwn();
+    if (isMember && ageMs >= (hasRestarted ? retryMs : exchangeEveryMs)) await this.#readOwn();
     const lacks = (id: string) => !this.#known.values().some((known) => known.id === id);
-    const waitMs = this.#others().some(lacks) ? callMs : exchangeEveryMs;
+    const waitMs = this.#others().some(lacks) ? retryMs : exchangeEveryMs;
     if (isMember && clock.now() - this.#exchangeAt >= waitMs) {
       this.#exchangeAt = clock.now();
       for (const id of this.#others()) void this.exchange(id, false);
