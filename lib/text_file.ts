@@ -30,8 +30,9 @@ export function readUserTextSync(path: string): string {
   return decodeUserText(readUserBytesSync(path), path);
 }
 
-/** Drops a byte order mark. */
-export function decodeUserText(bytes: Uint8Array, path: string): string {
+/** Drops a byte order mark, and the NUL that MySQL writes after the last line of its certificates. */
+export function decodeUserText(content: Uint8Array, path: string): string {
+  const bytes = content.at(-1) === 0 && content.at(-2) === 0x0a ? content.subarray(0, -1) : content;
   try {
     // UTF-16 can be valid UTF-8, with zeros between the letters.
     if (!bytes.includes(0)) return new TextDecoder("utf-8", { fatal: true }).decode(bytes);

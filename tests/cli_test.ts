@@ -55,7 +55,8 @@ Deno.test("every command reports a member with a different secret", async () => 
     const [, other = ""] = members;
     const reason =
       `Node ${other} did not prove that it knows the cluster secret: its rpc.secret-file ` +
-      "differs or is not set, or another program uses the port";
+      "differs, or another program uses the port; copy this host's file (by default " +
+      "/etc/xenon/secret) there, and restart that agent";
     const status = await xenon(["cluster", "status", "--config", config]);
     assert.equal(status.code, 3);
     assert.ok(status.stdout.includes(`\n${other}: no status: ${reason}\n`), status.stdout);

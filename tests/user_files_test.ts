@@ -6,6 +6,7 @@ import { run } from "../lib/process.ts";
 import { readCaFile } from "../lib/trust_store.ts";
 import { program } from "./lab/checkout.ts";
 import { followCaFile } from "../agent/credentials/ca_file.ts";
+import { certificate } from "./fakes/mysqld/certificate.ts";
 
 const toml = '[mysql]\npasswd = "größer"\n';
 const limit = { deadlineMs: 60_000 };
@@ -95,3 +96,11 @@ Deno.test("a password on standard input is refused unless it is UTF-8", () =>
     const { stderrTail } = await run(["sh", "-c", script, "sh", ...program, ...command], limit);
     assert.match(stderrTail, /The password on standard input is not UTF-8/);
   }));
+
+Deno.test("a CA file that MySQL has generated ends with a NUL, and is read", async () => {
+  const path = Deno.makeTempFileSync();
+  using cleanup = new DisposableStack();
+  cleanup.defer(() => Deno.removeSync(path));
+  Deno.writeTextFileSync(path, `${certificate}\0`);
+  assert.equal((await readCaFile(path, "ssl-ca")).length, 1);
+});

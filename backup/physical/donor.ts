@@ -29,6 +29,8 @@ export interface DonorCandidate {
     readonly errant?: boolean;
     /** Its data may differ. It is used only on request, or if no other member qualifies. */
     readonly suspect?: boolean;
+    /** A clone cannot connect to it. It is used only on request, or if no other member qualifies. */
+    readonly lacksTls?: boolean;
     /** It has changes that are in no binary log, and so will the copy. */
     readonly unlogged?: Unlogged | undefined;
     /** It lacks such changes of the primary. */
@@ -83,7 +85,9 @@ export function chooseDonor(
   }));
   const able = judged.filter(({ problem }) => problem === null).map(({ candidate }) => candidate);
   const trusted = able.filter(({ status }) => !status?.suspect);
-  const fit = trusted.length > 0 ? trusted : able;
+  const equal = trusted.length > 0 ? trusted : able;
+  const withTls = equal.filter(({ status }) => !status?.lacksTls);
+  const fit = withTls.length > 0 ? withTls : equal;
   const caveat = trusted.length > 0 ? "" : "; its data is suspect, and so is the copy";
   const followers = fit.filter(({ status }) => status?.role !== "LEADER");
   const [best] = followers.toSorted(byPreference);

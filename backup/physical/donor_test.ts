@@ -47,6 +47,16 @@ Deno.test("chooseDonor() takes a suspect member only on request or as the last c
   ]);
 });
 
+Deno.test("chooseDonor() takes a member without TLS only on request or as the last choice", () => {
+  const plain = member("p:1", { lacksTls: true });
+  const members = [leader, plain];
+  assert.deepEqual([chosen(members), chosen(members, "p:1"), chosen([plain])], [
+    "l:1",
+    "p:1",
+    "p:1",
+  ]);
+});
+
 Deno.test("chooseDonor() prefers a voter to an idle node with less lag", () => {
   const idle = member("i:1", { role: "IDLE" });
   assert.equal(chosen([idle, member("b:1", { secondsBehind: 9 })]), "b:1");

@@ -439,7 +439,7 @@ function resultOf({ endpoint, id }, received) {
   const { status, text, proven } = received;
   if (status === 408) return failed("timeout", `Node ${endpoint} did not get the request in time`);
   if (!proven) {
-    const reason2 = `Node ${endpoint} did not prove that it knows the cluster secret: its rpc.secret-file differs or is not set, or another program uses the port`;
+    const reason2 = `Node ${endpoint} did not prove that it knows the cluster secret: its rpc.secret-file differs, or another program uses the port; copy this host's file (by default /etc/xenon/secret) there, and restart that agent`;
     return failed("denied", reason2);
   }
   if (status === 401 || status === 403) return failed("denied", reasonIn(text, endpoint, status));

@@ -19,6 +19,7 @@ export function candidateOf(id: string, status: NodeStatus | null): DonorCandida
       acknowledges: canAcknowledge(status),
       delayed: isDelayed(status),
       suspect: status.suspect !== null,
+      ...hasWarning(status, "tls_unavailable") && { lacksTls: true },
       ...status.unlogged && { unlogged: status.unlogged },
       ...status.lacksUnlogged && { lacksUnlogged: true },
       damaged: status.suspect?.damaged !== undefined,

@@ -125,7 +125,7 @@ export function remediesByReason(id: string, on: string): Readonly<Record<string
     left_out: readmission(id, on),
     replicas_unconnected: {
       message:
-        "too few replicas could connect to it as the primary: check its firewall and bind_address",
+        "too few replicas could connect to it as the primary: check its firewall, bind_address and TLS",
     },
     successor_awaited: {
       message:

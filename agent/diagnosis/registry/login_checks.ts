@@ -82,8 +82,8 @@ export const loginChecks = {
     details: "See [TLS to MySQL](../security.md#tls-to-mysql).",
     rows: "intact",
     election: "blocked",
-    remedy: "correct its ssl_cert, ssl_key and tls_version, and run ALTER INSTANCE RELOAD TLS " +
-      "(before 8.0.16, restart MySQL)",
+    remedy: "put back the files of ssl_ca, ssl_cert and ssl_key, check tls_version, and run " +
+      '"xenon mysql restart"',
   },
   replication_cleartext: {
     severity: "error",

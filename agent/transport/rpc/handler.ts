@@ -66,7 +66,7 @@ export function createHandler(
 function cleartextRefusal(node: string, offersTls: boolean): string {
   const fix = offersTls
     ? "use https://"
-    : 'turn TLS on with "xenon tls enable", or use an ssh tunnel';
+    : 'turn TLS on with "xenon tls init", "xenon tls issue" and "xenon tls enable", or use an ssh tunnel';
   return `Node ${node} accepts no token over plain HTTP from another host: ${fix}`;
 }
 

@@ -293,7 +293,8 @@ function resultOf({ endpoint, id }: Attempt, received: Received): CallResult {
   if (status === 408) return failed("timeout", `Node ${endpoint} did not get the request in time`);
   if (!proven) {
     const reason = `Node ${endpoint} did not prove that it knows the cluster secret: its ` +
-      `rpc.secret-file differs or is not set, or another program uses the port`;
+      "rpc.secret-file differs, or another program uses the port; copy this host's file (by default " +
+      "/etc/xenon/secret) there, and restart that agent";
     return failed("denied", reason);
   }
   if (status === 401 || status === 403) return failed("denied", reasonIn(text, endpoint, status));
