@@ -131,7 +131,8 @@ export class AssembledCluster {
     const member = this.#install(settings);
     if (!member.isWitness) {
       member.mysql.start();
-      this.#workload?.writeOn(member);
+      // Its agent turns super_read_only off for a moment, to install the plugins.
+      this.#workload?.writeOn(member, "application");
     }
     await member.startAgent();
     return member;

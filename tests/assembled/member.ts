@@ -118,9 +118,9 @@ export class Member extends AgentClient {
   }
 
   /** Opens a session as root, which no partition affects. */
-  connect(): Promise<Connection> {
+  connect(programName = "xenon-client"): Promise<Connection> {
     const login = { user: "root", password, socketPath: this.mysql.paths.socket };
-    return Connection.connect({ ...login, connectMs: 1_000 });
+    return Connection.connect({ ...login, programName, connectMs: 1_000 });
   }
 
   /** How many acknowledgements a commit on this server waits for. */

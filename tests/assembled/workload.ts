@@ -25,8 +25,8 @@ export class Workload {
   readonly #writers: Promise<void>[] = [];
   #isStopped = false;
 
-  writeOn(server: Member): void {
-    this.#writers.push(this.#write(server));
+  writeOn(server: Member, program?: "application"): void {
+    this.#writers.push(this.#write(server, program));
   }
 
   /** Waits for two more acknowledged writes, of which the second began after this call. */
@@ -49,12 +49,12 @@ export class Workload {
     assertSafe(overlapMs([...periods]) === 0, "two servers completed commits");
   }
 
-  async #write(server: Member): Promise<void> {
+  async #write(server: Member, program?: string): Promise<void> {
     let connection: Connection | undefined;
     for (let number = 1; !this.#isStopped; number++) {
       const sql = `INSERT shop.t VALUES ('${server.host.name}-${number}')`;
       try {
-        if (!connection?.usable) connection = await server.connect();
+        if (!connection?.usable) connection = await server.connect(program);
         await connection.query(sql, limit);
         this.acknowledged.push({ server, sql, at: performance.now() });
       } catch (error) {

@@ -100,8 +100,9 @@ export class FakeServer {
     return [...this.sessions.values()].filter(({ command }) => command.startsWith("Binlog Dump"));
   }
 
-  assertWritable(): void {
-    if (!this.isOn("super_read_only")) return;
+  /** A session of the program "application" has no privilege to write under read_only. */
+  assertWritable(session?: Session): void {
+    if (!this.isOn(session?.program === "application" ? "read_only" : "super_read_only")) return;
     throw new ServerError(1290, "The MySQL server is running with the --super-read-only option");
   }
 

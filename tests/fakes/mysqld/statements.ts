@@ -110,7 +110,7 @@ function installPlugin({ server }: Session, name: string): void {
 }
 
 function write(session: Session): Promise<void> {
-  session.server.assertWritable();
+  session.server.assertWritable(session);
   return session.server.commit(session, session.statement!);
 }
 

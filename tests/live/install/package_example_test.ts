@@ -1,4 +1,4 @@
-/** config.example.toml on Debian hosts, with nothing entered but addresses and a password. */
+/** config.example.toml on Debian hosts, with nothing entered but addresses. */
 import assert from "node:assert/strict";
 import { fillIn } from "../../fakes/example_config.ts";
 import { skippable } from "../../programs.ts";
@@ -15,16 +15,19 @@ Deno.test(
     const first = hosts.host(1);
     const vip = hosts.network.virtual.four;
     const example = `${await first.must("./xenon config example")}\n`;
-    const [createSecret] = /\(umask .*\)/.exec(example) ?? assert.fail("no command for the secret");
-    const secret = await first.must(`mkdir /etc/xenon; ${createSecret}; cat /etc/xenon/secret`);
     for (const host of hosts.all) {
       const text = fillIn(example, {
         "server.endpoint": host.address,
-        "replication.passwd": "of-the-replicas",
         "vip.address": vip,
         "vip.interface": await host.must(`ip -o address show to ${host.address} | cut -d ' ' -f 2`),
       });
-      await host.must(`mkdir -p /etc/xenon; umask 077; echo ${secret} >/etc/xenon/secret`);
+      await host.must("mkdir -p /etc/xenon");
+      if (host !== first) {
+        const secret = await first.must(
+          "timeout 60 sh -c 'until [ -e /etc/xenon/secret ]; do sleep 0.1; done'; cat /etc/xenon/secret",
+        );
+        await host.must(`umask 077; echo ${secret} >/etc/xenon/secret`);
+      }
       Deno.writeTextFileSync(host.systemd.path("/etc/xenon/xenon.toml"), text, { mode: 0o600 });
       assert.equal(JSON.parse(await host.must("./xenon config check -o json")).good, true);
       // doctor fails until MySQL has restarted.
