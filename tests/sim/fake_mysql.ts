@@ -58,6 +58,8 @@ export class FakeServer extends ServerFaults {
   /** The process exists, but accepts no connection yet. */
   starting = false;
   thawedAt = -Infinity;
+  /** When a fence last read that client commits were waiting. */
+  reportedWaitingAt = -Infinity;
   /** "open" once it may accept writes, and "closing" once it has told a fence that it does not. */
   exposure: "none" | "open" | "closing" = "none";
   /** Running statements that turn a read-only flag off. */

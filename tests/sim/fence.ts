@@ -230,7 +230,8 @@ export class SqlFence {
   }
 
   #facts(): FenceFacts {
-    const { server, flaws } = this.#site;
+    const { server, flaws, clock } = this.#site;
+    if (server.clientsWait) server.reportedWaitingAt = clock.now;
     const opens = server.opening > 0 && !flaws.fenceForgetsLate;
     const waitsForApplier = server.applierLocks && server.superPending;
     const request = { ...session(requestId), state: "Waiting for global read lock" };

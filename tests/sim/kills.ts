@@ -9,6 +9,8 @@ export const busyMs = 3000;
 
 /** A thaw is noticed only at the next poll. */
 const thawMs = 150;
+/** An acknowledgement can arrive while the answer that lists its commit is on the way. */
+const answerMs = 0.2;
 
 export function demandKillNeeded(
   { server, clock, rewinds }: Site,
@@ -16,7 +18,8 @@ export function demandKillNeeded(
 ): void {
   const { exposure, semiSync } = server;
   // Only a kill keeps these commits from becoming visible.
-  if (rewinds && server.alive && server.clientsWait) return;
+  const waited = server.clientsWait || clock.now - server.reportedWaitingAt < answerMs;
+  if (rewinds && server.alive && waited) return;
   if (exposure !== "none" && (server.hung || clock.now - server.thawedAt < thawMs)) return;
   const lossless = semiSync.on && semiSync.k >= k && !server.unmanagedAcknowledger;
   if (exposure === "open" && fencingMs >= (lossless ? busyMs : fenceMs) - 1) return;
