@@ -71,6 +71,8 @@ export interface LocalNode {
   readonly running: boolean;
   /** Both replication threads are running against the primary. */
   readonly follows: boolean;
+  /** It was elected, and its promotion is complete. */
+  readonly leads?: boolean;
   /** Its receiver acknowledges commits, or will when it is needed, even with a stopped applier. */
   readonly acknowledges?: boolean;
   /** It has everything that the primary had when the receiver connected. */

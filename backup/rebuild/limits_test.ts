@@ -286,3 +286,13 @@ Deno.test("writes are suspended only for a rebuild that has passed its checks", 
     assert.equal(node.calls.includes("suspendWrites"), suspends);
   }
 });
+
+Deno.test("a rebuild ends if the node is elected before it follows a primary", async () => {
+  const options = slowly(new FakeNode(), (minutes, host) => ({
+    local: () => ({ ...host.local(), follows: false, caughtUp: false, leads: minutes() > 2 }),
+  }));
+  const { task, lines } = taskOf();
+  assert.equal(await rebuildServer(options, task, rebuildRequest), "completed OK!");
+  assert.ok(lines.includes("This node was elected, and is now the primary"));
+  assert.ok(!lines.includes("Replicating from the primary"));
+});

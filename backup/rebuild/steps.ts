@@ -437,22 +437,28 @@ async function follow(run: Run, checkpoint: RebuildCheckpoint): Promise<void> {
     await run.record.write(checkpoint, "S18");
     return;
   }
+  const { host } = run.options;
   await until(run, "start replicating", ({ follows }) => follows);
-  task.report("Replicating from the primary");
+  if (!host.local().leads) task.report("Replicating from the primary");
   await run.record.write(checkpoint, "S17");
   await until(run, "catch up with the primary", ({ caughtUp }) => caughtUp);
   // The applier is the last test of the copy. Under heavy writes, its lag may never be small.
-  const received = run.options.host.local().position ?? "";
+  const received = host.local().position ?? "";
   await until(
     run,
     "apply what it has received",
     ({ executed, lags }) => !lags || missingFrom(executed, received) === null,
   );
-  task.report("Caught up with the primary");
-  await run.options.host.awaitFullCount(task);
+  if (host.local().leads) {
+    task.report("This node was elected, and is now the primary");
+  } else {
+    task.report("Caught up with the primary");
+    await host.awaitFullCount(task);
+  }
   await run.record.write(checkpoint, "S18");
 }
 
+/** Also ends if the node is elected, because it then has no primary to follow. */
 async function until(
   run: Run,
   what: string,
@@ -461,7 +467,8 @@ async function until(
   const { host, ticker } = run.options;
   const stalled = stallTimer(ticker, followMsMax);
   for (let polls = 1, position = ""; !holds(host.local()); polls++) {
-    const { follows, executed, readPosition = "", message } = host.local();
+    const { leads, follows, executed, readPosition = "", message } = host.local();
+    if (leads) return;
     if (follows) position = `${executed} ${readPosition}`;
     if (stalled(position)) {
       const minutes = followMsMax / 60_000;

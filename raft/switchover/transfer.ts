@@ -159,15 +159,15 @@ export function transferRefusal(
   if (reply === undefined || !hasAnswered(config, state, { id: node, at })) {
     return { name: "successor_silent", node, before: false };
   }
+  const lacking = lacksUnloggedWrites(state, node);
   // Under an older list it could be elected with fewer votes than the current list requires.
   if (membership === null || !isSame(storedBy(reply), membership)) {
-    return { name: "successor_list_outdated", node };
+    return lacking ?? { name: "successor_list_outdated", node };
   }
   if (reply.ineligible !== null) {
     const { ineligible: message, ineligibleName: reason = null } = reply;
     return { name: "successor_unfit", node, cause: message, reason };
   }
-  const lacking = lacksUnloggedWrites(state, node);
   if (lacking !== null) return lacking;
   // An interim leader is completing a failover, which an emptied MEMORY table does not block.
   if (reply.emptied === true && state.stage === "leading") {

@@ -139,7 +139,7 @@ storedTest("0.3.0", "2", "tokens and the audit log", async ({ primary, members }
     assert.equal(await whoami("monitoring"), "viewer");
     assert.equal(await whoami("former"), 401);
   }
-});
+}, (member) => member.editConfig({ "tls.mode": "off" }));
 
 storedTest("0.4.0", "2", "a join token and a verification", async ({ primary }) => {
   assert.match(await primary.xenon("jobs list -o tsv"), /^1\tverify\tdone/m);

@@ -41,6 +41,7 @@ witnessTest(
     await healthy();
     await waitFor(async () => (await api.cluster()).warnings.length === 0, "the warning remains");
   },
+  { "tls.mode": "off" },
 );
 
 witnessTest(

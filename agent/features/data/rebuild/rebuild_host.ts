@@ -125,6 +125,7 @@ function localOf(node: RunningNode): LocalNode {
     alive,
     running: status.mysqld.running === "RUNNING",
     follows,
+    leads: state.role === "leader" && state.stage === "leading",
     acknowledges: canAcknowledge(status),
     caughtUp: follows && state.role === "follower" && state.server.caughtUp &&
       state.durable.uncertain === null,
