@@ -18,7 +18,8 @@ Deno.test(
       serverLines: ["plugin_load_add = mysql_clone.so"],
     });
     await using site = await startEmptySite({ size: 1 });
-    const [source, standby] = [plain.nodes[0]!, site.nodes[0]!];
+    const source = plain.nodes[0]!;
+    const standby = site.nodes[0]!;
     await source.sql("SET GLOBAL read_only = OFF", ...standbyAccountSql, ...shopSql);
     const follow = await followArguments(site, source.mysql);
     const disconnect = async () => {
