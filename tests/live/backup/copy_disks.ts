@@ -4,7 +4,7 @@ import { statfsSync } from "node:fs";
 import type { NamespaceNode } from "../../lab/hosts/namespace_node.ts";
 import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { must, unmount } from "../../lab/hosts/cleanup.ts";
-import { assertRolledBack } from "../rebuild/rebuild_jobs.ts";
+import { assertRolledBack, isLeftover } from "../rebuild/rebuild_jobs.ts";
 
 const jobMs = 180_000;
 const fillMs = 60_000;
@@ -52,7 +52,7 @@ export async function fillUnderData(
     Deno.removeSync(`${dataDirectory}/.xenon-filler`);
     await filling.whole();
     assert.equal((await node.status())?.mysql.serverUuid, before);
-    assert.deepEqual(namesIn(dataDirectory).filter((name) => name.startsWith(".xenon-")), []);
+    assert.deepEqual(namesIn(dataDirectory).filter(isLeftover), []);
   } finally {
     await ended(node);
     Deno.removeSync(away, { recursive: true });

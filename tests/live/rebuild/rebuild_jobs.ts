@@ -92,7 +92,12 @@ export async function waitForOutput(
 /** Job directories left in a node's data directory. */
 export function leftovers(node: ClusterNode): readonly string[] {
   return [...Deno.readDirSync(node.sandbox.dataDirectory)].map(({ name }) => name)
-    .filter((name) => name.startsWith(".xenon-"));
+    .filter(isLeftover);
+}
+
+/** The CA file of replication has the same prefix, and stays. */
+export function isLeftover(name: string): boolean {
+  return name.startsWith(".xenon-") && name !== ".xenon-source-ca.pem";
 }
 
 /** The server_uuid, which a rebuild changes. */

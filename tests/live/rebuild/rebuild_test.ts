@@ -5,7 +5,14 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { findFreePorts } from "../../../sandbox/sandbox.ts";
 import { describeResult, succeeded } from "../../../lib/process.ts";
-import { assertRecovered, leftovers, startUnderLoad, uuidOf, waitForJob } from "./rebuild_jobs.ts";
+import {
+  assertRecovered,
+  isLeftover,
+  leftovers,
+  startUnderLoad,
+  uuidOf,
+  waitForJob,
+} from "./rebuild_jobs.ts";
 import { NewHost } from "./rebuild_new_host.ts";
 import { thoroughStep } from "../support/thorough.ts";
 import { naming } from "../support/reports.ts";
@@ -114,7 +121,7 @@ async function addNewHost(cluster: Cluster): Promise<void> {
   for (const directory of [node.sandbox.dataDirectory, ...host.logDirectories]) {
     assert.match(log, new RegExp(`^Moved .*${directory}/\\.xenon-old-2\\b`, "m"));
     const names = [...Deno.readDirSync(directory)].map(({ name }) => name);
-    assert.deepEqual(names.filter((name) => name.startsWith(".xenon-")), [], directory);
+    assert.deepEqual(names.filter(isLeftover), [], directory);
     assert.notDeepEqual(names, [], directory);
   }
   assert.match(host.manager.calls(), /^--no-ask-password stop --no-block -- /m);
