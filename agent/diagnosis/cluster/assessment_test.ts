@@ -209,7 +209,7 @@ function remediesOf(status: NodeStatus, view: NodeStatus): readonly string[] {
 
 Deno.test("a former primary that no replica could reach has its firewall checked", () => {
   const status = statusOf(replica, { reasons: [{ name: "replicas_unconnected" }] });
-  assert.match(remediesOf(status, statusOf(primary)).join(), /firewall and bind_address/);
+  assert.match(remediesOf(status, statusOf(primary)).join(), /firewall, bind_address and TLS/);
 });
 
 Deno.test("a forced failover is not advised while another member has the transactions", () => {
