@@ -20,7 +20,6 @@ import { waitFor } from "../../sandbox/wait.ts";
 import { tableName } from "../../sandbox/workload.ts";
 import { describeResult, succeeded } from "../../lib/process.ts";
 import type { Connection } from "../../mysql/client/client.ts";
-import { named } from "../../agent/diagnosis/registry/problems.ts";
 
 /** Duration of undisturbed writing before and after each fault. */
 const steadyMs = 3_000;
@@ -81,7 +80,7 @@ async function runScenario(
   view.nameMembers(cluster);
   await cluster.start();
   await cluster.warmLogins();
-  if (recovers) await untilFirstBackup(cluster, report);
+  if (recovers) await takeFirstBackup(cluster, report);
   await view.table(cluster);
   const { ledger } = cluster;
   const failovers: Failover[] = [];
@@ -206,16 +205,15 @@ function withRepository(config: string, directory: string, intervalMs = 1_000): 
     'schedule = ""\ndrill-schedule = ""\n';
 }
 
-async function untilFirstBackup(cluster: Cluster, report: Reporter): Promise<void> {
+/** Without encryption, so that the demo does not need the program age. */
+async function takeFirstBackup(cluster: Cluster, report: Reporter): Promise<void> {
   report(
     "A replica takes the first backup; the primary's agent archives the binary log from now on",
   );
-  await waitFor(async () => {
-    const status = await (await cluster.primary())?.status();
-    const failure = status?.troubles.find(named("backup_overdue"));
-    if (failure !== undefined) throw new Error(failure.sentence);
-    return status?.repository?.lastBackupAt ?? null;
-  }, "The first backup did not finish in time");
+  const primary = await cluster.waitForPrimary();
+  const setup = ["backup", "setup", `${cluster.directory}/repository`, "--no-encryption"];
+  const result = await primary.xenon(setup, limits);
+  if (!succeeded(result)) throw new Error(describeResult(result));
 }
 
 /** True if the table has the same rows afterwards. */
