@@ -40,6 +40,9 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
   const { primary, replica, other } = await cluster.roles();
   await movePages(replica);
   await cluster.waitHealthy();
+  // Those unlogged writes start a comparison, which reads every table.
+  const comparison = () => primary.xenon(["cluster", "verify", "--last"]);
+  await cluster.waitFor(async () => /equal on all members/i.test((await comparison()).stdoutTail));
   await cluster.startWorkload({ writers: 1, everyMs: 200 }).waitForWrites();
   await Promise.all(cluster.nodes.map(evict));
   await cacheRows(primary.sandbox, hot);
