@@ -1,5 +1,6 @@
 /** Warming of buffer pools, before a switchover and in the background. */
 import assert from "node:assert/strict";
+import { succeeded } from "../../../lib/process.ts";
 import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { cacheRows } from "../../lab/profile/cached_rows.ts";
 import { largeTable } from "../../lab/profile/data_sets.ts";
@@ -41,8 +42,9 @@ Deno.test("the new primary has the pages that the old one used", async (test) =>
   await movePages(replica);
   await cluster.waitHealthy();
   // Those unlogged writes start a comparison, which reads every table.
-  const comparison = () => primary.xenon(["cluster", "verify", "--last"]);
-  await cluster.waitFor(async () => /equal on all members/i.test((await comparison()).stdoutTail));
+  await cluster.waitFor(async () =>
+    succeeded(await primary.xenon(["cluster", "verify", "--last"]))
+  );
   await cluster.startWorkload({ writers: 1, everyMs: 200 }).waitForWrites();
   await Promise.all(cluster.nodes.map(evict));
   await cacheRows(primary.sandbox, hot);
