@@ -118,7 +118,8 @@ async function commitChanges(plan: Plan, changes: readonly number[], waits: bool
   }
   const recomputed = await writeRows(plan, findings, waits);
   if (findings.size > 0) await primary.query(setMarker(plan.gtid));
-  await primary.query("COMMIT", writeMs);
+  const gtid = await primary.connection.commit({ deadlineMs: writeMs });
+  if (gtid !== "") plan.committed.push(gtid);
   for (const change of findings.keys()) states.set(change, "restored");
   for (const [table, column] of recomputed) table.recomputed.add(column);
 }

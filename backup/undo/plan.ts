@@ -34,6 +34,8 @@ export interface Plan extends Changes {
   readonly tables: readonly StagedTable[];
   /** By change: 1 if it updates a row under the same key and needs no other change. The preview sets it. */
   readonly plainUpdates: NumberList;
+  /** The GTID of each batch that has been committed. */
+  readonly committed: string[];
 }
 
 const undoSettings = setSession([
@@ -44,6 +46,7 @@ const undoSettings = setSession([
   { name: "binlog_format", value: "'ROW'" },
   { name: "binlog_row_image", value: "'FULL'" },
   { name: "binlog_rows_query_log_events", value: "OFF" },
+  { name: "session_track_gtids", value: "OWN_GTID" },
   // Only temporary tables are created.
   { name: "innodb_strict_mode", value: "OFF" },
   // Rows are looked up one by one, instead of scanning a table.
@@ -77,7 +80,7 @@ export async function orderChanges(
 }
 
 export async function createPlan(
-  parts: Changes & Omit<Plan, "tables" | "plainUpdates">,
+  parts: Changes & Omit<Plan, "tables" | "plainUpdates" | "committed">,
   options: StagingOptions,
 ): Promise<Plan> {
   const { primary, settings, pages } = parts;
@@ -86,5 +89,5 @@ export async function createPlan(
   await primary.query(settings);
   // DELETE resolves an alias only with a default database.
   await primary.query(`USE ${quoteIdentifier(tables[0]!.schema)}`);
-  return { ...parts, tables, plainUpdates: new NumberList(pages) };
+  return { ...parts, tables, plainUpdates: new NumberList(pages), committed: [] };
 }

@@ -5,6 +5,7 @@
  * files of these steps are, in order: history, scan, row_tracker, images, decoder, dependencies, staging,
  * and then inspect and write for each of the batches.
  */
+import { formatLine, fromInterval, parse } from "../../mysql/gtid.ts";
 import { pendingBatches, previewBatch, restoreBatch } from "./batches.ts";
 import { createPlan, type Plan } from "./plan.ts";
 import { Preparation, type UndoOptions } from "./preparation.ts";
@@ -16,6 +17,7 @@ import {
   writeConflicts,
 } from "./report.ts";
 import type { Extent } from "./scan.ts";
+import { type Selection, unfiltered } from "./selection.ts";
 import type { Warning } from "./surroundings.ts";
 
 export class Undo implements AsyncDisposable {
@@ -72,6 +74,24 @@ export class Undo implements AsyncDisposable {
         await restoreBatch(this.#plan, changes);
       }
     });
+  }
+
+  /**
+   * Selects what `apply` has committed, if anything. Other clients leave gaps between those GTIDs, so
+   * a set of more than `charactersMax` becomes one interval, which this session's ID narrows down.
+   */
+  reversal(charactersMax: number): Selection | null {
+    const { committed, primary, tables } = this.#plan;
+    if (committed.length === 0) return null;
+    const range = parse(committed.join());
+    if (formatLine(range).length <= charactersMax) return { ...unfiltered, range };
+    const [server, intervals] = range.sources.entries().next().value!;
+    return {
+      ...unfiltered,
+      range: fromInterval(server, { first: intervals[0]!.first, last: intervals.at(-1)!.last }),
+      tables: tables.map(({ schema, name }) => ({ schema, name })),
+      sessions: [{ id: primary.connection.id, server }],
+    };
   }
 
   /** Creates a file that only its owner can read. */

@@ -22,6 +22,8 @@ export interface UndoResult extends Extent {
   readonly tables: readonly TableCounts[];
   readonly conflictsFile: string | null;
   readonly warnings: readonly ShownWarning[];
+  /** Null unless rows were restored. */
+  readonly reverseCommand: string | null;
 }
 
 const reasonTexts: Readonly<Record<ConflictReason, string>> = {
@@ -161,15 +163,21 @@ function shown(column: SampleValue, time: "before" | "after" | "later"): string 
   return /^-?[\d.]+$/.test(value) ? short : JSON.stringify(short);
 }
 
-export function resultOutput(result: UndoResult): Output {
+export function reversalLines(command: string | null): readonly string[] {
+  return command === null ? [] : [`To reverse this undo: ${command}`];
+}
+
+/** The text leaves out the warnings that were `printed` before the write. */
+export function resultOutput(result: UndoResult, printed: readonly ShownWarning[] = []): Output {
   const { dryRun, tables, conflictsFile, warnings } = result;
+  const later = warnings.filter(({ reason }) => !printed.some((one) => one.reason === reason));
   const conflicts = total(tables, "conflicts");
   const rows = plural(total(tables, dryRun ? "pending" : "restored"), "row");
   const lines = [
     dryRun ? `Dry run: ${rows} would be restored.` : `Restored and read back ${rows}.`,
   ];
   const recomputed = tables.flatMap(describeRecomputed);
-  lines.push(...recomputed, ...warnings.flatMap(warningLines));
+  lines.push(...recomputed, ...later.flatMap(warningLines));
   if (conflicts > 0) {
     const partial = dryRun ? "The undo would be partial" : "The undo is partial";
     lines.push(`${partial}, because of ${plural(conflicts, "conflict")}.`);
@@ -182,6 +190,7 @@ export function resultOutput(result: UndoResult): Output {
       'To correct a counter, add its "before" minus its "after", unless the row has "changedBetween".',
     );
   }
+  lines.push(...reversalLines(result.reverseCommand));
   const counts = ["pending", "restored", "alreadyRestored", "conflicts"] as const;
   const complete = conflicts + warnings.length + recomputed.length === 0;
   return {
@@ -215,7 +224,7 @@ export function reviewOutput(
   filters: Filters,
   files: { readonly sqlFile: string; readonly conflictsFile: string | null },
 ): Output {
-  const result = { ...review, ...files, dryRun: true };
+  const result = { ...review, ...files, dryRun: true, reverseCommand: null };
   const complete = review.caveats.length + review.warnings.length === 0;
   const lines = [
     ...planLines(review, [], filters),

@@ -43,11 +43,12 @@ import {
   planLines,
   restoreAdvice,
   resultOutput,
+  reversalLines,
   reviewOutput,
   total,
 } from "./messages.ts";
 import type { UndoFlags } from "./options.ts";
-import { showWarning, warningLines } from "./warnings.ts";
+import { refuseIfHarmful, showWarning, warningLines } from "./warnings.ts";
 
 interface Undoing extends Writing {
   readonly selection: Selection;
@@ -145,16 +146,34 @@ async function run(context: Undoing, config: Config): Promise<Output> {
     for (const line of planLines(plan, await prepared.samples(), selection)) screen.line(line);
   }
   const pending = total(plan.tables, "pending");
-  if (!dryRun && pending > 0) {
-    if (!flags.yes) await confirm(context, pending, prepared.warnings());
+  const known = shown(context, prepared.warnings());
+  if (pending > 0) refuseIfHarmful(known);
+  const writes = !dryRun && pending > 0;
+  if (writes) {
+    if (!isForPrograms(context.format)) {
+      known.flatMap(warningLines).forEach((one) => screen.line(one));
+    }
+    if (!flags.yes) await confirm(context, pending);
     await apply(context, prepared);
   }
   const tables = prepared.counts();
   const saves = total(tables, "conflicts") > 0 && (!dryRun || flags.conflicts !== undefined);
-  if (saves) await saveConflicts(prepared, file);
+  if (saves) await saveConflicts(context, prepared, file);
   const warnings = shown(context, prepared.warnings());
-  if (context.format === "tsv") warnings.flatMap(warningLines).forEach((line) => screen.line(line));
-  return resultOutput({ ...plan, tables, warnings, conflictsFile: saves ? file : null });
+  const conflictsFile = saves ? file : null;
+  const reverseCommand = reverseCommandFor(context, prepared);
+  if (context.format === "tsv") {
+    [...warnings.flatMap(warningLines), ...reversalLines(reverseCommand)].forEach((one) =>
+      screen.line(one)
+    );
+  }
+  const result = { ...plan, tables, warnings, conflictsFile, reverseCommand };
+  return resultOutput(result, writes ? known : []);
+}
+
+function reverseCommandFor({ flags: { conflicts: _, ...paths } }: Undoing, prepared: Undo) {
+  const reversal = prepared.reversal(gtidCharactersMax);
+  return reversal && undoCommandFor(reversal, paths);
 }
 
 /** The commands leave --conflicts out, because that must name a new file. */
@@ -171,9 +190,8 @@ function openArchive({ screen, signal }: Undoing, settings: RepositorySettings) 
   });
 }
 
-async function confirm(context: Undoing, rows: number, warnings: readonly Warning[]) {
-  const { screen, signal } = context;
-  for (const line of shown(context, warnings).flatMap(warningLines)) screen.line(line);
+async function confirm(context: Undoing, rows: number) {
+  const { signal } = context;
   signal.throwIfAborted();
   await Promise.race([
     new Promise((resolve) => signal.addEventListener("abort", resolve)),
@@ -219,6 +237,7 @@ async function apply(context: Undoing, prepared: Undo): Promise<void> {
     const range = gtid.length > gtidCharactersMax ? selection.range : parse(gtid);
     const again = `run "${undoCommandFor({ ...selection, range }, flags)}" again`;
     throw new CommandError(`The undo stopped after ${rows}: ${messageOf(error)}`, {
+      details: reversalLines(reverseCommandFor(context, prepared)),
       next: error instanceof UndoRefusal
         ? `${again}; if that is refused, ` +
           adviceFor(error, selection, undefined, context.hasRepository)
@@ -229,11 +248,12 @@ async function apply(context: Undoing, prepared: Undo): Promise<void> {
   if ("failed" in answer) screen.line("Warning: the audit log lacks the end of this undo");
 }
 
-async function saveConflicts(prepared: Undo, file: string): Promise<void> {
+async function saveConflicts(context: Undoing, prepared: Undo, file: string): Promise<void> {
   await prepared.saveConflicts(file).catch((cause) => {
     const rows = plural(total(prepared.counts(), "restored"), "row");
     throw new CommandError(`Restored ${rows}, but cannot save the conflicts`, {
       cause,
+      details: reversalLines(reverseCommandFor(context, prepared)),
       next: "repeat the command, and name a new file with --conflicts",
     });
   });

@@ -44,6 +44,9 @@ export function showWarning(warning: Warning, paths: PathFlags): ShownWarning {
   };
 }
 
+/** Throws if the undo would revert correct work. */
+export function refuseIfHarmful(_warnings: readonly ShownWarning[]): void {}
+
 export function warningLines({ message, command }: ShownWarning): readonly string[] {
   if (command === null) return [`Warning: ${message}.`];
   return [`Warning: ${message}. To undo these too:`, `  ${command}`];

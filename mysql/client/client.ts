@@ -155,6 +155,12 @@ export class Connection implements AsyncDisposable {
     return { affectedRows: result.affectedRows ?? 0 };
   }
 
+  /** Commits, and returns the transaction's GTID. The session needs session_track_gtids = OWN_GTID. */
+  async commit(options: QueryOptions): Promise<string> {
+    const result = await this.#run("COMMIT", options) as { stateChanges?: { gtids: string[] } };
+    return result.stateChanges?.gtids.join() ?? "";
+  }
+
   /** Runs a statement that has one character for each byte. No other statement may be waiting. */
   async sendBytes(bytes: string, options: QueryOptions): Promise<void> {
     const { config } = this.#wire;
