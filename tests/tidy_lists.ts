@@ -253,6 +253,7 @@ export const impureFiles: readonly string[] = [
   "backup/archive/find_on_server.ts",
   "backup/archive/log_cutter.ts",
   "backup/archive/maintenance.ts",
+  "backup/archive/member_logs.ts",
   "backup/archive/merge.ts",
   "backup/archive/pieces.ts",
   "backup/archive/server_log.ts",

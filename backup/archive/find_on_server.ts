@@ -1,9 +1,10 @@
-/** Continues a search in the binary log of a running server, for the transactions that the archive lacks. */
+/** Continues a search in the binary logs of running servers, for the transactions that the archive lacks. */
 import type { LogFile } from "../../mysql/binary_log/log_file.ts";
 import { readPreviousGtids } from "../../mysql/binary_log/previous_gtids.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import {
   contains,
+  emptySet,
   type GtidSet,
   intersect,
   isEmpty,
@@ -19,24 +20,63 @@ import {
   matchesIn,
   type Search,
 } from "./find.ts";
+import { findMemberLogs, type MemberLog, type Members } from "./member_logs.ts";
 import { firstCommit, firstFile, readGtidSets, ServerLog } from "./server_log.ts";
 
 const limits = { deadlineMs: 60_000 };
 
+/** Where a search continues if the primary's binary log begins too late. */
+export interface Earlier {
+  readonly members: Members;
+  /** The transactions that the archive shows to precede this time. */
+  readonly before: (at: number) => GtidSet;
+}
+
 /** Adds to what was found in the archive. The account needs only REPLICATION SLAVE. */
 export async function findOnServer(
   connect: () => Promise<Connection>,
-  { covered, ...found }: FoundInArchive,
+  { covered, ...inArchive }: FoundInArchive,
   search: Search,
+  earlier?: Earlier,
 ): Promise<Found> {
+  let bytesDone = 0;
+  const progress = (bytes: number, matches: number) =>
+    search.progress?.(bytesDone += bytes, Infinity, matches);
+  const { executed, purged } = await gtidSetsOf(connect);
+  const gtids = subtract(subtract(executed, purged), covered);
+  let found = await searchLog({ connect, executed, gtids }, inArchive, search, progress);
+  let lacking = subtract(purged, covered);
+  if (isEmpty(lacking)) return found;
+  let until = await firstCommit(await connect(), purged) ?? Infinity;
+  const since = found.limited ? found.matches[0]?.at ?? search.since : search.since;
+  const logs = earlier ? await logsSince(connect, earlier, covered, since) : [];
+  for (const log of logs.toReversed()) {
+    try {
+      found = await searchLog(log, found, search, progress);
+      const startsAt = await firstCommit(await log.connect(), log.purged) ?? Infinity;
+      lacking = subtract(lacking, log.gtids);
+      if (contains(log.purged, lacking)) until = Math.min(until, startsAt);
+    } catch {
+      // The result says that these transactions were not searched.
+      break;
+    }
+  }
+  return isEmpty(lacking) ? found : { ...found, purged: { gtids: lacking, until } };
+}
+
+/** Searches `gtids`, from the last file to the first. */
+async function searchLog(
+  { connect, executed, gtids: rest }: Pick<MemberLog, "connect" | "executed" | "gtids">,
+  found: Found,
+  search: Search,
+  progress: (bytes: number, matches: number) => void,
+): Promise<Found> {
+  if (isEmpty(rest)) return found;
   await using connection = await connect();
   const query = (sql: string) => connection.query(sql, limits);
-  const { executed, purged } = await readGtidSets(query);
   let { matches, limited } = found;
-  let rest = subtract(subtract(executed, purged), covered);
-  let bytesDone = 0;
   let bytesAhead = 0;
-  let name = isEmpty(rest) ? "" : await firstFile(await connect(), executed) ?? "";
+  let name = await firstFile(await connect(), executed) ?? "";
   for (; !isEmpty(rest); name = numbered(name, -1)) {
     const previous = parse(await readPreviousGtids(query, name) ?? "");
     const gtids = subtract(rest, previous);
@@ -51,7 +91,7 @@ export async function findOnServer(
       inFile.push(...await matchesIn(file, { gtids, history: null }, search));
       limited = inFile.splice(0, inFile.length - search.limit).length > 0 || limited;
       if (matches.length === search.limit) bytesAhead += file.size;
-      search.progress?.(bytesDone += file.size, Infinity, matches.length + inFile.length);
+      progress(file.size, matches.length + inFile.length);
     }
     const all = [...inFile, ...matches].sort(inOrder);
     matches = all.slice(-search.limit);
@@ -60,10 +100,22 @@ export async function findOnServer(
     const hasNewest = matches.length === search.limit && startsAt <= matches[0]!.at;
     if (hasNewest && (limited ||= bytesAhead > lookAheadBytes)) break;
   }
-  const gtids = subtract(purged, covered);
-  if (isEmpty(gtids)) return { ...found, matches, limited };
-  const until = await firstCommit(await connect(), purged) ?? Infinity;
-  return { ...found, matches, limited, purged: { gtids, until } };
+  return { ...found, matches, limited };
+}
+
+/** Asks the other members only if neither the archive nor the primary reaches back to `since`. */
+export async function logsSince(
+  connect: () => Promise<Connection>,
+  { members, before }: Earlier,
+  covered: GtidSet,
+  since: number,
+): Promise<readonly MemberLog[]> {
+  await using connection = await connect();
+  const query = (sql: string) => connection.query(sql, limits);
+  const { purged } = await readGtidSets(query);
+  const lacking = subtract(subtract(purged, covered), before(since));
+  if (isEmpty(lacking) || await beginsBefore(connect, purged, since)) return [];
+  return (await findMemberLogs(members, query, lacking)).logs;
 }
 
 /** Reads the transactions that are not excluded, from the last file that begins before `since`. */
@@ -72,19 +124,42 @@ export async function* readSince(
   excluded: GtidSet,
   since: number,
 ): AsyncGenerator<LogFile> {
-  await using connection = await connect();
-  const query = (sql: string) => connection.query(sql, limits);
-  const { executed, purged } = await readGtidSets(query);
-  const unwanted = union(intersect(excluded, executed), purged);
+  const { executed, purged } = await gtidSetsOf(connect);
+  const gtids = subtract(subtract(executed, purged), excluded);
   const last = await firstFile(await connect(), executed) ?? "";
-  let before = executed;
-  for (let name = last; !contains(unwanted, before); name = numbered(name, -1)) {
-    before = parse(await readPreviousGtids(query, name) ?? "");
-    if ((await firstCommit(await connect(), union(before, purged)) ?? Infinity) < since) break;
-  }
-  const request = { excluded: union(unwanted, before), follows: false };
+  const before = await precedingIn({ connect, executed, purged, gtids }, since);
+  const request = { excluded: subtract(executed, subtract(gtids, before)), follows: false };
   using log = await ServerLog.open(await connect(), request);
   yield* log.readTo({ file: numbered(last, 1), offset: 0 });
+}
+
+/**
+ * The transactions before the last file that begins before both `since` and `range`. It is empty if that
+ * file would precede all of `gtids`.
+ */
+export async function precedingIn(
+  { connect, executed, purged, gtids }: Omit<MemberLog, "id">,
+  since: number,
+  range = emptySet,
+): Promise<GtidSet> {
+  await using connection = await connect();
+  const query = (sql: string) => connection.query(sql, limits);
+  let name = await firstFile(await connect(), executed) ?? "";
+  for (let before = executed; !isEmpty(intersect(before, gtids)); name = numbered(name, -1)) {
+    before = union(parse(await readPreviousGtids(query, name) ?? ""), purged);
+    if (!isEmpty(intersect(before, range))) continue;
+    if (await beginsBefore(connect, before, since)) return before;
+  }
+  return emptySet;
+}
+
+async function beginsBefore(connect: () => Promise<Connection>, excluded: GtidSet, at: number) {
+  return (await firstCommit(await connect(), excluded) ?? Infinity) < at;
+}
+
+async function gtidSetsOf(connect: () => Promise<Connection>) {
+  await using connection = await connect();
+  return await readGtidSets((sql) => connection.query(sql, limits));
 }
 
 /** The name of a neighboring file. */

@@ -140,10 +140,10 @@ export class ServerLog implements Disposable {
     this.#connection.destroy();
   }
 
-  /** Continues up to a position between two transactions. Each part has only whole transactions. */
-  async *readTo({ file, offset }: LogPosition): AsyncGenerator<LogFile> {
+  /** Continues up to a position between two transactions, or the end. Each part has whole transactions. */
+  async *readTo(end: LogPosition | null): AsyncGenerator<LogFile> {
     using part = new Part(this.#request.directory);
-    while (this.#file === file ? this.#offset < offset : !isLaterLog(this.#file, file)) {
+    while (end === null || this.#precedes(end)) {
       const event = this.#unread.pop() ?? await this.#nextEvent();
       if (event === undefined) break;
       const type = event[headerOffset.type]!;
@@ -158,6 +158,10 @@ export class ServerLog implements Disposable {
       }
     }
     yield* part.take();
+  }
+
+  #precedes({ file, offset }: LogPosition): boolean {
+    return this.#file === file ? this.#offset < offset : !isLaterLog(this.#file, file);
   }
 
   async #nextEvent(): Promise<Uint8Array | undefined> {

@@ -1,4 +1,4 @@
-/** Reads every transaction from a range on, in order: from the archive, and the rest from the primary. */
+/** Reads every transaction from a range on, in order: from the archive, other members and the primary. */
 import {
   GtidCollector,
   holds,
@@ -9,6 +9,7 @@ import { readPreviousGtids } from "../../mysql/binary_log/previous_gtids.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import {
   contains,
+  count,
   emptySet,
   formatLine,
   type GtidSet,
@@ -21,12 +22,19 @@ import {
 import { dialectOf } from "../../mysql/sql/dialect.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
+import { precedingIn } from "../archive/find_on_server.ts";
+import {
+  findMemberLogs,
+  type MemberLog,
+  type Members,
+  readMemberLog,
+} from "../archive/member_logs.ts";
 import { openPieces, piecesIn, recordsWith, SegmentReader } from "../archive/pieces.ts";
 import { firstCommit, type LogPosition, readGtidSets, ServerLog } from "../archive/server_log.ts";
 import { indexedStatements } from "../archive/statement_index.ts";
 import type { Statement } from "../archive/statement_text.ts";
 import { statementsMax } from "../archive/statements.ts";
-import { isReadable, originOf, type Segment } from "../repository/catalog.ts";
+import { isReadable, originOf, type Segment, unionOf } from "../repository/catalog.ts";
 import { readCatalog } from "../repository/catalog_reader.ts";
 import { DamagedObject } from "../repository/records.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -41,6 +49,7 @@ export interface HistoryOptions {
   readonly repository: Repository | null;
   readonly primary: TableReader;
   readonly connect: () => Promise<Connection>;
+  readonly members: Members;
   readonly directory: string;
   readonly signal: AbortSignal;
   readonly refuse: Refuse;
@@ -71,6 +80,8 @@ export class History implements Disposable {
   #reading: Reading = { startedAt: 0, now: 0, lacksLead: false };
   /** The skipped transactions, and the ones that have been read. */
   #covered = emptySet;
+  /** The members whose logs could not be used. */
+  #problems: readonly string[] = [];
   #log: ServerLog | null = null;
   #position: LogPosition = { file: "", offset: 0 };
 
@@ -101,17 +112,14 @@ export class History implements Disposable {
 
   /** Begins before the range, and reads up to the present. */
   async readAll(reader: LogReader): Promise<void> {
-    const { connect, directory, refuse, selection: { range } } = this.#options;
+    const { connect, directory } = this.#options;
     this[Symbol.dispose]();
     this.#covered = this.#skipped;
     await this.#readArchive(reader);
+    await this.#readMembers(reader);
     const { executed, purged } = await readGtidSets(this.#query);
     this.#reading = { ...this.#reading, lacksLead: !contains(this.#covered, purged) };
-    const missing = subtract(subtract(purged, this.#covered), this.#start);
-    if (!isEmpty(missing)) {
-      const selected = "from" in range ? emptySet : intersect(missing, range);
-      refuse(gap(isEmpty(selected) ? missing : selected));
-    }
+    this.#requireRead(purged);
     this.#covered = union(intersect(this.#covered, executed), purged);
     const request = { excluded: this.#covered, follows: true, directory };
     this.#log = await ServerLog.open(await connect(), request);
@@ -141,9 +149,22 @@ export class History implements Disposable {
       }
     }
     this.#covered = union(this.#covered, received.set);
-    if (!contains(this.#covered, executed)) throw gap(subtract(executed, this.#covered));
+    if (!contains(this.#covered, executed)) throw gap(subtract(executed, this.#covered), []);
     this.#reading = { ...this.#reading, now };
     return bytes;
+  }
+
+  #requireRead(gtids: GtidSet): void {
+    const missing = subtract(subtract(gtids, this.#covered), this.#start);
+    if (isEmpty(missing)) return;
+    const selected = intersect(missing, this.#selectedGtids);
+    this.#options.refuse(gap(isEmpty(selected) ? missing : selected, this.#problems));
+  }
+
+  /** Empty for a time range. */
+  get #selectedGtids(): GtidSet {
+    const { range } = this.#options.selection;
+    return "from" in range ? emptySet : range;
   }
 
   #pass(reader: LogReader, file: LogFile, transaction: Transaction): Promise<void> {
@@ -205,6 +226,11 @@ export class History implements Disposable {
     this.#beginsAt = isLogged
       ? await this.#firstCommit(subtract(sets.executed, range))
       : recordsWith(this.#segments, range).reduce((at, one) => Math.min(at, one.firstAt), Infinity);
+    const unarchived = subtract(intersect(range, sets.purged), unionOf(this.#segments));
+    for (const { connect, executed, gtids } of await this.#findLogs(unarchived)) {
+      const at = await firstCommit(await connect(), subtract(executed, gtids));
+      this.#beginsAt = Math.min(this.#beginsAt, at ?? Infinity);
+    }
     const own = await search((before) => isEmpty(intersect(before, range)));
     const hasLead = !isLogged || await this.#firstCommit(own) < this.#near.from;
     const logged = hasLead ? own : await search((before) => !contains(before, own));
@@ -244,6 +270,43 @@ export class History implements Disposable {
     }
   }
 
+  async #findLogs(lacking: GtidSet): Promise<readonly MemberLog[]> {
+    const { logs, problems } = await findMemberLogs(this.#options.members, this.#query, lacking);
+    this.#problems = problems;
+    return logs;
+  }
+
+  /** Reads what the primary has purged and the archive lacks. */
+  async #readMembers(reader: LogReader): Promise<void> {
+    const { purged } = await readGtidSets(this.#query);
+    const lacking = subtract(purged, this.#covered);
+    // The time before a single transaction is not worth asking for.
+    if (count(this.#selectedGtids) === 1n && contains(this.#start, lacking)) return;
+    for (const log of await this.#findLogs(lacking)) {
+      await this.#findStartIn(log, purged);
+      this.#requireRead(intersect(log.purged, purged));
+      const gtids = subtract(log.gtids, this.#covered);
+      for await (const part of readMemberLog({ ...log, gtids }, this.#options.directory)) {
+        for (const one of part.transactions) await this.#pass(reader, part.file, one);
+      }
+      this.#covered = union(this.#covered, gtids);
+      // The archive may continue where the log of a lagging member ends.
+      if (!contains(union(this.#covered, this.#start), purged)) await this.#readArchive(reader);
+    }
+  }
+
+  /** Adds those of `purged` that precede the range in this log. */
+  async #findStartIn(log: MemberLog, purged: GtidSet): Promise<void> {
+    const { range } = this.#options.selection;
+    const skipped = intersect(await precedingIn(log, this.#near.from, this.#selectedGtids), purged);
+    const hasStart = "from" in range
+      ? (await firstCommit(await log.connect(), log.purged) ?? Infinity) <= range.from
+      : isEmpty(intersect(log.purged, range));
+    const earlier = hasStart ? intersect(log.purged, purged) : emptySet;
+    this.#start = [skipped, earlier].reduce(union, this.#start);
+    this.#covered = union(this.#covered, skipped);
+  }
+
   async #readSegment(run: Segment, unread: GtidSet, reader: LogReader): Promise<void> {
     const { directory, signal, selection } = this.#options;
     const repository = this.#options.repository!;
@@ -279,10 +342,11 @@ export class History implements Disposable {
   }
 }
 
-function gap(missing: GtidSet): UndoRefusal {
+function gap(missing: GtidSet, problems: readonly string[]): UndoRefusal {
+  const unread = problems.length === 0 ? "" : `. Not read: ${problems.join(", ")}`;
   return new UndoRefusal(
     "gap",
-    "all transactions since its start must be read, but neither the archive nor the primary's " +
-      `binary log has ${formatLine(missing)}`,
+    "all transactions since its start must be read, but neither the archive nor the binary log " +
+      `of any member has ${formatLine(missing)}${unread}`,
   );
 }

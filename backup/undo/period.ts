@@ -1,11 +1,12 @@
-/** Reads a period of the logs for its summary, from the archive and then from the primary. It writes nothing. */
+/** Reads a period of the logs for its summary, from the archive, other members and the primary. It writes nothing. */
 import { holds, type LogFile, type Transaction } from "../../mysql/binary_log/log_file.ts";
 import type { Connection } from "../../mysql/client/client.ts";
-import { emptySet, subtract, union } from "../../mysql/gtid.ts";
+import { emptySet, type GtidSet, subtract, union } from "../../mysql/gtid.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { type Query, text } from "../../mysql/sql/rows.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
-import { readSince } from "../archive/find_on_server.ts";
+import { type Earlier, logsSince, precedingIn, readSince } from "../archive/find_on_server.ts";
+import { readMemberLog } from "../archive/member_logs.ts";
 import { openPieces, piecesIn, SegmentReader } from "../archive/pieces.ts";
 import { type Statement, touchesTable } from "../archive/statement_text.ts";
 import { isReadable, type Segment } from "../repository/catalog.ts";
@@ -28,6 +29,7 @@ export interface PeriodOptions extends Period {
     | null;
   /** Logs in to the primary, with REPLICATION SLAVE. */
   readonly connect: () => Promise<Connection>;
+  readonly earlier: Earlier;
   /** On any server that has the tables. */
   readonly query: Query;
   readonly progress: (bytesDone: number) => void;
@@ -39,7 +41,7 @@ const comparedMs = { min: 600_000, max: 3_600_000 };
 const disorderMs = 2_000;
 
 export async function summarizePeriod(options: PeriodOptions): Promise<Summary> {
-  const { from, to, table, archive, connect, query, progress } = options;
+  const { from, to, table, archive, query, progress } = options;
   const earlierMs = Math.min(comparedMs.max, Math.max(comparedMs.min, to - from));
   const times = { from: from - earlierMs, to: options.until };
   const shapes = new ShapeReader(query);
@@ -91,9 +93,9 @@ export async function summarizePeriod(options: PeriodOptions): Promise<Summary> 
       if (!(error instanceof DamagedObject)) throw error;
     }
   }
-  for await (const file of readSince(connect, covered, times.from)) {
+  for await (const { file, transactions } of readServers(options, covered, times.from)) {
     let firstAt = Infinity;
-    for (const transaction of file.transactions()) {
+    for (const transaction of transactions) {
       firstAt = Math.min(firstAt, transaction.at);
       await read(file, transaction);
     }
@@ -108,6 +110,15 @@ export async function summarizePeriod(options: PeriodOptions): Promise<Summary> 
     return { ...entry, unrestoredChildren: children.filter((one) => !summarizer.hasUndoOf(one)) };
   });
   return { ...summary, entries, comparedFrom: times.from, isLimited: shapes.isLimited };
+}
+
+async function* readServers({ connect, earlier }: PeriodOptions, covered: GtidSet, since: number) {
+  for (const log of await logsSince(connect, earlier, covered, since)) {
+    yield* readMemberLog({ ...log, gtids: subtract(log.gtids, await precedingIn(log, since)) });
+  }
+  for await (const file of readSince(connect, covered, since)) {
+    yield { file, transactions: file.transactions() };
+  }
 }
 
 async function cascadingChildren(query: Query, { schema, name }: TableName): Promise<TableName[]> {

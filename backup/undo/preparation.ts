@@ -2,6 +2,7 @@
 import type { Connection } from "../../mysql/client/client.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { TableReader } from "../../mysql/verify/table_reader.ts";
+import type { Members } from "../archive/member_logs.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { dropLeftoverAccounts } from "../table_import/import_tables.ts";
@@ -26,10 +27,12 @@ import { checkSpaceForCopy, openWorkDirectory, type WorkDirectory } from "./work
 
 export interface UndoOptions {
   readonly selection: Selection;
-  /** Without one, the primary's binary log must still have the selection. */
+  /** Without one, the binary log of a member must still have the selection. */
   readonly repository: Repository | null;
   /** Opens a connection to the primary with all privileges, at most `connectionsFor` times. */
   readonly connect: () => Promise<Connection>;
+  /** Is called only if the archive and the primary lack transactions. */
+  readonly members?: Members;
   readonly host: RestoreHost;
   /** For the temporary server. */
   readonly directory: string;
@@ -87,6 +90,7 @@ export class Preparation implements AsyncDisposable {
       selection,
       primary,
       connect,
+      members: () => this.#members(),
       refuse,
       define,
       shapes: new ShapeReader((sql) => primary.query(sql)),
@@ -182,6 +186,13 @@ export class Preparation implements AsyncDisposable {
     await decoder.query("SET SESSION sort_buffer_size = 33554432");
     progress("Ordering the rows");
     return await orderChanges(decoder, tables, pages, this.#refuse);
+  }
+
+  async #members(): ReturnType<Members> {
+    return (await this.#options.members?.() ?? []).map(({ id, connect }) => ({
+      id,
+      connect: async () => this.#adopt(await connect()),
+    }));
   }
 
   /** An interruption closes the connection, and MySQL then rolls the open batch back. */

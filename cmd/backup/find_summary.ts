@@ -2,6 +2,7 @@
 import type { Config } from "../../agent/config/config_shape.ts";
 import { connectAsAgent } from "../../agent/features/mysql/server/database.ts";
 import type { Found, Search } from "../../backup/archive/find.ts";
+import type { Earlier } from "../../backup/archive/find_on_server.ts";
 import { type Catalog, lineageOf } from "../../backup/repository/catalog.ts";
 import type { Repository } from "../../backup/repository/repository.ts";
 import { summarizePeriod } from "../../backup/undo/period.ts";
@@ -13,6 +14,7 @@ import { type Sources, suitsUndo } from "./find_output.ts";
 interface Access {
   readonly member: Config;
   readonly connect: () => Promise<Connection>;
+  readonly earlier: Earlier;
   readonly archive: { readonly repository: Repository; readonly catalog: Catalog } | null;
 }
 
@@ -23,7 +25,7 @@ const queryLimits = { deadlineMs: 60_000 };
 /** The period ends with the newest match. The names of the columns come from this host's server. */
 export async function summaryOf(
   context: CommandContext,
-  { member, connect, archive }: Access,
+  { member, connect, earlier, archive }: Access,
   search: Search,
   { matches }: Found,
 ): Promise<Pick<Sources, "summary" | "summaryProblem">> {
@@ -45,6 +47,7 @@ export async function summaryOf(
         ? { repository: archive.repository, segments: lineageOf(archive.catalog, history).segments }
         : null,
       connect,
+      earlier,
       query: (sql) => local.query(sql, queryLimits),
       progress: (bytesDone) => search.progress?.(bytesDone, Infinity, matches.length),
     });

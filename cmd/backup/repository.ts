@@ -12,6 +12,7 @@ import {
   type Damage,
   gapsOf,
   lineageOf,
+  originOf,
   withDamage,
 } from "../../backup/repository/catalog.ts";
 import {
@@ -28,7 +29,7 @@ import { type Drill, keys } from "../../backup/repository/records.ts";
 import { Repository } from "../../backup/repository/repository.ts";
 import type { RepositorySettings } from "../../backup/repository/settings.ts";
 import { messageOf, plural } from "../../lib/text.ts";
-import { emptySet, formatLine } from "../../mysql/gtid.ts";
+import { emptySet, formatLine, type GtidSet, union } from "../../mysql/gtid.ts";
 import { openCluster, readDeadlineMs } from "../calls/connect.ts";
 import { CommandError, type Outcome, success } from "../exit.ts";
 import type { Output } from "../output/formats.ts";
@@ -82,9 +83,13 @@ export async function find(context: CommandContext, options: FindOptions): Promi
   const sources = { catalog: archive?.catalog ?? null, since: search.since, typedEnd };
   if (member === null) return findOutput(found, { ...sources, primary: null }, context.env.date());
   try {
-    const connect = await replicationLogin(context, member);
-    const all = await findOnServer(connect, found, search);
-    const summary = await summaryOf(context, { member, connect, archive }, search, all);
+    const { connect, others } = await replicationLogin(context, member);
+    const earlier = {
+      members: () => Promise.resolve(others),
+      before: (at: number) => precedingInArchive(sources.catalog, at),
+    };
+    const all = await findOnServer(connect, found, search, earlier);
+    const summary = await summaryOf(context, { member, connect, earlier, archive }, search, all);
     return findOutput(all, { ...sources, primary: "searched", ...summary }, context.env.date());
   } catch (cause) {
     const primary = { problem: messageOf(cause) };
@@ -95,6 +100,13 @@ export async function find(context: CommandContext, options: FindOptions): Promi
         "or an archive with --repository",
     });
   }
+}
+
+function precedingInArchive(catalog: Catalog | null, at: number): GtidSet {
+  const history = catalog?.histories.at(-1);
+  if (!catalog || !history) return emptySet;
+  const last = lineageOf(catalog, history).segments.findLast(({ firstAt }) => firstAt < at);
+  return last ? union(originOf(catalog, history), last.before) : emptySet;
 }
 
 async function searchArchive(
@@ -130,7 +142,7 @@ function searchOf(options: FindOptions, { env }: CommandContext) {
     if (env.date() - reportedAt < progressEveryMs) return;
     reportedAt = env.date();
     const total = bytesTotal === Infinity
-      ? "on the primary"
+      ? "of the binary log"
       : `of up to ${formatBytes(bytesTotal)}`;
     const searched = `${formatBytes(bytesDone)} ${total}`;
     const found = plural(matches, "match", "matches");

@@ -31,30 +31,27 @@ const lagSecondsMax = 2;
 const lagCheckMs = 1_000;
 const leaderCheckMs = 1_000;
 
-/** `route` returns how to connect from this host to its server. */
+/** `route` returns how to connect from this host to its server, or to that of another member. */
 export async function findPrimary(context: CommandContext, cluster: Cluster) {
   const config = readConfig(await findConfig(context.env, context.config));
   const { nodes, view } = await gather(cluster, queryDeadlineMs(context));
   const primary = statusesOf(nodes).find(({ id }) => id === view.leader);
-  const address = parseEndpoint(primary?.mysql.endpoint ?? "");
-  if (primary === undefined || address === null) {
+  if (primary === undefined || parseEndpoint(primary.mysql.endpoint) === null) {
     throw new CommandError("The cluster has no primary", { next: "see xenon why" });
   }
-  const own = primary.id === config.server.id && hasAgent(config)
-    ? await ownServerRoute(config)
-    : null;
-  const deadlineMs = changeDeadlineMs(context);
-  const route = async () => {
+  const route = async ({ id, mysql } = primary, deadlineMs = changeDeadlineMs(context)) => {
+    const address = parseEndpoint(mysql.endpoint)!;
+    const own = id === config.server.id && hasAgent(config) ? await ownServerRoute(config) : null;
     const transport = own !== null ? config.mysql.transport : await callOrRefuse(cluster, {
       method: "certificate.transport",
       params: address,
       deadlineMs,
-      action: "read the TLS certificate of the primary",
+      action: `read the TLS certificate of ${id === primary.id ? "the primary" : id}`,
       next: "see xenon why",
     });
     return { ...own ?? address, transport, connectMs: deadlineMs };
   };
-  return { primary, view, route };
+  return { primary, view, nodes, route };
 }
 
 /** The account is locked after these logins, in case this process cannot drop it. */

@@ -19,6 +19,7 @@ import { Undo } from "../../backup/undo/undo.ts";
 import { checkNewFile } from "../../backup/undo/work_files.ts";
 import { messageOf, plural } from "../../lib/text.ts";
 import { parse } from "../../mysql/gtid.ts";
+import { replicationLogin } from "../backup/primary_log.ts";
 import { settingsFor } from "../backup/repository_options.ts";
 import { changeDeadlineMs, openLocalCluster } from "../calls/connect.ts";
 import { requireConfirmation } from "../confirm.ts";
@@ -116,10 +117,12 @@ async function run(context: Undoing, config: Config): Promise<Output> {
     resources,
     connectionsFor(selection),
   );
+  let login: ReturnType<typeof replicationLogin> | undefined;
   const options: UndoOptions = {
     selection,
     repository,
     connect: () => Promise.resolve(connections.shift()!),
+    members: async () => (await (login ??= replicationLogin(context, config))).others,
     host,
     directory,
     signal,
@@ -181,11 +184,11 @@ function shown({ flags: { conflicts: _, ...paths } }: Undoing, warnings: readonl
   return warnings.map((warning) => showWarning(warning, paths));
 }
 
-/** The primary's binary log may suffice. */
+/** The members' binary logs may suffice. */
 function openArchive({ screen, signal }: Undoing, settings: RepositorySettings) {
   return Repository.open(settings, { withoutMarker: true, signal }).catch((error) => {
     signal.throwIfAborted();
-    screen.line(`Warning: only the primary's binary log is read: ${messageOf(error)}`);
+    screen.line(`Warning: only the members' binary logs are read: ${messageOf(error)}`);
     return null;
   });
 }

@@ -41,7 +41,9 @@ Deno.test("a mistake is found and undone after a switchover to a rebuilt member"
   // Only the binary log shows this later work.
   await former.sql("UPDATE shop.t SET a = -1 WHERE id = 7", "UPDATE shop.t SET a = 0 WHERE id = 7");
   await cluster.waitApplied();
-  const rebuild = await rebuilt.xenon(["mysql", "rebuildme", "--force"], { deadlineMs: patienceMs });
+  const rebuild = await rebuilt.xenon(["mysql", "rebuildme", "--force"], {
+    deadlineMs: patienceMs,
+  });
   assert.deepEqual(rebuild.ended, { how: "exit", code: 0 }, rebuild.stderrTail);
   await cluster.waitHealthy();
   await switchOverTo(cluster, rebuilt);
@@ -66,7 +68,9 @@ Deno.test("a mistake is found and undone after a switchover to a rebuilt member"
   assert.deepEqual(await wrongRows(rebuilt, "b"), []);
 
   const logins = () =>
-    other.sql("SELECT SUM(TOTAL_CONNECTIONS) FROM performance_schema.users WHERE USER LIKE 'repl%'");
+    other.sql(
+      "SELECT SUM(TOTAL_CONNECTIONS) FROM performance_schema.users WHERE USER LIKE 'repl%'",
+    );
   const before = await logins();
   await undoOn(rebuilt, ["undo", await gtidsOf(rebuilt, "UPDATE shop.t SET b = 0")]);
   assert.deepEqual(await logins(), before);

@@ -1,0 +1,104 @@
+/**
+ * Finds what the primary's binary log lacks in those of the other members. A replica logs the original
+ * commit time and session of each transaction, but the old values of its own rows.
+ */
+import { messageOf } from "../../lib/text.ts";
+import {
+  GtidCollector,
+  holds,
+  type LogFile,
+  type Transaction,
+} from "../../mysql/binary_log/log_file.ts";
+import type { Connection } from "../../mysql/client/client.ts";
+import {
+  contains,
+  count,
+  type GtidSet,
+  intersect,
+  isEmpty,
+  ofSource,
+  subtract,
+} from "../../mysql/gtid.ts";
+import { type Query, text } from "../../mysql/sql/rows.ts";
+import { readGtidSets, ServerLog } from "./server_log.ts";
+
+export interface Member {
+  readonly id: string;
+  /** Logs in with REPLICATION SLAVE, or rejects with the reason why this log cannot be used. */
+  readonly connect: () => Promise<Connection>;
+}
+
+/** Lists the members with MySQL, except the primary. */
+export type Members = () => Promise<readonly Member[]>;
+
+export interface MemberLog extends Member {
+  readonly executed: GtidSet;
+  readonly purged: GtidSet;
+  /** The transactions to read from it. */
+  readonly gtids: GtidSet;
+}
+
+const limits = { deadlineMs: 10_000 };
+
+/**
+ * Divides `lacking`, which the primary has executed, among the members that have logged it. `logs` is in
+ * the order of the transactions, and `problems` names the members that were left out.
+ */
+export async function findMemberLogs(members: Members, primary: Query, lacking: GtidSet) {
+  const problems: string[] = [];
+  const note = (id: string) => (error: unknown) => {
+    problems.push(`${id} (${messageOf(error)})`);
+    return [];
+  };
+  const listed = isEmpty(lacking) ? [] : await members().catch(note("the other members"));
+  const answers = await Promise.all(listed.map((one) => inspect(one, primary).catch(note(one.id))));
+  const useful = answers.flat().filter((one) => !isEmpty(loggedOf(one, lacking)));
+  // With partial row images, a member's log lacks old values that the original had.
+  const full = useful.filter(({ hasFullImages }) => hasFullImages);
+  const logs: MemberLog[] = [];
+  const oldestFirst = (full.length > 0 ? full : useful)
+    .sort((one, other) => Number(count(one.purged) - count(other.purged)));
+  for (const member of oldestFirst) {
+    const gtids = loggedOf(member, lacking);
+    if (!isEmpty(gtids)) logs.push({ ...member, gtids });
+    lacking = subtract(lacking, gtids);
+  }
+  return { logs, problems };
+}
+
+function loggedOf({ executed, purged }: Omit<MemberLog, "gtids">, gtids: GtidSet): GtidSet {
+  return subtract(intersect(gtids, executed), purged);
+}
+
+async function inspect(member: Member, primary: Query) {
+  await using connection = await member.connect();
+  const query = (sql: string) => connection.query(sql, limits);
+  const sets = await readGtidSets(query);
+  const [own = {}] = await query("SELECT @@GLOBAL.binlog_row_image AS image");
+  const [source = {}] = await primary("SELECT @@server_uuid AS uuid");
+  const ahead = subtract(sets.executed, (await readGtidSets(primary)).executed);
+  // A replica can apply a transaction before the primary has committed it.
+  if (!contains(ofSource(ahead, text(source, "uuid")), ahead)) {
+    throw new Error("it has transactions that the primary lacks");
+  }
+  return { ...member, ...sets, hasFullImages: text(own, "image") === "FULL" };
+}
+
+/** Reads `gtids` and nothing else. A transaction is valid only until the next part. */
+export async function* readMemberLog(
+  { connect, executed, gtids }: MemberLog,
+  directory?: string,
+): AsyncGenerator<{ readonly file: LogFile; readonly transactions: readonly Transaction[] }> {
+  if (isEmpty(gtids)) return;
+  const request = { excluded: subtract(executed, gtids), follows: false };
+  using log = await ServerLog.open(await connect(), { ...request, ...directory && { directory } });
+  const received = new GtidCollector();
+  for await (const file of log.readTo(null)) {
+    const transactions = [...file.transactions()].filter((one) => holds(gtids, one));
+    for (const transaction of transactions) received.add(transaction);
+    yield { file, transactions };
+    // The server would go through all its later files.
+    if (contains(received.set, gtids)) return;
+  }
+  throw new Error("a member's binary log lacks transactions that it has executed");
+}
