@@ -3,15 +3,16 @@ import { DatabaseError } from "../../mysql/client/client_error.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import { writeMs } from "../table_import/session.ts";
 import { whenCaughtUp } from "./backlog.ts";
-import { sizeOf, tableOf } from "./changes.ts";
+import { type ChangedTable, sizeOf, tableOf } from "./changes.ts";
+import { holdBack } from "./findings.ts";
 import { inspect } from "./inspect.ts";
 import { setMarker } from "./markers.ts";
-import { halves } from "./order.ts";
+import { changesIn, halves, partsIn, type Span } from "./order.ts";
 import type { Plan } from "./plan.ts";
 import { UndoRefusal } from "./refusal.ts";
-import type { ConflictReason } from "./states.ts";
+import { type ConflictReason, isConflict } from "./states.ts";
 import { readFingerprint } from "./tables.ts";
-import { ForeignKeyViolation, writeRows } from "./write.ts";
+import { RowConflict, writeRows } from "./write.ts";
 
 const batchRows = 1_000;
 const batchBytes = 4 * 2 ** 20;
@@ -29,97 +30,158 @@ const conflictErrors: Readonly<Record<number, ConflictReason>> = {
   3819: "rejected", // ER_CHECK_CONSTRAINT_VIOLATED
 };
 
+/** The changes of a span that pass a filter. */
+interface Batch extends Span {
+  readonly has: (change: number) => boolean;
+}
+
 /** `percent` is the share of the changes that precede the batch. */
-export function* pendingBatches({ order, states, tables }: Plan) {
-  let batch = { changes: [] as number[], percent: 0 };
+export function* pendingBatches(plan: Plan): Generator<Span & { readonly percent: number }> {
+  const { order, states, tables } = plan;
+  const total = order.changes.length;
+  let start = 0;
+  let size = { rows: 0, bytes: 0 };
+  for (const part of partsIn(order, { start, end: total })) {
+    for (let at = part.start; at < part.end; at++) {
+      const change = order.changes.at(at);
+      if (states.of(change) !== "pending") continue;
+      if (size.rows++ === 0) start = part.start;
+      size.bytes += sizeOf(tableOf(tables, change), change);
+    }
+    if (!isFull(size) && (part.end < total || size.rows === 0)) continue;
+    yield { start, end: part.end, percent: Math.floor(100 * start / total) };
+    size = { rows: 0, bytes: 0 };
+  }
+}
+
+function isFull({ rows, bytes }: { readonly rows: number; readonly bytes: number }): boolean {
+  return rows >= batchRows || bytes >= batchBytes;
+}
+
+/** The pending changes, in lists for one statement. Only a tied part makes a batch need several. */
+function* listsOf({ order, states, tables }: Plan, batch: Batch): Generator<readonly number[]> {
+  let list: number[] = [];
   let bytes = 0;
-  for (let at = 0; at < order.changes.length; at++) {
-    const change = order.changes.at(at);
-    if (states.of(change) !== "pending") continue;
-    const isFull = batch.changes.length >= batchRows || bytes >= batchBytes;
-    if (isFull && order.groups.at(change) !== order.groups.at(batch.changes.at(-1)!)) {
-      yield batch;
-      batch = { changes: [], percent: Math.floor(100 * at / order.changes.length) };
+  for (const change of changesIn(order, batch)) {
+    if (states.of(change) !== "pending" || !batch.has(change)) continue;
+    const isNewGroup = order.groups.at(change) !== order.groups.at(list.at(-1) ?? change);
+    if (isNewGroup && isFull({ rows: list.length, bytes })) {
+      yield list;
+      list = [];
       bytes = 0;
     }
     bytes += sizeOf(tableOf(tables, change), change);
-    batch.changes.push(change);
+    list.push(change);
   }
-  if (batch.changes.length > 0) yield batch;
+  if (list.length > 0) yield list;
 }
 
 /** Finds the conflicts without locking a row. */
-export async function previewBatch(plan: Plan, batch: readonly number[]): Promise<void> {
-  for (const [change, { kind, hasNewKey }] of await inspect(plan, batch, "")) {
-    if (kind !== "updated" || hasNewKey || plan.dependencies.hasNeeds(change)) continue;
-    plan.plainUpdates.set(change, 1);
-  }
+export async function previewBatch(plan: Plan, span: Span): Promise<void> {
+  // Other changes of the batch may need those that are held back.
+  do {
+    for (const list of listsOf(plan, { ...span, has: () => true })) {
+      for (const [change, { kind, hasNewKey }] of await inspect(plan, list, "")) {
+        if (kind !== "updated" || hasNewKey || plan.dependencies.hasNeeds(change)) continue;
+        plan.plainUpdates.set(change, 1);
+      }
+    }
+  } while (holdBack(plan, span));
 }
 
 /**
  * Plain updates get their own transaction. A client that waits for one of those rows may have locked
  * the gap before it, and an insert into that gap would be a deadlock.
  */
-export async function restoreBatch(plan: Plan, batch: readonly number[]): Promise<void> {
-  const { primary } = plan;
-  const isPlain = (change: number) => plan.plainUpdates.at(change) === 1;
+export async function restoreBatch(plan: Plan, span: Span): Promise<void> {
+  const { plainUpdates } = plan;
   await whenCaughtUp(plan.readLaterWork, async () => {
-    await primary.query(limitIdleTime);
-    try {
-      for (const part of [batch.filter(isPlain), batch.filter((change) => !isPlain(change))]) {
-        if (part.length > 0) await restoreOrDivide(plan, part);
-      }
-    } finally {
-      if (primary.connection.usable) await primary.query(resetIdleTime);
-    }
+    await restoreOrDivide(plan, { ...span, has: (change) => plainUpdates.at(change) === 1 });
+    await restoreOrDivide(plan, { ...span, has: (change) => plainUpdates.at(change) === 0 });
   });
 }
 
 /**
- * A batch that fails is divided until the cause is one group. Only that waits for a client's row lock,
+ * A batch that fails is divided until the cause is one part. Only that waits for a client's row lock,
  * because InnoDB would end a deadlock by rolling back the smaller transaction: the client's.
  */
-async function restoreOrDivide(plan: Plan, batch: readonly number[]): Promise<void> {
-  const { primary, states, order, tables } = plan;
-  const pending = () => batch.filter((change) => states.of(change) === "pending");
-  const parts = halves(batch, order);
-  for (let attempt = 1; pending().length > 0; attempt++) {
+async function restoreOrDivide(plan: Plan, batch: Batch): Promise<void> {
+  const { states, order, tables } = plan;
+  const spans = halves(order, batch);
+  const hasPending = () =>
+    changesIn(order, batch).some((one) => states.of(one) === "pending" && batch.has(one));
+  for (let waited = 0; hasPending(); holdBack(plan, batch)) {
+    let list: readonly number[] = [];
     try {
-      await commitChanges(plan, pending(), parts === null);
+      await commitBatch(plan, batch, spans === null, (next) => list = next);
     } catch (error) {
-      if (primary.connection.usable) await primary.query("ROLLBACK", writeMs);
       const errno = error instanceof DatabaseError ? error.errno : 0;
-      const reason = error instanceof ForeignKeyViolation ? error.obstacle : conflictErrors[errno];
+      const conflict = error instanceof RowConflict ? error : null;
+      const reason = conflict?.reason ?? conflictErrors[errno];
       if (reason === undefined && !lockErrors.includes(errno)) throw error;
-      if (parts !== null) {
-        for (const part of parts) await restoreOrDivide(plan, part);
+      if (spans !== null && !conflict?.changes) {
+        for (const span of spans) await restoreOrDivide(plan, { ...batch, ...span });
       } else if (reason !== undefined) {
-        for (const change of pending()) states.set(change, reason);
-      } else if (attempt === lockAttempts) {
-        const label = tableLabel(tableOf(tables, batch[0]!));
+        for (const change of conflict?.changes ?? list) {
+          if (states.of(change) === "pending") states.set(change, reason);
+        }
+      } else if (++waited === lockAttempts) {
+        const label = tableLabel(tableOf(tables, list[0]!));
         throw new Error(`another session holds a lock that a row of ${label} needs`);
       }
     }
   }
 }
 
-async function commitChanges(plan: Plan, changes: readonly number[], waits: boolean) {
-  const { primary, states, tables } = plan;
-  await primary.query("START TRANSACTION");
-  const findings = await inspect(
-    plan,
-    changes,
-    waits ? "FOR UPDATE OF t" : "FOR UPDATE OF t NOWAIT",
-  );
-  // From here on, the transaction's metadata locks keep DDL out.
-  for (const table of new Set(changes.map((change) => tableOf(tables, change)))) {
-    if (await readFingerprint(primary, table) === table.fingerprint) continue;
-    throw new UndoRefusal("ddl", `DDL has changed ${tableLabel(table)} during the undo`);
+/** Rolls back if a tied change has become a conflict. */
+async function commitBatch(
+  plan: Plan,
+  batch: Batch,
+  waits: boolean,
+  onList: (changes: readonly number[]) => void,
+): Promise<void> {
+  const { primary, states, tables, order, uncommitted } = plan;
+  const locking = waits ? "FOR UPDATE OF t" : "FOR UPDATE OF t NOWAIT";
+  const checked = new Set<ChangedTable>();
+  const stopsItsPart = (change: number) =>
+    order.isTied.at(order.parts.at(change)) === 1 && isConflict(states.of(change));
+  let isCommitted = false;
+  await primary.query(limitIdleTime);
+  try {
+    await primary.query("START TRANSACTION");
+    for (const list of listsOf(plan, batch)) {
+      onList(list);
+      const findings = await inspect(plan, list, locking);
+      if (list.some(stopsItsPart)) return;
+      // From here on, the transaction's metadata locks keep DDL out.
+      for (const table of new Set(list.map((one) => tableOf(tables, one))).difference(checked)) {
+        checked.add(table);
+        if (await readFingerprint(primary, table) === table.fingerprint) continue;
+        throw new UndoRefusal("ddl", `DDL has changed ${tableLabel(table)} during the undo`);
+      }
+      await writeRows(plan, findings, waits);
+      // The next list sees these writes, so they must not count as pending.
+      for (const change of findings.keys()) {
+        uncommitted.push(change);
+        states.set(change, "restored");
+      }
+    }
+    if (uncommitted.length > 0) await primary.query(setMarker(plan.gtid));
+    const gtid = await primary.connection.commit({ deadlineMs: writeMs });
+    isCommitted = true;
+    if (gtid !== "") plan.committed.push(gtid);
+  } finally {
+    await endBatch(plan, isCommitted);
   }
-  const recomputed = await writeRows(plan, findings, waits);
-  if (findings.size > 0) await primary.query(setMarker(plan.gtid));
-  const gtid = await primary.connection.commit({ deadlineMs: writeMs });
-  if (gtid !== "") plan.committed.push(gtid);
-  for (const change of findings.keys()) states.set(change, "restored");
-  for (const [table, column] of recomputed) table.recomputed.add(column);
+}
+
+async function endBatch({ primary, states, uncommitted }: Plan, isCommitted: boolean) {
+  try {
+    if (!primary.connection.usable) return;
+    if (!isCommitted) await primary.query("ROLLBACK", writeMs);
+    await primary.query(resetIdleTime);
+  } finally {
+    if (!isCommitted) { for (const change of uncommitted) states.set(change, "pending"); }
+    uncommitted.truncate(0);
+  }
 }

@@ -23,7 +23,7 @@ export interface ChangedTable extends Definition {
   readonly changeOf: NumberList;
   readonly sizes: NumberList;
   readonly counts: Record<ChangeKind, number>;
-  /** The stored generated columns that MySQL has given other values than the restored rows had. */
+  /** The stored generated columns to which MySQL would give other values, so that rows are rejected. */
   readonly recomputed: Set<Column>;
 }
 

@@ -1,8 +1,9 @@
-/** Finds the changes that need each other because of unique keys and foreign keys, on the decoder. */
+/** Finds the changes that need each other because of units, unique keys and foreign keys. */
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { type ChangedTable, isOldImage, updatesAny } from "./changes.ts";
+import { type ChangedTable, changesOf, isOldImage, updatesAny } from "./changes.ts";
+import { NumberList } from "./number_list.ts";
 import type { NumberPages } from "./number_pages.ts";
 import { Dependencies, type Obstacle } from "./order.ts";
 import { type Refuse, UndoRefusal } from "./refusal.ts";
@@ -63,7 +64,21 @@ export async function findDependencies(
       await add("children", newParent, { ...child, side: "new" });
     }
   }
+  tieUnits(dependencies, tables, pages);
   return dependencies;
+}
+
+function tieUnits(dependencies: Dependencies, tables: readonly ChangedTable[], pages: NumberPages) {
+  // By unit: its latest change so far, plus 1.
+  const latest = new NumberList(pages);
+  for (const table of tables) {
+    for (const change of changesOf(table)) {
+      const unit = table.log.tracker.unitOf(table.records.at(change - table.first));
+      if (unit === 0) continue;
+      if (latest.at(unit) !== 0) dependencies.tie(change, latest.at(unit) - 1);
+      latest.set(unit, change + 1);
+    }
+  }
 }
 
 class KeyMatcher {

@@ -1,5 +1,5 @@
 /** Decides from the rows on the primary which changes of a batch can be undone. Pure. */
-import { type Need, type Obstacle, obstacles } from "./order.ts";
+import { changesIn, type Need, type Obstacle, obstacles, partsIn, type Span } from "./order.ts";
 import type { Changes } from "./plan.ts";
 import type { ChangeKind } from "./rows.ts";
 import type { StagedTable } from "./staging.ts";
@@ -60,6 +60,24 @@ export function settle<T extends Judged>(
     }
   }
   return findings;
+}
+
+/** Gives up each tied part that has a conflict. Returns whether any of those had pending changes. */
+export function holdBack(
+  { order, states }: Pick<Changes, "order" | "states">,
+  span: Span,
+): boolean {
+  let hasChanged = false;
+  for (const part of order.isTied.length === 0 ? [] : partsIn(order, span)) {
+    if (order.isTied.at(order.parts.at(order.changes.at(part.start))) === 0) continue;
+    if (!changesIn(order, part).some((change) => isConflict(states.of(change)))) continue;
+    for (const change of changesIn(order, part)) {
+      if (states.of(change) !== "pending") continue;
+      states.set(change, "transaction");
+      hasChanged = true;
+    }
+  }
+  return hasChanged;
 }
 
 /** An obstacle is no conflict if a pending change removes it. */

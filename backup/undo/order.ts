@@ -24,7 +24,20 @@ export interface Order {
   /** By change: 1 if its own group needs its unique value, so that the row must be deleted first. */
   readonly vacates: NumberList;
   readonly largestGroup: number;
+  /** By change. A part is a group, or several that are tied. It is adjacent, and commits together. */
+  readonly parts: NumberList;
+  /** By part: 1 if it has tied changes, so that one conflict prevents all of it. */
+  readonly isTied: NumberList;
 }
+
+/** Positions in `Order.changes`, without `end`. It has whole parts. */
+export interface Span {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** In place of an obstacle. */
+const tie = obstacles.length;
 
 /** A directed graph, with a linked list of edges for each change. */
 export class Dependencies {
@@ -35,6 +48,8 @@ export class Dependencies {
   readonly #nextEdges: NumberList;
   readonly #targets: NumberList;
   readonly #obstacles: NumberList;
+  /** By change. */
+  readonly #isTied: NumberList;
 
   constructor(pages: NumberPages, changes: number) {
     this.#pages = pages;
@@ -43,23 +58,29 @@ export class Dependencies {
     this.#nextEdges = new NumberList(pages);
     this.#targets = new NumberList(pages);
     this.#obstacles = new NumberList(pages);
+    this.#isTied = new NumberList(pages);
   }
 
   add(change: number, need: Need): void {
-    this.#nextEdges.push(this.#firstEdges.at(change));
-    this.#targets.push(need.change);
-    this.#obstacles.push(obstacles.indexOf(need.obstacle));
-    this.#firstEdges.set(change, this.#targets.length);
+    this.#addEdge(change, need.change, obstacles.indexOf(need.obstacle));
   }
 
+  /** Neither may be restored without the other. */
+  tie(one: number, other: number): void {
+    this.#addEdge(one, other, tie);
+    this.#addEdge(other, one, tie);
+    this.#isTied.set(one, 1);
+  }
+
+  /** A tie counts too. */
   hasNeeds(change: number): boolean {
     return this.#firstEdges.at(change) !== 0;
   }
 
   *needsOf(change: number): Generator<Need> {
     for (let edge = this.#firstEdges.at(change); edge !== 0; edge = this.#nextEdges.at(edge - 1)) {
-      const obstacle = obstacles[this.#obstacles.at(edge - 1)]!;
-      yield { change: this.#targets.at(edge - 1), obstacle };
+      const obstacle = obstacles[this.#obstacles.at(edge - 1)];
+      if (obstacle !== undefined) yield { change: this.#targets.at(edge - 1), obstacle };
     }
   }
 
@@ -69,7 +90,7 @@ export class Dependencies {
     const levels = new NumberList(this.#pages);
     const vacates = new NumberList(this.#pages);
     let largestGroup = 0;
-    this.#visitGroups((members) => {
+    this.#visitComponents(false, (members) => {
       const start = changes.length;
       for (const member of members) changes.push(member);
       const group = changes.length;
@@ -85,11 +106,43 @@ export class Dependencies {
       }
       for (const member of changes.values(start)) levels.set(member, level);
     });
-    return { changes, groups, levels, vacates, largestGroup };
+    const byNeeds = { changes, groups, levels, vacates, largestGroup };
+    const withoutTies = { ...byNeeds, parts: groups, isTied: new NumberList(this.#pages) };
+    return this.#isTied.length === 0 ? withoutTies : { ...byNeeds, ...this.#inParts(changes) };
+  }
+
+  #addEdge(change: number, target: number, obstacle: number): void {
+    this.#nextEdges.push(this.#firstEdges.at(change));
+    this.#targets.push(target);
+    this.#obstacles.push(obstacle);
+    this.#firstEdges.set(change, this.#targets.length);
+  }
+
+  /** Within a part, the changes keep their order. A part has the number of its first position. */
+  #inParts(ordered: NumberList): Pick<Order, "changes" | "parts" | "isTied"> {
+    const parts = new NumberList(this.#pages);
+    const isTied = new NumberList(this.#pages);
+    let position = 0;
+    this.#visitComponents(true, (members) => {
+      const part = position;
+      for (const member of members) {
+        parts.set(member, part);
+        if (this.#isTied.at(member) === 1) isTied.set(part, 1);
+        position++;
+      }
+    });
+    const changes = new NumberList(this.#pages);
+    const placed = new NumberList(this.#pages);
+    for (const change of ordered) {
+      const part = parts.at(change);
+      changes.set(part + placed.at(part), change);
+      placed.set(part, placed.at(part) + 1);
+    }
+    return { changes, parts, isTied };
   }
 
   /** Tarjan's algorithm for strongly connected components, without recursion. */
-  #visitGroups(visit: (members: Iterable<number>) => void): void {
+  #visitComponents(followsTies: boolean, visit: (members: Iterable<number>) => void): void {
     // By change: the next edge to follow.
     const edges = new NumberList(this.#pages);
     const finished = 2 ** 32 - 1;
@@ -109,7 +162,8 @@ export class Dependencies {
         const change = path.at(path.length - 1);
         const edge = edges.at(change);
         if (edge !== 0) {
-          const target = this.#targets.at(edge - 1);
+          const isFollowed = followsTies || this.#obstacles.at(edge - 1) !== tie;
+          const target = isFollowed ? this.#targets.at(edge - 1) : change;
           if (lowest.at(target) === 0) {
             enter(target);
             continue;
@@ -129,10 +183,21 @@ export class Dependencies {
   }
 }
 
-/** Divides ordered changes between two groups, near the middle. Null if they are one group. */
-export function halves(changes: readonly number[], { groups }: Order) {
-  const middle = groups.at(changes[changes.length >> 1]!);
-  const isMiddle = (change: number) => groups.at(change) === middle;
-  const at = changes.findIndex(isMiddle) || changes.findLastIndex(isMiddle) + 1;
-  return at === changes.length ? null : [changes.slice(0, at), changes.slice(at)];
+export function changesIn({ changes }: Order, { start, end }: Span): IteratorObject<number> {
+  return changes.values(start).take(end - start);
+}
+
+export function* partsIn({ changes, parts }: Order, span: Span): Generator<Span> {
+  for (let start = span.start, end = start + 1; start < span.end; end++) {
+    if (end < span.end && parts.at(changes.at(end)) === parts.at(changes.at(start))) continue;
+    yield { start, end };
+    start = end;
+  }
+}
+
+/** Divides a span between two parts, near the middle. Null if it is one part. */
+export function halves(order: Order, span: Span): readonly Span[] | null {
+  const middle = partsIn(order, span).find(({ end }) => 2 * end > span.start + span.end)!;
+  const at = middle.start > span.start ? middle.start : middle.end;
+  return at === span.end ? null : [{ ...span, end: at }, { ...span, start: at }];
 }

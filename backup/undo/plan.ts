@@ -34,6 +34,8 @@ export interface Plan extends Changes {
   readonly tables: readonly StagedTable[];
   /** By change: 1 if it updates a row under the same key and needs no other change. The preview sets it. */
   readonly plainUpdates: NumberList;
+  /** The changes that the open transaction has written. */
+  readonly uncommitted: NumberList;
   /** The GTID of each batch that has been committed. */
   readonly committed: string[];
 }
@@ -80,7 +82,7 @@ export async function orderChanges(
 }
 
 export async function createPlan(
-  parts: Changes & Omit<Plan, "tables" | "plainUpdates" | "committed">,
+  parts: Changes & Omit<Plan, "tables" | "plainUpdates" | "uncommitted" | "committed">,
   options: StagingOptions,
 ): Promise<Plan> {
   const { primary, settings, pages } = parts;
@@ -89,5 +91,11 @@ export async function createPlan(
   await primary.query(settings);
   // DELETE resolves an alias only with a default database.
   await primary.query(`USE ${quoteIdentifier(tables[0]!.schema)}`);
-  return { ...parts, tables, plainUpdates: new NumberList(pages), committed: [] };
+  return {
+    ...parts,
+    tables,
+    plainUpdates: new NumberList(pages),
+    uncommitted: new NumberList(pages),
+    committed: [],
+  };
 }

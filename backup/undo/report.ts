@@ -8,7 +8,7 @@ import type { Changes, Plan } from "./plan.ts";
 import type { ChangeKind } from "./rows.ts";
 import { hasNumber, numberColumn, rowWithKey, same, stagedRows } from "./sql.ts";
 import type { StagedTable } from "./staging.ts";
-import { type ConflictReason, conflictReasons, isConflict } from "./states.ts";
+import { type ConflictReason, conflictReasons, isConflict, type State } from "./states.ts";
 import type { ChangeGroup } from "./table_log.ts";
 import type { Column } from "./tables.ts";
 import { createPrivateFile } from "./work_files.ts";
@@ -23,7 +23,7 @@ export interface TableCounts extends TableName, Readonly<Record<ChangeKind, numb
   readonly groups: readonly ChangeGroup[];
   /** The columns that are newer than the rows. A deleted row gets their defaults. */
   readonly addedColumns: readonly string[];
-  /** The stored generated columns that have other values than before in restored rows. */
+  /** The stored generated columns that would get other values in rejected rows. */
   readonly recomputedColumns: readonly string[];
 }
 
@@ -79,7 +79,7 @@ export async function* readSamples(plan: Plan): AsyncGenerator<Sample> {
   for (const table of tables) {
     const changes = [
       ...changesOf(table).filter((change) => states.of(change) === "pending").take(samplesMax),
-      ...changesOf(table).filter((change) => isConflict(states.of(change))).take(samplesMax),
+      ...changesOf(table).filter((change) => isOwnConflict(states.of(change))).take(samplesMax),
     ];
     if (changes.length === 0) continue;
     const columns = [...new Set([...table.key.columns, ...table.compared])];
@@ -103,12 +103,24 @@ export async function* readSamples(plan: Plan): AsyncGenerator<Sample> {
           isChanged: String(row[3 * at + 2]) === "0",
           isUtc: column.type.startsWith("timestamp"),
           later: later?.get(column),
-          before: row[3 * at]?.toString() ?? null,
-          after: row[3 * at + 1]?.toString() ?? null,
+          before: sampleValue(column, row[3 * at]),
+          after: sampleValue(column, row[3 * at + 1]),
         })),
       };
     }
   }
+}
+
+function isOwnConflict(state: State): boolean {
+  return isConflict(state) && state !== "transaction";
+}
+
+/** A binary string that is readable UTF-8 becomes text. The sample may end within a character. */
+function sampleValue({ type }: Column, value: unknown): string | null {
+  const shown = value?.toString() ?? null;
+  if (shown === null || !/^(\w*blob|(var)?binary)/.test(type)) return shown;
+  const text = new TextDecoder().decode(Buffer.from(shown.slice(2), "hex"), { stream: true });
+  return /[^\P{C}\t\n\r]|\ufffd/u.test(text) || text === "" && shown !== "0x" ? shown : text;
 }
 
 function betweenOf({ log, records, first }: ChangedTable, change: number) {
@@ -140,7 +152,7 @@ async function readLaterValues(
   const values = new Map<Column, string | null>();
   for (const [at, column] of table.compared.entries()) {
     if (column.isIgnored || String(row[`accepted${at}`]) !== "0") continue;
-    values.set(column, row[`value${at}`]?.toString() ?? null);
+    values.set(column, sampleValue(column, row[`value${at}`]));
   }
   return values;
 }

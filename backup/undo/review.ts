@@ -7,7 +7,7 @@ import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { writeMs } from "../table_import/session.ts";
 import { type ChangedTable, changesOf, kindOf, sizeOf, tableOf } from "./changes.ts";
-import { settle } from "./findings.ts";
+import { holdBack, settle } from "./findings.ts";
 import { NumberList } from "./number_list.ts";
 import type { Changes } from "./plan.ts";
 import { Preparation, type UndoOptions } from "./preparation.ts";
@@ -27,6 +27,7 @@ import type { Extent } from "./scan.ts";
 import { isSameTable } from "./shapes.ts";
 import { isConflict } from "./states.ts";
 import type { Warning } from "./surroundings.ts";
+import { usesTimestamp } from "./tables.ts";
 import { neededChanges, triggersFirst } from "./trigger_order.ts";
 import { createPrivateFile } from "./work_files.ts";
 
@@ -56,9 +57,11 @@ export async function writeReview(
   await using preparation = new Preparation(options, "review");
   return await preparation.reporting(async () => {
     const { extent, ...changes } = await preparation.readChanges();
-    findKeyConflicts(changes);
     options.progress("Looking for conflicts");
-    await findObstacles(changes, changes.primary);
+    do {
+      findKeyConflicts(changes);
+      await findObstacles(changes, changes.primary);
+    } while (holdBack(changes, { start: 0, end: changes.order.changes.length }));
     const tables = countChanges(changes);
     const conflicts = tables.reduce((sum, table) => sum + table.conflicts, 0);
     const early = findEarlyRows(changes, [...preparation.refusals.values()]);
@@ -161,6 +164,13 @@ function* ownCaveats({ tables, order }: Changes, conflicts: number): Generator<C
   }
   if (tables.some((table) => changesOf(table).some((change) => isTooLarge(table, change)))) {
     yield { reason: "size", message: `it leaves out changes of more than ${rowMegabytesMax} MB` };
+  }
+  for (const table of tables.filter(({ generated }) => generated.values().some(usesTimestamp))) {
+    yield {
+      reason: "value",
+      message: `a stored generated column of ${tableLabel(table)} uses a TIMESTAMP, and gets ` +
+        "another value than it had unless the application's time zone is UTC",
+    };
   }
   if (order.largestGroup > 1) {
     yield {

@@ -17,6 +17,7 @@
  * | new  | changed   | changed         | Other work changed a guarded column            |
  * | new  | missing   | missing         | Other work deleted the row, or changed its key |
  * | new  | missing   | alreadyRestored | Other work deleted a row that was inserted     |
+ * | new  | movedOn   | missing         | The same in a unit, along with other changes   |
  * | new  | duplicate | duplicate       | Another selected row has the same old key      |
  * | old  | reverted  | changed         | The restoring undo was itself undone in part   |
  * | old  | any other | alreadyRestored | Later work on a restored row does not matter   |
@@ -46,6 +47,7 @@ import type { NumberPages } from "./number_pages.ts";
 import { isSame, type Row, type RowChange, type RowStore, type Storage } from "./rows.ts";
 import type { Undone } from "./selection.ts";
 import type { State } from "./states.ts";
+import type { Units } from "./units.ts";
 
 export interface TrackedColumn {
   readonly isKey: boolean;
@@ -63,10 +65,15 @@ export interface Origin {
   readonly undone: Undone | null;
   /** The logged changes of this transaction may have been rolled back. */
   readonly isUncertain: boolean;
+  /** It only deleted rows, and all in one table. */
+  readonly isPurge: boolean;
 }
 
-/** `reverted`: the row was restored, and that was undone in part. */
-const conflicts = [null, "changed", "missing", "duplicate", "reverted"] as const;
+/**
+ * `reverted`: the row was restored, and that was undone in part. `movedOn`: other work may have moved an
+ * inserted row to a third table, so restoring the rest of its unit would give it a second copy.
+ */
+const conflicts = [null, "changed", "missing", "duplicate", "reverted", "movedOn"] as const;
 type Conflict = typeof conflicts[number];
 type Side = "old" | "new";
 
@@ -79,6 +86,7 @@ export class RowTracker {
   readonly #columns: readonly TrackedColumn[];
   readonly #store: RowStore;
   readonly #pages: NumberPages;
+  readonly #units: Units;
   readonly #hasChildren: boolean;
   readonly #keys: KeyNumbers;
   readonly #gtids: KeyNumbers;
@@ -92,6 +100,7 @@ export class RowTracker {
   readonly #isRestored: NumberList;
   readonly #conflicts: NumberList;
   readonly #changedBetween: NumberList;
+  readonly #unitOf: NumberList;
   /** The transaction that restored the row, or the only cause of its conflict; 0 if no undo can end that. */
   readonly #causes: NumberList;
   /** The last value of `#transaction` with which the selection inserted or deleted the row. */
@@ -100,6 +109,8 @@ export class RowTracker {
   readonly #inserted: Record<"records" | "rows", NumberList>;
   /** The keys of the inserted and deleted rows that the current transaction has changed. */
   readonly #replaceable: NumberList;
+  /** The records that the current transaction has selected. */
+  readonly #current: NumberList;
   #transaction = 0;
   #count = 0;
   #lastCause = { origin: null as Origin | null, number: 0 };
@@ -114,6 +125,7 @@ export class RowTracker {
     this.#columns = columns;
     this.#store = storage.rows;
     this.#pages = storage.pages;
+    this.#units = storage.units;
     this.#keys = new KeyNumbers(storage);
     this.#gtids = new KeyNumbers(storage);
     const list = () => new NumberList(storage.pages);
@@ -124,6 +136,8 @@ export class RowTracker {
     this.#isRestored = list();
     this.#conflicts = list();
     this.#changedBetween = list();
+    this.#unitOf = list();
+    this.#current = list();
     this.#causes = list();
     this.#replacedIn = list();
     this.#replaceable = list();
@@ -136,6 +150,7 @@ export class RowTracker {
     if (record === 0 || this.#sideOf(record) === "old") record = this.#create(before);
     else this.#keepOtherWork(record, before!);
     this.#setNewValues(record, after);
+    this.#current.push(record);
     const key = this.#arrive(after, record);
     if (key !== 0) this.#owners.new.set(key, record);
     if (before === null || after === null) this.#replacedIn.set(record, this.#transaction);
@@ -146,9 +161,12 @@ export class RowTracker {
   /**
    * A row that was deleted, and inserted with the same key, counts as updated. If the table has children,
    * one transaction must have done both, because the old row would get the children of the new one.
+   * The selected rows of the transaction join `unit`.
    */
-  endTransaction(): void {
+  endTransaction(unit = 0): void {
     this.#transaction++;
+    if (unit !== 0) { for (const record of this.#current) this.#join(record, unit); }
+    this.#current.truncate(0);
     for (const key of this.#replaceable) {
       const deleted = this.#owners.old.at(key);
       const inserted = this.#owners.now.at(key);
@@ -159,6 +177,7 @@ export class RowTracker {
       }
       this.#rows.new.set(deleted, this.#rows.new.at(inserted));
       this.#rows.new.set(inserted, 0);
+      this.#join(deleted, this.#unitOf.at(inserted));
       this.#exists.set(deleted, 1);
       this.#owners.now.set(key, deleted);
       this.#owners.new.set(key, deleted);
@@ -208,11 +227,17 @@ export class RowTracker {
     return this.#changedBetween.at(record) === 1;
   }
 
+  /** 0 if the row is independent of other tables. */
+  unitOf(record: number): number {
+    return this.#units.rootOf(this.#unitOf.at(record));
+  }
+
   stateOf(record: number): State {
     const conflict = this.#conflictOf(record);
     if (conflict === "reverted") return "changed";
     const isRemoved = conflict === "missing" && this.#rows.old.at(record) === 0;
-    return isRemoved || this.#sideOf(record) === "old" ? "alreadyRestored" : conflict ?? "pending";
+    if (isRemoved || this.#sideOf(record) === "old") return "alreadyRestored";
+    return conflict === "movedOn" ? "missing" : conflict ?? "pending";
   }
 
   /**
@@ -239,6 +264,10 @@ export class RowTracker {
     } else if (isDeleted && undone === null && this.stateOf(record) === "pending") {
       this.#setConflict(record, "missing", null);
     }
+  }
+
+  #join(record: number, unit: number): void {
+    this.#unitOf.set(record, this.#units.merge(this.#unitOf.at(record), unit));
   }
 
   #create(before: Row | null): number {
@@ -314,7 +343,8 @@ export class RowTracker {
     } else {
       // An undo also deletes a row in order to insert it again.
       const isGone = old === null ? after === null && undone === null && !isUncertain : hasLostKey;
-      this.#setConflict(record, isGone ? "missing" : "changed", origin);
+      const movesOn = old === null && this.#unitOf.at(record) !== 0 && !origin.isPurge;
+      this.#setConflict(record, isGone ? movesOn ? "movedOn" : "missing" : "changed", origin);
     }
   }
 

@@ -34,7 +34,7 @@ function follow(transactions: readonly string[], hasChildren = false): RowTracke
     for (const [before, after] of changes.split(" ").map((change) => change.split(">"))) {
       const change = { before: rowOf(before), after: rowOf(after) };
       if (isSelected) tracker.select(change);
-      else tracker.observe(change, { gtid, undone, isUncertain: mark === "?" });
+      else tracker.observe(change, { gtid, undone, isUncertain: mark === "?", isPurge: false });
     }
     tracker.endTransaction();
   }

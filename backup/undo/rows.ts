@@ -1,5 +1,6 @@
 /** Rows as the binary log encodes their values. Pure. */
 import type { NumberPages } from "./number_pages.ts";
+import type { Units } from "./units.ts";
 
 /** Undefined if the image lacks the column. */
 export type Value = Uint8Array | undefined;
@@ -28,6 +29,7 @@ export interface RowStore {
 export interface Storage {
   readonly rows: RowStore;
   readonly pages: NumberPages;
+  readonly units: Units;
 }
 
 export function isSame(one: Value, other: Value): boolean {

@@ -292,19 +292,21 @@ export class Scan implements LogReader {
     }
     if (tables.size === 0) return false;
     const undone = marked === null || isInRange ? null : this.#matcher.relate(transaction, marked);
-    const origin = { gtid: transaction, undone, isUncertain: isXa || rollsBack };
+    const isUncertain = isXa || rollsBack;
+    const origin = { gtid: transaction, undone, isUncertain, isPurge: isPurge(outline) };
     const isOwn = selectsSession(selection, transaction, outline.thread);
-    let hasSelected = false;
+    const changed = new Set<TableLog>();
     await readRowEvents(file, transaction, tables, ({ log }, event) => {
       const hasShape = leading && (hasLeading ? shapes.shapesIn(log.table, event) : [])
         .map((shape) => shape !== null && passesFilters(selection, shape));
       if (!log.add(event, origin, isInRange, isOwn ? hasShape : [])) return;
-      hasSelected = true;
+      changed.add(log);
       if (!this.selected.has(log)) log.table.refusals.forEach((one) => this.#refuse(one));
       this.selected.add(log);
     });
-    for (const { log } of tables.values()) log.tracker.endTransaction();
-    return hasSelected;
+    const unit = changed.size > 1 ? this.#options.storage.units.create() : 0;
+    for (const { log } of tables.values()) log.tracker.endTransaction(unit);
+    return changed.size > 0;
   }
 
   /** After a failover, the same ID belongs to another client. */
@@ -336,6 +338,11 @@ export class Scan implements LogReader {
       hasChecksums: file.hasChecksums,
     };
   }
+}
+
+function isPurge({ tables, statement }: Outline): boolean {
+  const verbs = [...tables.values()].flatMap(({ verbs }) => [...verbs]);
+  return statement === null && verbs.join() === "DELETE";
 }
 
 function keyOf({ schema, name }: TableName): string {

@@ -11,7 +11,7 @@ import { toBytes } from "../table_import/sql.ts";
 import { type ChangedTable, isOldImage } from "./changes.ts";
 import { UndoRefusal } from "./refusal.ts";
 import { exactForms, hasExactOrder, longMs, numberColumn } from "./sql.ts";
-import type { Column } from "./tables.ts";
+import { type Column, usesTimestamp } from "./tables.ts";
 
 export interface StagedTable extends ChangedTable {
   /** The columns that the undo may set back. */
@@ -21,8 +21,10 @@ export interface StagedTable extends ChangedTable {
   /** The quoted names of the temporary tables, whose key is the number of the change. */
   readonly oldRows: string;
   readonly newRows: string;
-  /** For whole rows between their deletion and their insertion. */
+  /** Rows that exchange unique values are deleted and inserted. It holds them in between. */
   readonly movedRows: string;
+  /** By stored generated column that uses a TIMESTAMP: a table that computes it from its inputs. */
+  readonly probes: ReadonlyMap<Column, string>;
 }
 
 export interface Servers {
@@ -63,22 +65,36 @@ export async function stageTable(
   const plainKeys = table.uniqueKeys.filter(({ isPlain }) => isPlain);
   const keys = [table.key, ...affected(table, [...plainKeys, ...table.parents, ...table.children])];
   const generated = table.columns.filter((column) =>
-    table.generated.has(column) && mayDiffer(table, column)
+    table.generated.get(column)?.inputs.some((input) => mayDiffer(table, input))
   );
   const columns = [
     ...new Set([...compared, ...generated, ...keys.flatMap(({ columns }) => columns)]),
   ];
-  const create = async (suffix: string, columns: readonly Column[]) => {
+  const create = async (
+    suffix: string,
+    columns: readonly Column[],
+    more: readonly string[] = [],
+  ) => {
     const name = quoteTable({ ...table, name: `xenon_undo_${table.images.name}_${suffix}` });
     await runDdlBytes(
       primary,
       `CREATE TEMPORARY TABLE ${toBytes(name)} (${numberColumn} INT UNSIGNED PRIMARY KEY, ` +
-        `${columns.map(({ definition }) => definition)}) ENGINE=InnoDB ROW_FORMAT=DYNAMIC`,
+        `${[...columns.map(({ definition }) => definition), ...more.map(toBytes)]}) ` +
+        "ENGINE=InnoDB ROW_FORMAT=DYNAMIC",
     );
     return name;
   };
+  const probes = new Map<Column, string>();
+  for (const [column, computation] of table.generated) {
+    if (!usesTimestamp(computation)) continue;
+    probes.set(
+      column,
+      await create(`probe${probes.size}`, computation.inputs, computation.definitions),
+    );
+  }
   const staged = {
     ...table,
+    probes,
     compared,
     stagedGenerated: generated,
     oldRows: await create("old", columns),

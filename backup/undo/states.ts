@@ -3,7 +3,13 @@ import { NumberList } from "./number_list.ts";
 import type { NumberPages } from "./number_pages.ts";
 import { obstacles } from "./order.ts";
 
-export const conflictReasons = ["changed", "missing", ...obstacles, "rejected"] as const;
+export const conflictReasons = [
+  "changed",
+  "missing",
+  ...obstacles,
+  "rejected",
+  "transaction",
+] as const;
 export type ConflictReason = typeof conflictReasons[number];
 
 const states = ["pending", "restored", "alreadyRestored", ...conflictReasons] as const;

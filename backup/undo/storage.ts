@@ -3,6 +3,7 @@ import { writeAllSync } from "../../lib/files.ts";
 import { NumberPages, type PageFile } from "./number_pages.ts";
 import { RowFile } from "./row_file.ts";
 import type { Storage } from "./rows.ts";
+import { Units } from "./units.ts";
 import { checkSpaceForCopy } from "./work_files.ts";
 
 const cacheBytes = 16 * 2 ** 20;
@@ -10,9 +11,11 @@ const spaceCheckBytes = 2 ** 20;
 
 export function openStorage(directory: string, resources: AsyncDisposableStack): Storage {
   const open = (name: string) => resources.use(new UnlinkedFile(directory, name));
+  const pages = new NumberPages(open("numbers"), cacheBytes);
   return {
     rows: new RowFile(open("rows"), (bytes) => checkSpaceForCopy(directory, bytes)),
-    pages: new NumberPages(open("numbers"), cacheBytes),
+    pages,
+    units: new Units(pages),
   };
 }
 

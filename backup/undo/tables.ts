@@ -54,6 +54,13 @@ export interface Reference {
   readonly actions: string;
 }
 
+export interface Computation {
+  /** The ordinary columns from which a generated column is computed. */
+  readonly inputs: readonly Column[];
+  /** The definitions of the generated columns that it uses, and then its own. */
+  readonly definitions: readonly string[];
+}
+
 export interface Definition extends TableName {
   readonly columns: readonly Column[];
   /** Identifies a row. It has no columns if the table has no such key. */
@@ -63,8 +70,8 @@ export interface Definition extends TableName {
   readonly children: readonly Reference[];
   /** A generated column, functional index or CHECK constraint uses a TIMESTAMP column. */
   readonly needsLocalTime: boolean;
-  /** Each stored generated column, with the ordinary columns from which it is computed. */
-  readonly generated: ReadonlyMap<Column, readonly Column[]>;
+  /** The stored generated columns. */
+  readonly generated: ReadonlyMap<Column, Computation>;
   readonly triggers: readonly Readonly<Record<"name" | "event" | "body", string>>[];
   readonly fingerprint: string;
   /** They apply if a change of this table is selected. */
@@ -135,13 +142,20 @@ export async function readTable(
 
 /** `items` are the definitions in SHOW CREATE TABLE. An expression uses only earlier generated columns. */
 function generatedColumns(items: readonly string[], columns: readonly Column[]) {
-  const inputs = new Map<Column, readonly Column[]>();
+  const found = new Map<Column, Computation>();
   for (const column of columns.filter(({ isGenerated }) => isGenerated)) {
     const item = items.find((one) => one.trimStart().startsWith(`${column.name} `)) ?? "";
     const used = columns.filter((one) => one !== column && item.includes(one.name));
-    inputs.set(column, used.flatMap((one) => inputs.get(one) ?? one));
+    found.set(column, {
+      inputs: [...new Set(used.flatMap((one) => found.get(one)?.inputs ?? one))],
+      definitions: [...new Set(used.flatMap((one) => found.get(one)?.definitions ?? [])), item],
+    });
   }
-  return new Map([...inputs].filter(([{ isVirtual }]) => !isVirtual));
+  return new Map([...found].filter(([{ isVirtual }]) => !isVirtual));
+}
+
+export function usesTimestamp({ inputs }: Computation): boolean {
+  return inputs.some(({ type }) => type.startsWith("timestamp"));
 }
 
 /** Changes with any DDL that affects `readTable`. It depends on the session's time zone. */

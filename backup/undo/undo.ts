@@ -38,9 +38,9 @@ export class Undo implements AsyncDisposable {
       return await preparation.reporting(async () => {
         const { extent, ...changes } = await preparation.readChanges();
         const plan = await createPlan({ ...changes, gtid: extent.gtid }, options);
-        for (const { changes, percent } of pendingBatches(plan)) {
+        for (const { percent, ...span } of pendingBatches(plan)) {
           options.progress(`Looking for conflicts: ${percent}%`);
-          await previewBatch(plan, changes);
+          await previewBatch(plan, span);
         }
         return new Undo(preparation, plan, extent);
       });
@@ -69,9 +69,9 @@ export class Undo implements AsyncDisposable {
   /** Restores the pending rows. `pace` gets a line of progress before each batch, and may delay it. */
   apply(pace: (line: string) => Promise<void>): Promise<void> {
     return this.#preparation.reporting(async () => {
-      for (const { changes, percent } of pendingBatches(this.#plan)) {
+      for (const { percent, ...span } of pendingBatches(this.#plan)) {
         await pace(`Restoring the rows: ${percent}%`);
-        await restoreBatch(this.#plan, changes);
+        await restoreBatch(this.#plan, span);
       }
     });
   }

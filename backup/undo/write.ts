@@ -8,7 +8,7 @@ import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { writeMs } from "../table_import/session.ts";
 import { updatesAny } from "./changes.ts";
 import type { Finding } from "./findings.ts";
-import type { Obstacle } from "./order.ts";
+import { type Changed, findTimeZones, readGenerated } from "./generated.ts";
 import type { Plan } from "./plan.ts";
 import {
   copied,
@@ -22,31 +22,30 @@ import {
   same,
   stagedRows,
 } from "./sql.ts";
-import { affected, type StagedTable, writableColumns } from "./staging.ts";
+import { affected, writableColumns } from "./staging.ts";
+import type { ConflictReason } from "./states.ts";
 import type { Column, Reference } from "./tables.ts";
 
 /** Changes that one statement can undo. */
-interface Step extends Finding {
-  readonly numbers: readonly number[];
+interface Step extends Changed {
   /** Updated rows that are deleted and inserted, because they exchange unique values. */
   readonly moves: boolean;
 }
 
-export class ForeignKeyViolation extends Error {
-  constructor(readonly obstacle: Obstacle) {
-    super("A restored row would violate a foreign key");
+/** Only the write has found it. */
+export class RowConflict extends Error {
+  /** `changes` are the rows in conflict, if they are known. */
+  constructor(readonly reason: ConflictReason, readonly changes?: readonly number[]) {
+    super("A row cannot be restored");
   }
 }
-
-/** A stored generated column that has another value than it had with the same inputs. */
-export type Recomputed = readonly [StagedTable, Column];
 
 /** Runs in an open transaction, which the caller must roll back after an error. */
 export async function writeRows(
   plan: Plan,
   findings: ReadonlyMap<number, Finding>,
   waitsForLocks: boolean,
-): Promise<readonly Recomputed[]> {
+): Promise<void> {
   const { primary, order } = plan;
   const stepsOf = (changes: Iterable<number>): readonly Step[] =>
     [...Map.groupBy(changes, (change) => findings.get(change)!)].flatMap(([finding, equal]) => {
@@ -60,7 +59,9 @@ export async function writeRows(
     });
   const all = stepsOf(findings.keys());
   const kept = await Array.fromAsync(all, (step) => sumKeptColumns(primary, step, "n"));
-  const computed = await Array.fromAsync(all, (step) => sumGeneratedColumns(primary, step, "n"));
+  const computed = await Array.fromAsync(all, (step) => readGenerated(plan, step, "expected"));
+  const ofSteps = await Array.fromAsync(all, (step) => findTimeZones(plan, step));
+  const zones = new Map(ofSteps.flatMap((own) => [...own]));
   const levels = Map.groupBy(findings.keys(), (change) => order.levels.at(change));
   for (const [, changes] of [...levels].sort(([one], [other]) => one - other)) {
     const steps = stepsOf(changes);
@@ -69,21 +70,25 @@ export async function writeRows(
       if (step.moves || step.kind === "inserted") await deleteRows(primary, step);
     }
     for (const step of steps.filter(({ kind }) => kind !== "inserted")) {
-      if (step.moves || step.kind === "deleted") {
-        await primary.query(insertStatement(step), writeMs);
-      } else await updateRows(plan, step);
+      for (const [zone, numbers] of Map.groupBy(step.numbers, (change) => zones.get(change))) {
+        const write = step.moves || step.kind === "deleted" ? insertRows : updateRows;
+        await write(plan, { ...step, numbers }, zone && `'${zone}'`);
+      }
     }
   }
-  const recomputed: Recomputed[] = [];
+  const rejected: number[] = [];
   for (const [at, step] of all.entries()) {
     if (await sumKeptColumns(primary, step, "o") !== kept[at]) throw unexpectedRows(step);
     if (step.kind !== "inserted") await readBack(primary, step);
     await checkForeignKeys(primary, step, waitsForLocks ? "" : "NOWAIT");
-    for (const [column, sum] of await sumGeneratedColumns(primary, step, "o")) {
-      if (sum !== computed[at]!.get(column)) recomputed.push([step.table, column]);
+    for (const [column, sums] of await readGenerated(plan, step, "written")) {
+      const expected = computed[at]!.get(column)!;
+      const others = step.numbers.filter((change) => sums.get(change) !== expected.get(change));
+      if (others.length > 0) step.table.recomputed.add(column);
+      rejected.push(...others);
     }
   }
-  return recomputed;
+  if (rejected.length > 0) throw new RowConflict("rejected", rejected);
 }
 
 /** Joins the staged values with the rows as the selection left them. */
@@ -122,15 +127,16 @@ async function deleteRows(primary: TableReader, step: Step): Promise<void> {
   if (await countRows(primary, rows) > 0) throw unexpectedRows(step);
 }
 
-function insertStatement({ table, moves, numbers }: Step): string {
+function insertRows(plan: Plan, { table, moves, numbers }: Step, zone?: string): Promise<void> {
   const columns = writableColumns(moves ? table.log.table : table);
   const names = columns.map(({ name }) => name);
   const values = columns.map((column) => copied(column, "o"));
-  return `INSERT INTO ${quoteTable(table)} (${names}) SELECT ${values} ` +
+  const sql = `INSERT INTO ${quoteTable(table)} (${names}) SELECT ${values} ` +
     `FROM ${moves ? table.movedRows : table.oldRows} AS o WHERE ${hasNumber("o", numbers)}`;
+  return writeWith(plan, zone && `time_zone = ${zone}`, sql);
 }
 
-async function updateRows({ primary, settings }: Plan, step: Step): Promise<void> {
+function updateRows(plan: Plan, step: Step, zone?: string): Promise<void> {
   const { table, columns, numbers } = step;
   const kept = table.log.table.columns.filter((column) =>
     column.isAutomatic && !columns.includes(column)
@@ -144,16 +150,17 @@ async function updateRows({ primary, settings }: Plan, step: Step): Promise<void
     : `${rowsWithOldKey(step)} SET ${assignments} WHERE ${hasNumber("o", numbers)}`;
   // Unlike INSERT, an UPDATE with a join validates dates, and converts a TIMESTAMP to local time and back.
   const converts = [...columns, ...kept].some(({ type }) => /^(date|timestamp)/.test(type));
-  if (converts) {
-    const zone = table.needsLocalTime ? "DEFAULT" : "'+00:00'";
-    await primary.query(
-      `SET SESSION time_zone = ${zone}, sql_mode = CONCAT(@@sql_mode, ',ALLOW_INVALID_DATES')`,
-    );
-  }
+  const settings = `time_zone = ${zone ?? (table.needsLocalTime ? "DEFAULT" : "'+00:00'")}, ` +
+    "sql_mode = CONCAT(@@sql_mode, ',ALLOW_INVALID_DATES')";
+  return writeWith(plan, converts || zone ? settings : undefined, `UPDATE ${rows}`);
+}
+
+async function writeWith({ primary, settings }: Plan, other: string | undefined, sql: string) {
+  if (other) await primary.query(`SET SESSION ${other}`);
   try {
-    await primary.query(`UPDATE ${rows}`, writeMs);
+    await primary.query(sql, writeMs);
   } finally {
-    if (converts && primary.connection.usable) await primary.query(settings);
+    if (other && primary.connection.usable) await primary.query(settings);
   }
 }
 
@@ -163,45 +170,10 @@ async function sumKeptColumns(primary: TableReader, step: Step, side: "n" | "o")
   if (kind !== "updated" || moves) return "";
   const kept = writableColumns(table.log.table).filter((column) => !columns.includes(column));
   const rows = side === "n" ? currentRows(step) : rowsWithOldKey(step);
-  return await checksum(primary, kept, "t", `${rows} WHERE ${hasNumber(side, numbers)}`);
-}
-
-/**
- * MySQL computes generated columns in the session of each write, and the application's time zone may
- * differ from the server's. Returns a checksum for each column whose value is predictable: of the expected
- * values before the write ("n"), or of the actual ones after it ("o"). If all inputs of the column are set
- * back, the logged value is expected, and if none is, the present one.
- */
-async function sumGeneratedColumns(primary: TableReader, step: Step, side: "n" | "o") {
-  const { table, kind, numbers } = step;
-  const written = kind === "deleted" ? table.columns : step.columns;
-  const sources = {
-    logged: ["o", `${stagedRows(table, "deleted")} WHERE ${hasNumber("o", numbers)}`],
-    present: ["t", `${currentRows(step)} WHERE ${hasNumber("n", numbers)}`],
-    written: ["t", `${rowsWithOldKey(step)} WHERE ${hasNumber("o", numbers)}`],
-  } as const;
-  const sums = new Map<Column, string>();
-  for (const [column, inputs] of kind === "inserted" ? [] : table.generated) {
-    const isKept = kind === "updated" && !inputs.some((input) => written.includes(input));
-    const isSetBack = table.stagedGenerated.includes(column) &&
-      inputs.every((input) => written.includes(input));
-    if (!isKept && !isSetBack) continue;
-    const expected = isKept ? sources.present : sources.logged;
-    const [alias, rows] = side === "n" ? expected : sources.written;
-    sums.set(column, await checksum(primary, [column], alias, rows));
-  }
-  return sums;
-}
-
-async function checksum(
-  primary: TableReader,
-  columns: readonly Column[],
-  alias: string,
-  from: string,
-): Promise<string> {
-  const values = columns.map((column) => `IFNULL(CRC32(${exactForms(column, alias)[0]}), '')`);
+  const values = kept.map((column) => `IFNULL(CRC32(${exactForms(column, "t")[0]}), '')`);
   const [row = {}] = await primary.query(
-    `SELECT SUM(CRC32(CONCAT_WS(',', ${[`o.${numberColumn}`, ...values]}))) AS sum FROM ${from}`,
+    `SELECT SUM(CRC32(CONCAT_WS(',', ${[`o.${numberColumn}`, ...values]}))) AS sum ` +
+      `FROM ${rows} WHERE ${hasNumber(side, numbers)}`,
     writeMs,
   );
   return String(row.sum);
@@ -235,7 +207,7 @@ async function checkForeignKeys(primary: TableReader, step: Step, wait: string):
       `LEFT JOIN ${quoteTable(key.other)} AS r ON ${references(key, "t", "r")} ` +
       `WHERE ${hasNumber("o", numbers)} AND ${isChanged(key)} AND ${hasNoNull(key.columns, "t")} ` +
       `AND r.${key.otherColumns[0]} <=> NULL FOR SHARE OF r ${wait}`;
-    if (await countRows(primary, orphans) > 0) throw new ForeignKeyViolation("parent");
+    if (await countRows(primary, orphans) > 0) throw new RowConflict("parent");
   }
   for (const key of kind === "deleted" ? [] : affected(table, table.children)) {
     const orphans =
@@ -243,7 +215,7 @@ async function checkForeignKeys(primary: TableReader, step: Step, wait: string):
       `LEFT JOIN ${quoteTable(table)} AS t ON ${equal(key.columns, "t", "n")} ` +
       `WHERE ${hasNumber("n", numbers)} AND ${isChanged(key)} ` +
       `AND t.${key.columns[0]!.name} <=> NULL FOR SHARE OF r, t ${wait}`;
-    if (await countRows(primary, orphans) > 0) throw new ForeignKeyViolation("children");
+    if (await countRows(primary, orphans) > 0) throw new RowConflict("children");
   }
 }
 

@@ -33,6 +33,7 @@ const reasonTexts: Readonly<Record<ConflictReason, string>> = {
   parent: "the parent row is missing",
   children: "other rows reference it",
   rejected: "MySQL does not accept the old values",
+  transaction: "its transaction changed several tables, and has a conflict",
 };
 /** The binary log may lack all rows after these. */
 const withoutRows: readonly RefusalReason[] = [
@@ -176,14 +177,20 @@ export function resultOutput(result: UndoResult, printed: readonly ShownWarning[
   const lines = [
     dryRun ? `Dry run: ${rows} would be restored.` : `Restored and read back ${rows}.`,
   ];
-  const recomputed = tables.flatMap(describeRecomputed);
-  lines.push(...recomputed, ...later.flatMap(warningLines));
+  lines.push(...later.flatMap(warningLines));
+  lines.push(...tables.flatMap(describeRecomputed));
+  if (tables.some(({ reasons }) => reasons.transaction)) {
+    lines.push(
+      "A transaction that changed several tables is undone whole or not at all. Remove the cause " +
+        "of its conflict and repeat the command, or select the tables to restore with --table.",
+    );
+  }
   if (conflicts > 0) {
     const partial = dryRun ? "The undo would be partial" : "The undo is partial";
     lines.push(`${partial}, because of ${plural(conflicts, "conflict")}.`);
   } else if (warnings.length > 0) {
     lines.push("Wrong rows may remain.");
-  } else if (!dryRun && recomputed.length === 0) lines.push("The undo is complete.");
+  } else if (!dryRun) lines.push("The undo is complete.");
   if (conflictsFile !== null) lines.push(`The old values of those rows are in ${conflictsFile}`);
   if (conflictsFile !== null && tables.some(({ updated, reasons }) => updated && reasons.changed)) {
     lines.push(
@@ -192,7 +199,7 @@ export function resultOutput(result: UndoResult, printed: readonly ShownWarning[
   }
   lines.push(...reversalLines(result.reverseCommand));
   const counts = ["pending", "restored", "alreadyRestored", "conflicts"] as const;
-  const complete = conflicts + warnings.length + recomputed.length === 0;
+  const complete = conflicts + warnings.length === 0;
   return {
     table: {
       header: ["Table", "Pending", "Restored", "Already restored", "Conflicts"],
@@ -205,12 +212,13 @@ export function resultOutput(result: UndoResult, printed: readonly ShownWarning[
 }
 
 function describeRecomputed(table: TableCounts): readonly string[] {
-  const label = tableLabel(table);
   return table.recomputedColumns.map((column) =>
     printable(
-      `Warning: in restored rows of ${label}, the generated column ${column} has another value ` +
-        "than before, because MySQL computed it with the server's time zone and settings. To " +
-        "correct it, update those rows in a session with the application's settings.",
+      `Rows of ${
+        tableLabel(table)
+      } were not restored, because the generated column ${column} would ` +
+        "get another value with the server's settings. Use --sql FILE, and run that file with the " +
+        "application's settings.",
     )
   );
 }

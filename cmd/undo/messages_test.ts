@@ -94,7 +94,14 @@ Deno.test("the exit code is 0 only if the JSON says complete", () => {
     addedColumns: [],
     recomputedColumns: [],
   };
-  const result = { ...extent, dryRun: false, tables: [table], conflictsFile: null, warnings: [] };
+  const result = {
+    ...extent,
+    dryRun: false,
+    tables: [table],
+    conflictsFile: null,
+    warnings: [],
+    reverseCommand: null,
+  };
   const warnings = [{ reason: "after", message: "more", command: null, changes: [] } as const];
   const review = { ...result, statements: 1, caveats: [] };
   const files = { sqlFile: "/undo.sql", conflictsFile: null };
@@ -103,7 +110,6 @@ Deno.test("the exit code is 0 only if the JSON says complete", () => {
     [3, resultOutput({ ...result, warnings })],
     [3, resultOutput({ ...result, warnings, dryRun: true })],
     [3, resultOutput({ ...result, tables: [{ ...table, conflicts: 1 }] })],
-    [3, resultOutput({ ...result, tables: [{ ...table, recomputedColumns: ["day"] }] })],
     [0, reviewOutput(review, unfiltered, files)],
     [3, reviewOutput({ ...review, warnings }, unfiltered, files)],
   ] as const;

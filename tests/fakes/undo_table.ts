@@ -7,6 +7,7 @@ import type { Storage } from "../../backup/undo/rows.ts";
 import { type Selection, unfiltered } from "../../backup/undo/selection.ts";
 import { TableLog } from "../../backup/undo/table_log.ts";
 import type { Column, Definition } from "../../backup/undo/tables.ts";
+import { Units } from "../../backup/undo/units.ts";
 import { emptySet } from "../../mysql/gtid.ts";
 import { uuid } from "./catalog.ts";
 
@@ -24,10 +25,8 @@ export function memoryPageFile(): PageFile {
 
 /** It caches only one page. */
 export function memoryStorage(): Storage {
-  return {
-    rows: new RowFile(memoryPageFile(), () => {}),
-    pages: new NumberPages(memoryPageFile(), 1),
-  };
+  const pages = new NumberPages(memoryPageFile(), 1);
+  return { rows: new RowFile(memoryPageFile(), () => {}), pages, units: new Units(pages) };
 }
 
 /** `b` changes the last column. */
@@ -96,7 +95,8 @@ export function tableLog(
       ...images.flatMap((one) => [0, ...one]),
     ];
     const type = 31 - Number(change.startsWith(">")) + Number(change.endsWith(">"));
-    const origin = { gtid: { source: uuid, number: 1n }, undone: null, isUncertain: false };
+    const gtid = { source: uuid, number: 1n };
+    const origin = { gtid, undone: null, isUncertain: false, isPurge: false };
     log.add({ type, map: Uint8Array.from(map), body: Uint8Array.from(body) }, origin, true);
   }
   return log;

@@ -5,6 +5,8 @@ import { type RandomTable, randomTable, seedStatements, some } from "./random_ta
 
 /** What happens to one range of rows. No two changes share a row or a key. */
 export interface Change {
+  /** Null if it changes several tables in one transaction, whose conflict prevents all of its undo. */
+  readonly table: string | null;
   readonly setup: readonly string[];
   readonly mistake: readonly string[];
   /** Correct work on the same rows, which may follow each mistaken UPDATE. */
@@ -101,7 +103,7 @@ class Rows {
 }
 
 /** Unless it has its own setup, the rows exist before the mistake. */
-type Kind = (rows: Rows) => Omit<Change, "setup"> & Partial<Change>;
+type Kind = (rows: Rows) => Omit<Change, "setup" | "table"> & Partial<Change>;
 
 const wrong = "mark = 'wrong'";
 
@@ -179,6 +181,41 @@ const cascadingDelete: Kind = (rows) => ({
   mistake: [rows.delete()],
 });
 
+/** No foreign key connects these. All work keeps the total of their amounts. */
+export const ledgers = ["stock", "shipped", "returned"];
+
+/** A transaction that moves amounts from the first ledger to the second, and what follows it. */
+function transfer(random: Random, first: number): Change {
+  const count = random.chance(0.2) ? 700 : 1 + random.below(4);
+  const all = `WHERE id BETWEEN ${first} AND ${first + count - 1}`;
+  const last = `WHERE id = ${first + count - 1}`;
+  const fill = (table: string) =>
+    `INSERT INTO ${table} (id, code, amount)
+      SELECT ${first} + n, ${first} + n, 9 FROM ${sequence(3)} WHERE n < ${count}`;
+  const move = (from: string, to: string, where: string) => [
+    `INSERT INTO ${to} SELECT * FROM ${from} ${where}`,
+    `DELETE FROM ${from} ${where}`,
+  ];
+  const book = (from: string, to: string, where: string) => [
+    `UPDATE ${from} SET amount = amount - 1 ${where}`,
+    `UPDATE ${to} SET amount = amount + 1 ${where}`,
+  ];
+  const { conflicting, ...change } = random.pick([{
+    setup: [fill("stock")],
+    mistake: move("stock", "shipped", all),
+    conflicting: [
+      [`INSERT INTO stock (id, code, amount) VALUES (${first + unused}, ${first + count - 1}, 0)`],
+      move("shipped", "returned", last),
+    ],
+  }, {
+    setup: ledgers.map(fill),
+    mistake: book("stock", "shipped", all),
+    conflicting: [book("stock", "returned", last), book("returned", "shipped", last)],
+  }]);
+  const later = ["BEGIN", ...random.pick(conflicting), "COMMIT"];
+  return { table: null, ...change, ...random.chance(0.5) && { later, conflicts: 2 * count } };
+}
+
 /** The columns that concurrent clients change. Every table has them. */
 export const clientColumns = ["hits", "touched"];
 
@@ -196,7 +233,7 @@ function extendedTable(random: Random, name: string, key: string): RandomTable {
   };
 }
 
-/** Changes the tables t0, t1, parent and child. With `cascades`, a foreign key changes further rows. */
+/** Changes t0, t1, parent, child and the ledgers. With `cascades`, a foreign key changes further rows. */
 export function randomMistake(random: Random, cascades: boolean): Mistake {
   const keys = ["PRIMARY KEY (id)", "PRIMARY KEY (id DESC, region)", "UNIQUE KEY (id)"];
   const tables = ["t0", "t1"].map((name) => extendedTable(random, name, random.pick(keys)));
@@ -209,7 +246,7 @@ export function randomMistake(random: Random, cascades: boolean): Mistake {
     for (const kind of kinds) {
       const rows = new Rows(random, table, (changes.length + 1) * rangeSize);
       const conflicts = withConflict.includes(kind) ? rows.count : 0;
-      const change = { setup: [rows.insert("right")], conflicts, ...kind(rows) };
+      const change = { table: table.name, setup: [rows.insert("right")], conflicts, ...kind(rows) };
       changes.push({
         ...change,
         ...change.setup.length > 0 && { between: rows.update("hits = hits + 1") },
@@ -219,12 +256,23 @@ export function randomMistake(random: Random, cascades: boolean): Mistake {
   const kinds = random.chance(0.75) ? [...withoutConflict, ...withConflict] : withoutConflict;
   for (const table of tables) add(table, [underWrites, ...some(random, kinds)]);
   add(parent, [...some(random, withChildren, 0), ...cascades ? [cascadingDelete] : []]);
+  for (let count = 0; count < 6; count++) {
+    changes.push(transfer(random, (changes.length + 1) * rangeSize));
+  }
   return {
-    tables: [...tables, parent, { name: "child", shown: ["id", "parent"] }],
+    tables: [
+      ...tables,
+      parent,
+      { name: "child", shown: ["id", "parent"] },
+      ...ledgers.map((name) => ({ name, shown: ["id", "code", "amount"] })),
+    ],
     setup: [
       ...seedStatements,
       ...[...tables, parent].flatMap(({ statements }) => statements),
       createChild,
+      ...ledgers.map((name) =>
+        `CREATE TABLE ${name} (id INT PRIMARY KEY, code INT UNIQUE, amount INT, hits INT, touched DATE)`
+      ),
       ...changes.flatMap(({ setup }) => setup),
     ],
     changes,

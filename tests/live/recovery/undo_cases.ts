@@ -34,6 +34,40 @@ const typed = `SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_
   INSERT INTO t (id, e, ts, j) VALUES (2, '😁', '2020-09-13 21:30:00', CAST(1.5 AS JSON));
   SET sql_mode = DEFAULT, time_zone = DEFAULT`;
 
+/** No foreign key connects these tables. */
+const wiki = `CREATE TABLE page (id INT PRIMARY KEY, title VARCHAR(9) UNIQUE);
+  CREATE TABLE revision (id INT PRIMARY KEY, page INT); CREATE TABLE archive LIKE revision;
+  CREATE TABLE hidden LIKE revision; CREATE TABLE stats (id INT PRIMARY KEY, pages INT);
+  INSERT INTO page VALUES (1, 'a'), (2, 'b'); INSERT INTO stats VALUES (1, 2);
+  INSERT INTO revision VALUES (1, 1), (2, 1), (3, 2)`;
+
+const deletePage = (id: number) =>
+  `INSERT INTO archive SELECT * FROM revision WHERE page = ${id};
+  DELETE FROM revision WHERE page = ${id}; DELETE FROM page WHERE id = ${id}`;
+
+const countedDelete = (id: number) => `${deletePage(id)}; UPDATE stats SET pages = pages - 1`;
+const createAgain = "INSERT INTO page VALUES (7, 'a')";
+const hide =
+  "INSERT INTO hidden SELECT * FROM archive WHERE id = 1; DELETE FROM archive WHERE id = 1";
+
+/** The conflicts of a transaction of which this many other rows are held back. */
+const heldBack = (reason: string, others: number) => [reason, ...Array(others).fill("transaction")];
+
+const inZone = (zone: string, sql: string) =>
+  `SET time_zone = '${zone}'; ${sql}; SET time_zone = DEFAULT`;
+
+const dated =
+  `CREATE TABLE t (id INT PRIMARY KEY, a INT, at TIMESTAMP NULL, day DATE AS (at) STORED,
+    v INT AS (HOUR(at)), minute INT AS (60 * v + MINUTE(at)) STORED, UNIQUE (a, day));
+  ${
+    inZone(
+      "-11:00",
+      "INSERT INTO t (id, a, at) VALUES (1, 1, '2021-01-01 23:30'), (2, 1, '2021-01-02 00:30')",
+    )
+  };
+  ${inZone("+05:45", "INSERT INTO t (id, a, at) VALUES (3, 3, '2021-01-01 00:30')")};
+  INSERT INTO t (id, a, at) VALUES (4, 4, '2021-01-01 00:30')`;
+
 const manyColumns = Array.from({ length: 300 }, (_, n) => `c${n} INT`);
 
 export const undoCases: Readonly<Record<string, UndoCase>> = {
@@ -272,7 +306,7 @@ export const undoCases: Readonly<Record<string, UndoCase>> = {
   },
   later_child: {
     setup: family("ON DELETE CASCADE"),
-    mistake: "INSERT INTO p VALUES (7, 7), (8, 8); INSERT INTO c VALUES (8, 8)",
+    mistake: "INSERT INTO p VALUES (7, 7), (8, 8); COMMIT; INSERT INTO c VALUES (8, 8)",
     later: "INSERT IGNORE INTO p VALUES (7, 7); INSERT INTO c VALUES (7, 7)",
     conflicts: ["children"],
   },
@@ -284,9 +318,71 @@ export const undoCases: Readonly<Record<string, UndoCase>> = {
   },
   reused_parent: {
     setup: family(),
-    mistake: "DELETE FROM c; DELETE FROM p",
+    mistake: "DELETE FROM c; COMMIT; DELETE FROM p",
     later: "DELETE FROM c WHERE p = 2; REPLACE INTO p VALUES (2, 9)",
     conflicts: ["duplicate", "parent"],
+  },
+  several_tables: { setup: wiki, mistake: `${countedDelete(1)}; BEGIN; ${countedDelete(2)}` },
+  several_tables_with_a_conflict: {
+    setup: wiki,
+    mistake: `${deletePage(1)}; BEGIN; ${deletePage(2)}`,
+    later: createAgain,
+    expected: `${deletePage(1)}; ${createAgain}`,
+    conflicts: heldBack("duplicate", 4),
+  },
+  transactions_that_share_a_row: {
+    setup: wiki,
+    mistake: `${countedDelete(1)}; BEGIN; ${countedDelete(2)}`,
+    later: createAgain,
+    expected: `${countedDelete(1)}; ${countedDelete(2)}; ${createAgain}`,
+    conflicts: heldBack("duplicate", 8),
+  },
+  moved_to_a_third_table: {
+    setup: wiki,
+    mistake: deletePage(1),
+    later: `BEGIN; ${hide}; COMMIT`,
+    expected: `${deletePage(1)}; ${hide}`,
+    conflicts: heldBack("missing", 4),
+  },
+  purged_from_the_second_table: {
+    setup: wiki,
+    mistake: deletePage(1),
+    later: "DELETE FROM archive",
+  },
+  several_tables_with_a_rejected_row: {
+    setup: wiki,
+    mistake: deletePage(2),
+    later: "ALTER TABLE revision ADD CHECK (page < 2)",
+    expected: deletePage(2),
+    conflicts: ["rejected", "rejected", "rejected"],
+    isUnpredicted: true,
+  },
+  child_of_a_row_that_is_held_back: {
+    setup: `${family()}; CREATE TABLE t (id INT PRIMARY KEY, a INT); INSERT INTO t VALUES (1, 1)`,
+    mistake: "DELETE FROM c WHERE p = 2; BEGIN; DELETE FROM p WHERE id = 2; UPDATE t SET a = 2",
+    later: "UPDATE t SET a = 3",
+    expected: "DELETE FROM c WHERE p = 2; DELETE FROM p WHERE id = 2; UPDATE t SET a = 3",
+    conflicts: ["changed", "parent", "transaction"],
+  },
+  deleted_in_other_time_zones: { setup: dated, mistake: "DELETE FROM t" },
+  time_updated_in_other_time_zones: { setup: dated, mistake: "UPDATE t SET at = NULL" },
+  other_column_updated_in_another_time_zone: {
+    setup: dated,
+    mistake: inZone("-11:00", "UPDATE t SET a = 9 WHERE id < 3"),
+  },
+  generated_with_other_settings: {
+    setup: `CREATE TABLE t (id INT PRIMARY KEY, exact TIME(1), whole TIME AS (exact) STORED);
+      INSERT INTO t (id, exact) VALUES (1, 0.9); SET sql_mode = TIME_TRUNCATE_FRACTIONAL;
+      INSERT INTO t (id, exact) VALUES (2, 0.9); SET sql_mode = DEFAULT`,
+    mistake: "DELETE FROM t",
+    expected: "DELETE FROM t WHERE id = 2",
+    conflicts: ["rejected"],
+    isUnpredicted: true,
+  },
+  binary_strings: {
+    setup: `CREATE TABLE t (id INT PRIMARY KEY, title VARBINARY(9), hash BINARY(2), body BLOB);
+      INSERT INTO t VALUES (1, 'Straße', X'00FF', REPEAT('é', 99))`,
+    mistake: "DELETE FROM t",
   },
   logged_cascades: {
     setup: family("ON DELETE CASCADE ON UPDATE CASCADE"),

@@ -1,9 +1,9 @@
-/** Undoes one transaction with many kinds of mistakes, and compares each with a schema that never had it. */
+/** Undoes a transaction for each of many kinds of mistakes, and compares each with a schema that never had it. */
 import assert from "node:assert/strict";
 import { has } from "../../../mysql/capabilities.ts";
 import { labZone } from "./copy_steps.ts";
 import { undoCases } from "./undo_cases.ts";
-import { commit, contentOf, testUndo, undo } from "./undo_steps.ts";
+import { contentOf, gtidsOf, testUndo, undo } from "./undo_steps.ts";
 
 const inSchema = (schema: string, sql = "DO 0") => [`USE ${schema}`, ...sql.split(";")];
 
@@ -18,7 +18,10 @@ await testUndo("mistakes are undone exactly", ["8.0", "8.4"], async ({ t, lab, s
     }
     await server.sql(...inSchema(`${name}_twin`, expected));
   }
-  const gtid = await commit(server, ...cases.flatMap(([name, one]) => inSchema(name, one.mistake)));
+  const gtid = await gtidsOf(
+    server,
+    ...cases.flatMap(([name, one]) => inSchema(name, `BEGIN; ${one.mistake}; COMMIT`)),
+  );
   for (const [name, { later }] of cases) await server.sql(...inSchema(name, later));
 
   const executed = await server.executed();
@@ -56,6 +59,12 @@ await testUndo("mistakes are undone exactly", ["8.0", "8.4"], async ({ t, lab, s
     ]);
     const [key] = valuesIn("timestamp_key");
     assert.deepEqual([key?.before, key?.isUtc], ["2020-09-13 21:30:00", true]);
+  });
+
+  await t.step("the preview shows a binary string as text if it is readable", () => {
+    const [sample] = first.samples.filter(({ schema }) => schema === "binary_strings");
+    const shown = sample!.values.map(({ before }) => before?.slice(0, 10));
+    assert.deepEqual(shown, ["1", "Straße", "0x00FF", "éééééééééé"]);
   });
 
   await t.step("a second run keeps later work that equals the mistake", async () => {

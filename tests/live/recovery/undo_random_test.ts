@@ -2,7 +2,8 @@
  * Undoes generated mistakes while clients write, and compares the rows by bytes with a twin schema.
  * The twin gets all later work, but the mistake only in the rows that are meant to conflict, because
  * those must stay as they are. Every second mistake is a set of transactions, with correct work on the
- * same rows and a failover between them.
+ * same rows and a failover between them. Some transactions move amounts between tables, whose total
+ * must be the same after every batch.
  *
  * The second test takes an operator's path: `backup find`, and the first command that it prints.
  *
@@ -27,6 +28,7 @@ import {
   type Change,
   changeOf,
   clientColumns,
+  ledgers,
   type Mistake,
   randomMistake,
 } from "./random_mistakes.ts";
@@ -212,19 +214,14 @@ async function createSchemas(server: ArchivedServer, { setup }: Mistake): Promis
   }
 }
 
-/** Returns the GTIDs of the mistake. */
+/** Returns the GTIDs of the mistake, which has one transaction for each table without children. */
 async function commitTransaction({ server }: Site, { changes }: Mistake, logSetting: string) {
   const kept = changes.filter(({ conflicts }) => conflicts).flatMap(({ mistake }) => mistake);
   await server.sql(...session("twin", "mistake"), ...kept);
-  const all = changes.flatMap(({ mistake }) => mistake);
-  return await gtidsOf(
-    server,
-    ...session("shop", "mistake"),
-    `SET ${logSetting}`,
-    "BEGIN",
-    ...all,
-    "COMMIT",
-  );
+  const transactions = Map.groupBy(changes, (one) => one.table?.startsWith("t") ? one.table : one);
+  const all = transactions.values()
+    .flatMap((own) => ["BEGIN", ...own.flatMap(({ mistake }) => mistake), "COMMIT"]);
+  return await gtidsOf(server, ...session("shop", "mistake"), `SET ${logSetting}`, ...all);
 }
 
 /** Each statement is a transaction. The first ones of all changes precede the failover. */
@@ -240,8 +237,8 @@ async function commitScript(site: Site, { changes }: Mistake, logSetting: string
     if (between === undefined || !statements[0]!.startsWith("UPDATE")) return;
     await server.sql(...schemas.flatMap((schema) => [...session(schema, "between"), between]));
   };
-  const partsOf = ({ mistake }: Change) =>
-    mistake[0]!.startsWith("SAVEPOINT") ? [mistake] : mistake.map((sql) => [sql]);
+  const partsOf = ({ mistake, table }: Change) =>
+    table === null || mistake[0]!.startsWith("SAVEPOINT") ? [mistake] : mistake.map((sql) => [sql]);
   for (const change of changes) await run(change, partsOf(change)[0]!);
   await catchUp(site.replica, site.server);
   [site.server, site.replica] = [site.replica, site.server];
@@ -280,7 +277,9 @@ async function undoAndCompare(
 
   const interruptedBatch = random.chance(0.3) ? 2 + random.below(4) : null;
   let batch = 0;
+  const total = await totalIn(server, "twin");
   const pace = async () => {
+    assert.equal(await totalIn(server, "shop"), total);
     await writeLater(server, afterPlan.splice(0));
     if (++batch === interruptedBatch) throw new Interruption();
   };
@@ -291,6 +290,7 @@ async function undoAndCompare(
   const before = await rowsOf(server, "shop", mistake, []);
   try {
     const { tables, conflicts } = await whileClientsWrite(server, changes, runToEnd);
+    assert.equal(await totalIn(server, "shop"), total);
     assertSameRows(
       await rowsOf(server, "shop", mistake),
       await rowsOf(server, "twin", mistake),
@@ -302,6 +302,12 @@ async function undoAndCompare(
     if (!(error instanceof UndoRefusal) || obstacle === null) throw error;
     assertSameRows(await rowsOf(server, "shop", mistake, []), before, changes);
   }
+}
+
+async function totalIn(server: ArchivedServer, schema: string) {
+  const amounts = ledgers.map((name) => `SELECT amount FROM ${schema}.${name}`).join(" UNION ALL ");
+  const [row] = await server.sql(`SELECT SUM(amount) AS total FROM (${amounts}) AS amounts`);
+  return row!["total"];
 }
 
 function totalConflicts(list: readonly Pick<Change, "conflicts">[]): number {

@@ -1,0 +1,98 @@
+/** Undoes transactions that changed several tables, and have more rows than one batch. */
+import assert from "node:assert/strict";
+import { formatLine } from "../../../mysql/gtid.ts";
+import { Undo } from "../../../backup/undo/undo.ts";
+import { sequence } from "../../lab/profile/full_binlog.ts";
+import {
+  commit,
+  contentOf,
+  gtidsOf,
+  optionsFor,
+  pausingAt,
+  type Scene,
+  testUndo,
+  undo,
+} from "./undo_steps.ts";
+
+const rows = 6_000;
+
+await testUndo(
+  "a transaction over several tables is undone whole or not at all",
+  [],
+  async (scene) => {
+    const { t, server } = scene;
+    await server.sql(
+      "CREATE DATABASE wiki",
+      "CREATE TABLE wiki.revision (id INT PRIMARY KEY, title INT UNIQUE)",
+      "CREATE TABLE wiki.archive LIKE wiki.revision",
+      `INSERT INTO wiki.revision SELECT n, n FROM ${sequence(5)} WHERE n < ${rows}`,
+    );
+    const gtid = await commit(
+      server,
+      "INSERT INTO wiki.archive SELECT * FROM wiki.revision",
+      "DELETE FROM wiki.revision",
+    );
+    await t.step(
+      "a conflict in the last list rolls the others back",
+      () => lateConflict(scene, gtid),
+    );
+    await t.step("--table selects a part of it", () => withTable(scene, gtid));
+    await t.step(
+      "it is restored in one transaction, which can be reversed",
+      () => whole(scene, gtid),
+    );
+    await t.step("the reversal of many batches keeps other work", () => manyBatches(scene));
+  },
+);
+
+async function lateConflict({ lab, server }: Scene, gtid: string): Promise<void> {
+  let inserts = 0;
+  const connect = pausingAt(server, "INSERT INTO `wiki`.`revision`", async () => {
+    if (++inserts === 2) await server.sql(`INSERT INTO wiki.revision VALUES (-1, ${rows - 1})`);
+  });
+  const { tables, planned } = await undo(lab, server, gtid, { connect });
+  assert.deepEqual(planned.map(({ pending }) => pending), [rows, rows]);
+  assert.deepEqual(tables.map(({ restored, reasons }) => [restored, reasons]), [
+    [0, { transaction: rows }],
+    [0, { duplicate: 1, transaction: rows - 1 }],
+  ]);
+  assert.deepEqual((await contentOf(server, "wiki")).map(({ length }) => length), [rows, 1]);
+}
+
+async function withTable({ lab, server }: Scene, gtid: string): Promise<void> {
+  const filters = { tables: [{ schema: "wiki", name: "revision" }] };
+  const { planned: [table] } = await undo(lab, server, gtid, { filters, dryRun: true });
+  assert.deepEqual([table?.pending, table?.conflicts], [rows - 1, 1]);
+}
+
+async function whole(scene: Scene, gtid: string): Promise<void> {
+  const { server } = scene;
+  await server.sql("DELETE FROM wiki.revision");
+  const before = await contentOf(server, "wiki");
+  const { range } = await applied(scene, gtid, () => Promise.resolve());
+  assert.ok(!("from" in range) && !formatLine(range).split(":")[1]!.includes("-"));
+  assert.deepEqual((await contentOf(server, "wiki")).map(({ length }) => length), [0, rows]);
+  await applied(scene, formatLine(range), () => Promise.resolve());
+  assert.deepEqual(await contentOf(server, "wiki"), before);
+}
+
+async function manyBatches(scene: Scene): Promise<void> {
+  const { lab, server } = scene;
+  const gtid = await gtidsOf(server, "DELETE FROM wiki.archive WHERE id < 5000");
+  let others = 0;
+  const write = async () =>
+    void await server.sql(`INSERT INTO wiki.archive (id) VALUES (${--others})`);
+  const { range, ...filters } = await applied(scene, gtid, write);
+  assert.ok(!("from" in range) && filters.sessions?.length === 1);
+  const { tables: [table], warnings } = await undo(lab, server, formatLine(range), { filters });
+  assert.deepEqual([table?.restored, warnings], [5000, []]);
+  const [left] = await server.sql("SELECT COUNT(*) AS count FROM wiki.archive WHERE id < 5000");
+  assert.equal(Number(left?.["count"]), -others);
+}
+
+/** Returns the selection that reverses the undo, with room for a single GTID. */
+async function applied({ lab, server }: Scene, gtid: string, pace: () => Promise<void>) {
+  await using prepared = await Undo.prepare(await optionsFor(lab, server, gtid));
+  await prepared.apply(pace);
+  return prepared.reversal(45)!;
+}
