@@ -196,6 +196,7 @@ const messageSchema = v.variant("kind", [
     // Without a default, a leader would take an agent that is too old for a dead one, and resign.
     minAcknowledgements: v.optional(count, membersMax),
     heard: v.exactOptional(text),
+    evidence: v.exactOptional(text),
     resigned: v.exactOptional(v.object({ term: count, executed: v.exactOptional(text) })),
     refused: reason,
     refusedName: reasonName,

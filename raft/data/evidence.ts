@@ -50,17 +50,36 @@ export function evidenceForCandidate(
   return evidence === EMPTY_POSITION ? {} : { evidence };
 }
 
-/** On a member: its heard record, if that has more of the leader's own commits than this heartbeat. */
+/**
+ * On a member: its heard record, if that has more of the leader's own commits than this heartbeat.
+ * Its server may also have received commits while its agent was down. A reverted source refuses such
+ * a replica, so they are only reported while it receives nothing.
+ */
 export function evidenceForLeader(
   config: Config,
-  durable: Durable,
+  { durable, server }: Common,
   { record = EMPTY_POSITION, base }: Heartbeat,
-): Pick<HeartbeatReply, "heard"> {
+): Pick<HeartbeatReply, "heard" | "evidence"> {
   const { ofOrigin, subtract } = config.positions;
-  if (durable.heard === record) return {};
-  const heard = heardInForce(config, durable);
-  const more = subtract(ofOrigin(subtract(heard, record), base.origin), base.position);
-  return more === EMPTY_POSITION ? {} : { heard };
+  const beyondRecord = (set: Position) =>
+    subtract(ofOrigin(subtract(set, record), base.origin), base.position);
+  const heard = durable.heard === record ? EMPTY_POSITION : heardInForce(config, durable);
+  const isSilent = server.receivingFrom === null && gtidFault(durable) === null;
+  const received = isSilent
+    ? intersection(config.positions, server.received, server.position)
+    : EMPTY_POSITION;
+  const evidence = beyondRecord(received);
+  return {
+    ...beyondRecord(heard) !== EMPTY_POSITION && { heard },
+    ...evidence !== EMPTY_POSITION && { evidence },
+  };
+}
+
+/** What a member has received of the leader's own transactions, and its last poll lacked. */
+export function receivedButLost(config: Config, state: Leader, reply: HeartbeatReply): Position {
+  if (reply.evidence === undefined) return EMPTY_POSITION;
+  const unknown = unknownToLeader(config, state, reply.position);
+  return notOnServer(config, state, intersection(config.positions, unknown, reply.evidence));
 }
 
 /**

@@ -113,6 +113,8 @@ export interface HeartbeatReply {
    * evidence.ts.
    */
   readonly heard?: Position;
+  /** The leader's own transactions beyond its record, if the member has them and receives no more. */
+  readonly evidence?: Position;
   /** The sender of the heartbeat has announced its resignation from that term; see resigned.ts. */
   readonly resigned?: Pick<Resign, "term" | "executed">;
   /** Why the heartbeat was refused, or null. */

@@ -336,7 +336,7 @@ export function heartbeatReply(
       ...isPair(durable.membership) && { inPair: true },
       minAcknowledgements: config.minAcknowledgements,
       ...server.origin !== "" && { origin: server.origin },
-      ...evidenceForLeader(config, durable, heard.heartbeat),
+      ...evidenceForLeader(config, state, heard.heartbeat),
       ...resignedField(state, heard),
       ...reportedRefusal(heard.refused),
       position: server.position,

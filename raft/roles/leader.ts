@@ -35,10 +35,10 @@ import { isNewer, isPair, memberOf, quorum, storedBy, withVersion } from "../mod
 import type { Reason } from "../model/reason.ts";
 import { withoutBound, withUnsafeSettings } from "../data/uncertain.ts";
 import { checkedBy } from "../data/diverged.ts";
-import { heardButLost } from "../data/evidence.ts";
+import { heardButLost, receivedButLost } from "../data/evidence.ts";
 import { advancesWith, lostSinceSnapshot, withoutLaterCommits } from "../data/resigned.ts";
 import { dueUnlogged } from "../data/unlogged.ts";
-import { onReverted } from "../data/reverted.ts";
+import { onReverted, withEvidence } from "../data/reverted.ts";
 import { startsOfLeader, withUnmarked } from "../data/term_starts.ts";
 import { fenceDeadline, gracePeriodMs } from "../model/timing.ts";
 import { checkReplicasConnected } from "../switchover/followable.ts";
@@ -196,7 +196,8 @@ export function heartbeatAnswered(
   const catchesUp = state.stage === "promoting" && reply.position !== had &&
     !config.positions.contains(had, state.base.position);
   const updated = { ...state, replies, acks, why, ...catchesUp && { noReplicasSince: null } };
-  const heardFrom = checkReplicasConnected(config, updated, at);
+  const informed = withEvidence(updated, receivedButLost(config, state, reply), at);
+  const heardFrom = checkReplicasConnected(config, informed, at);
   const unconnectedMs = heardFrom.noReplicasSince === null ? 0 : at - heardFrom.noReplicasSince;
   const overdue = unconnectedMs > 0 && unconnectedMs >= unconnectedMsMax(config, heardFrom, at);
   if (overdue && !staysLeaderInPause(heardFrom)) {

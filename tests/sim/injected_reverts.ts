@@ -59,6 +59,10 @@ export const revertBugs: readonly InjectedBug[] = [
     ...revertRun("pair", { ...memory, fate: "allBehind" }),
     core: onMessage("heartbeatReply", ({ heard: _, ...reply }) => reply),
   }, ["rowsKept"]),
+  bug("a leader ignores what a replica has received without its agent", {
+    ...lossProfiles.receivedWithoutAgent,
+    core: onMessage("heartbeatReply", ({ evidence: _, ...reply }) => reply),
+  }, ["liveness", "rowsKept"]),
   bug("a pause waits for a reverted primary", {
     ...revertRun("pair", { ...disk, fate: "reachable" }),
     core: withoutFields("reverted"),

@@ -176,7 +176,17 @@ const resignedAtSnapshot: RunOptions = {
   },
 };
 
+/** The only replica receives commits without its agent, and the primary then forgets them. */
+const receivedWithoutAgent: RunOptions = {
+  ...{ ...plain, shape: { hosts: 2, founders: 2, idle: [], minAcknowledgements: 1 } },
+  aim: (random) => [
+    fault("agentCrash", { at: 4_000, node: random.below(2), forMs: 4_000 }),
+    fault("memoryReverted", { at: 4_600, node: "leader", forMs: random.between(500, 3_000) }),
+  ],
+};
+
 export const lossProfiles = {
+  receivedWithoutAgent,
   resignedAtSnapshot,
   receiverReturnsFirst,
   ownMarkersRelayed,
