@@ -60,7 +60,7 @@ Deno.test("a mistake is found and undone after a switchover to a rebuilt member"
   assert.match(JSON.stringify(summary), /shop\.t:update:b/);
 
   const times = ["--from", new Date(from).toISOString(), "--to", new Date(to).toISOString()];
-  const range = ["undo", ...times, "--session", session];
+  const range = ["undo", ...times, "--table", "shop.t", "--session", session];
   const sqlFile = `${other.configPath}.sql`;
   const review = JSON.parse(await other.xenonOk(...range, "--sql", sqlFile, "-o", "json"));
   assert.deepEqual([review.statements, review.caveats], [60, []]);
