@@ -1,8 +1,9 @@
 /**
  * Finds what the primary's binary log lacks in those of the other members. A replica logs the original
- * commit time and session of each transaction, but the old values of its own rows.
+ * commit time of each transaction, but not its session, and the old values of its own rows.
  */
 import { messageOf } from "../../lib/text.ts";
+import { eventType, magic } from "../../mysql/binary_log/events.ts";
 import {
   GtidCollector,
   holds,
@@ -42,7 +43,8 @@ const limits = { deadlineMs: 10_000 };
 
 /**
  * Divides `lacking`, which the primary has executed, among the members that have logged it. `logs` is in
- * the order of the transactions, and `problems` names the members that were left out.
+ * the order of the transactions, and `problems` names the members that were left out. Members with
+ * full row images are preferred, and then the one on which most of the transactions originated.
  */
 export async function findMemberLogs(members: Members, primary: Query, lacking: GtidSet) {
   const problems: string[] = [];
@@ -52,36 +54,42 @@ export async function findMemberLogs(members: Members, primary: Query, lacking: 
   };
   const listed = isEmpty(lacking) ? [] : await members().catch(note("the other members"));
   const answers = await Promise.all(listed.map((one) => inspect(one, primary).catch(note(one.id))));
-  const useful = answers.flat().filter((one) => !isEmpty(loggedOf(one, lacking)));
-  // With partial row images, a member's log lacks old values that the original had.
-  const full = useful.filter(({ hasFullImages }) => hasFullImages);
-  const logs: MemberLog[] = [];
-  const oldestFirst = (full.length > 0 ? full : useful)
-    .sort((one, other) => Number(count(one.purged) - count(other.purged)));
-  for (const member of oldestFirst) {
-    const gtids = loggedOf(member, lacking);
-    if (!isEmpty(gtids)) logs.push({ ...member, gtids });
-    lacking = subtract(lacking, gtids);
-  }
-  return { logs, problems };
+  const ranked = answers.flat().sort((one, other) =>
+    Number(other.hasFullImages) - Number(one.hasFullImages) ||
+    Number(count(ofSource(lacking, other.uuid)) - count(ofSource(lacking, one.uuid)))
+  );
+  return { logs: divide(ranked, lacking), problems };
 }
 
-function loggedOf({ executed, purged }: Omit<MemberLog, "gtids">, gtids: GtidSet): GtidSet {
-  return subtract(intersect(gtids, executed), purged);
+/** The first member that has some of them supplies those, and the others what comes before and after. */
+function divide(ranked: readonly Omit<MemberLog, "gtids">[], lacking: GtidSet): MemberLog[] {
+  for (const member of ranked) {
+    const gtids = subtract(intersect(lacking, member.executed), member.purged);
+    if (isEmpty(gtids)) continue;
+    return [
+      ...divide(ranked, intersect(lacking, member.purged)),
+      { ...member, gtids },
+      ...divide(ranked, subtract(lacking, member.executed)),
+    ];
+  }
+  return [];
 }
 
 async function inspect(member: Member, primary: Query) {
   await using connection = await member.connect();
   const query = (sql: string) => connection.query(sql, limits);
   const sets = await readGtidSets(query);
-  const [own = {}] = await query("SELECT @@GLOBAL.binlog_row_image AS image");
+  const [own = {}] = await query(
+    "SELECT @@server_uuid AS uuid, @@GLOBAL.binlog_row_image AS image",
+  );
   const [source = {}] = await primary("SELECT @@server_uuid AS uuid");
   const ahead = subtract(sets.executed, (await readGtidSets(primary)).executed);
   // A replica can apply a transaction before the primary has committed it.
   if (!contains(ofSource(ahead, text(source, "uuid")), ahead)) {
     throw new Error("it has transactions that the primary lacks");
   }
-  return { ...member, ...sets, hasFullImages: text(own, "image") === "FULL" };
+  const hasFullImages = text(own, "image") === "FULL";
+  return { ...member, ...sets, uuid: text(own, "uuid"), hasFullImages };
 }
 
 /** Reads `gtids` and nothing else. A transaction is valid only until the next part. */
@@ -101,4 +109,10 @@ export async function* readMemberLog(
     if (contains(received.set, gtids)) return;
   }
   throw new Error("a member's binary log lacks transactions that it has executed");
+}
+
+/** Whether a replica has logged it. Its thread ID is then that of an applier, or of earlier DDL. */
+export function isReplicated(file: LogFile, { start, end }: Transaction): boolean {
+  const [format] = file.events(magic.length);
+  return file.serverId({ type: eventType.gtid, start, end }) !== file.serverId(format!);
 }

@@ -1,6 +1,7 @@
 /** Reads every transaction from a range on, in order: from the archive, other members and the primary. */
 import {
   GtidCollector,
+  gtidOf,
   holds,
   type LogFile,
   type Transaction,
@@ -25,6 +26,7 @@ import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { precedingIn } from "../archive/find_on_server.ts";
 import {
   findMemberLogs,
+  isReplicated,
   type MemberLog,
   type Members,
   readMemberLog,
@@ -41,7 +43,7 @@ import type { Repository } from "../repository/repository.ts";
 import { bytesBetween, LargeBacklog } from "./backlog.ts";
 import { archivedBefore, loggedBefore, mayOverlap } from "./log_start.ts";
 import { type Refuse, UndoRefusal } from "./refusal.ts";
-import { leadMs, type Selection, type TimeRange } from "./selection.ts";
+import { leadMs, RangeMatcher, type Selection, type TimeRange } from "./selection.ts";
 import type { Reading } from "./surroundings.ts";
 
 export interface HistoryOptions {
@@ -168,6 +170,14 @@ export class History implements Disposable {
   }
 
   #pass(reader: LogReader, file: LogFile, transaction: Transaction): Promise<void> {
+    const { sessions, range } = this.#options.selection;
+    if (
+      sessions?.some(({ server }) => transaction.source.startsWith(server)) &&
+      isReplicated(file, transaction) && new RangeMatcher(range).covers(transaction)
+    ) {
+      const problem = "was read from the binary log of a replica, which lacks the sessions";
+      throw new UndoRefusal("unknown", `${gtidOf(transaction)} ${problem} for --session`);
+    }
     return holds(this.#start, transaction)
       ? reader.readEarlier(file, transaction)
       : reader.read(file, transaction);

@@ -50,38 +50,43 @@ Deno.test("a mistake is found and undone after a switchover to a rebuilt member"
   assert.equal(await cluster.waitHealthy(), rebuilt);
   const [sets] = await rebuilt.sql("SELECT @@gtid_purged AS purged");
   assert.ok(contains(parse(String(sets?.purged)), parse(gtid)));
-  // What remains is a log that a replica's applier has written.
-  await purge(former);
 
+  const times = ["--from", new Date(from).toISOString(), "--to", new Date(to).toISOString()];
+  const range = ["undo", ...times, "--table", "shop.t"];
+  const sqlFile = `${other.configPath}.sql`;
+  const bySession = [...range, "--session", session];
+  const review = JSON.parse(await other.xenonOk(...bySession, "--sql", sqlFile, "-o", "json"));
+  assert.deepEqual([review.statements, review.caveats], [60, []]);
+
+  // What remains is the log of a replica, which has the original times, but not the sessions.
+  await purge(former);
+  await assert.rejects(other.xenonOk(...bySession, "--yes"), /lacks the sessions/);
   const find = ["backup", "find", "--table", "shop.t"];
   const found = await rebuilt.xenonOk(...find, "--text", "UPDATE", "--min-rows", "60");
   assert.deepEqual(commandIn(found), ["undo", gtid]);
   const summary = JSON.parse(await former.xenonOk(...find, "-o", "json")).summary;
   assert.match(JSON.stringify(summary), /shop\.t:update:b/);
-
-  const times = ["--from", new Date(from).toISOString(), "--to", new Date(to).toISOString()];
-  const range = ["undo", ...times, "--table", "shop.t", "--session", session];
-  const sqlFile = `${other.configPath}.sql`;
-  const review = JSON.parse(await other.xenonOk(...range, "--sql", sqlFile, "-o", "json"));
-  assert.deepEqual([review.statements, review.caveats], [60, []]);
+  assert.doesNotMatch(JSON.stringify(summary), /--session/);
   assert.equal((await undoOn(other, range)).complete, true);
   assert.deepEqual(await wrongRows(rebuilt, "b"), []);
 
-  const logins = () =>
+  // The agents also log in with the replication accounts, so logins cannot be counted.
+  const inspections = () =>
     other.sql(
-      "SELECT SUM(TOTAL_CONNECTIONS) FROM performance_schema.users WHERE USER LIKE 'repl%'",
+      "SELECT SUM(COUNT_STAR) FROM performance_schema.events_statements_summary_by_digest " +
+        "WHERE DIGEST_TEXT LIKE '%binlog_row_image` AS `image`%'",
     );
-  const before = await logins();
+  const before = await inspections();
   await undoOn(rebuilt, ["undo", await gtidsOf(rebuilt, "UPDATE shop.t SET b = 0")]);
-  assert.deepEqual(await logins(), before);
+  assert.deepEqual(await inspections(), before);
 
-  // Its agent still reports this server as alive, but it answers no login.
+  // A frozen server accepts connections, but answers no login.
   await former.signalServer("SIGSTOP");
   const { tables: [table] } = await undoOn(rebuilt, ["undo", gtid]);
   await former.signalServer("SIGCONT");
   assert.deepEqual([table?.restored, table?.conflicts], [59, 1]);
   assert.deepEqual(await wrongRows(rebuilt, "a"), [7]);
-  assert.notDeepEqual(await logins(), before);
+  assert.notDeepEqual(await inspections(), before);
 
   await purge(other);
   await assert.rejects(rebuilt.xenonOk("undo", gtid, "--yes"), /any member/);
