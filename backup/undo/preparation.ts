@@ -20,6 +20,7 @@ import { alterationRefusal, redefinitionRefusal } from "./rules.ts";
 import { Scan, type ScanOptions } from "./scan.ts";
 import type { Selection } from "./selection.ts";
 import { ShapeReader } from "./shape_reader.ts";
+import { isSameTable } from "./shapes.ts";
 import { openStorage } from "./storage.ts";
 import type { Warning } from "./surroundings.ts";
 import { type Definition, readTable } from "./tables.ts";
@@ -52,8 +53,11 @@ export class Preparation implements AsyncDisposable {
   /** For a review: one refusal for each reason and table. */
   readonly refusals = new Map<string, UndoRefusal>();
   readonly #options: UndoOptions;
-  readonly #isForReview: boolean;
+  /** An undo continues as a review after a refusal for DDL, to find out whether `--sql` would work. */
+  #isForReview: boolean;
+  #refusedDdl: UndoRefusal | null = null;
   readonly #resources = new AsyncDisposableStack();
+  #isRead = false;
   #scan: Scan | null = null;
   #warnings: () => readonly Warning[] = () => [];
 
@@ -73,6 +77,19 @@ export class Preparation implements AsyncDisposable {
 
   /** Changes and locks no row. */
   async readChanges() {
+    const changes = await this.#readChanges().catch((error) => {
+      throw this.#refusedDdl ?? error;
+    });
+    const refusal = this.#refusedDdl;
+    this.#isRead = true;
+    if (refusal === null) return changes;
+    refusal.hasSql = refusal.tables.every((one) =>
+      changes.tables.some((own) => isSameTable(one, own))
+    );
+    throw refusal;
+  }
+
+  async #readChanges() {
     const options = this.#options;
     const refuse = this.#refuse;
     const connect = async () => this.#adopt(await options.connect());
@@ -133,7 +150,11 @@ export class Preparation implements AsyncDisposable {
 
   readonly #refuse: Refuse = (refusal) => {
     if (refusal === null) return;
-    if (!this.#isForReview) throw refusal;
+    if (!this.#isForReview) {
+      if (refusal.reason !== "ddl" || this.#isRead) throw refusal;
+      this.#isForReview = true;
+      this.#refusedDdl = refusal;
+    }
     const key = keyOf(refusal);
     if (!this.refusals.has(key)) this.refusals.set(key, refusal);
   };

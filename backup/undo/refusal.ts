@@ -41,6 +41,8 @@ export class UndoRefusal extends Error {
   typedLastAt: number | null = null;
   /** The selection has no other changes, so leaving its deletes out would leave nothing. */
   hasOnlyDeletes = false;
+  /** For DDL: the logged rows of its tables can still be matched with their columns. */
+  hasSql = false;
 
   /** `message` completes "Cannot undo GTID: ". */
   constructor(reason: RefusalReason, message: string, tables: readonly TableName[] = []) {
@@ -56,6 +58,7 @@ export class UndoRefusal extends Error {
       firstGtid: this.firstGtid ?? firstGtid,
       typedLastAt: this.typedLastAt,
       hasOnlyDeletes: this.hasOnlyDeletes,
+      hasSql: this.hasSql,
     });
   }
 }

@@ -249,7 +249,7 @@ export function reviewOutput(
 
 /** The next step after a refusal. */
 export function adviceFor(
-  { reason, tables, firstGtid, typedLastAt, hasOnlyDeletes }: UndoRefusal,
+  { reason, tables, firstGtid, typedLastAt, hasOnlyDeletes, hasSql }: UndoRefusal,
   selection: Selection,
   sqlFile?: string,
   hasRepository = true,
@@ -277,7 +277,10 @@ export function adviceFor(
       "xenon restore --time TIME --copy SCHEMA.TABLE --into OTHER_SCHEMA";
   }
   const restore = restoreAdvice(firstGtid ?? onlyGtid(selection), tables, hasRepository);
-  if (sqlFile !== undefined) return restore;
+  if (reason === "ddl" && !hasSql && !hasRepository) {
+    return `read the old rows in the binary log with mysqlbinlog -v, or ${restore}`;
+  }
+  if (sqlFile !== undefined || reason === "ddl" && !hasSql) return restore;
   if (reason === "statement" && onlyGtid(selection) === "GTID") {
     return `leave that transaction out, add --sql FILE for the others, or ${restore}`;
   }

@@ -54,9 +54,23 @@ Deno.test("a file name after --output leads to --sql", () => {
 Deno.test("the advice does not recommend --sql if that was refused", () => {
   for (const reason of ["ddl", "statement", "cascade"] as const) {
     const advice = (sql?: string) =>
-      adviceFor(new UndoRefusal(reason, ""), selection(`${uuid}:7-9`), sql);
+      adviceFor(
+        Object.assign(new UndoRefusal(reason, ""), { hasSql: true }),
+        selection(`${uuid}:7-9`),
+        sql,
+      );
     assert.match(advice(), /--sql/);
     assert.doesNotMatch(advice("undo.sql"), /--sql/);
+  }
+});
+
+Deno.test("the advice does not recommend --sql after DDL that prevents it", () => {
+  for (const hasRepository of [true, false]) {
+    const refusal = new UndoRefusal("ddl", "");
+    assert.doesNotMatch(
+      adviceFor(refusal, selection(`${uuid}:7`), undefined, hasRepository),
+      /--sql/,
+    );
   }
 });
 

@@ -1,10 +1,11 @@
 /** What cannot be undone exactly is refused before any change. */
 import assert from "node:assert/strict";
 import { type RefusalReason, UndoRefusal } from "../../../backup/undo/refusal.ts";
+import { writeReview } from "../../../backup/undo/review.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import { testWithSeries } from "../support/series.ts";
 import { RecoveryLab } from "./recovery_lab.ts";
-import { gtidsOf, type Scene, testUndo, undo } from "./undo_steps.ts";
+import { gtidsOf, optionsFor, type Scene, testUndo, undo } from "./undo_steps.ts";
 import type { Filters } from "../../../backup/undo/selection.ts";
 
 interface Refused {
@@ -17,6 +18,8 @@ interface Refused {
   readonly tables?: readonly string[];
   /** An identifier that the message must contain. */
   readonly names?: string;
+  /** Whether --sql works, and is therefore advised. */
+  readonly hasSql?: boolean;
 }
 
 const update = "UPDATE t SET a = 0";
@@ -66,7 +69,11 @@ const refusals: Readonly<Record<string, Refused>> = {
     mistake: "INSERT INTO mysql.time_zone VALUES (9, 'N')",
     tables: ["time_zone"],
   },
-  "reordered columns": { reason: "ddl", later: "/* tool */ ALTER TABLE t MODIFY a INT FIRST" },
+  "reordered columns": {
+    reason: "ddl",
+    later: "/* tool */ ALTER TABLE t MODIFY a INT FIRST",
+    hasSql: false,
+  },
   "a new ENUM member behind empty comments": {
     reason: "ddl",
     setup: "ALTER TABLE t ADD state ENUM('paid', 'sent') NOT NULL",
@@ -78,7 +85,7 @@ const refusals: Readonly<Record<string, Refused>> = {
     reason: "ddl",
     later: "ALTER TABLE t MODIFY note TEXT CHARSET latin1",
   },
-  "a new NOT NULL": { reason: "ddl", later: "ALTER TABLE t MODIFY a INT NOT NULL" },
+  "a new NOT NULL": { reason: "ddl", later: "ALTER TABLE t MODIFY a INT NOT NULL", hasSql: true },
   "another precision": {
     reason: "ddl",
     setup: "ALTER TABLE t MODIFY a DECIMAL(4,1)",
@@ -113,8 +120,9 @@ const refusals: Readonly<Record<string, Refused>> = {
   "a replaced table": {
     reason: "ddl",
     later: "CREATE TABLE n LIKE t; RENAME TABLE t TO o, n TO t",
+    hasSql: false,
   },
-  "a dropped table": { reason: "ddl", later: "DROP TABLE t" },
+  "a dropped table": { reason: "ddl", later: "DROP TABLE t", hasSql: false },
   "an unlogged column": { reason: "ddl", later: "SET sql_log_bin = 0; ALTER TABLE t ADD b INT" },
   "an unlogged type": {
     reason: "ddl",
@@ -188,8 +196,15 @@ async function assertRefused({ lab, server }: Scene, refused: Refused): Promise<
     assert.ok(error instanceof UndoRefusal, String(error));
     assert.deepEqual([error.reason, error.tables.map(({ name }) => name)], [reason, tables]);
     assert.ok(error.message.includes(refused.names ?? ""), error.message);
+    assert.equal(error.hasSql, refused.hasSql ?? error.hasSql);
     return true;
   });
+  if (refused.hasSql !== undefined) {
+    const path = `${lab.directory}/${crypto.randomUUID()}`;
+    const files = { sql: `${path}.sql`, conflicts: `${path}.jsonl` };
+    const review = writeReview(await optionsFor(lab, server, gtid), files);
+    await (refused.hasSql ? review : assert.rejects(review, UndoRefusal));
+  }
   assert.equal(await server.executed(), executed);
 }
 
