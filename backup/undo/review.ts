@@ -18,6 +18,8 @@ import {
   caveatOf,
   correction,
   obstacleCounts,
+  partEnd,
+  partStart,
   reversal,
   scriptEnd,
   scriptStart,
@@ -43,6 +45,12 @@ interface EarlyRows {
   readonly has: (change: number) => boolean;
   /** Their tables, if the file fires a trigger of another table, which may change them again. */
   readonly exposed: readonly ChangedTable[];
+}
+
+interface TiedPart {
+  readonly part: number;
+  /** The number of statements before it. */
+  readonly first: number;
 }
 
 /** A statement must fit the heap and the mysql client. */
@@ -79,10 +87,15 @@ export async function writeReview(
     );
     write(scriptStart(extent.gtid, caveats, needsUtc));
     let statements = 0;
-    for await (const sql of reversals(changes, early)) {
-      write(sql);
+    let open: TiedPart | null = null;
+    for await (const { change, sql } of reversals(changes, early)) {
+      const part = tiedPartOf(changes, change);
+      if (open !== null && open.part !== part) write(partEnd(statements - open.first));
+      if (open?.part !== part) open = part === null ? null : { part, first: statements };
+      write(open?.first === statements ? partStart + sql : sql);
       statements++;
     }
+    if (open !== null) write(partEnd(statements - open.first));
     for await (const sql of corrections(changes, early)) write(sql);
     write(scriptEnd(extent.gtid, statements));
     await file.sync();
@@ -184,7 +197,14 @@ function isTooLarge(table: ChangedTable, change: number): boolean {
   return sizeOf(table, change) > rowMegabytesMax * 2 ** 20;
 }
 
-async function* reversals(changes: Changes, early: EarlyRows): AsyncGenerator<string> {
+/** Null with triggers, which change the order, and make the file skip statements on purpose. */
+function tiedPartOf({ tables, order }: Changes, change: number): number | null {
+  const part = order.parts.at(change);
+  const hasTriggers = tables.some(({ triggers }) => triggers.length > 0);
+  return order.isTied.at(part) === 1 && !hasTriggers ? part : null;
+}
+
+async function* reversals(changes: Changes, early: EarlyRows) {
   const isParent = new NumberList(changes.pages);
   for (const change of changes.order.changes) {
     for (const parent of parentsOf(changes, change)) isParent.set(parent, 1);
@@ -198,7 +218,7 @@ async function* reversals(changes: Changes, early: EarlyRows): AsyncGenerator<st
         own,
         parents: parentsOf(changes, change),
       });
-      if (sql !== null) yield sql;
+      if (sql !== null) yield { change, sql };
     }
   }
 }

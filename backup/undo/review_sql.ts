@@ -71,6 +71,14 @@ export function scriptEnd(gtid: string, statements: number): string {
     `SELECT @restored AS restored, ${statements} - @restored AS skipped;\n`;
 }
 
+export const partStart = "SET @before = @restored;\n";
+
+/** Outside a stored program, SQL cannot raise an error. An invalid value does that, and shows the text. */
+export function partEnd(statements: number): string {
+  return `SET SESSION sql_mode = IF(@restored - @before IN (0, ${statements}), @@sql_mode,\n` +
+    "  'a transaction would be undone only in part: ROLLBACK and write the file again');\n";
+}
+
 export function selectValue({ name, type }: Column, alias: string): string {
   return type === "json"
     ? selectJson(`${alias}.${name}`)

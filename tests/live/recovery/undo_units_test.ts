@@ -1,6 +1,7 @@
 /** Undoes transactions that changed several tables, and have more rows than one batch. */
 import assert from "node:assert/strict";
 import { formatLine } from "../../../mysql/gtid.ts";
+import { writeReview } from "../../../backup/undo/review.ts";
 import { Undo } from "../../../backup/undo/undo.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import {
@@ -41,6 +42,7 @@ await testUndo(
       "it is restored in one transaction, which can be reversed",
       () => whole(scene, gtid),
     );
+    await t.step("an SQL file restores all of it or fails", () => withSql(scene));
     await t.step("the reversal of many batches keeps other work", () => manyBatches(scene));
   },
 );
@@ -74,6 +76,36 @@ async function whole(scene: Scene, gtid: string): Promise<void> {
   assert.deepEqual((await contentOf(server, "wiki")).map(({ length }) => length), [0, rows]);
   await applied(scene, formatLine(range), () => Promise.resolve());
   assert.deepEqual(await contentOf(server, "wiki"), before);
+}
+
+async function withSql({ lab, server }: Scene): Promise<void> {
+  await server.sql("INSERT INTO wiki.revision VALUES (7001, 7001), (7002, 7002)");
+  const before = await contentOf(server, "wiki");
+  const gtid = await commit(
+    server,
+    "INSERT INTO wiki.archive SELECT * FROM wiki.revision",
+    "DELETE FROM wiki.revision",
+  );
+  const write = async (name: string) => {
+    const files = {
+      sql: `${lab.directory}/${name}.sql`,
+      conflicts: `${lab.directory}/${name}.jsonl`,
+    };
+    const { statements } = await writeReview(await optionsFor(lab, server, gtid), files);
+    const sql = (await Deno.readTextFile(files.sql)).split(";\n").slice(0, -1);
+    return { statements, run: () => server.sql(...sql) };
+  };
+  const early = await write("early");
+  await server.sql("INSERT INTO wiki.revision VALUES (1, 7002)");
+  const conflicting = await contentOf(server, "wiki");
+  assert.equal((await write("late")).statements, 0);
+  await assert.rejects(early.run(), { errno: 1231 });
+  assert.deepEqual(await contentOf(server, "wiki"), conflicting);
+  await server.sql("DELETE FROM wiki.revision");
+  for (const _ of ["first", "repeated"]) {
+    await early.run();
+    assert.deepEqual(await contentOf(server, "wiki"), before);
+  }
 }
 
 async function manyBatches(scene: Scene): Promise<void> {
