@@ -18,9 +18,20 @@ export function formatAddress(host: string, port: number): string {
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
-/** Quotes one argument for a POSIX shell, unless it is plain. */
+/** A terminal does not show these, or a message that is joined to one line loses them. */
+const unprintable = /[\p{Cc}\p{Cf}]|[^\S ]| (?= )/u;
+const escapedForPrintf = new RegExp(`${unprintable.source}|^-|[\\\\%'!]`, "gu");
+
+/** Quotes one argument for a POSIX shell, unless it is plain. printf writes unprintable characters. */
 export function quoteShell(argument: string): string {
-  return /^[\w/.,:=@-]+$/.test(argument) ? argument : `'${argument.replaceAll("'", "'\\''")}'`;
+  if (/^[\w/.,:=@-]+$/.test(argument)) return argument;
+  // A command substitution would drop a final newline.
+  if (!unprintable.test(argument) || argument.endsWith("\n")) {
+    return `'${argument.replaceAll("'", "'\\''")}'`;
+  }
+  const octal = (byte: number) => `\\${byte.toString(8).padStart(3, "0")}`;
+  const escape = (text: string) => Array.from(new TextEncoder().encode(text), octal).join("");
+  return `"$(printf '${argument.replace(escapedForPrintf, escape)}')"`;
 }
 
 /** Splits a list whose items are separated by commas, semicolons or spaces. */

@@ -16,6 +16,8 @@ function messageOf(error) {
   }
   return error instanceof Error ? error.message : String(error);
 }
+var unprintable = /[\p{Cc}\p{Cf}]|[^\S ]| (?= )/u;
+var escapedForPrintf = new RegExp(`${unprintable.source}|^-|[\\\\%'!]`, "gu");
 
 // agent/transport/http/body.ts
 var late = {
@@ -3767,16 +3769,23 @@ import * as v14 from "valibot";
 // agent/schemas/errant.ts
 import * as v13 from "valibot";
 
-// mysql/binary_log/events.ts
-var headerBytes = 19;
-var magic = Uint8Array.of(254, 98, 105, 110);
-var utf8 = new TextDecoder();
-var gtidLayout = {
-  uuid: headerBytes + 1,
-  number: headerBytes + 17,
-  times: headerBytes + 42
-};
+// mysql/binary_log/character_sets.ts
+import { isAscii } from "node:buffer";
 var encodings = {
+  "windows-1250": [
+    26,
+    34,
+    44,
+    66,
+    99
+  ],
+  "windows-1251": [
+    14,
+    23,
+    50,
+    51,
+    52
+  ],
   "windows-1252": [
     5,
     8,
@@ -3787,42 +3796,64 @@ var encodings = {
     49,
     94
   ],
+  "windows-1256": [
+    57,
+    67
+  ],
+  "windows-1257": [
+    29,
+    58,
+    59
+  ],
   "iso-8859-2": [
-    9
+    2,
+    9,
+    21,
+    27,
+    77
   ],
-  "windows-1250": [
-    26
-  ],
-  "windows-1251": [
-    51
+  "iso-8859-13": [
+    20,
+    41,
+    42,
+    79
   ],
   "koi8-r": [
-    7
+    7,
+    74
   ],
-  "big5": [
-    1
+  "macintosh": [
+    39,
+    53
   ],
-  "gb18030": [
-    24,
+  "gbk": [
     28,
-    248
+    87
   ],
   "shift_jis": [
-    13,
-    95
-  ],
-  "euc-jp": [
-    12,
-    97
+    95,
+    96
   ],
   "euc-kr": [
-    19
+    19,
+    85
   ]
 };
 var decoders = new Map(Object.entries(encodings).flatMap(([label, collations]) => collations.map((collation) => [
   collation,
   new TextDecoder(label)
 ])));
+var utf8 = new TextDecoder();
+
+// mysql/binary_log/events.ts
+var headerBytes = 19;
+var magic = Uint8Array.of(254, 98, 105, 110);
+var utf82 = new TextDecoder();
+var gtidLayout = {
+  uuid: headerBytes + 1,
+  number: headerBytes + 17,
+  times: headerBytes + 42
+};
 
 // mysql/sql/tokens.ts
 var space = String.raw`[\0- ]+|(?:#|--(?=[\0- \x7f]|$))[^\n]*|/\*!(?:\d{6}(?=\s)|\d{5})?|/\*[^]*?(?:\*/|$)`;
