@@ -206,7 +206,9 @@ function relatedRows({ columns, other, otherColumns }: Reference, row: Values): 
   return `FROM ${quoteTable(other)} WHERE ${references.join(" AND ")}`;
 }
 
+/** As a result of IF, a VECTOR is an error, and a FLOAT is rounded to six digits. */
 function kept({ name, type }: Column): string {
+  if (/^(vector|float)/.test(type)) return importedValue(name, type).select;
   return isNumbered(type) ? `CAST(${name} AS UNSIGNED)` : name;
 }
 
@@ -226,7 +228,8 @@ function equals(column: Column, row: Values): string {
 function holds(column: Column, row: Values): string {
   const { name, type } = column;
   const value = row?.get(column) ?? null;
-  if (value === null) return `${name} <=> NULL`;
+  // IS NULL can be true for a zero date or the last inserted ID, and a VECTOR allows no other comparison.
+  if (value === null) return `${name} ${type.startsWith("vector") ? "IS" : "<=>"} NULL`;
   if (hasExactOrder(type)) return equals(column, row);
   const bytes = type === "json" ? splitJson(value).text : value;
   return `${importedValue(name, type).select} = ${quoted(bytes)}`;
