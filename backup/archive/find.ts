@@ -245,6 +245,9 @@ function matching<T extends Statement>(all: readonly T[], search: Search): reado
   const candidates = ofTable(all, search);
   if (text === null) return table !== null && candidates.length === 0 ? null : candidates;
   const normal = (sql: string) => sql.replace(/[`"]/g, "").replace(/\s+/g, " ").toLowerCase();
-  const found = candidates.filter((statement) => normal(statement.text).includes(normal(text)));
+  const found = candidates.filter((statement) =>
+    statement.isUndecodable && /\P{ASCII}/u.test(text) ||
+    normal(statement.text).includes(normal(text))
+  );
   return found.length === 0 ? null : found;
 }

@@ -2,6 +2,7 @@
 import { Buffer } from "node:buffer";
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import * as v from "valibot";
+import { isPortable } from "../../mysql/binary_log/character_sets.ts";
 import type { LogFile } from "../../mysql/binary_log/log_file.ts";
 import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
 import { jsonSlices } from "../repository/part_list.ts";
@@ -25,6 +26,7 @@ const indexSchema = v.array(
     table: v.nullable(v.string()),
     database: v.string(),
     rowsMax: v.nullish(v.number(), null),
+    isUndecodable: v.optional(v.boolean()),
   }),
 );
 
@@ -91,16 +93,16 @@ export class StatementIndex {
     }
   }
 
-  #add({ text, table, database }: Statement, rowsMax: number | null): void {
+  #add({ text, table, database, isUndecodable = false }: Statement, rowsMax: number | null): void {
     if (this.#statements === null) return;
     if (table !== null) {
       const verb = verbs.findIndex((verb) => text === rowsText(verb, database, table));
       if (verb >= 0) return this.#addRows([database, table].join("\0"), verb, rowsMax);
     }
-    const key = `${database}\0${text}`;
+    const key = [database, text, isUndecodable].join("\0");
     const known = this.#statements.get(key);
     if (known !== undefined && (known.rowsMax ?? Infinity) >= (rowsMax ?? Infinity)) return;
-    this.#statements.set(key, { text, table, database, rowsMax });
+    this.#statements.set(key, { text, table, database, rowsMax, isUndecodable });
     if (known === undefined) this.#sqlLength += text.length;
     if (this.#sqlLength > sqlLengthMax) this.#statements = null;
   }
@@ -126,7 +128,7 @@ export function indexedStatements(
   { statements = [] }: Pick<SegmentRecord, "statements">,
   words: readonly string[] = [],
 ): IteratorObject<IndexedStatement> | null {
-  // A search ignores quotes, so a name with quotes matches other words.
+  // --text ignores quotes, so a name with quotes matches other words.
   const mayMatch = (json: string) =>
     json.includes('"table":null') || /[`\\]/.test(json) ||
     words.every((word) => json.toLowerCase().includes(word));
@@ -135,7 +137,16 @@ export function indexedStatements(
     if (content === null) continue;
     return jsonSlices(inflateRawSync(content).subarray(1, -1), "text")
       .map((slice) => `[${slice}]`).filter(mayMatch)
-      .flatMap((json) => v.parse(indexSchema, JSON.parse(json)));
+      .flatMap((json) => v.parse(indexSchema, JSON.parse(json))).map(withDecoding);
   }
   return null;
+}
+
+/** Indexes up to 0.9.0 have no `isUndecodable`, and took most character sets for UTF-8. */
+function withDecoding(
+  { isUndecodable, ...statement }: v.InferOutput<typeof indexSchema>[number],
+): IndexedStatement {
+  return isUndecodable ?? (statement.table === null && !isPortable(statement.text))
+    ? { ...statement, rowsMax: null, isUndecodable: true }
+    : statement;
 }

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { deflateRawSync } from "node:zlib";
 import { type IndexedStatement, indexedStatements, StatementIndex } from "./statement_index.ts";
+import { touchesTable } from "./statement_text.ts";
 
 const unencrypted = { keyFile: null };
 const drop = { text: 'DROP TABLE `,{"text":`', table: null, database: "shop", rowsMax: null };
@@ -35,4 +37,14 @@ Deno.test("a search decodes only the parts of a large index that have its words,
 
 Deno.test("a segment with more tables than fit in memory gets no index", () => {
   assert.equal(stored(inserts(200_001)), undefined);
+});
+
+Deno.test("an index of 0.9.0 does not vouch for text that another character set may have had", () => {
+  const texts = ["TRUNCATE auftr\ufffdge", "TRUNCATE é", "TRUNCATE `auftr{ge`", "TRUNCATE `t`"];
+  const old = texts.map((text) => ({ ...drop, text }));
+  const record = { statements: [deflateRawSync(JSON.stringify(old)).toBase64()] };
+  const read = indexedStatements(unencrypted, record)!.toArray();
+  assert.deepEqual(read.map((one) => touchesTable(one, "aufträge")), [true, true, true, false]);
+  assert.deepEqual(stored(read), read);
+  assert.deepEqual(stored(old), old);
 });

@@ -1,5 +1,6 @@
 /** What the text of a logged statement shows. Pure. */
-import { readingsOf } from "../../mysql/sql/tokens.ts";
+import { divisionsOf, lowerCase, parseDottedName, unquote } from "../../mysql/sql/names.ts";
+import { type Quoting, quotings, tokensOf } from "../../mysql/sql/tokens.ts";
 
 export interface Statement {
   /** The SQL text, or a summary such as "DELETE rows in shop.orders" for row events. */
@@ -8,37 +9,98 @@ export interface Statement {
   readonly table: string | null;
   /** The default database of an SQL statement, or the database of `table`. */
   readonly database: string;
+  /** The names in the text are unknown, so it may name any table. */
+  readonly isUndecodable?: boolean;
+}
+
+/** A statement as the server reads it with one sql_mode. */
+export interface Reading {
+  /** Each term and a space. A term is an ASCII word in upper case, a symbol, or else "?". */
+  readonly shape: string;
+  /** For each term, the names that it joins with dots. Any word can be a name. */
+  readonly terms: readonly (readonly string[])[];
+}
+
+/** Null stands for any schema, or any table. */
+interface WantedTable {
+  readonly schema: string | null;
+  readonly name: string | null;
+}
+
+/** Only a backslash makes the sql_mode matter, because text in double quotes always counts as a name. */
+export function parseStatement(sql: string): readonly Reading[] {
+  return (sql.includes("\\") ? quotings : [""] as const).map((quoting) => readWith(sql, quoting));
+}
+
+function readWith(sql: string, quoting: Quoting): Reading {
+  const shapes: string[] = [];
+  const terms: string[][] = [];
+  for (const { kind, text } of tokensOf(sql, quoting)) {
+    if (kind === "space") continue;
+    const isName = kind !== "symbol" && !text.startsWith("'");
+    const names = isName ? [kind === "quoted" ? unquote(text) : text] : [];
+    if (isName && shapes.at(-1) === "." && terms.at(-2)?.length) {
+      terms.pop();
+      terms.at(-1)!.push(...names);
+      shapes.splice(-2, 2, "?");
+    } else {
+      terms.push(names);
+      shapes.push(kind === "symbol" || /^\w+$/.test(text) ? text.toUpperCase() : "?");
+    }
+  }
+  return { shape: `${shapes.join(" ")} `, terms };
+}
+
+/** The term after the beginning of the shape that `start` matches. */
+export function termAfter({ shape, terms }: Reading, start: RegExp): readonly string[] | undefined {
+  const matched = start.exec(shape)?.[0];
+  return matched === undefined ? undefined : terms[matched.split(" ").length - 1];
 }
 
 const removesRows =
-  /^(truncate|drop (tables?|database|schema)|alter .* ((drop|truncate|exchange) partition|discard))\b/;
+  /^(TRUNCATE|DROP (TABLES?|DATABASE|SCHEMA)|ALTER .* ((DROP|TRUNCATE|EXCHANGE) PARTITION|DISCARD)) /;
 /** The word COLUMN is optional. */
 const dropsColumn =
-  /^alter table\b.*\bdrop\b(?! (index|key|primary|foreign|check|constraint|default)\b)/is;
+  /^ALTER TABLE .* DROP (?!(INDEX|KEY|PRIMARY|FOREIGN|CHECK|CONSTRAINT|DEFAULT) )/;
 
 /** Whether this DDL may remove rows or the values of a column. */
 export function removesData(sql: string): boolean {
-  return readingsOf(sql).some((one) =>
-    removesRows.test(withoutQuotes(one)) || dropsColumn.test(one)
+  return parseStatement(sql).some(({ shape }) =>
+    removesRows.test(shape) || dropsColumn.test(shape)
   );
 }
 
-/** Quotes depend on the client's sql_mode. */
-function withoutQuotes(sql: string): string {
-  return sql.replace(/[`"]*\.[`"]*/g, ".").replace(/[`"]+/g, " ")
-    .replace(/\s+/g, " ").trim().toLowerCase();
+/** A server may ignore the case of names, so this always does. */
+export function isSameName(wanted: string | null, name: string | undefined): boolean {
+  return name !== undefined && (wanted === null || lowerCase(wanted) === lowerCase(name));
 }
 
-/** `name` is TABLE or DATABASE.TABLE. SQL is matched by words, so a column of that name matches too. */
-export function touchesTable({ text, table, database }: Statement, name: string): boolean {
-  const plain = withoutQuotes(name);
-  const [schema, wanted = ""] = plain.includes(".") ? plain.split(/\.(.*)/s) : [undefined, plain];
-  const inSchema = schema === undefined || schema === withoutQuotes(database);
-  if (table !== null) return inSchema && withoutQuotes(table) === wanted;
-  const sql = readingsOf(text).map(withoutQuotes).join(" ; ");
-  const word = (pattern: string) => new RegExp(`(?<![\\w$.])${pattern}(?![\\w$])`).test(sql);
-  if (schema === undefined) return word(`(?:[\\w$]*\\.)?${RegExp.escape(wanted)}`);
-  return word(`${RegExp.escape(schema)} ?\\. ?${RegExp.escape(wanted)}`) ||
-    (inSchema && word(RegExp.escape(wanted))) ||
-    word(`drop (database|schema) (if exists )?${RegExp.escape(schema)}`);
+/** A term is TABLE, SCHEMA.TABLE, or one of these and a column. `database` is the default. */
+export function isTableTerm(
+  [first, second]: readonly string[],
+  database: string,
+  { schema, name }: WantedTable,
+): boolean {
+  return isSameName(name, first) && isSameName(schema, database) ||
+    isSameName(name, second) && isSameName(schema, first);
+}
+
+/** Also true for a column or alias with the table's name, and if the statement drops its schema. */
+export function namesTable(reading: Reading, database: string, table: WantedTable): boolean {
+  const [dropped] = termAfter(reading, /^DROP (DATABASE|SCHEMA) (IF EXISTS )?/) ?? [];
+  if (dropped !== undefined) return table.schema !== null && isSameName(table.schema, dropped);
+  return reading.terms.some((term) => isTableTerm(term, database, table));
+}
+
+/** `name` is TABLE, SCHEMA.TABLE or SCHEMA.*. Without backticks, any dot may also belong to a name. */
+export function touchesTable(statement: Statement, name: string): boolean {
+  const { text, table, database, isUndecodable } = statement;
+  if (isUndecodable) return true;
+  const parts = parseDottedName(name);
+  const tables: WantedTable[] = [...divisionsOf(parts.length > 0 ? parts : name.split("."))];
+  if (parts.length === 1 || !name.includes("`")) {
+    tables.push({ schema: null, name: parts.join(".") || name });
+  }
+  if (table !== null) return tables.some((one) => isTableTerm([table], database, one));
+  return parseStatement(text).some((sql) => tables.some((one) => namesTable(sql, database, one)));
 }

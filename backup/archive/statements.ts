@@ -103,21 +103,25 @@ class Collector {
     if (next !== null) return next;
     const { database, table } = this.#table;
     const text = rowsText(verb, database, table);
-    const earlier = this.#found.get(text) ?? { rows: 0, reversible: true };
+    const key = [verb, database, table].join("\0");
+    const earlier = this.#found.get(key) ?? { rows: 0, reversible: true };
     const rows = addRows(earlier.rows, this.#counter?.rows ?? null);
     const reversible = earlier.reversible && this.#counter?.hasFullImages === true;
-    this.#found.set(text, { text, table, database, verb, rows, reversible });
+    this.#found.set(key, { text, table, database, verb, rows, reversible });
     return null;
   }
 
-  #addQuery({ text, database }: QueryEvent): void {
+  #addQuery(query: QueryEvent): void {
+    const { text, database } = query;
+    const isUndecodable = query.isUndecodable && !controlStatement.test(text);
     this.#begun ||= text === "BEGIN" || text.startsWith("XA START");
     if (text === "BEGIN" || text === "COMMIT") return;
     this.#keepSql({
       // No hash may reach the index. Other statements stay searchable in full.
       text: accountStatement.test(text) ? withoutPasswords(text) : text,
       database,
-      rows: this.#mayChangeRows(text) ? null : 0,
+      ...isUndecodable && { isUndecodable },
+      rows: isUndecodable || this.#mayChangeRows(text) ? null : 0,
       reversible: text.startsWith("SAVEPOINT"),
     });
   }
@@ -140,7 +144,9 @@ class Collector {
 
 /** One line that is safe to print in a terminal. */
 export function summarizeStatements(statements: readonly Statement[], lengthMax = 200): string {
-  const text = statements.map((statement) => withoutPasswords(statement.text)).join("; ")
+  const describe = ({ text, isUndecodable }: Statement) =>
+    (isUndecodable ? "(cannot be decoded) " : "") + withoutPasswords(text);
+  const text = statements.map(describe).join("; ")
     .replace(/[\s\p{Cc}\p{Cf}]+/gu, " ").trim() || "(empty transaction)";
   return text.length > lengthMax ? `${text.slice(0, lengthMax - 3)}...` : text;
 }

@@ -98,3 +98,15 @@ Deno.test("dropping a column removes data, and dropping an index or a default do
   assert.ok(["DROP COLUMN a", "ADD b INT, drop a", "DROP`key`", "DROP key_id"].every(removes));
   assert.ok(!["DROP KEY a", "ALTER a DROP DEFAULT", "ADD dropped INT"].some(removes));
 });
+
+Deno.test("a dot without quotes may separate the schema, or belong to a name", () => {
+  const rows = { text: "", database: "example.com", table: "orders" };
+  const drop = { text: "DROP TABLE `example.com`.orders", database: "", table: null };
+  for (const statement of [rows, drop]) {
+    const matches = (name: string) => touchesTable(statement, name);
+    const right = ["orders", "example.com.orders", "`example.com`.orders", "`example.com`.*"];
+    assert.deepEqual(right.filter(matches), right);
+    assert.deepEqual(["example.`com.orders`", "com.orders", "example.*"].filter(matches), []);
+  }
+  assert.ok(touchesTable({ text: "", database: "shop", table: "a.b" }, "a.b"));
+});

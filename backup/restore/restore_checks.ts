@@ -13,6 +13,7 @@ import { batchBytesMax } from "./relay_writer.ts";
 import { reservedBytes } from "./replay.ts";
 import { readState, type RestoreState, workName } from "./restore_state.ts";
 import { allTables, describeSelection, describeTarget } from "./target.ts";
+import { quoteShell } from "../../lib/text.ts";
 import { formatBytes } from "../../lib/units.ts";
 
 /** The MySQL installation of this host. */
@@ -70,7 +71,7 @@ export async function resumable(run: Destination): Promise<RestoreState | null> 
   if (state !== null && (!same || state.phase === "done")) {
     throw new Error(
       `${directory} holds another restore (${state.request}): remove it with ` +
-        `"xenon restore --stop --dir ${directory}", or use another directory`,
+        `"xenon restore --stop --dir ${quoteShell(directory)}", or use another directory`,
     );
   }
   if (state?.phase !== "moving") await assertEmpty(run);

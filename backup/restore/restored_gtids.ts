@@ -1,4 +1,5 @@
 /** Adjusts a restored server's GTID set before the replay. */
+import { quoteShell } from "../../lib/text.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { dialectOf } from "../../mysql/sql/dialect.ts";
 import {
@@ -34,7 +35,7 @@ export async function skipTransactions(
     const passed = formatLine(changed);
     throw new Error(
       `The interrupted restore has passed ${passed} with another --skip: repeat that one, ` +
-        `or start again after "xenon restore --stop --dir ${run.directory}"`,
+        `or start again after "xenon restore --stop --dir ${quoteShell(run.directory)}"`,
     );
   }
   await writeState(run.work, { ...state, skipped: formatLine(skip) });

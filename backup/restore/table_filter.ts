@@ -4,14 +4,10 @@
  */
 import type { Connection } from "../../mysql/client/client.ts";
 import { quoteTable, type TableName } from "../../mysql/facts/engines.ts";
+import { tableArgument } from "../../mysql/sql/names.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { text } from "../../mysql/sql/rows.ts";
-import {
-  describePattern,
-  describeSelection,
-  type TablePattern,
-  type TableSelection,
-} from "./target.ts";
+import { describeSelection, type TablePattern, type TableSelection } from "./target.ts";
 import { covers, isSelected, type NameRule, nameRule, readNameMode } from "./table_names.ts";
 import { listTables, systemSchemas } from "../../mysql/facts/tables.ts";
 
@@ -59,15 +55,33 @@ export async function checkSelection(
 ): Promise<void> {
   if (describeSelection(selection).length === 0) return;
   const schema = await readSchema(connection);
+  for (const pattern of selection.exclude) assertUnambiguous(schema, pattern);
   const absent = withParents(schema, selection).only.find((pattern) =>
     !schema.tables.some((table) => covers(schema.rule, pattern, table))
   );
   if (absent === undefined) return;
-  const name = describePattern(absent);
+  const name = tableArgument(absent);
   throw new Error(
     selection.only.includes(absent)
       ? `--only ${name} matches no table at this point: check the name and the target`
       : `A restored table has a foreign key to ${name}: add --only ${name}`,
+  );
+}
+
+/** MySQL's filter joins the names with a dot, so `example.com` and `example` can hit the schema `example.com`. */
+function assertUnambiguous({ tables, rule }: Schema, pattern: TablePattern): void {
+  const start = rule([pattern.schema, pattern.name].filter((part) => part !== null).join("."));
+  const other = tables.find(({ schema, name }) =>
+    rule(schema) !== rule(pattern.schema) &&
+    (pattern.name === null
+      ? rule(schema).startsWith(`${start}.`)
+      : [schema, `${schema}.${name}`].map(rule).includes(start))
+  );
+  if (other === undefined) return;
+  const schema = tableArgument({ schema: other.schema, name: null });
+  throw new Error(
+    `--exclude ${tableArgument(pattern)} can also mean tables of the schema ${schema}: ` +
+      `use --exclude ${schema}, or --only`,
   );
 }
 
@@ -103,6 +117,6 @@ function withParents(schema: Schema, selection: TableSelection): TableSelection 
   if (!selection.exclude.some((pattern) => covers(schema.rule, pattern, key.parent))) {
     return withParents(schema, { ...selection, only: [...selection.only, key.parent] });
   }
-  const [child, parent] = [key.child, key.parent].map(describePattern);
+  const [child, parent] = [key.child, key.parent].map(tableArgument);
   throw new Error(`${child} has a foreign key to the excluded ${parent}: add --exclude ${child}`);
 }

@@ -1,17 +1,13 @@
 /** Matches the names of schemas and tables as MySQL does, and looks them up on a server. */
 import * as v from "valibot";
 import type { TableName } from "../../mysql/facts/engines.ts";
+import { lowerCase } from "../../mysql/sql/names.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { type Query, text } from "../../mysql/sql/rows.ts";
 import type { TablePattern, TableSelection } from "./target.ts";
 
 /** Returns a name as the server compares it. */
 export type NameRule = (name: string) => string;
-
-/** MySQL maps each character to one other, whereas JavaScript has special rules for İ and a final Σ. */
-export function lowerCase(name: string): string {
-  return name.replace(/\p{Changes_When_Lowercased}/gu, (letter) => letter.toLowerCase()[0]!);
-}
 
 /** `mode` is the value of lower_case_table_names. */
 export function nameRule(mode: string): NameRule {

@@ -1,6 +1,8 @@
 /** The point and the tables to restore, and how times are read and printed. A time always has a zone. */
 import { count, formatLine, parse } from "../../mysql/gtid.ts";
-import { quoteIdentifier } from "../../mysql/sql/quote.ts";
+import { tableArgument, type TablePattern } from "../../mysql/sql/names.ts";
+
+export { formatTablePattern, parseTablePattern, type TablePattern } from "../../mysql/sql/names.ts";
 
 export type Target =
   | { readonly kind: "latest" }
@@ -88,12 +90,6 @@ export function describeTarget(target: Target): string {
   return target.kind === "time" ? `--time ${formatTime(target.at)}` : `--before ${target.gtid}`;
 }
 
-export interface TablePattern {
-  readonly schema: string;
-  /** Null for all tables of the schema. */
-  readonly name: string | null;
-}
-
 export interface TableSelection {
   /** Empty selects every table. */
   readonly only: readonly TablePattern[];
@@ -102,28 +98,10 @@ export interface TableSelection {
 
 export const allTables: TableSelection = { only: [], exclude: [] };
 
-/** Reads SCHEMA, SCHEMA.* or SCHEMA.TABLE, with optional backticks. Null for anything else. */
-export function parseTablePattern(word: string): TablePattern | null {
-  const [, schema, name] =
-    /^((?:`[^`]*`)+|[^`.,*]+)(?:\.(?:\*|((?:`[^`]*`)+|[^`.,*]+)))?$/.exec(word)
-      ?.map((part) => part?.replace(/^`|`$/g, "").replaceAll("``", "`")) ?? [];
-  return !schema || name === "" ? null : { schema, name: name ?? null };
-}
-
-/** With quotes where `parseTablePattern` may need them. */
-export function formatTablePattern({ schema, name }: TablePattern): string {
-  return [schema, name].filter((part) => part !== null)
-    .map((part) => /^[\w$]+$/.test(part) ? part : quoteIdentifier(part)).join(".");
-}
-
-export function describePattern({ schema, name }: TablePattern): string {
-  return name === null ? schema : `${schema}.${name}`;
-}
-
 /** As it is typed on the command line. */
 export function describeSelection({ only, exclude }: TableSelection): readonly string[] {
   return [
-    ...only.map((pattern) => `--only ${describePattern(pattern)}`),
-    ...exclude.map((pattern) => `--exclude ${describePattern(pattern)}`),
+    ...only.map((pattern) => `--only ${tableArgument(pattern)}`),
+    ...exclude.map((pattern) => `--exclude ${tableArgument(pattern)}`),
   ];
 }

@@ -11,7 +11,7 @@ import {
   type TargetNames,
   type Targets,
 } from "../restore/table_names.ts";
-import { describePattern, type TablePattern, type TableSelection } from "../restore/target.ts";
+import { formatTablePattern, type TablePattern, type TableSelection } from "../restore/target.ts";
 
 export interface ImportRequest {
   readonly patterns: readonly TablePattern[];
@@ -67,7 +67,7 @@ export function checkSelected(
 ): readonly string[] {
   const warnings: string[] = [];
   for (const pattern of patterns) {
-    const name = describePattern(pattern);
+    const name = formatTablePattern(pattern);
     if (exclude.some((other) => covers(rule, other, pattern))) {
       throw new Error(`--exclude leaves out ${name}, which --copy needs: remove one of them`);
     }

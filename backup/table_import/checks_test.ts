@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { checkNames, checkSelected, checkTargets, type ImportRequest } from "./checks.ts";
-import { lowerCase, nameRule, type Targets } from "../restore/table_names.ts";
+import { lowerCase } from "../../mysql/sql/names.ts";
+import { nameRule, type Targets } from "../restore/table_names.ts";
 import { allTables, parseTablePattern } from "../restore/target.ts";
 
 const patternsOf = (names: string) => names.split(",").map((name) => parseTablePattern(name)!);

@@ -14,14 +14,8 @@ import {
   type StoredObject,
 } from "./objects.ts";
 import { fromBytes } from "./sql.ts";
-import { describePattern, type TablePattern } from "../restore/target.ts";
-import {
-  covers,
-  lowerCase,
-  type NameRule,
-  nameRule,
-  readNameMode,
-} from "../restore/table_names.ts";
+import { formatTablePattern, lowerCase, type TablePattern } from "../../mysql/sql/names.ts";
+import { covers, type NameRule, nameRule, readNameMode } from "../restore/table_names.ts";
 
 export interface ImportOptions {
   readonly source: TableReader;
@@ -86,7 +80,7 @@ export async function planImport(given: ImportOptions): Promise<ImportPlan> {
     const objects = (await listObjects(source, schema))
       .filter((object) => matches(object) && (!isNamed || object.kind === "VIEW"));
     if (tables.length + objects.length === 0) {
-      throw new Error(`${describePattern(pattern)} matches no restored table`);
+      throw new Error(`${formatTablePattern(pattern)} matches no restored table`);
     }
     const target = options.into ?? rule(schema);
     if (!plan.schemas.has(target)) plan.schemas.set(target, schema);

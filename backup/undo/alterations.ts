@@ -1,5 +1,6 @@
 /** Recognizes DDL that keeps the rows of a table, and the order of its columns. Pure. */
 import { isDeepStrictEqual } from "node:util";
+import { unquote } from "../../mysql/sql/names.ts";
 import { quotings, type Token, tokensOf } from "../../mysql/sql/tokens.ts";
 
 /** A step whose effect depends on the table. `redefine` may also have changed the column's type. */
@@ -101,10 +102,8 @@ function termsOf(tokens: Iterator<Token>): readonly Term[] {
   for (let next = tokens.next(); !next.done && next.value.text !== ")"; next = tokens.next()) {
     const { kind, text } = next.value;
     if (text === "(") terms.push({ shape: "()", name: "", inner: termsOf(tokens) });
-    else if (kind === "quoted") {
-      const name = text.slice(1, -1).replaceAll(text[0]!.repeat(2), text[0]!);
-      terms.push({ shape: "?", name, inner: [] });
-    } else if (kind !== "space") terms.push({ shape: text.toUpperCase(), name: text, inner: [] });
+    else if (kind === "quoted") terms.push({ shape: "?", name: unquote(text), inner: [] });
+    else if (kind !== "space") terms.push({ shape: text.toUpperCase(), name: text, inner: [] });
   }
   return terms;
 }

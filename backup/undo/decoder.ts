@@ -63,6 +63,8 @@ export async function startDecoder(
   { path, owner }: WorkDirectory,
   widens = false,
 ): Promise<TemporaryServer> {
+  // For mysqld, a colon in --tmpdir separates directories.
+  if (path.includes(":")) throw new Error(`MySQL cannot use ${path}: give a --dir without a colon`);
   const place = { workDirectory: path, owner };
   const isolation = await isolateServer(host.variables, { ...place, sharesKeys: false });
   const options = [

@@ -1,23 +1,30 @@
 /** Recognizes the tables that a logged SQL statement changes. Pure. */
 import { bodyBytesMax } from "../../mysql/binary_log/log_file.ts";
-import { firstWord, readingsOf, withoutComments } from "../../mysql/sql/tokens.ts";
+import { firstWord } from "../../mysql/sql/tokens.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
-import { type Statement, touchesTable } from "../archive/statement_text.ts";
+import {
+  isSameName,
+  isTableTerm,
+  namesTable,
+  parseStatement,
+  type Reading,
+  type Statement,
+  termAfter,
+} from "../archive/statement_text.ts";
 import { type Alteration, mayMoveColumns, readAlteration } from "./alterations.ts";
 
-const name = '(?:`[^`]*`|"[^"]*"|[\\w$\\P{ASCII}])+';
-const qualified = `${name}(?: ?\\. ?${name})?`;
 const dml = /^(INSERT|UPDATE|DELETE|REPLACE|LOAD|SELECT|WITH|DO|CALL)$/;
 const withoutEffect = /^(SAVEPOINT|ROLLBACK|XA|SET|GRANT|REVOKE|FLUSH|ANALYZE|OPTIMIZE)$/;
 const otherObjects = "USER|ROLE|VIEW|TRIGGER|EVENT|FUNCTION|PROCEDURE|LIBRARY|TEMPORARY";
 const harmlessDdl = new RegExp(
-  `^(?:CREATE(?! UNIQUE\\b)|(?:ALTER|DROP|RENAME) (?:${otherObjects})|` +
-    "ALTER (?:DATABASE|SCHEMA|INSTANCE|ALGORITHM|DEFINER|SQL SECURITY))\\b",
-  "i",
+  `^(CREATE (?!UNIQUE )\\w+|(ALTER|DROP|RENAME) (${otherObjects})|` +
+    "ALTER (DATABASE|SCHEMA|INSTANCE|ALGORITHM|DEFINER|SQL SECURITY)) ",
 );
 const tableDdl =
-  /^(ALTER TABLE|DROP (TABLES?|INDEX|DATABASE|SCHEMA)|RENAME TABLES?|TRUNCATE|CREATE UNIQUE)\b/i;
-const alteredTable = new RegExp(`^ALTER TABLE ?${qualified}`, "iu");
+  /^(ALTER TABLE|DROP (TABLES?|INDEX|DATABASE|SCHEMA)|RENAME TABLES?|TRUNCATE|CREATE UNIQUE) /;
+/** Checksum tools read a table in statement format, and write to another. */
+const singleTarget =
+  /^((INSERT|REPLACE) (IGNORE )?INTO |UPDATE (?=\S+ SET )|DELETE FROM (?=\S+ WHERE ))/;
 /** A longer statement may have been cut, because a character has up to three bytes. */
 const wholeLengthMax = bodyBytesMax / 4;
 
@@ -26,75 +33,65 @@ export type Effect = "rows" | "ddl" | Alteration;
 
 /** Null if the statement leaves the table alone. In case of doubt, it counts as a change. */
 export function effectOn(statement: Statement, table: TableName): Effect | null {
-  const word = firstWord(statement.text);
+  const { text, database, isUndecodable } = statement;
+  const word = firstWord(text);
   if (statement.table !== null || withoutEffect.test(word)) return null;
-  const isWhole = statement.text.length <= wholeLengthMax;
-  // A search would divide the name at the schema's dot.
-  const isIn = (text: string) =>
-    table.schema.includes(".")
-      ? mentions(text, table)
-      : touchesTable({ ...statement, text }, `${table.schema}.${table.name}`);
-  const readings = readingsOf(statement.text);
-  if (dml.test(word)) return readings.some((sql) => isIn(targetsOf(sql))) ? "rows" : null;
+  const readings = parseStatement(text).filter(({ shape }) => !harmlessDdl.test(shape));
+  if (isUndecodable && readings.length > 0) return dml.test(word) ? "rows" : "ddl";
+  const isIn = (sql: Reading) => namesTable(sql, database, table);
+  if (dml.test(word)) {
+    const isTarget = (sql: Reading) => {
+      const target = termAfter(sql, singleTarget);
+      return target === undefined ? isIn(sql) : isTableTerm(target, database, table);
+    };
+    return readings.some(isTarget) ? "rows" : null;
+  }
+  const isWhole = text.length <= wholeLengthMax;
   const isChanged = readings.some((sql) => {
-    if (harmlessDdl.test(sql)) return false;
-    if (!tableDdl.test(sql)) return !isWhole || mentions(statement.text, table);
-    const head = alteredTable.exec(sql)?.[0];
-    if (head === undefined) return !isWhole || isIn(sql);
-    return isIn(head) ||
-      /\b(RENAME|EXCHANGE)\b/i.test(sql) && isIn(sql) && readAlteration(statement.text) === null;
+    if (!tableDdl.test(sql.shape)) return !isWhole || mentions(sql, table);
+    const altered = termAfter(sql, /^ALTER TABLE /);
+    if (altered === undefined) return !isWhole || isIn(sql);
+    return isTableTerm(altered, database, table) ||
+      / (RENAME|EXCHANGE) /.test(sql.shape) && isIn(sql) && readAlteration(text) === null;
   });
   if (!isChanged) return null;
-  return isWhole && readAlteration(statement.text) || "ddl";
+  return isWhole && readAlteration(text) || "ddl";
 }
 
 /** For a statement whose effect is "ddl": whether each column of the table has kept its position. */
-export function keepsColumns({ text }: Statement): boolean {
-  return text.length <= wholeLengthMax && !mayMoveColumns(text);
+export function keepsColumns({ text, isUndecodable }: Statement): boolean {
+  return !isUndecodable && text.length <= wholeLengthMax && !mayMoveColumns(text);
 }
 
 /** Whether the statement may have changed the data of any table. */
-export function changesData({ text }: Statement): boolean {
+export function changesData(statement: Statement): boolean {
+  const { text, isUndecodable } = statement;
+  if (isUndecodable) return effectOn(statement, { schema: "", name: "" }) !== null;
   return dml.test(firstWord(text)) ||
-    readingsOf(text).some((sql) => tableDdl.test(sql)) && readAlteration(text) === null;
+    parseStatement(text).some(({ shape }) => tableDdl.test(shape)) && readAlteration(text) === null;
 }
 
-const singleTarget = new RegExp(
-  `^(?:(?:INSERT|REPLACE)(?: IGNORE)? INTO ${qualified}|UPDATE ${qualified} SET\\b|` +
-    `DELETE FROM ${qualified} WHERE\\b)`,
-  "iu",
-);
-
-/** Checksum tools read a table in statement format, and write to another. */
-function targetsOf(sql: string): string {
-  return singleTarget.exec(sql)?.[0] ?? sql;
-}
-
-/** A run of quotes counts as one space, because a name doubles those that it contains. */
-function mentions(sql: string, table: TableName): boolean {
-  const plain = (text: string) => text.replace(/[`"]+/g, " ").toLowerCase();
-  return [table.schema, table.name].some((part) =>
-    new RegExp(`(?<![\\w$])${RegExp.escape(plain(part))}(?![\\w$])`).test(plain(sql))
-  );
+function mentions({ terms }: Reading, { schema, name }: TableName): boolean {
+  return terms.flat().some((one) => isSameName(schema, one) || isSameName(name, one));
 }
 
 /** Such a statement does not name the parent table. */
 export function dropsForeignKey({ table, text }: Statement): boolean {
   return table === null && firstWord(text) === "ALTER" &&
-    readingsOf(text).some((sql) => /^ALTER TABLE\b.*\bDROP (FOREIGN KEY|CONSTRAINT)\b/is.test(sql));
+    parseStatement(text).some(({ shape }) =>
+      /^ALTER TABLE .* DROP (FOREIGN KEY|CONSTRAINT) /.test(shape)
+    );
 }
 
-const firstWords = "UPDATE|DELETE FROM|(?:INSERT|REPLACE)(?: IGNORE)? INTO|TRUNCATE(?: TABLE)?|" +
-  "(?:ALTER|DROP) TABLE(?: IF EXISTS)?";
-const firstTable = new RegExp(
-  `^(?:${firstWords})(?: LOW_PRIORITY)?(?: IGNORE)? (?:(${name}) ?\\. ?)?(${name})`,
-  "iu",
-);
+const firstWords = "UPDATE|DELETE FROM|(INSERT|REPLACE)( IGNORE)? INTO|TRUNCATE( TABLE)?|" +
+  "(ALTER|DROP) TABLE( IF EXISTS)?";
+const beforeFirstTable = new RegExp(`^(${firstWords})( LOW_PRIORITY)?( IGNORE)? `);
 
 /** The first table of a common statement, for the advice after a refusal. */
-export function namedTable({ text, database }: Omit<Statement, "table">): TableName | null {
-  const [, schema, table] = firstTable.exec(withoutComments(text)) ?? [];
-  if (table === undefined) return null;
-  const unquoted = (name: string) => name.replace(/^[`"]|[`"]$/g, "").replaceAll("``", "`");
-  return { schema: schema === undefined ? database : unquoted(schema), name: unquoted(table) };
+export function namedTable(statement: Omit<Statement, "table">): TableName | null {
+  const [first, second] = termAfter(parseStatement(statement.text)[0]!, beforeFirstTable) ?? [];
+  if (first === undefined || statement.isUndecodable) return null;
+  return second === undefined
+    ? { schema: statement.database, name: first }
+    : { schema: first, name: second };
 }

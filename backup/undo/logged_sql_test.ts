@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
-import { changesData, effectOn, keepsColumns } from "./logged_sql.ts";
+import fc from "fast-check";
+import { quoteTable } from "../../mysql/facts/engines.ts";
+import { changesData, effectOn, keepsColumns, namedTable } from "./logged_sql.ts";
 
 const inShop = (text: string) => ({ text, table: null, database: "shop" });
 const effect = (text: string) => effectOn(inShop(text), { schema: "shop", name: "t" });
@@ -97,4 +99,31 @@ Deno.test("a range may contain statements that change no data", () => {
   const harmless = ["CREATE USER u", "CREATE TABLE n (a INT)", "ALTER TABLE t ADD INDEX (a)"];
   assert.deepEqual(harmless.map(inShop).filter(changesData), []);
   assert.ok(["DROP DATABASE d", "TRUNCATE t", "DELETE FROM t"].map(inShop).every(changesData));
+});
+
+Deno.test("a statement names exactly its table, whatever the name contains", () => {
+  const unit = fc.constantFrom(..."ab1.,`\"'\\ #-/*ä\n");
+  const name = fc.string({ unit, minLength: 1, maxLength: 4 });
+  fc.assert(fc.property(name, name, name, (schema, name, other) => {
+    const table = { schema, name };
+    for (
+      const sql of [`TRUNCATE ${quoteTable(table)}`, `ALTER TABLE ${quoteTable(table)} DROP c`]
+    ) {
+      assert.equal(effectOn(inShop(sql), table), "ddl");
+      assert.equal(effectOn(inShop(sql), { schema, name: other }), other === name ? "ddl" : null);
+      assert.deepEqual(namedTable(inShop(sql)), table);
+    }
+  }));
+});
+
+Deno.test("a statement that cannot be decoded may have changed any table", () => {
+  const undecodable = (text: string) => ({ ...inShop(text), isUndecodable: true });
+  const effect = (text: string) => effectOn(undecodable(text), { schema: "crm", name: "t" });
+  for (const sql of ["ALTER TABLE \ufffd ADD b INT", "CREATE \ufffdUNIQUE INDEX i ON u (a)"]) {
+    assert.equal(effect(sql), "ddl", sql);
+    assert.ok(changesData(undecodable(sql)) && !keepsColumns(undecodable(sql)), sql);
+    assert.equal(namedTable(undecodable(sql)), null);
+  }
+  assert.equal(effect("UPDATE \ufffd SET a = 1"), "rows");
+  assert.equal(effect("CREATE TABLE \ufffd (a INT)"), null);
 });

@@ -1,5 +1,10 @@
 /** Reads the events of a transaction for an undo: first what they concern, and then their rows. */
-import { dataViewOf, eventType, readQuery } from "../../mysql/binary_log/events.ts";
+import {
+  dataViewOf,
+  eventType,
+  type QueryEvent,
+  readQuery,
+} from "../../mysql/binary_log/events.ts";
 import type { LogFile, Transaction } from "../../mysql/binary_log/log_file.ts";
 import { Cursor, type RowVerb, rowVerbOf, tableIdOf } from "../../mysql/binary_log/row_events.ts";
 import type { GtidSet } from "../../mysql/gtid.ts";
@@ -45,14 +50,15 @@ export async function readOutline(
     rollsBack: false,
     statement: null,
   };
-  const addQuery = ({ text, database }: Omit<Statement, "table">) => {
+  const addQuery = ({ text, database, isUndecodable }: QueryEvent) => {
     if (text === "BEGIN" || text === "COMMIT") return;
     if (text.startsWith("SAVEPOINT ")) outline.marked ??= markedGtids(text);
     else if (text.startsWith("XA ")) outline.isXa = true;
     else if (text.startsWith("ROLLBACK")) outline.rollsBack = true;
     else {
-      outline.statement ??= { text, database, table: null };
-      onStatement({ text, database, table: null });
+      const statement = { text, database, table: null, isUndecodable };
+      outline.statement ??= statement;
+      onStatement(statement);
     }
   };
   const isNewMap = (type: number, start: Uint8Array) => {

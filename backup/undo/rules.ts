@@ -45,8 +45,16 @@ export function transactionRefusal(
   return new UndoRefusal("statement", `the binary log also has changes that ${gtid} rolled back`);
 }
 
-export function laterRefusal(effect: "rows" | "ddl", gtid: string, table: TableName): UndoRefusal {
-  const changed = `the later transaction ${gtid} has changed ${tableLabel(table)}`;
+export function laterRefusal(
+  effect: "rows" | "ddl",
+  gtid: string,
+  table: TableName,
+  isUndecodable = false,
+): UndoRefusal {
+  const verb = isUndecodable
+    ? "is in a character set that xenon cannot decode, and may have changed"
+    : "has changed";
+  const changed = `the later transaction ${gtid} ${verb} ${tableLabel(table)}`;
   return effect === "ddl"
     ? new UndoRefusal("ddl", `${changed} with DDL`, [table])
     : new UndoRefusal("laterStatement", `${changed} in statement format, which names no rows`, [

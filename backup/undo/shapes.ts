@@ -1,8 +1,13 @@
 /** The shape of a row change: its table, its kind, and the columns that an update changed. Pure. */
 import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
-import { quoteIdentifier } from "../../mysql/sql/quote.ts";
+import {
+  formatName,
+  formatTablePattern,
+  parseNames,
+  parseTablePattern,
+  splitNames,
+} from "../../mysql/sql/names.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
-import { formatTablePattern, parseTablePattern } from "../restore/target.ts";
 import { isSame } from "./rows.ts";
 
 export interface ShapeName extends TableName {
@@ -30,21 +35,18 @@ export type ShapeCounts = ReadonlyMap<Shape, number>;
 
 /** As it is typed after --shape. */
 export function formatShape({ schema, name, verb, columns }: ShapeName): string {
-  const names = columns.map((one) => /^[\w$@]+$/.test(one) ? one : quoteIdentifier(one));
-  return [formatTablePattern({ schema, name }), verb.toLowerCase(), names.join()]
+  return [formatTablePattern({ schema, name }), verb.toLowerCase(), columns.map(formatName).join()]
     .filter(Boolean).join(":");
 }
 
 /** Null unless the text is SCHEMA.TABLE:KIND, with columns only for an update. */
 export function parseShape(text: string): ShapeName | null {
-  const [, pattern = "", kind = "", list = ""] =
-    /^((?:`[^`]*`|[^`:])+):(insert|update|delete)(?:(?<=update):(.+))?$/is.exec(text) ?? [];
+  const [pattern = "", kind = "", ...rest] = splitNames(text, ":");
   const table = parseTablePattern(pattern);
-  if (!table?.name) return null;
-  const columns = (list.match(/(?:`[^`]*`)+|[^,]+/g) ?? []).map((one) =>
-    one.trim().replace(/^`|`$/g, "").replaceAll("``", "`")
-  );
-  return { schema: table.schema, name: table.name, verb: kind.toUpperCase() as RowVerb, columns };
+  const verb = (["INSERT", "UPDATE", "DELETE"] as const).find((one) => one === kind.toUpperCase());
+  const columns = rest.length === 0 ? [] : parseNames(rest.join(":"));
+  if (!table?.name || !verb || !columns || columns.length > 0 && verb !== "UPDATE") return null;
+  return { schema: table.schema, name: table.name, verb, columns };
 }
 
 export function isSameTable(one: TableName, other: TableName): boolean {

@@ -13,6 +13,7 @@ import {
   type RepositorySettings,
   settingsOf,
 } from "../../backup/repository/settings.ts";
+import { parseDottedName, quotingAdvice } from "../../mysql/sql/names.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 import { parseWhen, unitOf, type When } from "../when.ts";
 import {
@@ -58,7 +59,8 @@ function withAccessOptions<Args extends unknown[], Options extends OptionValues>
 }
 
 export function findOptions(line: CommandLine) {
-  const own = line.option("--table <name>", "Transactions that change TABLE or DATABASE.TABLE")
+  const own = line
+    .option("--table <name>", "Transactions that change TABLE or DATABASE.TABLE", checkTable)
     .option("--text <text>", "Statements that contain this text")
     .option(
       "--min-rows <count>",
@@ -74,6 +76,11 @@ export function findOptions(line: CommandLine) {
     .option("--limit <count>", "Maximum number of matches", integerBetween(1, 100_000), 20)
     .addOption(outputOption());
   return withRepositoryOptions(own);
+}
+
+function checkTable(text: string): string {
+  if (parseDottedName(text).length > 0) return text;
+  throw new InvalidArgumentError(`Expected one TABLE or DATABASE.TABLE. ${quotingAdvice(text)}`);
 }
 
 export type FindOptions = OptionsOf<typeof findOptions>;

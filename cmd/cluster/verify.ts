@@ -27,6 +27,7 @@ import { command } from "../command.ts";
 import { CommandError, exitCodes, type Outcome, success } from "../exit.ts";
 import { memberNamesOf } from "../../agent/diagnosis/cluster/names.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
+import { splitNames } from "../../mysql/sql/names.ts";
 import { cancelJob, followJob, startJob } from "../jobs.ts";
 import { isForPrograms, type Output } from "../output/formats.ts";
 import { render } from "../output/output.ts";
@@ -70,7 +71,7 @@ function verifyOptions(line: CommandLine) {
 type VerifyOptions = OptionsOf<typeof verifyOptions>;
 
 function parseTables(text: string): readonly string[] {
-  const names = text.split(",").map((name) => name.trim());
+  const names = splitNames(text, ",");
   if (names.includes("")) {
     throw new InvalidArgumentError('Expected a list such as "crm,shop.orders".');
   }

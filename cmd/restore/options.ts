@@ -6,6 +6,7 @@ import {
   type TablePattern,
 } from "../../backup/restore/target.ts";
 import { emptySet, type GtidSet, parse, union } from "../../mysql/gtid.ts";
+import { quotingAdvice, splitNames } from "../../mysql/sql/names.ts";
 import { type CommandLine, integerBetween, type OptionsOf, quantityBetween } from "../arguments.ts";
 import { parseTimeOrAge, withRepositoryOptions } from "../backup/repository_options.ts";
 import { units } from "../../lib/units.ts";
@@ -78,11 +79,12 @@ export function addPatterns(
   argument: string,
   earlier: readonly TablePattern[] = [],
 ): readonly TablePattern[] {
-  const patterns = argument.split(/,(?=[^`]*(?:`[^`]*`[^`]*)*$)/).map((name) =>
-    parseTablePattern(name.trim())
-  );
-  if (patterns.every((pattern) => pattern !== null)) return [...earlier, ...patterns];
-  throw new InvalidArgumentError(
-    "Expected SCHEMA or SCHEMA.TABLE, separated by commas.",
-  );
+  const patterns = splitNames(argument, ",").map((text) => {
+    const pattern = parseTablePattern(text);
+    if (pattern !== null) return pattern;
+    throw new InvalidArgumentError(
+      `Expected SCHEMA or SCHEMA.TABLE, separated by commas. ${quotingAdvice(text)}`,
+    );
+  });
+  return [...earlier, ...patterns];
 }

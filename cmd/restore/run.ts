@@ -237,7 +237,7 @@ async function adviceAfterDamage(
 
 /** `replaying` is the request of a restore whose replay can be continued, or null. */
 function adviceAfter(error: unknown, directory: string, replaying: string | null): string {
-  const remove = `"xenon restore --stop --dir ${directory}"`;
+  const remove = `"xenon restore --stop --dir ${quoteShell(directory)}"`;
   if (error instanceof ReplayFailure) {
     return `add --skip ${error.transaction.gtid} to continue without it; or run ${remove}, ` +
       "and restore with --before, --only or --exclude";

@@ -1,10 +1,11 @@
 /** Prints a selection as the command line of `xenon undo`. */
-import { formatTablePattern, formatTime } from "../../backup/restore/target.ts";
+import { formatTime } from "../../backup/restore/target.ts";
 import type { Selection } from "../../backup/undo/selection.ts";
 import { formatSession } from "../../backup/undo/sessions.ts";
 import { formatShape } from "../../backup/undo/shapes.ts";
 import { quoteShell } from "../../lib/text.ts";
 import { formatLine } from "../../mysql/gtid.ts";
+import { formatName, formatTablePattern } from "../../mysql/sql/names.ts";
 
 const pathOptions = ["conflicts", "dir", "mysqld"] as const;
 export type PathFlags = Partial<Readonly<Record<typeof pathOptions[number], string>>>;
@@ -12,6 +13,7 @@ export type PathFlags = Partial<Readonly<Record<typeof pathOptions[number], stri
 /** A longer set of GTIDs is not printed. */
 export const gtidCharactersMax = 300;
 
+/** Leaves the results of `quoteShell` unchanged, except for a final newline. */
 export function printable(line: string): string {
   return line.replace(/[\p{Cc}\p{Cf}]/gu, "?");
 }
@@ -22,9 +24,9 @@ export function describeFilters(selection: Selection): string {
   const lists = {
     "--table": shapes ? [] : tables.map(formatTablePattern),
     "--change": shapes ? [] : verbs.map((verb) => verb.toLowerCase()),
-    "--column": columns,
+    "--column": columns.map(formatName),
     "--session": sessions.map(formatSession),
-    "--ignore-column": ignored,
+    "--ignore-column": ignored.map(formatName),
   };
   return [
     ...shapes?.map((shape) => `--shape ${quoteShell(formatShape(shape))}`) ?? [],

@@ -5,6 +5,7 @@ import { parseSession, type Session } from "../../backup/undo/sessions.ts";
 import { parseShape, type ShapeName } from "../../backup/undo/shapes.ts";
 import type { RowVerb } from "../../mysql/binary_log/row_events.ts";
 import { type GtidSet, isEmpty } from "../../mysql/gtid.ts";
+import { parseNames, quotingAdvice, splitNames } from "../../mysql/sql/names.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
 import { type CommandLine, outputOption } from "../arguments.ts";
 import { parseExactTime, withRepositoryOptions } from "../backup/repository_options.ts";
@@ -106,7 +107,8 @@ function addShape(argument: string, earlier: readonly ShapeName[] = []): readonl
   const shape = parseShape(argument);
   if (shape !== null) return [...earlier, shape];
   throw new InvalidArgumentError(
-    "Expected a shape such as shop.orders:delete or shop.orders:update:price,tax.",
+    "Expected a shape such as shop.orders:delete or shop.orders:update:price,tax. " +
+      quotingAdvice(splitNames(argument, ":")[0]!),
   );
 }
 
@@ -127,7 +129,7 @@ function addVerbs(argument: string, earlier: readonly RowVerb[] = []): readonly 
 }
 
 function addNames(argument: string, earlier: readonly string[] = []): readonly string[] {
-  const names = argument.split(",").map((name) => name.trim());
-  if (names.includes("")) throw new InvalidArgumentError("Expected names, separated by commas.");
+  const names = parseNames(argument);
+  if (names === null) throw new InvalidArgumentError("Expected names, separated by commas.");
   return [...earlier, ...names];
 }

@@ -4,6 +4,7 @@
  */
 
 import { type GtidSet, parse } from "../gtid.ts";
+import { type DecodedText, decodeStatement } from "./character_sets.ts";
 
 /** The size of the common event header. */
 export const headerBytes = 19;
@@ -47,8 +48,7 @@ export interface GtidEvent extends Gtid {
 }
 
 /** A logged statement, or the BEGIN or COMMIT around row events. */
-export interface QueryEvent {
-  readonly text: string;
+export interface QueryEvent extends DecodedText {
   /** The default database. */
   readonly database: string;
   /** It has a DDL XID, so it is atomic DDL that InnoDB can roll back. */
@@ -191,25 +191,6 @@ const tooManyDatabases = 254;
 const queryFixedBytes = 13;
 const loadQueryFixedBytes = 26;
 
-/** The default collations of common client character sets, and all those of latin1. */
-const encodings: Readonly<Record<string, readonly number[]>> = {
-  "windows-1252": [5, 8, 15, 31, 47, 48, 49, 94],
-  "iso-8859-2": [9],
-  "windows-1250": [26],
-  "windows-1251": [51],
-  "koi8-r": [7],
-  "big5": [1],
-  "gb18030": [24, 28, 248],
-  "shift_jis": [13, 95],
-  "euc-jp": [12, 97],
-  "euc-kr": [19],
-};
-const decoders = new Map(
-  Object.entries(encodings).flatMap(([label, collations]) =>
-    collations.map((collation) => [collation, new TextDecoder(label)] as const)
-  ),
-);
-
 /** `body` starts after the header. If it is truncated, so is the text. */
 export function readQuery(body: Uint8Array, type: number = eventType.query): QueryEvent {
   const view = dataViewOf(body);
@@ -219,7 +200,7 @@ export function readQuery(body: Uint8Array, type: number = eventType.query): Que
   const status = body.subarray(statusStart, statusEnd);
   const [low = 0, high = 0] = statusVariable(status, characterSetsCode) ?? [];
   return {
-    text: (decoders.get(low + 256 * high) ?? utf8).decode(body.subarray(databaseEnd + 1)),
+    ...decodeStatement(body.subarray(databaseEnd + 1), low + 256 * high),
     database: utf8.decode(body.subarray(statusEnd, databaseEnd)),
     undoable: statusVariable(status, ddlXidCode) !== null,
   };

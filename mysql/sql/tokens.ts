@@ -77,12 +77,6 @@ export function withoutComments(sql: string, quoting: Quoting = ""): string {
   return result;
 }
 
-/** The distinct results of `withoutComments` for a statement whose sql_mode is unknown. */
-export function readingsOf(sql: string): readonly string[] {
-  if (!sql.includes("\\")) return [withoutComments(sql)];
-  return [...new Set(quotings.map((quoting) => withoutComments(sql, quoting)))];
-}
-
 /** In upper case. Empty if the text ends before it. */
 export function firstWord(sql: string): string {
   return tokensOf(sql).find(({ kind }) => kind === "word")?.text.toUpperCase() ?? "";

@@ -7,6 +7,7 @@ import {
 } from "../../../../mysql/verify/compared_server.ts";
 import { compareNames, tableLabel, type TableName } from "../../../../mysql/verify/table.ts";
 import { quoteTable } from "../../../../mysql/facts/engines.ts";
+import { parseTablePattern, type TablePattern } from "../../../../mysql/sql/names.ts";
 
 type Lister = { readonly server: Pick<ComparedServer, "tables"> };
 
@@ -15,12 +16,12 @@ export class BadSelection extends Error {}
 
 export class TableList {
   readonly #servers: readonly Lister[];
-  readonly #selection: readonly string[];
+  readonly #selection: ReadonlyMap<string, TablePattern | null>;
 
   /** Each entry of `selection` is `SCHEMA` or `SCHEMA.TABLE`. None selects all tables. */
   constructor(servers: readonly Lister[], selection: readonly string[]) {
     this.#servers = servers;
-    this.#selection = selection;
+    this.#selection = new Map(selection.map((entry) => [entry, parseTablePattern(entry)]));
   }
 
   async *after(start: TableName | null): AsyncGenerator<ListedTable> {
@@ -30,7 +31,7 @@ export class TableList {
       const distinct = new Map(pages.flat().map((table) => [quoteTable(table), table]));
       const page = [...distinct.values()].sort(compareNames).slice(0, tablesPerPage);
       yield* page.filter((table) =>
-        this.#selection.length === 0 || this.#entriesOf(table).length > 0
+        this.#selection.size === 0 || this.#entriesOf(table).length > 0
       );
       after = page[tablesPerPage - 1] ?? null;
     } while (after !== null);
@@ -48,7 +49,7 @@ export class TableList {
   async measure(finished: TableName | null) {
     const all = { tables: 0, bytes: 0 };
     const left = { tables: 0, bytes: 0 };
-    const unused = new Set(this.#selection);
+    const unused = new Set(this.#selection.keys());
     for await (const table of this.after(null)) {
       for (const entry of this.#entriesOf(table)) unused.delete(entry);
       for (
@@ -65,7 +66,11 @@ export class TableList {
     );
   }
 
+  /** The records of unlogged writes have names without backticks. */
   #entriesOf(table: TableName): readonly string[] {
-    return this.#selection.filter((entry) => entry === table.schema || entry === tableLabel(table));
+    return [...this.#selection].filter(([entry, pattern]) =>
+      entry === table.schema || entry === tableLabel(table) ||
+      pattern?.schema === table.schema && (pattern.name ?? table.name) === table.name
+    ).map(([entry]) => entry);
   }
 }

@@ -26,3 +26,15 @@ Deno.test("a selection is measured, and each of its entries must match", async (
   });
   await assert.rejects(new TableList(servers, ["shop", "crm"]).measure(null), BadSelection);
 });
+
+Deno.test("a selection may have backticks, or be the plain name of a table", async () => {
+  const table = { schema: "example.com", name: "a,b", bytes: 0, rows: 0 };
+  const server = { tables: () => Promise.resolve([table]) };
+  for (
+    const entry of ["example.com", "example.com.a,b", "`example.com`.`a,b`", "`example.com`.*"]
+  ) {
+    assert.deepEqual(await Array.fromAsync(new TableList([{ server }], [entry]).after(null)), [
+      table,
+    ]);
+  }
+});
