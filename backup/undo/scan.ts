@@ -244,8 +244,9 @@ export class Scan implements LogReader {
   #addStatement(statement: Statement, gtid: string): void {
     for (const log of this.selected) {
       const effect = effectOn(statement, log.table);
-      if (typeof effect === "string") this.#refuse(laterRefusal(effect, gtid, log.table));
-      else if (effect !== null) log.steps.push(...effect);
+      if (typeof effect === "string") {
+        this.#refuse(laterRefusal(effect, gtid, log.table, statement.isUndecodable));
+      } else if (effect !== null) log.steps.push(...effect);
       log.columnsMayHaveMoved ||= effect === "ddl" && !keepsColumns(statement);
       this.#refuse(droppedCascade(statement, gtid, log));
     }
