@@ -5,7 +5,7 @@ import { connect, createServer } from "node:net";
 import { assertSafe } from "../../../sandbox/safety.ts";
 import { killSandbox, openForWrites } from "../../../sandbox/sandbox.ts";
 import { applierHasFailed } from "../../../mysql/facts/facts.ts";
-import { receiverErrors } from "../../../mysql/replication/receiver_errors.ts";
+import { loginWasRejected, receiverErrors } from "../../../mysql/replication/receiver_errors.ts";
 import { dialectOf } from "../../../mysql/sql/dialect.ts";
 import { DatabaseNode } from "../support/database_node.ts";
 import { LabServer } from "../support/lab.ts";
@@ -42,16 +42,15 @@ Deno.test("a failed applier keeps its relay log if the source crashes during a T
   assertSafe((await replica.facts()).received === received, "the relay log was deleted");
 });
 
-Deno.test("a replica with TLS replicates from a source without it", async () => {
+Deno.test("a replica refuses a source without TLS", async () => {
   await using source = new DatabaseNode(await LabServer.start(1, ["ssl_cert=nowhere"]));
   await using replica = new DatabaseNode(await LabServer.start(2));
-  await replicate(source, replica);
-  await using client = await source.client();
-  const [row] = await client.query(
-    "SELECT CONNECTION_TYPE AS type FROM performance_schema.threads WHERE PROCESSLIST_USER LIKE 'repl%'",
-    { deadlineMs: 30_000 },
+  await replica.followUntilSettled(source);
+  const { replication, received } = await replica.until(
+    "the handshake fails",
+    ({ replication }) => replication?.receiverErrorNumber === receiverErrors.tlsFailed,
   );
-  assert.equal(row?.type, "TCP/IP");
+  assert.deepEqual([loginWasRejected(replication!), received], [true, ""]);
 });
 
 async function replicate(source: DatabaseNode, replica: DatabaseNode): Promise<void> {
