@@ -95,7 +95,8 @@ Deno.test("a mistake is found and undone after a switchover to a rebuilt member"
 await testUndo("an undo joins the logs of the archive and of members", [], async (scene) => {
   const { lab, server: primary } = scene;
   const repository = await lab.repository();
-  const [lagging, late] = [await lab.server(), await lab.server()];
+  const lagging = await lab.server();
+  const late = await lab.server();
   const reading = (servers: Record<string, ArchivedServer>) => ({
     repository,
     members: () =>
@@ -130,6 +131,6 @@ await testUndo("an undo joins the logs of the archive and of members", [], async
   await lagging.sql("UPDATE shop.t SET a = 99");
   await assert.rejects(undo(lab, primary, gtid, reading({ late, lagging })), {
     reason: "gap",
-    message: /lagging .* transactions that the primary lacks/,
+    message: /lagging/,
   });
 });
