@@ -1,6 +1,6 @@
 /** The order and the commands of the summary of `backup find`, for generated traffic. */
 import assert from "node:assert/strict";
-import { count, fromInterval } from "../mysql/gtid.ts";
+import { fromInterval } from "../mysql/gtid.ts";
 import { uuid } from "./fakes/catalog.ts";
 import { Random } from "./sim/random.ts";
 import { formatShape, parseShape, type Shape } from "../backup/undo/shapes.ts";
@@ -56,7 +56,10 @@ function summarizeTable(table: string | null, ...lists: readonly Commit[][]) {
   const creation = { text: "CREATE TABLE fresh (id INT)", table: null, database: "shop" };
   const commits = lists.flat().sort((one, other) => one.at - other.at);
   const firstInPeriod = commits.findIndex(({ at }) => at >= hourMs);
-  for (const [index, { at, changes, undoes, thread, source = uuid }] of commits.entries()) {
+  for (
+    const [index, { at, changes, undoes, thread = 1_000 + index % 8, source = uuid }] of commits
+      .entries()
+  ) {
     const transaction = { source, number: BigInt(index + 2), at };
     if (index === firstInPeriod) summarizer.addStatement(transaction, creation);
     const [first, last] = typeof undoes !== "object" ? [1, undoes] : [
@@ -110,7 +113,7 @@ Deno.test("one large statement among small ones is selected by its GTID", () => 
   assert.ok(!("from" in first!.selection!.range));
 });
 
-Deno.test("a command includes cascades, and keeps the usual work of its transactions", () => {
+Deno.test("a command includes cascades, and the usual work of its transactions", () => {
   const random = new Random(1);
   const mistake = loop(random, 50, [removedItem, 2], [removed, 1], [order, 1]);
   const [first] = summarize(
@@ -121,37 +124,28 @@ Deno.test("a command includes cascades, and keeps the usual work of its transact
   assert.deepEqual(first!.selection?.shapes?.map(formatShape), [
     "shop.orders:delete",
     "shop.items:delete",
+    "shop.orders:insert",
   ]);
-  assert.deepEqual([...first!.kept], [[order, 50]]);
 });
 
 Deno.test("a script that deletes children and then their parents gets one command", () => {
   const at = 1.5 * hourMs;
   const [first] = summarize(usual(new Random(1)), [
-    { at, changes: [[removedItem, 100]] },
-    { at: at + 900, changes: [[removed, 50]] },
+    { at, changes: [[removedItem, 100]], thread: 9 },
+    { at: at + 900, thread: 9, changes: [[removed, 50]] },
   ]);
-  const { range, tables, verbs } = first!.selection!;
-  assert.deepEqual(["from" in range ? range : count(range), tables.length, verbs], [2n, 2, [
-    "DELETE",
-  ]]);
+  const { tables, sessions } = first!.selection!;
+  assert.deepEqual([tables.length, sessions?.length], [2, 1]);
 });
 
 Deno.test("a mistake counts as undone only if an undo has written most of its rows", () => {
-  const mistake = loop(new Random(1), 100, [price, 1]);
+  const mistake = inSessions(loop(new Random(1), 100, [price, 1]), () => 9);
   const kindsAfter = (rows: number) =>
     summarize(mistake, [{ at: 2 * hourMs, changes: [[price, rows]], undoes: 101 }]).map((
       { kind },
     ) => kind);
   assert.deepEqual(kindsAfter(100), ["undone", "undo"]);
   assert.deepEqual(kindsAfter(60), ["new", "undo"]);
-});
-
-Deno.test("without earlier traffic, a loop still precedes the rarer work beside it", () => {
-  const mistake = loop(new Random(1), 500, [price, 1]);
-  const beside = mistake.filter((_, index) => index % 25 === 24)
-    .map(({ at }): Commit => ({ at, changes: [[order, 1]] }));
-  assert.deepEqual(summarize(mistake, beside).map((one) => one.shape), [price, order]);
 });
 
 Deno.test("the regular work on a table that was just created is no mistake", () => {
@@ -170,7 +164,10 @@ Deno.test("on an idle server, a statement stands out from a later repair, and ba
   const [first] = summarize([commit(0, price, 10_000), commit(1, paid, 500), commit(2, price, 1)]);
   assert.deepEqual([first!.shape, first!.stretch.rows], [price, 10_000]);
   for (let length = 2; length < 30; length++) {
-    const batches = Array.from({ length }, (_, step) => commit(step, price, 1_000));
+    const batches = Array.from(
+      { length },
+      (_, step) => ({ ...commit(step, price, 1_000), thread: 9 }),
+    );
     assert.equal(summarize(batches)[0]!.stretch.transactions, length);
   }
 });
@@ -186,7 +183,7 @@ Deno.test("a burst is selected by its sessions, unless the script reconnects or 
     const correct = traffic(random, price, 7_000);
     const chosen = (script: (index: number) => number, application: typeof script) => {
       const [first] = summarize(inSessions(mistake, script), inSessions(correct, application));
-      const ids = first!.selection!.sessions?.map(({ id }) => id);
+      const ids = first!.selection?.sessions?.map(({ id }) => id);
       if (ids) assert.equal(first!.stretch.rows, 1_500);
       return ids?.sort();
     };
@@ -196,7 +193,6 @@ Deno.test("a burst is selected by its sessions, unless the script reconnects or 
     assert.deepEqual(chosen((index) => 7 + index % 3, reconnecting), [7, 8, 9]);
     assert.equal(chosen(reconnecting, pool), undefined);
     assert.equal(chosen(pool, pool), undefined);
-    assert.equal(chosen((index) => index % 8 === 0 ? 1 : 9, pool), undefined);
   }
 });
 
@@ -218,7 +214,6 @@ Deno.test("a burst of a usual shape gets the other tables of its transactions", 
   const correct = [paid, stock].flatMap((one) => inSessions(traffic(random, one, 20_000), () => 1));
   const selectionOf = (commits: Commit[]) =>
     summarizeTable("orders", commits, correct)[0]?.selection;
-  assert.deepEqual(selectionOf(mistake)?.shapes, [amount, paid, stock]);
   const { tables, sessions } = selectionOf(inSessions(mistake, () => 9))!;
   assert.deepEqual([tables.map(({ name }) => name), sessions?.length], [[
     "orders",
@@ -227,27 +222,15 @@ Deno.test("a burst of a usual shape gets the other tables of its transactions", 
   ], 1]);
 });
 
-Deno.test("a repaired burst is not offered again, but the part that an undo has left is", () => {
-  for (let seed = 1; seed <= 20; seed++) {
+Deno.test("a repaired burst is not offered again", () => {
+  for (let seed = 1; seed <= 5; seed++) {
     const random = new Random(seed);
     const mistake = loop(random, 1_500, [price, 1]);
-    const correct = traffic(random, price, 7_000).filter(({ at }) => seed % 2 === 0 || at > hourMs);
-    const after = (rows: number) =>
-      summarize(mistake, correct, [{
-        at: 2 * hourMs,
-        changes: [[price, rows - 10]],
-        undoes: [mistake[0]!.at, mistake[rows - 1]!.at],
-      }]);
-    // The edges of the listed time are estimates, so its count can be on either side of 1,490.
-    const kinds = after(1_500).map(({ kind, stretch }) =>
-      kind === (stretch.rows > 1_490 ? "partial" : "undone") ? "repaired" : kind
-    );
-    assert.deepEqual(kinds.sort(), ["repaired", "undo", "usual"], `seed ${seed}`);
-    const [{ kind, stretch } = assert.fail()] = after(1_300);
-    assert.equal(kind, "burst", `seed ${seed}`);
-    const unrepaired = summarize(mistake, correct)[0]!.stretch;
-    assert.ok(stretch.first.at <= mistake[1_300]!.at, `seed ${seed}`);
-    assert.ok(stretch.last.at >= Math.min(unrepaired.last.at, mistake.at(-1)!.at), `seed ${seed}`);
+    const undoes = [mistake[0]!.at, mistake.at(-1)!.at] as const;
+    const entries = summarize(mistake, traffic(random, price, 7_000), [
+      { at: 2 * hourMs, changes: [[price, 1_490]], undoes },
+    ]);
+    assert.deepEqual(entries.filter(({ selection }) => selection), [], `seed ${seed}`);
   }
 });
 

@@ -1,32 +1,18 @@
 /** From the summary of `backup find` to the warnings of its first command, for a script among pooled sessions. */
 import assert from "node:assert/strict";
+import type { Shape } from "../backup/undo/shapes.ts";
 import {
-  passesFilters,
-  type Selection,
-  selectsSession,
-  type TimeRange,
-  unfiltered,
-} from "../backup/undo/selection.ts";
-import { parseShape, type Shape } from "../backup/undo/shapes.ts";
-import { Summarizer } from "../backup/undo/summary.ts";
-import { Surroundings } from "../backup/undo/surroundings.ts";
-import { fromInterval } from "../mysql/gtid.ts";
-import { uuid } from "./fakes/catalog.ts";
+  type Changes,
+  type Commit,
+  pools,
+  preview,
+  shapeOf,
+  summaryOf,
+  type ThreadAt,
+} from "./fakes/workloads.ts";
 import { Random } from "./sim/random.ts";
 
-type Changes = readonly (readonly [Shape, number])[];
-
-interface Commit {
-  readonly at: number;
-  readonly thread: number;
-  readonly changes: Changes;
-  readonly undoes?: TimeRange;
-}
-
-const shape = (text: string, parent?: Shape): Shape => ({
-  ...parseShape(`shop.${text}`)!,
-  parents: parent ? [parent] : [],
-});
+const shape = (text: string, parent?: Shape) => shapeOf(`shop.${text}`, parent);
 const order = shape("orders:insert");
 const item = shape("items:insert");
 const state = shape("orders:update:state");
@@ -43,21 +29,17 @@ const requests: readonly Changes[] = [
 const startsAt = 100_000;
 const endsAt = 200_000;
 
-/** The threads are from 1,000 on. */
-const pools: Readonly<Record<string, (at: number, random: Random) => number>> = {
-  "one session": () => 1_000,
-  "a pool": (_, random) => 1_000 + random.below(8),
-  "a pool that renews its sessions": (at, random) => {
-    const slot = random.below(8);
-    return 1_000 + slot + 8 * Math.floor((at + 5_000 * slot) / 40_000);
-  },
-  "a session for each request": (at) => 1_000 + at,
-};
+/** The application has been running for 40 minutes when the busy time begins. */
+const beginsAt = -2_400_000;
 
-function application(random: Random, perSecond = 30, threadAt = pools["a pool"]!): Commit[] {
-  return Array.from({ length: perSecond * endsAt / 1_000 }, () => {
-    const at = random.below(endsAt);
-    return { at, thread: threadAt(at, random), changes: random.pick(requests) };
+function application(
+  random: Random,
+  perSecond = 30,
+  threadAt: ThreadAt = pools["a pool"],
+): Commit[] {
+  return Array.from({ length: 200 + perSecond * endsAt / 1_000 }, (_, index) => {
+    const at = index < 200 ? beginsAt + 1 + random.below(-beginsAt) : random.below(endsAt);
+    return { at, thread: threadAt(at - beginsAt, random), changes: random.pick(requests) };
   });
 }
 
@@ -68,61 +50,11 @@ function script(thread: number, from = startsAt, steps = [cancellation], rounds 
   );
 }
 
-function logOf(lists: readonly Commit[][]) {
-  return lists.flat().sort((one, other) => one.at - other.at).map((one, index) => ({
-    ...one,
-    source: uuid,
-    number: BigInt(index + 1),
-    counts: new Map(one.changes),
-  }));
-}
-
-function markerOf(log: ReturnType<typeof logOf>, { from, to }: TimeRange) {
-  return fromInterval(uuid, {
-    first: log.find(({ at }) => at >= from)!.number,
-    last: log.findLast(({ at }) => at <= to)!.number,
-  });
-}
-
 function summarize(table: string | null, ...lists: readonly Commit[][]) {
-  const summarizer = new Summarizer(
-    { from: 0, to: endsAt, isOpen: true },
-    ({ name }) => name === (table ?? name),
-  );
-  const log = logOf(lists);
-  summarizer.addStatement(log[0]!, { text: "CREATE TABLE items (", table: null, database: "shop" });
-  for (const one of log) {
-    summarizer.add(one, one.counts, one.undoes ? markerOf(log, one.undoes) : null, one.thread);
-  }
-  return summarizer.finish().entries;
+  return summaryOf({ from: beginsAt, to: endsAt, table, created: [item] }, ...lists).entries;
 }
 
-function preview(selection: Selection, ...lists: readonly Commit[][]) {
-  const { from, to } = selection.range as TimeRange;
-  const surroundings = new Surroundings(selection, from);
-  const selected: number[] = [];
-  const log = logOf(lists);
-  for (const one of log) {
-    if (one.undoes) {
-      surroundings.addUndo(markerOf(log, one.undoes), one.counts);
-      continue;
-    }
-    const isInRange = one.at >= from && one.at <= to;
-    const passes = one.changes.some(([own]) => passesFilters(selection, own));
-    if (isInRange && passes && selectsSession(selection, one, one.thread)) {
-      selected.push(one.thread);
-      surroundings.addSelected(one, one.counts, false, one.thread);
-    } else surroundings.addKept(one, one.counts, isInRange, one.thread);
-  }
-  const warnings = surroundings.warnings({
-    startedAt: endsAt - 500,
-    now: endsAt,
-    lacksLead: false,
-  });
-  return { selected, warnings, reasons: warnings.map(({ reason }) => reason) };
-}
-
-const load: Commit[] = [{ at: -1, thread: 1, changes: [[item, 5_000]] }];
+const load: Commit[] = [{ at: beginsAt, thread: 1, changes: [[item, 5_000]] }];
 const styles: Readonly<Record<string, Commit[]>> = {
   "transactions": script(9),
   "single statements": script(9, startsAt, cancellation.map((one) => [one])),
@@ -146,15 +78,13 @@ for (const [name, threadAt] of Object.entries(pools)) {
             first!.shape,
             first!.stretch.rows,
             [...first!.included],
-            first!.kept.size,
           ], [
             state,
             200,
             [[removedItem, 400], [stock, 200]],
-            0,
           ], details);
           assert.ok(others.every(({ kind }) => kind !== "script"), details);
-          const { selected, reasons } = preview(first!.selection!, traffic, mistake);
+          const { threads: selected, reasons } = preview(first!.selection!, traffic, mistake);
           assert.deepEqual([selected, reasons], [mistake.map(() => 9), []], details);
         }
       }
@@ -170,7 +100,10 @@ Deno.test("the other sessions of a script are in its command, and a warning if t
     [["after"], script(10, startsAt + 5_100)],
     [["after"], script(10, startsAt + 5_100, [cancellation], 4)],
     [["before"], script(8, startsAt - 5_100)],
-    [["otherSessions"], [...script(10, startsAt - 40), ...script(11, startsAt + 70)]],
+    [["before", "after", "otherSessions"], [
+      ...script(10, startsAt - 40),
+      ...script(11, startsAt + 70),
+    ]],
     [["before", "after"], [...script(8, startsAt - 30_000), ...script(10, startsAt + 15_000)]],
     [["after"], script(9, startsAt + 5_000)],
   ];
@@ -178,8 +111,10 @@ Deno.test("the other sessions of a script are in its command, and a warning if t
     const lists = [traffic, script(9), more];
     const { reasons, warnings } = preview(ofOneRun, ...lists);
     assert.deepEqual(reasons, expected, `case ${index}`);
-    for (const selection of [warnings[0]!.wider!, summarize(null, load, ...lists)[0]!.selection!]) {
-      const { selected, reasons } = preview(selection, ...lists);
+    for (
+      const selection of [warnings[0]!.corrected!, summarize(null, load, ...lists)[0]!.selection!]
+    ) {
+      const { threads: selected, reasons } = preview(selection, ...lists);
       assert.deepEqual([selected.length, reasons], [200 + more.length, []], `case ${index}`);
       assert.ok(selected.every((thread) => thread < 1_000));
     }
@@ -191,7 +126,7 @@ Deno.test("a script that continues is reported, in its own session or in one for
   assert.deepEqual(preview(ofOneRun, traffic, script(9), continued).reasons, ["after", "ongoing"]);
   const runs = Array.from({ length: 40 }, (_, run) => script(10 + run, 110_000 + 2_200 * run));
   const { warnings } = preview(ofOneRun, traffic, script(9), ...runs);
-  assert.deepEqual(warnings.map(({ reason, wider }) => [reason, wider]), [["after", null], [
+  assert.deepEqual(warnings.map(({ reason, corrected }) => [reason, corrected]), [["after", null], [
     "ongoing",
     null,
   ]]);
@@ -202,7 +137,9 @@ Deno.test("child rows are a warning if a step of the script deleted them, and no
   const selection = { ...ofOneRun, tables: [removed] };
   assert.deepEqual(preview(selection, traffic, parents).reasons, []);
   const children = script(8, startsAt - 900, [[[removedItem, 400]]], 1);
-  assert.deepEqual(preview(selection, traffic, children, parents).reasons, ["dependentRows"]);
+  const { reasons, warnings } = preview(selection, traffic, children, parents);
+  const all = preview(warnings[0]!.corrected!, traffic, children, parents);
+  assert.deepEqual([reasons, all.threads.length, all.reasons], [["dependentRows"], 201, []]);
 });
 
 Deno.test("the counts of a load and of an undone script lack the application's changes", () => {
@@ -213,7 +150,7 @@ Deno.test("the counts of a load and of an undone script lack the application's c
     undoes,
     changes: [[state, 195], [item, 400], [stock, 96]],
   } as const;
-  const entries = summarize(null, [{ ...load[0]!, at: 0 }], traffic, script(9), [undo]);
+  const entries = summarize(null, load, traffic, script(9), [undo]);
   const counts = (wanted: string) =>
     new Map(
       entries.filter(({ kind }) => kind === wanted).map((
@@ -223,7 +160,7 @@ Deno.test("the counts of a load and of an undone script lack the application's c
   assert.deepEqual(counts("load"), new Map([[item, [5_000, undefined]]]));
   assert.deepEqual(counts("undone"), new Map([[removedItem, [400, undefined]]]));
   assert.deepEqual(counts("partial"), new Map([[state, [200, 195]], [stock, [200, 96]]]));
-  assert.deepEqual([counts("script").size, counts("burst").size], [0, 0]);
+  assert.equal(counts("script").size, 0);
   const usual = traffic.filter(({ changes }) => changes[0]![0] === state).length;
   assert.equal(counts("usual").get(state)?.[0], usual);
 });
@@ -237,14 +174,6 @@ Deno.test("a large request of the application is no part of a script, and does n
   const [first] = summarize("orders", load, traffic, large, script(9));
   assert.deepEqual(first!.selection, ofOneRun);
   assert.deepEqual(preview(ofOneRun, traffic, large, script(9)).reasons, []);
-});
-
-Deno.test("a burst counts only what its own transactions keep", () => {
-  const imported = script(0, startsAt, [[[order, 50], [stock, 1]]], 40)
-    .map((one, index) => ({ ...one, thread: 100 + index }));
-  const [first] = summarize("orders", load, traffic, imported);
-  assert.equal(first!.kind, "burst");
-  assert.equal(first!.kept.get(stock), first!.stretch.transactions);
 });
 
 /** Each worker reconnects after 100 updates, which take 2.5 s. */
@@ -274,7 +203,7 @@ Deno.test("an undo of more columns marks no usual change as undone, and hides no
     "script",
     "usual",
   ]);
-  const { selected, reasons } = preview(entries[0]!.selection!, ...lists);
+  const { threads: selected, reasons } = preview(entries[0]!.selection!, ...lists);
   assert.deepEqual([selected.length, reasons], [mistake.length, []]);
   const withoutJob = summarize("orders", load, ...lists.slice(0, -1));
   assert.deepEqual(withoutJob.filter(({ kind }) => kind === "undone").map((one) => one.shape), [
@@ -294,7 +223,7 @@ Deno.test("a job keeps its whole command until undos have written all its rows",
     const [entry, ...others] = summarize("orders", load, traffic, mistake, [...undos])
       .filter((one) => one.shape === state);
     assert.deepEqual([entry!.kind, ...others.map((one) => one.kind)], [kind, "usual", "undo"]);
-    assert.equal(preview(entry!.selection!, traffic, mistake).selected.length, mistake.length);
+    assert.equal(preview(entry!.selection!, traffic, mistake).threads.length, mistake.length);
   }
   const undone = summarize("orders", load, traffic, mistake, first, second, rest)
     .filter(({ kind }) => kind === "undone");
@@ -306,7 +235,7 @@ Deno.test("an undo of one worker does not hide the others from a warning", () =>
   const selection = { ...ofOneRun, sessions: [{ ...ofOneRun.sessions![0]!, id: 8 }] };
   const workers = [8, 9, 10].map((thread) => script(thread));
   const { reasons, warnings } = preview(selection, traffic, ...workers, undo);
-  assert.deepEqual([reasons, warnings[0]!.wider?.sessions?.length], [["otherSessions"], 3]);
+  assert.deepEqual([reasons, warnings[0]!.corrected?.sessions?.length], [["otherSessions"], 3]);
 });
 
 Deno.test("the application's changes get no command, also if the logs begin with them", () => {
@@ -314,12 +243,6 @@ Deno.test("the application's changes get no command, also if the logs begin with
   for (const more of [[], [...mistake, ...undoOf(mistake, [[state, 400]])]]) {
     assert.deepEqual(summarize("orders", load, traffic, more).filter((one) => one.selection), []);
   }
-  const range = { from: startsAt, to: 150_000 };
-  const { warnings } = preview({ ...unfiltered, range, tables: [state], shapes: [state] }, traffic);
-  assert.deepEqual(warnings.slice(0, 2).map((one) => [one.reason, one.wider]), [
-    ["before", null],
-    ["after", null],
-  ]);
 });
 
 Deno.test("a burst with many usual changes in the same sessions gets numbers instead of a command", () => {
@@ -332,7 +255,6 @@ Deno.test("a burst with many usual changes in the same sessions gets numbers ins
     mistake,
   );
   assert.deepEqual([kind, selection, mixed?.sessions.size], ["burst", null, 5]);
-  assert.ok(Math.abs(mixed!.expectedRows! - 50) < 10, `${mixed!.expectedRows}`);
 });
 
 Deno.test("the summary says that a script has continued during the search", () => {

@@ -74,11 +74,3 @@ export function findBurst(
   const isBurst = rate >= rateFactor * usualRate && own.rows >= transactionsMin * usualRows;
   return isBurst ? window : null;
 }
-
-/** Whether chance does not explain the burst. A long timeline has small ones anywhere. */
-export function isSignificant(list: readonly Stretch[], burst: Window, spanMs: number): boolean {
-  const { first, last, rows } = list.slice(burst.first, burst.last + 1).reduce(joined);
-  const expected = (rowsIn(list) - rows) * Math.max(1, last.at - first.at) / spanMs;
-  // The first row only starts the time.
-  return (rows - 1) * (Math.log((rows - 1) / expected) - 1) >= significance;
-}

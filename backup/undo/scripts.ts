@@ -1,9 +1,9 @@
 /** Tells the sessions of a script from those of the application, by the work that each does. Pure. */
 import type { GtidEvent } from "../../mysql/binary_log/events.ts";
-import { leadMs } from "./selection.ts";
-import { sessionKey, sessionsMax } from "./sessions.ts";
-import type { Shape, ShapeCounts } from "./shapes.ts";
-import { joined, rowsIn, type Stretch, stretchOf } from "./timeline.ts";
+import { type Filters, leadMs, ofShapes } from "./selection.ts";
+import { parseSession, type Session, sessionKey, sessionsMax } from "./sessions.ts";
+import { dependentsOf, type Shape, type ShapeCounts } from "./shapes.ts";
+import { companionsMax, extend, joined, rowsIn, type Stretch, stretchOf } from "./timeline.ts";
 
 /** What one session, or the sessions of one script, have changed. */
 export interface Work {
@@ -15,11 +15,11 @@ export interface Work {
 }
 
 /** These limit the memory and the number of comparisons. */
-const shapesMax = 32;
+const shapesMax = 500;
 const stretchesMax = 16_000;
 const candidatesMax = 200;
 /** A smaller session may be one request of an application without a pool. */
-const rowsMin = 20;
+export const scriptRowsMin = 20;
 const tailTransactionsMin = 3;
 const smallSessionsMax = 8;
 const pauseMsMax = 60_000;
@@ -40,9 +40,14 @@ export class SessionLog {
     return [...this.#sessions.values()];
   }
 
+  clear(): void {
+    this.#sessions.clear();
+    this.#stretches = 0;
+  }
+
   add(transaction: GtidEvent, thread: number | null, counts: ShapeCounts): void {
-    if (thread === null || counts.size === 0) return;
-    const key = sessionKey(thread, transaction.source);
+    if (counts.size === 0) return;
+    const key = sessionKey(thread ?? 0, transaction.source);
     const whole = stretchOf(transaction, counts.values().reduce((sum, rows) => sum + rows));
     const work = this.#sessions.get(key) ?? { sessions: [key], whole, shapes: new Map() };
     if (work.whole === whole) {
@@ -53,8 +58,7 @@ export class SessionLog {
       const earlier = work.shapes.get(shape);
       if (!earlier && work.shapes.size >= shapesMax) continue;
       if (!earlier) this.#stretches++;
-      const own = stretchOf(transaction, rows);
-      work.shapes.set(shape, earlier ? joined(earlier, own) : own);
+      extend(work.shapes, shape, stretchOf(transaction, rows));
     }
     if (this.#stretches > stretchesMax) this.#shorten();
   }
@@ -75,11 +79,32 @@ export class SessionLog {
 export function merged(works: readonly Work[]): Work {
   const sorted = works.toSorted((one, other) => one.whole.first.at - other.whole.first.at);
   const shapes = new Map<Shape, Stretch>();
-  for (const [shape, stretch] of sorted.flatMap((one) => [...one.shapes])) {
-    shapes.set(shape, shapes.has(shape) ? joined(shapes.get(shape)!, stretch) : stretch);
-  }
+  for (const one of sorted) for (const [shape, own] of one.shapes) extend(shapes, shape, own);
   const whole = sorted.map((one) => one.whole).reduce(joined);
-  return { sessions: sorted.flatMap(({ sessions }) => sessions), whole, shapes };
+  return { sessions: [...new Set(sorted.flatMap(({ sessions }) => sessions))], whole, shapes };
+}
+
+/** Without their other shapes, and without the sessions that have no wanted one. */
+export function limitedTo(works: readonly Work[], isWanted: (shape: Shape) => boolean): Work[] {
+  return works.flatMap((work) => {
+    const shapes = new Map(work.shapes.entries().filter(([shape]) => isWanted(shape)));
+    if (shapes.size === 0) return [];
+    if (shapes.size === work.shapes.size) return work;
+    const whole = shapes.values().reduce(joined);
+    const transactions = Math.min(whole.transactions, work.whole.transactions);
+    return { ...work, shapes, whole: { ...whole, transactions } };
+  });
+}
+
+/** Null if a command cannot name that many. */
+export function sessionsOf({ sessions }: Work): readonly Session[] | null {
+  return sessions.length > sessionsMax ? null : sessions.map((one) => parseSession(one)!);
+}
+
+/** Selects the whole transactions that have `shape`. Null if not all their shapes are known. */
+export function filtersFor(shape: Shape, companions?: ShapeCounts): Filters | null {
+  const shapes = [...new Set([shape, ...companions?.keys() ?? []])];
+  return shapes.length < companionsMax ? ofShapes(shapes) : null;
 }
 
 /**
@@ -94,9 +119,9 @@ export function findScripts(
   const followsApplication = ({ whole, shapes }: Work) =>
     shapes.keys().some((shape) => beginsAt(shape) <= whole.first.at - durationOf(whole));
   const candidates = all.filter((one) =>
-    one.whole.rows >= Math.max(rowsMin, 2 * droppedRows) &&
+    one.whole.rows >= Math.max(scriptRowsMin, 2 * droppedRows) &&
     one.whole.transactions + one.shapes.size > 2 &&
-    one.whole.last.at >= from && isOneRun(one) && followsApplication(one)
+    one.whole.last.at >= from && isOneRun(one) && (followsApplication(one) || hasSteps(one))
   ).sort((one, other) => other.whole.rows - one.whole.rows).slice(0, candidatesMax);
   const seen = new Set<Work>();
   return candidates.flatMap((candidate) => {
@@ -106,33 +131,27 @@ export function findScripts(
     const isComparable = (one: Work) =>
       2 * one.whole.transactions >= candidate.whole.transactions || hasOnly(one, shapes);
     const similar = all.filter((one) => resembles(one, candidate) && isComparable(one));
-    const alike = withoutRequests(similar, all, rowsMin);
+    const alike = withoutRequests(similar, all, scriptRowsMin);
     const isRegular = alike.length > sessionsMax ||
-      alike.some((one) => seen.has(one) || !isOneRun(one)) || !followsApplication(merged(alike));
+      alike.some((one) => seen.has(one) || !isOneRun(one)) ||
+      !followsApplication(merged(alike)) && !hasSteps(candidate);
     for (const one of alike) seen.add(one);
     const runs = runsOf(alike.filter((one) => hasOnly(one, shapes)));
     return isRegular || runs.some(({ whole }) => whole.last.at < from) ? [] : runs;
   });
 }
 
-/**
- * The other sessions that do the work of the `selected` ones, within five minutes of them or of each
- * other. `isDistinct` is false if the application does that work too, so that they may belong to it.
- */
-export function findPeers(selected: readonly Work[], others: readonly Work[]) {
-  if (selected.length === 0) return { peers: [], isDistinct: true };
+/** The other sessions that do the work of the `selected` ones, within five minutes of them or of each other. */
+export function findPeers(selected: readonly Work[], others: readonly Work[]): readonly Work[] {
   const own = merged(selected);
   const alike = others.filter((one) =>
     hasOnly(one, [...own.shapes.keys()]) && selected.some((model) => resembles(one, model))
   );
   const temporary = alike.filter((one) => !isLasting(one, own.whole));
-  const large = withoutRequests(temporary, others, Math.min(rowsMin, own.whole.rows / 2));
+  const large = withoutRequests(temporary, others, Math.min(scriptRowsMin, own.whole.rows / 2));
   const run = runsOf([own, ...large]).find(({ sessions }) => sessions.includes(own.sessions[0]!))!;
   const keys = new Set(run.sessions);
-  return {
-    peers: large.filter(({ sessions }) => keys.has(sessions[0]!)),
-    isDistinct: temporary.length === alike.length,
-  };
+  return large.filter(({ sessions }) => keys.has(sessions[0]!));
 }
 
 /** The sessions that made only changes of `shapes`, as an earlier step of a script does. */
@@ -142,7 +161,14 @@ export function findSteps(others: readonly Work[], shapes: readonly Shape[], sel
     hasOnly(one, shapes) && !isLasting(one, selected) && one.whole.first.at <= selected.last.at &&
     one.whole.last.at >= selected.first.at - pauseMsMax
   );
-  return steps.filter(({ whole }) => whole.rows >= rowsMin || steps.length === making.length);
+  return steps.filter(({ whole }) => whole.rows >= scriptRowsMin || steps.length === making.length);
+}
+
+/** Whether it deletes child rows and their parents in separate transactions. */
+function hasSteps({ whole, shapes }: Work): boolean {
+  const deletes = [...shapes.keys()].filter(({ verb }) => verb === "DELETE");
+  return shapes.values().reduce(joined).transactions === whole.transactions &&
+    deletes.some((one) => dependentsOf([one], deletes).length > 0);
 }
 
 /** Whether it has the shapes of `model` in similar proportions, and is not much slower. */
@@ -190,7 +216,7 @@ function hasOnly(work: Work, shapes: readonly Shape[]): boolean {
 
 /** A person's session has long pauses, and only the application's has countless shapes. */
 function isOneRun({ whole, shapes }: Work): boolean {
-  return whole.longestPauseMs <= pauseMsMax && shapes.size < shapesMax;
+  return whole.longestPauseMs <= pauseMsMax && shapes.size < companionsMax;
 }
 
 /** Whether it began well before the selected changes, and did not end when they began. */

@@ -1,8 +1,18 @@
-/** Looks beyond a selection for signs that it has only a part of the mistake. Pure. */
+/** Looks beyond a selection for signs that it has correct work, or only a part of the mistake. Pure. */
 import type { GtidEvent } from "../../mysql/binary_log/events.ts";
-import type { GtidSet } from "../../mysql/gtid.ts";
-import { findBurst } from "./bursts.ts";
-import { findPeers, findSteps, merged, SessionLog, type Work } from "./scripts.ts";
+import { GtidCollector } from "../../mysql/binary_log/log_file.ts";
+import { type GtidSet, subtract } from "../../mysql/gtid.ts";
+import {
+  filtersFor,
+  findPeers,
+  findSteps,
+  limitedTo,
+  merged,
+  scriptRowsMin,
+  SessionLog,
+  sessionsOf,
+  type Work,
+} from "./scripts.ts";
 import {
   leadMs,
   ofShapes,
@@ -13,19 +23,17 @@ import {
   type TimeRange,
   unfiltered,
 } from "./selection.ts";
-import { parseSession, sessionsMax } from "./sessions.ts";
+import type { Session } from "./sessions.ts";
 import {
   assignsOtherValue,
   dependentsOf,
   isSameShape,
   type Shape,
   type ShapeCounts,
-  type ShapeName,
   sharesColumn,
   spansAlteration,
 } from "./shapes.ts";
-import { EarlierUndos, joined, rowsIn, type Stretch, stretchOf, Timelines } from "./timeline.ts";
-import { type Beside, usualRowsMax, withoutUsual } from "./usual_rate.ts";
+import { EarlierUndos, extend, joined, type Stretch, stretchOf } from "./timeline.ts";
 
 export type WarningReason =
   | "typedEnd"
@@ -33,6 +41,7 @@ export type WarningReason =
   | "after"
   | "ongoing"
   | "usualChanges"
+  | "sharedSessions"
   | "otherSessions"
   | "dependentRows"
   | "relatedChanges"
@@ -41,14 +50,14 @@ export type WarningReason =
 
 export interface Warning {
   readonly reason: WarningReason;
-  /** Those that the undo leaves. */
+  /** Those that the undo leaves. For `usualChanges`: the selected ones of the application's sessions. */
   readonly changes: ShapeCounts;
   /** The time of the farthest of them, or the start of the logs. */
   readonly at: number | null;
-  /** A selection that includes them. Null if its filters would also select other kinds of change. */
-  readonly wider: Selection | null;
-  /** `wider` has only these changes, and must follow the undo. */
-  readonly isSeparate?: boolean;
+  /** A selection without this warning, if there is one that splits no transaction. */
+  readonly corrected: Selection | null;
+  /** Set if the mistake has no sessions of its own. Empty if the selection has too many to name. */
+  readonly shared?: readonly Session[];
 }
 
 /** In the primary's time. */
@@ -59,32 +68,34 @@ export interface Reading {
   readonly lacksLead: boolean;
 }
 
-/** Changes of the selected shapes that follow each other closely. */
-interface Run {
-  readonly changes: ShapeCounts;
-  readonly stretch: Stretch;
-  /** No command can name those sessions. */
-  readonly hasOtherSessions: boolean;
+type Side = "before" | "within" | "after";
+
+/** What one session has changed of the selected shapes. */
+interface Activity extends Partial<Record<Side | "selected", Work>> {
+  readonly all: Work;
 }
 
 const marginMsMin = 60_000;
-const shapesMax = 8;
+/** Less than this before the range may be the beginning of a loop. */
+const habit = { transactions: 3, ms: 1_000 };
+/** A loop is this much faster than the usual work of the sessions that it shares. */
+const loopFactor = 3;
+/** The range is too short to have usual work if that would make fewer transactions in it. */
+const expectedMin = 0.1;
 
 export class Surroundings {
   readonly #selection: Selection;
   readonly #beginsAt: number;
   readonly #times: TimeRange | null;
+  /** Each has the other shapes of its transactions as companions. */
   readonly #selected = new Map<Shape, Stretch>();
   #whole: Stretch | null = null;
-  /** The changes that are kept, apart from those of the selected transactions. */
-  readonly #kept = { before: new Timelines(), within: new Timelines(), after: new Timelines() };
-  /** Instead of `#kept`, for the changes of other sessions than the selected ones. */
-  readonly #others = { before: new Timelines(), within: new Timelines(), after: new Timelines() };
-  /** Only with a session filter. */
-  readonly #work = { selected: new SessionLog(), others: new SessionLog() };
-  readonly #keptInSelected = new Map<Shape, Stretch>();
+  /** The whole transactions that pass the filters, apart from that for sessions. */
+  readonly #matching = { ...logsBySide(), selected: new SessionLog() };
+  readonly #others = logsBySide();
   readonly #typed = { changes: new Map<Shape, number>(), lastAt: 0 };
   readonly #undos = new EarlierUndos();
+  readonly #batches = new GtidCollector();
   #selectedUndos = 0;
   #firstReadAt = Infinity;
   #lastSimilarAt = 0;
@@ -119,28 +130,23 @@ export class Surroundings {
     isUndo: boolean,
     thread: number | null = null,
   ): void {
-    if (this.#selection.sessions) {
-      this.#work.selected.add(transaction, thread, this.#compared(counts));
-    }
     this.#firstReadAt = Math.min(this.#firstReadAt, transaction.at);
     // A set of GTIDs has left the transactions between them out on purpose.
-    if (this.#times === null) {
-      this.#kept.after.clear();
-      this.#others.after.clear();
-    }
+    if (this.#times === null) this.#matching.after.clear();
+    this.#matching.selected.add(transaction, thread, counts);
     const passing = [...counts.keys()].filter((shape) => passesFilters(this.#selection, shape));
     // The filters name today's columns, whose positions in an earlier definition only the undo knows.
     const selected = passing.length > 0
       ? passing
       : [...counts.keys()].filter((shape) => selectsTable(this.#selection, shape));
-    let total = 0;
-    for (const [shape, rows] of counts) {
-      const stretches = selected.includes(shape) ? this.#selected : this.#keptInSelected;
-      stretches.set(shape, extended(stretches.get(shape), transaction, rows));
-      if (selected.includes(shape)) total += rows;
+    for (const shape of selected) {
+      extend(this.#selected, shape, stretchOf(transaction, counts.get(shape)!, counts));
     }
-    this.#whole = extended(this.#whole, transaction, total);
-    if (isUndo) this.#selectedUndos++;
+    const own = stretchOf(transaction, selected.reduce((sum, one) => sum + counts.get(one)!, 0));
+    this.#whole = this.#whole ? joined(this.#whole, own) : own;
+    if (!isUndo) return;
+    this.#selectedUndos++;
+    this.#batches.add(transaction);
   }
 
   addKept(
@@ -150,19 +156,22 @@ export class Surroundings {
     thread: number | null = null,
   ): void {
     const { at } = transaction;
+    const selection = this.#selection;
     this.#firstReadAt = Math.min(this.#firstReadAt, at);
     const isBefore = this.#times === null ? this.#whole === null : at < this.#times.from;
-    const side = isBefore ? "before" : "after";
-    const isTyped = !isInRange && !isBefore && at <= (this.#times?.unitEnd ?? 0);
-    const isExcluded = !selectsSession(this.#selection, transaction, thread);
-    const timelines = isExcluded ? this.#others : this.#kept;
-    if (isExcluded) this.#work.others.add(transaction, thread, this.#compared(counts));
+    const outside = isBefore ? "before" : "after";
+    const [leading] = selection.shapes ?? [];
+    const matches = counts.keys()
+      .some((shape) => leading ? isSameShape(shape, leading) : passesFilters(selection, shape));
+    const logs = matches ? this.#matching : this.#others;
+    logs[isInRange ? "within" : outside].add(transaction, thread, counts);
+    if (!matches || isInRange || isBefore) return;
+    if (counts.keys().some((shape) => this.#selected.has(shape))) this.#lastSimilarAt = at;
+    if (at > (this.#times?.unitEnd ?? 0) || !selectsSession(selection, transaction, thread)) return;
+    this.#typed.lastAt = Math.max(this.#typed.lastAt, at);
     for (const [shape, rows] of counts) {
-      timelines[isInRange ? "within" : side].add(shape, stretchOf(transaction, rows));
-      if (!isBefore && this.#selected.has(shape)) this.#lastSimilarAt = at;
-      if (!isTyped || isExcluded || !passesFilters(this.#selection, shape)) continue;
-      addRows(this.#typed.changes, shape, rows);
-      this.#typed.lastAt = Math.max(this.#typed.lastAt, at);
+      if (!passesFilters(selection, shape)) continue;
+      this.#typed.changes.set(shape, (this.#typed.changes.get(shape) ?? 0) + rows);
     }
   }
 
@@ -172,386 +181,274 @@ export class Surroundings {
 
   warnings({ startedAt, now, lacksLead }: Reading): readonly Warning[] {
     const whole = this.#whole;
-    if (whole === null) return [];
-    const warnings: Warning[] = [];
-    const warn = (reason: WarningReason, more: Partial<Warning> = {}) =>
-      warnings.push({ reason, changes: new Map(), at: null, wider: null, ...more });
-    const marginMs = Math.min(leadMs, Math.max(marginMsMin, 3 * whole.longestPauseMs));
-    const from = this.#times?.from ?? whole.first.at;
-    const to = this.#times?.to ?? whole.last.at;
-    const beside = this.#beside(now);
-    const peers = this.#peers({ from, to });
-    const before = together(
-      peers.before,
-      this.#run(beside, "before", from, marginMs, peers.before),
-    );
-    const after = together(peers.after, this.#run(beside, "after", to, marginMs, peers.after));
-    const { dependents, earliestAt } = this.#dependents(whole, marginMs);
-    const added = [...dependents.keys()];
-    const wider = (range: TimeRange) =>
-      this.#widened(range, added, earliestAt) ?? this.#widened(range, [], null);
-    const around = { from: before?.stretch.first.at ?? from, to: after?.stretch.last.at ?? to };
+    const { range, sessions } = this.#selection;
+    if (whole === null || this.#selectedUndos === whole.transactions) return [];
+    if (this.#selectedUndos > 0 && !("from" in range)) {
+      const corrected = { ...this.#selection, range: subtract(range, this.#batches.set) };
+      return [warning("earlierUndo", { corrected })];
+    }
+    if (this.#selected.size === 0) return [];
+    const { own, others } = this.#activities();
+    const isShared = this.#isShared(own, whole);
+    const usual = sessions || whole.transactions === 1 ? null : this.#usual(own, others, isShared);
+    // Which changes are missing is only known once the application's are left out.
+    if (usual) return [usual];
 
+    const warnings = isShared && whole.transactions > 1 ? [warning("sharedSessions")] : [];
     const { changes, lastAt } = this.#typed;
+    const { from, to } = this.#times ?? { from: whole.first.at, to: whole.last.at };
     if (lastAt > 0) {
-      const range = { from, to: lastAt };
-      warn("typedEnd", {
-        changes,
-        at: lastAt,
-        wider: wider(range) ?? { ...this.#selection, range },
-      });
+      const typed = this.#matching.after.all.filter(({ whole }) => whole.first.at <= lastAt);
+      const corrected = this.#including({ from, to: lastAt }, sessions ? [] : typed, false);
+      warnings.push(warning("typedEnd", { changes, at: lastAt, corrected }));
     }
-    const hasOthers = before?.hasOtherSessions || after?.hasOtherSessions;
-    // Changes without a beginning in the logs that were read are probably the application's.
-    const isEndless = before !== null && from - around.from > marginMsMin &&
-      around.from - this.#readFrom <= before.stretch.longestPauseMs;
-    const widest = hasOthers || isEndless ? null : peers.addTo(wider(around));
-    if (before) warn("before", { changes: before.changes, at: around.from, wider: widest });
-    if (after && around.to > lastAt) {
-      warn("after", { changes: after.changes, at: around.to, wider: widest });
-    }
-    const { first, last, transactions } = [after, peers.within]
-      .reduce((all, run) => run ? joined(all, run.stretch) : all, whole);
+    const marginMs = Math.min(leadMs, Math.max(marginMsMin, 3 * whole.longestPauseMs));
+    const hasApplication = isHabit(together(others, "before")?.whole);
+    const parts = isShared ? [] : [...own, ...sessions || hasApplication ? [] : others];
+    const before = this.#run(parts, "before", from, marginMs);
+    const within = sessions ? this.#run(parts, "within", from, Infinity) : null;
+    const after = this.#run(parts, "after", to, marginMs);
+    const around = { from: before?.whole.first.at ?? from, to: after?.whole.last.at ?? to };
+    const missing = (["before", "within", "after"] as const).flatMap((side) => {
+      const keys = new Set({ before, within, after }[side]?.sessions);
+      return this.#matching[side].all.filter((one) => keys.has(one.sessions[0]!));
+    });
+    // With --session, nothing would check whether the neighbors of one transaction are usual work.
+    const mayName = whole.transactions > 1;
+    const corrected = this.#including(around, missing, !!sessions || hasApplication && mayName) ??
+      (sessions ? null : this.#including(around, missing, !hasApplication && mayName));
+    const warn = (reason: WarningReason, run: Work, at: number | null) =>
+      warnings.push(warning(reason, { changes: changesOf(run), at, corrected }));
+    if (before) warn("before", before, around.from);
+    if (after && around.to > lastAt) warn("after", after, around.to);
+    const { first, last, transactions } = [after, within]
+      .reduce((all, run) => run ? joined(all, run.whole) : all, whole);
     const isDue = transactions > 2 && now - last.at < 2 * (last.at - first.at) / (transactions - 1);
-    if (last.at > startedAt || isDue) warn("ongoing", { at: last.at });
-    if (this.#selection.sessions) {
-      const changes = peers.within?.changes ?? this.#ofOtherSessions(beside, to - from);
-      if (changes.size > 0) warn("otherSessions", { changes, wider: peers.within && widest });
-    } else if (whole.transactions > 1 && beside.values().some(({ usualRate }) => usualRate > 0)) {
-      warn("usualChanges");
+    if (last.at > startedAt || isDue) warnings.push(warning("ongoing", { at: last.at }));
+    if (within) warn("otherSessions", within, null);
+    warnings.push(...this.#ofOtherShapes(whole, { from, to }));
+    const beginsAt = before?.whole.first.at ?? whole.first.at;
+    const isOneGtid = this.#times === null && whole.transactions === 1;
+    if (lacksLead && !isOneGtid && beginsAt - this.#firstReadAt < marginMs) {
+      warnings.push(warning("logStart", { at: this.#firstReadAt }));
     }
-    if (dependents.size > 0) {
-      const all = this.#widened(null, added, earliestAt);
-      const alone = all || earliestAt === null
-        ? null
-        : this.#byKind(added, { from: Math.min(from, earliestAt), to });
-      warn("dependentRows", {
-        changes: dependents,
-        wider: all ?? alone,
-        isSeparate: alone !== null,
-      });
-    }
-    const steps = this.#earlierSteps(whole);
-    if (steps && dependents.size === 0) warn("dependentRows", { changes: steps.changes });
-    const related = this.#related(dependents, { from, to }, marginMs, startedAt);
-    if (related.size > 0) warn("relatedChanges", { changes: related });
-    const beginsAt = before?.stretch.first.at ?? whole.first.at;
-    if (lacksLead && !this.#isOneGtid && beginsAt - this.#firstReadAt < marginMs) {
-      warn("logStart", { at: this.#firstReadAt });
-    }
-    if (this.#selectedUndos > 0 && this.#selectedUndos < whole.transactions) warn("earlierUndo");
     return warnings;
   }
 
-  /** Outside the range, only these shapes are counted, so sessions are compared by them. */
-  #compared(counts: ShapeCounts): ShapeCounts {
-    return new Map(
-      counts.entries().filter(([shape]) =>
-        shape.verb === "DELETE" || selectsTable(this.#selection, shape)
+  /** `own` has the sessions of --session, or else the largest one, and those that do the same work. */
+  #activities() {
+    const bySession = new Map<string, Omit<Activity, "all">>();
+    for (const side of ["before", "selected", "within", "after"] as const) {
+      const works = limitedTo(this.#matching[side].all, (shape) => this.#selected.has(shape));
+      for (const work of side === "selected" ? works : this.#undos.unreversed(works)) {
+        bySession.set(work.sessions[0]!, { ...bySession.get(work.sessions[0]!), [side]: work });
+      }
+    }
+    const all = [...bySession.values()]
+      .map((sides): Activity => ({ ...sides, all: merged(Object.values(sides)) }));
+    const selected = all.filter((one) => one.selected)
+      .sort((one, other) => other.selected!.whole.rows - one.selected!.whole.rows);
+    // In a long range, a session of the application can have more rows than the script.
+    const recent = selected.filter(({ before }) => !isHabit(before?.whole));
+    const hasScript = (recent[0]?.selected!.whole.rows ?? 0) >= scriptRowsMin ||
+      2 * (together(recent, "selected")?.whole.rows ?? 0) > this.#whole!.rows;
+    const models = this.#selection.sessions
+      ? selected
+      : (hasScript ? recent : selected).slice(0, 1);
+    const rest = all.filter((one) => !models.includes(one));
+    const peers = new Set(findPeers(models.map(({ all }) => all), rest.map(({ all }) => all)));
+    return {
+      own: [...models, ...rest.filter(({ all }) => peers.has(all))],
+      others: rest.filter(({ all }) => !peers.has(all)),
+    };
+  }
+
+  /** Whether the sessions of the mistake also do the application's work, and not only its other parts. */
+  #isShared(own: readonly Activity[], whole: Stretch): boolean {
+    const before = together(own, "before");
+    if (before === null || !isHabit(before.whole)) return false;
+    const { first, longestPauseMs } = before.whole;
+    const readFrom = Math.max(this.#firstReadAt, this.#beginsAt - leadMs);
+    const isEndless = whole.first.at - first.at > marginMsMin &&
+      first.at - readFrom <= Math.max(habit.ms, longestPauseMs);
+    if (whole.transactions === 1) return isEndless && whole.rows < scriptRowsMin;
+    // Sessions of one request each are alike, but an earlier run of a job is no usual work.
+    const areRequests = own[0]!.all.whole.rows < scriptRowsMin;
+    const earlier = areRequests ? before : together(own.filter((one) => one.selected), "before");
+    if (earlier === null || !isHabit(earlier.whole)) return false;
+    const expected = spanOf(whole) / spanOf(earlier.whole);
+    const isSlower = loopFactor * expected * earlier.whole.rows <= whole.rows;
+    const continues = own.some(({ after }) => after) && this.#newShape(own) !== undefined;
+    return isEndless || continues ||
+      isSlower && expected * earlier.whole.transactions >= expectedMin;
+  }
+
+  /** The largest selected shape that these sessions changed only within the range, unless that is small. */
+  #newShape(all: readonly Activity[]): readonly [Shape, Stretch] | undefined {
+    const outside = outsideShapes(all);
+    return [...this.#selected]
+      .filter(([shape, { rows }]) => !outside.has(shape) && rows >= scriptRowsMin)
+      .sort(([, one], [, other]) => other.rows - one.rows)[0];
+  }
+
+  /** Null unless a selected transaction is of a session that does the application's work. */
+  #usual(own: readonly Activity[], others: readonly Activity[], isShared: boolean): Warning | null {
+    const shapes = outsideShapes(others);
+    // An application without a lasting pool has sessions that lie wholly within the range.
+    const shortRowsMax = others.filter((one) => !one.selected && !(one.before && one.after))
+      .reduce((max, { all }) => Math.max(max, scriptRowsMin, 2 * all.whole.rows), 0);
+    const usual = new Set(
+      others.filter(({ before, selected, after, all }) =>
+        selected && (before || after ||
+          all.whole.rows < shortRowsMax && all.shapes.keys().every((shape) => shapes.has(shape)))
       ),
     );
+    if (usual.size === 0 && !isShared) return null;
+    const selected = this.#matching.selected.all;
+    const keys = new Set(usual.values().map(({ all }) => all.sessions[0]!));
+    const script = selected.filter(({ sessions }) => !keys.has(sessions[0]!));
+    const { range, ignored } = this.#selection;
+    const bySession = isShared ? null : this.#selecting(range, script, true);
+    const [shape, stretch] = this.#newShape([...own, ...others]) ?? [];
+    const filters = shape && filtersFor(shape, stretch!.companions);
+    return warning("usualChanges", {
+      changes: changesOf(together(isShared ? [...own, ...usual] : [...usual], "selected")!),
+      corrected: bySession ?? (filters ? { ...filters, range, ignored } : null),
+      ...isShared && { shared: sessionsOf(merged(selected)) ?? [] },
+    });
   }
 
-  /** The other sessions of the same script: before it reconnected, its other workers, or its other runs. */
-  #peers({ from, to }: TimeRange) {
-    const { peers: all, isDistinct } = findPeers(this.#work.selected.all, this.#work.others.all);
-    const passes = (shape: Shape) => passesFilters(this.#selection, shape);
-    const peers = this.#unreversed(all).filter(({ shapes }) => shapes.keys().some(passes));
-    const { before = [], within = [], after = [] } = Object.groupBy(
-      peers,
-      ({ whole }) => {
-        if (whole.last.at < from) return "before";
-        return whole.first.at > to ? "after" : "within";
-      },
-    );
-    const addTo = (selection: Selection | null): Selection | null => {
-      if (selection === null || peers.length === 0) return selection;
-      const { sessions: keys, whole: { first, last } } = merged(peers);
-      const sessions = [...selection.sessions!, ...keys.map((one) => parseSession(one)!)];
-      const times = selection.range as TimeRange;
-      const range = { from: Math.min(times.from, first.at), to: Math.max(times.to, last.at) };
-      return isDistinct && sessions.length <= sessionsMax
-        ? { ...selection, range, sessions }
-        : null;
-    };
-    return {
-      before: this.#runOf(before, passes),
-      within: this.#runOf(within, passes),
-      after: this.#runOf(after, passes),
-      addTo,
-    };
-  }
-
-  /** The child rows that a script has deleted in another session. */
-  #earlierSteps(whole: Stretch): Run | null {
-    const { before, within } = this.#others;
-    const deletes = [...before.shapes, ...within.shapes].filter(({ verb }) => verb === "DELETE");
-    const children = dependentsOf(this.#selected.keys(), deletes);
-    const steps = findSteps(this.#work.others.all, children, whole);
-    return this.#runOf(this.#unreversed(steps), (shape) => children.includes(shape));
-  }
-
-  /** The rows that an undo has written must suffice for all sessions in its range together. */
-  #unreversed(works: readonly Work[]): readonly Work[] {
-    const named = works.filter(({ shapes }) => this.#undos.haveReversed(shapes));
-    const areReversed = named.length > 0 && this.#undos.haveReversed(merged(named).shapes);
-    return areReversed ? works.filter((one) => !named.includes(one)) : works;
-  }
-
-  /** Null if they have no changes of the wanted shapes. */
-  #runOf(works: readonly Work[], isWanted: (shape: Shape) => boolean): Run | null {
-    const left = works.flatMap(({ shapes }) => [...shapes]).filter(([shape]) => isWanted(shape));
-    if (left.length === 0) return null;
-    const changes = new Map<Shape, number>();
-    for (const [shape, { rows }] of left) addRows(changes, shape, rows);
-    return { changes, stretch: left.map(([, one]) => one).reduce(joined), hasOtherSessions: false };
-  }
-
-  get #readFrom(): number {
-    return Math.max(this.#firstReadAt, this.#beginsAt - leadMs);
-  }
-
-  get #isOneGtid(): boolean {
-    return this.#times === null && this.#whole?.transactions === 1;
-  }
-
-  /** By selected shape: its unusual changes outside the range. With sessions, only those of the others. */
-  #beside(now: number): ReadonlyMap<Shape, Beside> {
-    const { shapes: [leading] = [], sessions } = this.#selection;
-    const timelines = sessions ? this.#others : this.#kept;
-    const beside = new Map<Shape, Beside>();
-    for (const [shape, own] of this.#selected) {
-      if (leading && !isSameShape(shape, leading)) continue;
-      const of = (side: "before" | "after") =>
-        timelines[side].of(shape).filter((other) => this.#isSimilar(own, other));
-      const sides = { before: of("before"), after: of("after") };
-      const read = {
-        from: this.#readFrom,
-        to: Math.min(now, own.last.at + leadMs),
-      };
-      // Beside a single transaction, only those of its size are left, and each may be a mistake.
-      const isSingle = own.transactions === 1 && !sessions;
-      const within = sessions ? timelines.within.of(shape) : null;
-      beside.set(
-        shape,
-        isSingle ? { ...sides, usualRate: 0 } : withoutUsual(sides, own, read, within),
-      );
+  /** Follows the changes of these sessions away from an edge of the range, until they pause for `marginMs`. */
+  #run(parts: readonly Activity[], side: Side, edge: number, marginMs: number): Work | null {
+    const { rows, transactions } = this.#whole!;
+    const distance = ({ first, last }: Stretch) => Math.max(edge - last.at, first.at - edge);
+    // Neither the single rows beside one large statement, nor a bulk load beside a loop, belong to it.
+    const isSimilar = ({ whole }: Work) =>
+      transactions === 1
+        ? 2 * whole.rowsMax >= rows
+        : transactions < 3 || whole.rows / whole.transactions <= 20 * rows / transactions;
+    const works = parts.flatMap((one) => one[side] ?? []).filter(isSimilar)
+      .sort((one, other) => distance(one.whole) - distance(other.whole));
+    const near: Work[] = [];
+    let reached = 0;
+    for (const work of works) {
+      if (distance(work.whole) - reached > marginMs) break;
+      reached = Math.max(reached, distance(work.whole) + spanOf(work.whole));
+      near.push(work);
     }
-    return beside;
+    return near.length > 0 ? merged(near) : null;
   }
 
-  /** The selected shapes that other sessions changed within the range, at more than the usual rate. */
-  #ofOtherSessions(beside: ReadonlyMap<Shape, Beside>, rangeMs: number): ShapeCounts {
-    const changes = new Map<Shape, number>();
-    for (const [shape, { usualRate }] of beside) {
-      const rows = rowsIn(this.#others.within.of(shape));
-      if (rows > usualRowsMax(usualRate * rangeMs)) changes.set(shape, rows);
-    }
-    return changes;
-  }
-
-  /**
-   * Follows the selected shapes away from an edge of the range, until they pause for `marginMs`.
-   * With `peers`, it follows only the selected sessions, so that no change counts twice.
-   */
-  #run(
-    beside: ReadonlyMap<Shape, Beside>,
-    side: "before" | "after",
-    edge: number,
-    marginMs: number,
-    peers: Run | null,
-  ): Run | null {
-    const changes = new Map<Shape, number>();
-    let stretch: Stretch | null = null;
-    let hasOtherSessions = false;
-    for (const [shape, { [side]: unusual }] of beside) {
-      const ofSessions = this.#selection.sessions && this.#kept[side].of(shape);
-      const all = [...peers ? [] : unusual, ...ofSessions ?? []].sort((one, other) =>
-        one.first.at - other.first.at
-      );
-      const near: Stretch[] = [];
-      let reached = edge;
-      for (const one of side === "before" ? all.toReversed() : all) {
-        if (Math.max(reached - one.last.at, one.first.at - reached) > marginMs) break;
-        reached = side === "before" ? one.first.at : one.last.at;
-        near.push(one);
-      }
-      for (const one of this.#undos.remaining(shape, near)) {
-        addRows(changes, shape, one.rows);
-        stretch = stretch === null ? one : joined(stretch, one);
-        hasOtherSessions ||= ofSessions?.includes(one) === false;
-      }
-    }
-    return stretch && { changes, stretch, hasOtherSessions };
-  }
-
-  /** Neither the single rows beside one large statement, nor a bulk load beside a loop, belong to it. */
-  #isSimilar(own: Stretch, other: Stretch): boolean {
-    const rows = other.rows / other.transactions;
-    if (this.#times !== null || own.transactions > 1) {
-      return own.transactions < 3 || rows <= 20 * own.rows / own.transactions;
-    }
-    const largest = this.#selected.values().reduce((max, one) => Math.max(max, one.rows), 0);
-    return 2 * rows >= (this.#isOneGtid ? largest : own.rows);
-  }
-
-  /** The kept changes of the selected transactions, unless an earlier undo has reversed them. */
-  #leftInSelected(): ShapeCounts {
-    const left = [...this.#keptInSelected].map(([shape, stretch]) =>
-      [shape, rowsIn(this.#undos.remaining(shape, [stretch]))] as const
-    );
-    return new Map(left.filter(([, rows]) => rows > 0));
-  }
-
-  /** `earliestAt` is set if other transactions have deleted them, as a script does before their parents. */
-  #dependents(whole: Stretch, marginMs: number) {
-    const { before, within, after } = this.#kept;
+  /** What the filters leave of the selected transactions and sessions, and of a script's earlier step. */
+  *#ofOtherShapes(whole: Stretch, times: TimeRange): Iterable<Warning> {
+    const { range, shapes, sessions } = this.#selection;
     const causes = [...this.#selected.keys()];
-    const dependents = new Map<Shape, number>();
-    const left = this.#leftInSelected();
-    for (const shape of dependentsOf(causes, [...left.keys()])) {
-      dependents.set(shape, left.get(shape)!);
+    const selected = merged(this.#matching.selected.all);
+    const left = (works: readonly Work[], isWanted: (shape: Shape) => boolean) =>
+      this.#undos.unreversed(limitedTo(works, (one) => !this.#selected.has(one) && isWanted(one)));
+    const cascades = dependentsOf(causes, [...selected.shapes.keys()]);
+    const split = left([selected], (shape) => shapes !== undefined || cascades.includes(shape));
+    if (split.length > 0) {
+      yield warning(cascades.length > 0 ? "dependentRows" : "relatedChanges", {
+        changes: changesOf(split[0]!),
+        corrected: this.#including(range, [], false) ?? this.#including(range, [], true),
+      });
+      return;
     }
-    let earliestAt: number | null = null;
-    const deletes = [...before.shapes, ...within.shapes].filter(({ verb }) => verb === "DELETE");
-    for (const shape of dependentsOf(causes, deletes)) {
-      if (dependents.has(shape)) continue;
-      const all = [before, within, after].flatMap((timelines) => timelines.of(shape));
-      const near = this.#undos.remaining(
-        shape,
-        all.filter(({ first, last }) =>
-          last.at >= whole.first.at - marginMs && first.at <= whole.last.at
-        ),
-      );
-      // An application's own deletes continue afterwards.
-      const isUsual = all.some(({ first }) => first.at > whole.last.at);
-      if (near.length === 0 || isUsual && rowsIn(near) < whole.rows) continue;
-      const burst = isUsual && findBurst(near, all.at(-1)!.last.at - near[0]!.first.at, 0);
-      const own = burst ? near.slice(burst.first, burst.last + 1) : near;
-      dependents.set(shape, rowsIn(own));
-      earliestAt = Math.min(earliestAt ?? Infinity, own[0]!.first.at);
+    const [before, within, after] = Object.values(this.#others).map(({ all }) => all);
+    const keys = new Set(selected.sessions);
+    const ofSelected = (works: readonly Work[]) =>
+      works.filter((one) => keys.has(one.sessions[0]!));
+    const earlier = [...before!, ...within!];
+    const deletes = new Set(earlier.flatMap(({ shapes }) => [...shapes.keys()]));
+    const children = dependentsOf(causes, [...deletes].filter(({ verb }) => verb === "DELETE"));
+    const steps = this.#undos.unreversed(findSteps(earlier, children, whole));
+    if (steps.length > 0) {
+      const all = merged([selected, ...steps]);
+      const named = sessionsOf(all);
+      const { tables } = ofShapes([...all.shapes.keys()]);
+      const wider = { from: Math.min(times.from, all.whole.first.at), to: times.to };
+      yield warning("dependentRows", {
+        changes: changesOf(merged(steps)),
+        corrected: named && { ...unfiltered, range: wider, tables, sessions: named },
+      });
     }
-    return { dependents, earliestAt };
+    if (shapes === undefined) return;
+    // One statement has several shapes if some rows already had a new value, or if it spans DDL.
+    const isUsual = (shape: Shape) =>
+      before!.some(({ shapes }) => isHabit(shapes.get(shape)) && !sessions);
+    const related = [
+      ...left(ofSelected(within!), (shape) =>
+        !isUsual(shape) &&
+        causes.some((one) => sharesColumn(one, shape) && !assignsOtherValue(one, shape))),
+      ...left(
+        ofSelected([...earlier, ...after!]),
+        (shape) => causes.some((one) => spansAlteration(one, shape)),
+      ),
+    ];
+    if (related.length > 0) {
+      yield warning("relatedChanges", { changes: changesOf(merged(related)) });
+    }
   }
 
-  /** What a selection by shape leaves of its transactions, and of statements that set several columns. */
-  #related(
-    dependents: ShapeCounts,
-    range: TimeRange,
-    marginMs: number,
-    startedAt: number,
-  ): ShapeCounts {
-    if (this.#selection.shapes === undefined) return new Map();
-    const { before, within, after } = this.#kept;
-    const related = new Map(
-      [...this.#leftInSelected()].filter(([shape]) => !dependents.has(shape)),
-    );
-    const selected = [...this.#selected.keys()];
-    const isNear = ({ first, last }: Stretch) =>
-      last.at >= range.from - marginMs && first.at <= range.to + marginMs;
-    for (const shape of new Set([before, within, after].flatMap(({ shapes }) => shapes))) {
-      const inside = within.of(shape);
-      const outside = this.#isOneGtid ? [] : [...before.of(shape), ...after.of(shape)];
-      let own: readonly Stretch[] = [];
-      if (selected.some((one) => spansAlteration(one, shape))) {
-        own = [...inside, ...outside];
-        if (!own.some(isNear)) continue;
-      } else if (
-        selected.some((one) => sharesColumn(one, shape) && !assignsOtherValue(one, shape))
-      ) {
-        const usual = usualRows(outside, range, marginMs, startedAt);
-        if (usual === null) own = [...inside, ...outside];
-        else if (rowsIn(inside) > usual) own = inside;
-      }
-      // Outside the range, the warnings `before` and `after` cover the selected shapes.
-      if (passesFilters(this.#selection, shape)) own = own.filter((one) => inside.includes(one));
-      const rows = rowsIn(this.#undos.remaining(shape, own));
-      if (rows > 0) addRows(related, shape, rows);
-    }
-    return related;
+  #including(range: Selection["range"], added: readonly Work[], bySession: boolean) {
+    return this.#selecting(range, [...this.#matching.selected.all, ...added], bySession);
   }
 
-  /** Null keeps the range. `earliestAt` is the time of added changes in other transactions. */
-  #widened(
-    times: TimeRange | null,
-    added: readonly Shape[],
-    earliestAt: number | null,
+  /** Selects these transactions whole. It keeps the filters unless they would split some. */
+  #selecting(
+    range: Selection["range"],
+    works: readonly Work[],
+    bySession: boolean,
   ): Selection | null {
     const selection = this.#selection;
-    const { first, last } = this.#whole!;
-    const { from, to } = times ?? this.#times ?? { from: first.at, to: last.at };
-    const range = times === null && this.#times === null && earliestAt === null
-      ? selection.range
-      : { from: Math.min(from, earliestAt ?? from), to };
-    const hasTables = selection.tables.length > 0;
-    if (added.length === 0 && hasTables) return { ...selection, range };
-    const own = [...this.#selected].sort(([, one], [, other]) =>
-      other.transactions - one.transactions
-    );
-    const shapes = [...selection.shapes ?? own.map(([shape]) => shape), ...added];
-    const isInAll = own[0]?.[1].transactions === this.#whole!.transactions;
-    const isExact = isInAll && earliestAt === null && selection.columns.length === 0;
-    if (isExact && shapes.length <= shapesMax) return { ...selection, ...ofShapes(shapes), range };
-    if (added.length === 0 && selection.columns.length > 0) {
-      return { ...selection, tables: ofShapes(shapes).tables, range };
-    }
-    // A filter by table and kind cannot be limited to the transactions of another shape.
-    const needsLeading = (selection.shapes?.length ?? 0) > 1 ||
-      added.length > 0 && earliestAt === null;
-    return needsLeading ? null : this.#byKind(shapes, range);
-  }
-
-  /** Null unless --table and --change select exactly these shapes. */
-  #byKind(shapes: readonly ShapeName[], range: Selection["range"]): Selection | null {
-    const { tables, verbs } = ofShapes(shapes);
-    if (verbs.length > 1 || verbs[0] === "UPDATE") return null;
-    // An undo refuses an ignored column that none of its tables has.
-    const hasOwn = this.#selected.keys().some((one) =>
-      shapes.some((other) => isSameShape(one, other))
-    );
-    const { ignored, sessions } = this.#selection;
-    return {
-      ...unfiltered,
-      range,
-      tables,
-      verbs,
-      ...hasOwn && { ignored, ...sessions && { sessions } },
-    };
+    const all = merged(works);
+    const sessions = bySession ? sessionsOf(all) : selection.sessions;
+    if (sessions === null) return null;
+    const common = { range, ignored: selection.ignored, ...sessions && { sessions } };
+    const shapes = [...all.shapes.keys()];
+    const { tables } = ofShapes(shapes);
+    const splits = shapes.some((shape) => !passesFilters(selection, shape)) &&
+      (tables.length > 1 || selection.shapes !== undefined);
+    const needsTables = "from" in range && selection.tables.length === 0;
+    if (!splits && !needsTables) return { ...selection, ...common };
+    const leading = [...this.#selected.keys()]
+      .find((shape) => all.shapes.get(shape)?.transactions === all.whole.transactions);
+    const filters = leading && filtersFor(leading, changesOf(all));
+    if (filters) return { ...filters, ...common };
+    return sessions ? { ...unfiltered, tables, ...common } : null;
   }
 }
 
-/**
- * The rows of a shape that the application may have changed within the range, by its rate beyond the
- * margin. What is nearer may be the first or last rows of a loop, and counts only if the shape still
- * occurs during the command. Null without either.
- */
-function usualRows(
-  outside: readonly Stretch[],
-  { from, to }: TimeRange,
-  marginMs: number,
-  startedAt: number,
-) {
-  const far = outside.filter(({ first, last }) =>
-    first.at < from - marginMs || last.at > to + marginMs
+function logsBySide(): Record<Side, SessionLog> {
+  return { before: new SessionLog(), within: new SessionLog(), after: new SessionLog() };
+}
+
+function warning(reason: WarningReason, more: Partial<Warning> = {}): Warning {
+  return { reason, changes: new Map(), at: null, corrected: null, ...more };
+}
+
+function together(all: readonly Activity[], side: Side | "selected"): Work | null {
+  const works = all.flatMap((one) => one[side] ?? []);
+  return works.length > 0 ? merged(works) : null;
+}
+
+function outsideShapes(all: readonly Activity[]): ReadonlySet<Shape> {
+  return new Set(
+    all.flatMap((
+      { before, after },
+    ) => [...before?.shapes.keys() ?? [], ...after?.shapes.keys() ?? []]),
   );
-  const continues = outside.some(({ last }) => last.at > Math.max(to, startedAt));
-  if (far.length === 0 && !continues) return null;
-  const { first, last, rows } = (far.length > 0 ? far : outside).reduce(joined);
-  const observedMs = Math.max(0, from - first.at) + Math.max(0, last.at - to);
-  return usualRowsMax(rows * (to - from) / observedMs);
 }
 
-function together(one: Run | null, other: Run | null): Run | null {
-  if (one === null || other === null) return one ?? other;
-  const changes = new Map(one.changes);
-  for (const [shape, rows] of other.changes) addRows(changes, shape, rows);
-  return { ...other, changes, stretch: joined(one.stretch, other.stretch) };
+function changesOf({ shapes }: Work): ShapeCounts {
+  return new Map([...shapes].map(([shape, { rows }]) => [shape, rows]));
 }
 
-function extended(stretch: Stretch | null | undefined, transaction: GtidEvent, rows: number) {
-  return stretch ? joined(stretch, stretchOf(transaction, rows)) : stretchOf(transaction, rows);
+function isHabit(stretch: Stretch | undefined): boolean {
+  return !!stretch && stretch.transactions >= habit.transactions && spanOf(stretch) >= habit.ms;
 }
 
-function addRows(counts: Map<Shape, number>, shape: Shape, rows: number): void {
-  counts.set(shape, (counts.get(shape) ?? 0) + rows);
+function spanOf({ first, last }: Stretch): number {
+  return last.at - first.at;
 }

@@ -1,16 +1,16 @@
 /** When the changes of one shape were committed, in bounded memory. Pure. */
-import type { Gtid, GtidEvent } from "../../mysql/binary_log/events.ts";
+import type { GtidEvent } from "../../mysql/binary_log/events.ts";
 import { holds } from "../../mysql/binary_log/log_file.ts";
 import {
-  count,
   emptySet,
   formatLine,
   fromInterval,
   type GtidSet,
   intersect,
+  isEmpty,
   union,
 } from "../../mysql/gtid.ts";
-import { reverses, reversesOnly, type Shape, type ShapeCounts } from "./shapes.ts";
+import { reversesOnly, type Shape, type ShapeCounts } from "./shapes.ts";
 
 /** Consecutive transactions of one shape. */
 export interface Stretch {
@@ -18,9 +18,9 @@ export interface Stretch {
   readonly last: GtidEvent;
   readonly transactions: number;
   readonly rows: number;
+  /** Of the largest transaction. */
+  readonly rowsMax: number;
   readonly longestPauseMs: number;
-  /** The number of transactions of all shapes before the first one, if the caller counts them. */
-  readonly preceding: number;
   /** The rows of up to `companionsMax` shapes in these transactions, if the caller counts them. */
   readonly companions?: ShapeCounts | undefined;
 }
@@ -28,18 +28,24 @@ export interface Stretch {
 /** The shortest time that counts for a transaction. */
 const durationMsMin = 0.05;
 /** A finished undo writes fewer rows than its range has, because of conflicts and of changes that it keeps. */
-const restoredShareMin = 0.8;
-const besideRowsMax = 9;
+export const restoredShareMin = 0.8;
 export const companionsMax = 30;
 
 export function stretchOf(
   { source, number, at }: GtidEvent,
   rows: number,
-  preceding = 0,
   companions?: ShapeCounts,
 ): Stretch {
   const first = { source, number, at };
-  return { first, last: first, transactions: 1, rows, longestPauseMs: 0, preceding, companions };
+  return {
+    first,
+    last: first,
+    transactions: 1,
+    rows,
+    rowsMax: rows,
+    longestPauseMs: 0,
+    companions,
+  };
 }
 
 export function joined(one: Stretch, other: Stretch): Stretch {
@@ -49,10 +55,15 @@ export function joined(one: Stretch, other: Stretch): Stretch {
     last: other.last.at >= one.last.at ? other.last : one.last,
     transactions: one.transactions + other.transactions,
     rows: one.rows + other.rows,
+    rowsMax: Math.max(one.rowsMax, other.rowsMax),
     longestPauseMs: Math.max(one.longestPauseMs, other.longestPauseMs, pauseMs),
-    preceding: Math.min(one.preceding, other.preceding),
     companions: summed(one.companions, other.companions),
   };
+}
+
+export function extend(stretches: Map<Shape, Stretch>, shape: Shape, stretch: Stretch): void {
+  const earlier = stretches.get(shape);
+  stretches.set(shape, earlier ? joined(earlier, stretch) : stretch);
 }
 
 function summed(one?: ShapeCounts, other?: ShapeCounts): ShapeCounts | undefined {
@@ -94,10 +105,6 @@ export class Timelines {
   /** Oldest first. */
   of(shape: Shape): readonly Stretch[] {
     return this.#stretches.get(shape) ?? [];
-  }
-
-  clear(): void {
-    this.#stretches.clear();
   }
 
   add(shape: Shape, stretch: Stretch): void {
@@ -152,67 +159,43 @@ export class EarlierUndos {
     }
   }
 
-  #reversing(shape: Shape, matches = reversesOnly): readonly Written[] {
-    return [...this.#byShape].flatMap(([one, own]) => matches(one, shape) ? [...own.values()] : []);
-  }
-
-  /** Null unless they have written most rows of the stretches that they name. */
-  repaired(shape: Shape, stretches: readonly Stretch[]) {
-    const undos = this.#reversing(shape);
-    if (undos.length === 0) return null;
-    const gtids = undos.map((one) => one.gtids).reduce(union, emptySet);
-    const rows = undos.reduce((sum, one) => sum + one.rows, 0);
-    const whole = stretches.filter(({ first, last }) => holds(gtids, first) && holds(gtids, last));
-    const edges = stretches.filter((one) => !whole.includes(one) && shareIn(gtids, one) > 0);
-    const leftMax = Math.max(1, rowsIn(whole) + rowsIn(edges) - rows);
-    // A short burst can share one stretch with a few changes on both sides.
-    const marked = whole.length === 0 && leftMax <= besideRowsMax ? edges : whole;
-    if (marked.length === 0 || rows < restoredShareMin * rowsIn(marked)) return null;
-    /** Estimates what is left of a stretch at the edge of their range. */
-    const unrepaired = (stretch: Stretch): Stretch => {
-      if (!edges.includes(stretch)) return stretch;
-      const left = Math.min(leftMax, Math.ceil(stretch.rows * (1 - shareIn(gtids, stretch))));
-      return { ...stretch, rows: left, transactions: Math.min(left, stretch.transactions) };
-    };
-    return { marked, rows, unrepaired };
-  }
-
   /** The rows that they have written to reverse this shape, if they name the whole stretch. */
-  rowsFor(shape: Shape, stretch: Stretch): number {
-    const near = this.#reversing(shape, reverses).filter(({ gtids }) =>
-      holds(gtids, stretch.first) || holds(gtids, stretch.last) || shareIn(gtids, stretch) > 0
+  rowsFor(shape: Shape, { first, last }: Stretch): number {
+    const near = this.#reversing(shape).filter(({ gtids }) => overlaps(gtids, first, last));
+    const gtids = near.map((one) => one.gtids).reduce(union, emptySet);
+    if (!holds(gtids, first) || !holds(gtids, last)) return 0;
+    return near.reduce((sum, { rows }) => sum + rows, 0);
+  }
+
+  /** The stretches that they name, if they have written most of those rows. An undo can stop. */
+  reversed(shape: Shape, stretches: readonly Stretch[]): readonly Stretch[] {
+    const gtids = this.#reversing(shape).map((one) => one.gtids).reduce(union, emptySet);
+    const named = stretches.filter(({ first, last }) => holds(gtids, first) && holds(gtids, last));
+    const rows = named.length > 0 ? this.rowsFor(shape, named.reduce(joined)) : 0;
+    return rows >= restoredShareMin * rowsIn(named) ? named : [];
+  }
+
+  /** The rows that they have written must suffice for all the sessions that they name. */
+  unreversed<T extends { readonly shapes: ReadonlyMap<Shape, Stretch> }>(works: readonly T[]) {
+    if (this.#byShape.size === 0) return works;
+    const all = Map.groupBy(works.flatMap(({ shapes }) => [...shapes]), ([shape]) => shape);
+    const reversed = new Set(
+      [...all].flatMap(([shape, own]) => this.reversed(shape, own.map(([, one]) => one))),
     );
-    // An undo writes other columns than the shape has if it joins or filters the changes of a row.
-    const undos = near.some((one) => one.shape === shape)
-      ? near.filter((one) => one.shape === shape)
-      : near;
-    const gtids = undos.map((one) => one.gtids).reduce(union, emptySet);
-    if (!holds(gtids, stretch.first) || !holds(gtids, stretch.last)) return 0;
-    return undos.reduce((sum, { rows }) => sum + rows, 0);
+    // The changes of a counter leave few rows to write, so one reversed shape is enough.
+    return works.filter(({ shapes }) => !shapes.values().some((one) => reversed.has(one)));
   }
 
-  /**
-   * Whether they have restored most rows of one shape, and some of each other. The changes of a
-   * counter leave few rows to write, because they hit the same rows and are often conflicts.
-   */
-  haveReversed(shapes: ReadonlyMap<Shape, Stretch>): boolean {
-    const shares = [...shapes].map(([shape, one]) => this.rowsFor(shape, one) / one.rows);
-    return Math.max(...shares) >= restoredShareMin && Math.min(...shares) > 0;
-  }
-
-  /** The stretches that they have not reversed. A marker alone proves nothing, because an undo can stop. */
-  remaining(shape: Shape, stretches: readonly Stretch[]): readonly Stretch[] {
-    const undos = this.#reversing(shape);
-    const isMarked = (gtid: Gtid) => undos.some(({ gtids }) => holds(gtids, gtid));
-    const marked = stretches.filter(({ first, last }) => isMarked(first) && isMarked(last));
-    const hasAllRows = undos.reduce((sum, { rows }) => sum + rows, 0) >= rowsIn(marked);
-    return hasAllRows ? stretches.filter((one) => !marked.includes(one)) : stretches;
+  #reversing(shape: Shape): readonly Written[] {
+    return [...this.#byShape]
+      .flatMap(([one, own]) => reversesOnly(one, shape) ? [...own.values()] : []);
   }
 }
 
-/** How many of the GTIDs from its first to its last are in the set, from 0 to 1. */
-function shareIn(gtids: GtidSet, { first, last }: Stretch): number {
-  if (first.source !== last.source || first.number > last.number) return 0;
-  const own = fromInterval(first.source, { first: first.number, last: last.number });
-  return Number(count(intersect(own, gtids))) / Number(count(own));
+/** Whether the set has one of the two, or a GTID between them. */
+function overlaps(gtids: GtidSet, first: GtidEvent, last: GtidEvent): boolean {
+  if (holds(gtids, first) || holds(gtids, last)) return true;
+  if (first.source !== last.source || first.number > last.number) return false;
+  const between = fromInterval(first.source, { first: first.number, last: last.number });
+  return !isEmpty(intersect(between, gtids));
 }

@@ -1,13 +1,12 @@
 /** The output of `xenon backup find`. */
-import { joinLines, withoutControls } from "../../agent/diagnosis/cluster/text.ts";
+import { joinLines } from "../../agent/diagnosis/cluster/text.ts";
 import type { Found, Match } from "../../backup/archive/find.ts";
 import { type Catalog, gapsOf, lineageOf, originOf } from "../../backup/repository/catalog.ts";
 import { isFuture } from "../../backup/repository/clock_jumps.ts";
 import { presentOf } from "../../backup/repository/ownership.ts";
-import { formatTablePattern, formatTime } from "../../backup/restore/target.ts";
-import { changeKinds, changeVerbs } from "../../backup/undo/rows.ts";
+import { formatTime } from "../../backup/restore/target.ts";
+import { changeKinds } from "../../backup/undo/rows.ts";
 import type { Summary } from "../../backup/undo/summary.ts";
-import { quoteShell } from "../../lib/text.ts";
 import { has } from "../../mysql/capabilities.ts";
 import { contains, emptySet, formatLine, isEmpty, union } from "../../mysql/gtid.ts";
 import { parseVersion } from "../../mysql/version.ts";
@@ -18,7 +17,10 @@ import { summaryLines, summaryValue } from "./summary_output.ts";
 /** In a longer list, the matches that have the same counts and statement share a line. */
 const fullListMax = 50;
 const groupSizeMin = 5;
-const previewsMax = 3;
+/** Below a summary, only this many matches are listed, unless --limit asks for more than its default. */
+const fewMax = 5;
+const defaultLimit = 20;
+const screenLines = 24;
 
 export interface Sources {
   /** Null without a repository. */
@@ -114,6 +116,21 @@ export function findOutput(found: Found, sources: Sources, now: number): Output 
     archived: history !== null,
     ...isUndo && { undo: true },
   }));
+  const isListed = summary === undefined || matches.length <= fewMax ||
+    matches.length > defaultLimit || limited && matches.length < defaultLimit;
+  const rest = [
+    ...matches.length === 0 ? ["No transaction matches."] : [],
+    ...matches.length > 0 && isListed ? [...listOf(matches), ""] : [],
+    ...isListed ? [] : ["To list the transactions, add --min-rows 1, or a larger number."],
+    ...catalog === null ? [] : [describeEnd(endsAt, now)],
+    isCurrent
+      ? "The search includes the primary's binary log."
+      : "Later commits were not searched.",
+    ...hintsFor(found, archive.history, summary),
+  ];
+  // A long list that was asked for takes no room from the summary.
+  const room = screenLines - 1 - rest.length +
+    (isListed && matches.length > fewMax ? matches.length : 0);
   return {
     table: {
       header: ["Time", "GTID", "History", "Statement", "Inserted", "Updated", "Deleted"],
@@ -127,13 +144,8 @@ export function findOutput(found: Found, sources: Sources, now: number): Output 
     },
     // A GTID must stay on one line so that it can be copied.
     text: joinLines([
-      ...matches.length === 0 ? ["No transaction matches."] : [...listOf(matches), ""],
-      ...catalog === null ? [] : [describeEnd(endsAt, now)],
-      isCurrent
-        ? "The search includes the primary's binary log."
-        : "Later commits were not searched.",
-      ...summary === undefined ? [] : ["", ...summaryLines(summary, logStart), ""],
-      ...hintsFor(found, archive.history, summary),
+      ...summary ? [...summaryLines(summary, logStart, Math.min(room, screenLines)), ""] : [],
+      ...rest,
     ]),
     notes: [
       ...damage.map((message) => `part of the archive was not searched: ${message}`),
@@ -156,7 +168,7 @@ export function findOutput(found: Found, sources: Sources, now: number): Output 
       archivedUntil: endsAt === 0 ? null : formatTime(endsAt),
       ...logStart !== null && { logsBeginAt: formatTime(logStart) },
       ...typedEnd?.lastMatchAt && { laterMatchAt: formatTime(typedEnd.lastMatchAt) },
-      ...summary && { summary: summaryValue(summary, logStart) },
+      ...summary && { summary: summaryValue(summary) },
     },
   };
 }
@@ -237,42 +249,19 @@ function hintsFor(
   const undoable = matches.filter((match) =>
     suitsUndo(match) && (match.history ?? history) === history
   );
+  const subject = isSingle || !summary ? "its changes" : "a transaction";
   const canRestore = matches.some((match) => match.history !== null);
   return [
-    ...isSingle
+    ...isSingle || summary
       ? []
       : ["Choose a transaction, or narrow the search with --min-rows, --table or --text."],
     ...isSingle && isLoad && undoable.length > 0 && summary === undefined
       ? ["It only inserted rows. To find a loop of small changes, omit --min-rows and --text."]
       : [],
-    ...undoable.length > 0 ? [`To reverse its changes: xenon undo ${reversed}`] : [],
+    ...undoable.length > 0 ? [`To reverse ${subject}: xenon undo ${reversed}`] : [],
     ...canRestore ? [`To restore the state before it: xenon restore --before ${gtid}`] : [],
-    ...isSingle || summary ? [] : previewHint(undoable, limited),
+    ...isSingle || summary || undoable.length < 2 ? [] : [
+      "To undo many transactions at once, omit --min-rows and --text, or see xenon undo --help.",
+    ],
   ];
-}
-
-/** By default, the binary log has no column names. An undo reads them from the primary. */
-function previewHint(matches: readonly Match[], limited: boolean): readonly string[] {
-  const changing = matches.filter(({ changedTable, isUndo }) => changedTable !== null && !isUndo);
-  const byTable = Map.groupBy(changing, ({ changedTable }) => formatTablePattern(changedTable!));
-  if (byTable.size === 0) return [];
-  const commands = [...byTable].sort(([, one], [, other]) => other.length - one.length)
-    .slice(0, previewsMax).map(([table, own]) => {
-      const times = own.map(({ at }) => at).sort((one, other) => one - other);
-      const range = `--from ${formatTime(times[0]!)} --to ${formatTime(times.at(-1)!)}`;
-      const filters = `--table ${quoteShell(table)}${changeFilter(own)}`;
-      return withoutControls(`  xenon undo ${range} ${filters} --dry-run`);
-    });
-  return [
-    "To see which columns the updates changed, and to undo many transactions at once, begin with:",
-    ...commands,
-    ...limited ? ["To include the matches that are not listed, give an earlier --from."] : [],
-  ];
-}
-
-/** Leaves out the kinds of change that no match has, because they are other work in that time. */
-function changeFilter(matches: readonly Match[]): string {
-  const verbs = changeKinds.filter((kind) => matches.some(({ rows }) => rows[kind] > 0))
-    .map((kind) => changeVerbs[kind]);
-  return verbs.length < changeKinds.length ? ` --change ${verbs.join()}` : "";
 }

@@ -56,18 +56,6 @@ Deno.test("the hint names a transaction only if no other matches", () => {
   assert.equal(hintsOf([]), null);
 });
 
-Deno.test("several updates lead to the preview of an undo, for each table", () => {
-  const previewsOf = (...matches: Match[]) => outputOf(matches).text?.match(/--from .*/g);
-  const insert = update(6, 0, { changedTable: null });
-  const other = update(7, 1, { changedTable: { schema: "shop", name: "a,b" } });
-  assert.deepEqual(previewsOf(insert, other, update(8, 1, { at: day + 1.5 }), update(9, 1)), [
-    "--from 1970-01-02T00:00:00Z --to 1970-01-02T00:00:00.001500Z --table shop.customers --change update --dry-run",
-    "--from 1970-01-02T00:00:00Z --to 1970-01-02T00:00:00Z --table 'shop.`a,b`' --change update --dry-run",
-  ]);
-  assert.equal(previewsOf(other), null);
-  assert.equal(previewsOf(insert, update(7, 1, { reversible: false })), null);
-});
-
 Deno.test("the output says where the archive ends, and what it lacks", () => {
   for (const { text = "", notes } of [outputOf([]), outputOf([update(7, 1)])]) {
     assert.match(text, /The archive ends at 1970-01-06T\S+ \(4 s ago\)/);

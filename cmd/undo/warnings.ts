@@ -1,19 +1,24 @@
-/** The warnings of `xenon undo` about changes that its selection leaves. */
+/** What `xenon undo` says about a selection that has correct work, or that leaves wrong changes. */
 import { formatTime } from "../../backup/restore/target.ts";
+import { formatSession } from "../../backup/undo/sessions.ts";
 import { formatShape, type ShapeCounts, type ShapeName } from "../../backup/undo/shapes.ts";
 import type { Warning } from "../../backup/undo/surroundings.ts";
 import { plural } from "../../lib/text.ts";
+import { formatLine } from "../../mysql/gtid.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
-import { type PathFlags, printable, undoCommandFor } from "./command_text.ts";
+import { CommandError } from "../exit.ts";
+import { gtidCharactersMax, type PathFlags, printable, undoCommandFor } from "./command_text.ts";
 
 export interface ShownWarning {
   readonly reason: Warning["reason"];
   readonly message: string;
-  /** Selects the changes that the warning is about too. */
+  /** Corrects the selection. */
   readonly command: string | null;
   readonly changes: readonly { readonly shape: string; readonly rows: number }[];
 }
 
+/** With these, the undo would revert correct work. */
+const harmful: readonly Warning["reason"][] = ["usualChanges", "earlierUndo"];
 const shapesShownMax = 3;
 const shapesListedMax = 100;
 
@@ -34,25 +39,56 @@ function largestFirst(changes: ShapeCounts) {
 }
 
 export function showWarning(warning: Warning, paths: PathFlags): ShownWarning {
-  const { reason, changes, wider } = warning;
+  const { reason, changes, corrected } = warning;
+  const isPrintable = corrected !== null &&
+    ("from" in corrected.range || formatLine(corrected.range).length <= gtidCharactersMax);
   return {
     reason,
     message: printable(messageFor(warning)),
-    command: wider && undoCommandFor(wider, paths),
+    command: isPrintable ? undoCommandFor(corrected, paths) : null,
     changes: largestFirst(changes).slice(0, shapesListedMax)
       .map(([shape, rows]) => ({ shape: formatShape(shape), rows })),
   };
 }
 
 /** Throws if the undo would revert correct work. */
-export function refuseIfHarmful(_warnings: readonly ShownWarning[]): void {}
-
-export function warningLines({ message, command }: ShownWarning): readonly string[] {
-  if (command === null) return [`Warning: ${message}.`];
-  return [`Warning: ${message}. To undo these too:`, `  ${command}`];
+export function refuseIfHarmful(warnings: readonly ShownWarning[]): void {
+  const found = warnings.find(({ reason }) => harmful.includes(reason));
+  if (found === undefined) return;
+  const review = "add --sql FILE, and remove the statements for correct changes before you run it";
+  // The error line has no room for a long command.
+  throw new CommandError("The undo would revert correct work. No row was changed", {
+    details: linesOf(found, found.message.replace(/^./, (first) => first.toUpperCase())),
+    next: found.command === null ? review : `run the command above, or ${review}`,
+  });
 }
 
-function messageFor({ reason, changes, at, isSeparate }: Warning): string {
+export function warningLines(warning: ShownWarning): readonly string[] {
+  return linesOf(warning, `Warning: ${warning.message}`);
+}
+
+function linesOf({ reason, command }: ShownWarning, text: string): readonly string[] {
+  if (command === null) return [`${text}.`];
+  const purpose = harmful.includes(reason) ? "To keep the correct changes" : "To undo these too";
+  return [`${text}. ${purpose}:`, `  ${command}`];
+}
+
+function describeUsual({ changes, corrected, shared }: Warning): string {
+  const list = describeChanges(changes);
+  if (shared === undefined) {
+    return `the selection has ${list} by the application, whose sessions also make such changes ` +
+      `outside the range${corrected ? "" : ". The other sessions are too many for --session"}`;
+  }
+  const same = `the selection has ${list} by sessions that also make such changes outside the ` +
+    "range, so the mistake and the application seem to use the same sessions";
+  if (corrected !== null) return same;
+  if (shared.length === 0) return `${same}, or a new one for each request`;
+  return `${same}. To undo all these changes, including the correct ones, add --session ` +
+    shared.map(formatSession).join();
+}
+
+function messageFor(warning: Warning): string {
+  const { reason, changes, at } = warning;
   const list = describeChanges(changes);
   const time = formatTime(at ?? 0);
   const ifCorrect = "If they are correct, the selection may have correct changes too";
@@ -68,22 +104,21 @@ function messageFor({ reason, changes, at, isSeparate }: Warning): string {
       return `the mistake may still be going on: the last such change was at ${time}. ` +
         "If so, stop its source, and then look for the rest with xenon backup find";
     case "usualChanges":
-      return "the application also makes such changes at other times, so correct ones may be " +
-        "among the selection, and wrong ones just beside it";
+      return describeUsual(warning);
+    case "sharedSessions":
+      return "the selected sessions also make such changes outside the range, so correct ones may " +
+        "be among the selection, and wrong ones just beside it";
     case "otherSessions":
-      return `other sessions that were active during the range made ${list}, some perhaps outside it. ` +
-        "They are unlike the application's usual work, and are kept";
+      return `other sessions did the same work within the range, and their ${list} are kept`;
     case "dependentRows":
-      return `rows that may depend on the selected ones are not restored: ${list}` +
-        (isSeparate ? ". They need a second undo, after this one" : "");
+      return `rows that may depend on the selected ones are not restored: ${list}`;
     case "relatedChanges":
-      return `the same transactions or statements may also have made ${list}, which are kept. ` +
-        "If those are wrong too, xenon backup find prints their commands";
+      return `the same transactions or statements may also have made ${list}, which are kept`;
     case "logStart":
       return `the available logs begin at ${time}, and the mistake may have begun earlier. ` +
         "Only a backup has the rows from before that";
     case "earlierUndo":
       return "the GTIDs include an earlier undo among other changes, so the rows that it restored " +
-        "can become wrong again. A time range leaves it out";
+        "would become wrong again. A time range leaves it out";
   }
 }

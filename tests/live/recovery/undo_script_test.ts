@@ -8,7 +8,7 @@ import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { patienceMs } from "./repository_steps.ts";
-import { commandIn, firstCommand, gtidsOf, timesOf, undoOn } from "./undo_steps.ts";
+import { commandIn, contentOf, firstCommand, gtidsOf, timesOf, undoOn } from "./undo_steps.ts";
 
 Deno.test("an operator undoes a script", async (t) => {
   await using cluster = await startCluster({ size: 1 });
@@ -110,6 +110,7 @@ async function missPartsOfMistakes(t: Deno.TestContext, node: ClusterNode): Prom
     "the command for 5,000 transactions among similar ones is short and exact": withLongLoop,
     "a loop is told from the same updates of the application by its session": withSameShape,
     "a script over three tables is found and undone among pooled sessions": withThreeTables,
+    "a young wiki gets no command for its edits, and the GTID of a deleted page": withYoungWiki,
     "purged logs are reported by find and by its command": withPurgedLogs,
   };
   for (const [name, step] of Object.entries(steps)) {
@@ -170,6 +171,7 @@ async function withPartOfLoop(node: ClusterNode, table: string): Promise<void> {
   await node.sql(...loop(table, 21, 30));
   const printed = await node.xenonIncomplete("undo", gtids, "--yes");
   assert.doesNotMatch(printed, /is complete/);
+  assert.match(printed, /^Warning: [^]*^Restored/m);
   assert.equal(await wrongRows(node, table), 20);
   assert.equal((await undoOn(node, commandIn(printed))).complete, true);
   assert.equal(await wrongRows(node, table), 0);
@@ -271,7 +273,23 @@ async function withSameShape(node: ClusterNode, table: string): Promise<void> {
   const command = await firstCommand(node, table);
   const [{ id } = {}] = await script.query("SELECT CONNECTION_ID() AS id", limits);
   assert.match(command.join(" "), new RegExp(`--session ${id}@\\w{8}$`));
-  const { transactions, reasons } = await undoOn(node, command);
+  const byTime = [...command.slice(0, 5), "--table", table, "--column", "price"];
+  const checksum = await node.sql(`CHECKSUM TABLE ${table}`);
+  let narrower: readonly string[] = [];
+  for (const more of [["--dry-run", "-o", "json"], ["--yes"]]) {
+    const { ended, stderrTail } = await node.xenon([...byTime, ...more], limits);
+    assert.deepEqual(ended, { how: "exit", code: 1 }, stderrTail);
+    narrower = commandIn(stderrTail);
+  }
+  const review = await node.xenon(
+    [...byTime, "--sql", `${node.configPath}.sql`, "-o", "json"],
+    limits,
+  );
+  assert.deepEqual(review.ended, { how: "exit", code: 3 }, review.stderrTail);
+  assert.equal(JSON.parse(review.stdoutTail).warnings[0].reason, "usualChanges");
+  assert.deepEqual(await node.sql(`CHECKSUM TABLE ${table}`), checksum);
+  assert.deepEqual(narrower, [...byTime, ...command.slice(-2)]);
+  const { transactions, reasons } = await undoOn(node, narrower);
   assert.deepEqual([transactions, reasons, await wrongRows(node, table)], [1_500, [], 0]);
   assert.equal((await node.sql(`SELECT id FROM ${table} WHERE price = -1`)).length, correct);
 }
@@ -347,6 +365,39 @@ async function withThreeTables(node: ClusterNode, table: string): Promise<void> 
   );
 }
 
+async function withYoungWiki(node: ClusterNode): Promise<void> {
+  const request = (...statements: readonly string[]) =>
+    gtidsOf(node, "USE wiki", "BEGIN", ...statements, "COMMIT");
+  await node.sql(
+    "CREATE DATABASE wiki",
+    "USE wiki",
+    "CREATE TABLE page (id INT PRIMARY KEY, latest INT)",
+    "CREATE TABLE revision (id INT AUTO_INCREMENT PRIMARY KEY, page INT)",
+    "CREATE TABLE archive LIKE revision",
+    "CREATE TABLE logging LIKE revision",
+  );
+  for (let edit = 0; edit < 40; edit++) {
+    const page = 1 + edit % 4;
+    await request(
+      `INSERT INTO revision (page) VALUES (${page})`,
+      `INSERT INTO page VALUES (${page}, 0) ON DUPLICATE KEY UPDATE latest = LAST_INSERT_ID()`,
+    );
+  }
+  const before = await contentOf(node, "wiki");
+  const gtid = await request(
+    "INSERT INTO archive SELECT * FROM revision WHERE page = 2",
+    "INSERT INTO logging (page) VALUES (2)",
+    "DELETE FROM revision WHERE page = 2",
+    "DELETE FROM page WHERE id = 2",
+  );
+  const printed = await node.xenonOk("backup", "find", "--table", "wiki.page");
+  assert.ok(printed.startsWith("Changes from") && printed.split("\n").length <= 25, printed);
+  assert.deepEqual(printed.match(/(?<=^ +|: )xenon undo \S+/gm), ["xenon undo GTID"]);
+  assert.ok(printed.includes(gtid), printed);
+  assert.equal((await undoOn(node, ["undo", gtid])).complete, true);
+  assert.deepEqual(await contentOf(node, "wiki"), before);
+}
+
 async function withPurgedLogs(node: ClusterNode, table: string): Promise<void> {
   const logs = await node.sql(...loop(table, 1, 300), "FLUSH BINARY LOGS", "SHOW BINARY LOGS");
   await node.sql(...loop(table, 301, 400), `PURGE BINARY LOGS TO '${logs.at(-1)?.Log_name}'`);
@@ -364,8 +415,6 @@ async function withPurgedLogs(node: ClusterNode, table: string): Promise<void> {
     assert.ok(JSON.parse(found).logsBeginAt, name);
   }
   const text = await node.xenonOk("backup", "find", "--table", table);
-  // deno-lint-ignore xenon/no-prose-pattern -- only the text has this caveat
-  assert.match(text, /The logs begin with it, so it may be the application's usual work/);
   assert.doesNotMatch(text, /xenon undo GTID/);
   const { reasons, complete } = await undoOn(node, await firstCommand(node, table));
   assert.deepEqual([reasons, complete, await wrongRows(node, table)], [["logStart"], false, 300]);
