@@ -130,3 +130,12 @@ Deno.test("the command for deleted pages selects their whole transactions", () =
     }
   }
 });
+
+Deno.test("the steady updates of a young wiki's only connection get no command", () => {
+  const changes = changesOf("objectcache:update:value");
+  const cache = Array.from(
+    { length: 20_000 },
+    (_, step) => ({ at: 50 * step, thread: 5, changes }),
+  );
+  assert.deepEqual(find(null, cache).selections, []);
+});

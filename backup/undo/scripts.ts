@@ -143,6 +143,7 @@ export function findScripts(
 
 /** The other sessions that do the work of the `selected` ones, within five minutes of them or of each other. */
 export function findPeers(selected: readonly Work[], others: readonly Work[]): readonly Work[] {
+  if (selected.length === 0) return [];
   const own = merged(selected);
   const alike = others.filter((one) =>
     hasOnly(one, [...own.shapes.keys()]) && selected.some((model) => resembles(one, model))

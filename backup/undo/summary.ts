@@ -105,7 +105,7 @@ const loadRowsMin = 100;
 /** What is usual in a schema is known after this much work in it. */
 export const history = { ms: 1_800_000, transactions: 50 };
 /** Before that, only such work of one session gets a command. */
-const outstanding = { rows: 100, rowsPerSecond: 10, shapesMax: 3 };
+const outstanding = { rows: 100, rowsPerSecond: 10, msMax: 300_000, shapesMax: 3 };
 const namedSessionsMax = 5;
 
 export class Summarizer {
@@ -385,9 +385,10 @@ export class Summarizer {
 function isOutstanding({ sessions, whole, shapes }: Work): boolean {
   const inserted = rowsIn([...shapes].flatMap(([{ verb }, one]) => verb === "INSERT" ? one : []));
   const rows = shapes.size === 1 && inserted > 0 ? whole.transactions : whole.rows - inserted;
+  const ms = whole.last.at - whole.first.at;
   return sessions.length === 1 && shapes.size <= outstanding.shapesMax &&
     rows >= Math.max(outstanding.rows, shapes.size > 1 ? 2 * inserted : 0) &&
-    1_000 * rows >= outstanding.rowsPerSecond * (whole.last.at - whole.first.at);
+    ms <= Math.min(outstanding.msMax, 1_000 * rows / outstanding.rowsPerSecond);
 }
 
 /** Whether it is one transaction that updated or deleted many rows. */

@@ -187,8 +187,8 @@ export class Surroundings {
       const corrected = { ...this.#selection, range: subtract(range, this.#batches.set) };
       return [warning("earlierUndo", { corrected })];
     }
-    if (this.#selected.size === 0) return [];
     const { own, others } = this.#activities();
+    if (own.length === 0) return [];
     const isShared = this.#isShared(own, whole);
     const usual = sessions || whole.transactions === 1 ? null : this.#usual(own, others, isShared);
     // Which changes are missing is only known once the application's are left out.
