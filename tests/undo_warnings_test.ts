@@ -96,6 +96,13 @@ for (const [name, threadAt] of Object.entries(pools)) {
   });
 }
 
+Deno.test("a script with fewer changes than the application's only session is told from it", () => {
+  const lists = [application(pools["one session"], { from: 390_000 }), script(() => 9, 10)];
+  const { warnings, reasons } = preview(byShape, ...lists);
+  assert.deepEqual(reasons, ["usualChanges"]);
+  assert.deepEqual(preview(warnings[0]!.corrected!, ...lists).threads, Array(10).fill(9));
+});
+
 Deno.test("a range that begins or ends within a script is not refused", () => {
   const styles = [() => 9, (step: number) => 7 + step % 3, (step: number) => 100 + step];
   for (const [index, threadAt] of styles.entries()) {

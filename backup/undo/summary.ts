@@ -303,7 +303,7 @@ export class Summarizer {
       this.#hasHistory([shape, ...stretch.companions?.keys() ?? []], stretch);
     const isLoop = () => {
       const [only, ...more] = this.#work.all.filter(({ shapes }) => shapes.has(shape));
-      return more.length === 0 && only?.shapes.get(shape)!.rows === all.rows &&
+      return more.length === 0 && only?.shapes.get(shape)?.rows === all.rows &&
         isOutstanding(only) && 2 * whole.transactions >= only.whole.transactions;
     };
     // What an undo has left beside a mistake is probably the application's.

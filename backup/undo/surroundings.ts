@@ -78,6 +78,7 @@ interface Activity extends Partial<Record<Side | "selected", Work>> {
 const marginMsMin = 60_000;
 /** Less than this before the range may be the beginning of a loop. */
 const habit = { transactions: 3, ms: 1_000 };
+const loopTransactionsMin = 5;
 /** A loop is this much faster than the usual work of the sessions that it shares. */
 const loopFactor = 3;
 /** The range is too short to have usual work if that would make fewer transactions in it. */
@@ -250,7 +251,8 @@ export class Surroundings {
       .sort((one, other) => other.selected!.whole.rows - one.selected!.whole.rows);
     // In a long range, a session of the application can have more rows than the script.
     const recent = selected.filter(({ before }) => !isHabit(before?.whole));
-    const hasScript = (recent[0]?.selected!.whole.rows ?? 0) >= scriptRowsMin ||
+    const { rows = 0, transactions = 0 } = recent[0]?.selected?.whole ?? {};
+    const hasScript = rows >= scriptRowsMin || transactions >= loopTransactionsMin ||
       2 * (together(recent, "selected")?.whole.rows ?? 0) > this.#whole!.rows;
     const models = this.#selection.sessions
       ? selected
