@@ -12,10 +12,6 @@ const rateFactor = 5;
 const transactionsMin = 10;
 /** Among very few transactions, the pause after one must not count as its duration. */
 const paceShareMax = 0.05;
-const denseRowsMin = 5;
-const pauseMsMax = 60_000;
-/** As a log-likelihood ratio: chance rarely produces more. */
-const significance = 12;
 
 /** `spanMs` is the whole observed time. The burst must reach the stretch at `lastMin`. */
 export function findBurst(
@@ -38,39 +34,11 @@ export function findBurst(
       if (last >= lastMin && isDenser && score > best.score) best = { first, last, score };
     }
   }
-  const compare = (window: Window) => {
-    const own = list.slice(window.first, window.last + 1).reduce(joined);
-    const others = list.filter((_, index) => index < window.first || index > window.last);
-    const otherMs = Math.max(1, spanMs - durationOf(window));
-    const otherTransactions = others.reduce((sum, { transactions }) => sum + transactions, 0);
-    return {
-      own,
-      rate: own.rows / durationOf(window),
-      usualRate: rowsIn(others) / otherMs,
-      usualPauseMs: otherMs / otherTransactions,
-      usualRows: rowsIn(others) / otherTransactions,
-    };
-  };
-
-  // A job pauses, and what follows is either as dense again or too close to be chance.
-  const core = compare(best);
-  const closeMs = Math.min(Math.max(1_000, 3 * core.own.longestPauseMs), core.usualPauseMs / 10);
-  const window = { first: best.first, last: best.last };
-  for (const [edge, step] of [["first", -1], ["last", 1]] as const) {
-    for (let index = window[edge] + step; list[index] !== undefined; index += step) {
-      const { first, last, rows } = list[index]!;
-      const reached = list[window[edge]]!;
-      const pauseMs = Math.max(first.at - reached.last.at, reached.first.at - last.at);
-      if (pauseMs > pauseMsMax) break;
-      const rate = rows / durationOf({ first: index, last: index });
-      const isDense = rows >= denseRowsMin && rate >= core.rate / 4 &&
-        rows * (Math.log(rate / core.usualRate) - 1) >= significance;
-      const isAlike = rows / list[index]!.transactions >= core.own.rows / core.own.transactions / 2;
-      const isClose = core.own.transactions > 1 && pauseMs + last.at - first.at <= closeMs;
-      if (isDense && isAlike || isClose) window[edge] = index;
-    }
-  }
-  const { own, rate, usualRate, usualRows } = compare(window);
-  const isBurst = rate >= rateFactor * usualRate && own.rows >= transactionsMin * usualRows;
-  return isBurst ? window : null;
+  const own = list.slice(best.first, best.last + 1).reduce(joined);
+  const otherRows = total - own.rows;
+  const others = list.reduce((sum, { transactions }) => sum + transactions, -own.transactions);
+  const usualRate = otherRows / Math.max(1, spanMs - durationOf(best));
+  const isBurst = own.rows / durationOf(best) >= rateFactor * usualRate &&
+    own.rows >= transactionsMin * otherRows / others;
+  return isBurst ? best : null;
 }

@@ -25,7 +25,7 @@ const smallSessionsMax = 8;
 const pauseMsMax = 60_000;
 const durationMsMin = 1_000;
 /** Sessions that do the same work differ by at most these factors. */
-const factorMax = { speed: 3, transactionSize: 10 };
+const factorMax = { speed: 3, transactions: 10 };
 /** A script has rare shapes, as when a row already had one of the new values. */
 const ownShareMin = 0.9;
 
@@ -127,10 +127,7 @@ export function findScripts(
   return candidates.flatMap((candidate) => {
     if (seen.has(candidate)) return [];
     const shapes = [...candidate.shapes.keys()];
-    // A much smaller session with further shapes is similar only by chance.
-    const isComparable = (one: Work) =>
-      2 * one.whole.transactions >= candidate.whole.transactions || hasOnly(one, shapes);
-    const similar = all.filter((one) => resembles(one, candidate) && isComparable(one));
+    const similar = all.filter((one) => resembles(one, candidate));
     const alike = withoutRequests(similar, all, scriptRowsMin);
     const isRegular = alike.length > sessionsMax ||
       alike.some((one) => seen.has(one) || !isOneRun(one)) ||
@@ -157,12 +154,10 @@ export function findPeers(selected: readonly Work[], others: readonly Work[]): r
 
 /** The sessions that made only changes of `shapes`, as an earlier step of a script does. */
 export function findSteps(others: readonly Work[], shapes: readonly Shape[], selected: Stretch) {
-  const making = others.filter((one) => shapes.some((shape) => one.shapes.has(shape)));
-  const steps = making.filter((one) =>
+  return others.filter((one) =>
     hasOnly(one, shapes) && !isLasting(one, selected) && one.whole.first.at <= selected.last.at &&
     one.whole.last.at >= selected.first.at - pauseMsMax
   );
-  return steps.filter(({ whole }) => whole.rows >= scriptRowsMin || steps.length === making.length);
 }
 
 /** Whether it deletes child rows and their parents in separate transactions. */
@@ -176,13 +171,11 @@ function hasSteps({ whole, shapes }: Work): boolean {
 function resembles(one: Work, model: Work): boolean {
   const { rows, transactions, first, last } = one.whole;
   const isRequest = transactions < tailTransactionsMin;
-  if (isRequest && model.whole.transactions > factorMax.transactionSize * transactions) {
+  if (isRequest && model.whole.transactions > factorMax.transactions * transactions) {
     return false;
   }
   const speed = rows / Math.max(1, last.at - first.at);
   if (factorMax.speed * speed < model.whole.rows / durationOf(model.whole)) return false;
-  const sizes = rows / transactions / (model.whole.rows / model.whole.transactions);
-  if (Math.max(sizes, 1 / sizes) > factorMax.transactionSize) return false;
   const shareIn = ({ shapes, whole }: Work, shape: Shape) =>
     (shapes.get(shape)?.transactions ?? 0) / whole.transactions;
   const sumOf = (work: Work) =>

@@ -88,7 +88,6 @@ export interface Summary extends TimeRange {
 }
 
 interface TableState {
-  readonly name: string;
   /** The logs that were read have its CREATE TABLE. */
   readonly isNew: boolean;
   /** The times of the last insert of its load, and of the first change after that. */
@@ -134,11 +133,6 @@ export class Summarizer {
     if (created !== undefined && this.#created.length < createdMax) {
       // A part of a string would keep the whole in memory.
       this.#created.push({ ...statement, text: [...created].join("") });
-      for (const [key, { name }] of this.#tables) {
-        if (created.includes(name) && touchesTable(this.#created.at(-1)!, key)) {
-          this.#tables.delete(key);
-        }
-      }
     }
     if (transaction.at < this.#period.from || !changesData(statement)) return;
     const own = stretchOf(transaction, 0);
@@ -366,7 +360,6 @@ export class Summarizer {
   #isLoad({ schema, name, verb }: Shape, at: number, rows: number, thread: number | null): boolean {
     const key = `${schema}.${name}`;
     const table = this.#tables.get(key) ?? {
-      name,
       isNew: this.#created.some((statement) => touchesTable(statement, key)),
       loadedAt: at,
       usedAt: null,

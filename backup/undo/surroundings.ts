@@ -324,11 +324,8 @@ export class Surroundings {
   #run(parts: readonly Activity[], side: Side, edge: number, marginMs: number): Work | null {
     const { rows, transactions } = this.#whole!;
     const distance = ({ first, last }: Stretch) => Math.max(edge - last.at, first.at - edge);
-    // Neither the single rows beside one large statement, nor a bulk load beside a loop, belong to it.
-    const isSimilar = ({ whole }: Work) =>
-      transactions === 1
-        ? 2 * whole.rowsMax >= rows
-        : transactions < 3 || whole.rows / whole.transactions <= 20 * rows / transactions;
+    // The single rows beside one large statement do not belong to it.
+    const isSimilar = ({ whole }: Work) => transactions > 1 || 2 * whole.rowsMax >= rows;
     const works = parts.flatMap((one) => one[side] ?? []).filter(isSimilar)
       .sort((one, other) => distance(one.whole) - distance(other.whole));
     const near: Work[] = [];
@@ -364,7 +361,8 @@ export class Surroundings {
     const earlier = [...before!, ...within!];
     const deletes = new Set(earlier.flatMap(({ shapes }) => [...shapes.keys()]));
     const children = dependentsOf(causes, [...deletes].filter(({ verb }) => verb === "DELETE"));
-    const steps = this.#undos.unreversed(findSteps(earlier, children, whole));
+    const steps = this.#undos.unreversed(findSteps(earlier, children, whole))
+      .filter((one) => one.whole.rows >= scriptRowsMin || keys.has(one.sessions[0]!));
     if (steps.length > 0) {
       const all = merged([selected, ...steps]);
       const named = sessionsOf(all);
