@@ -35,6 +35,7 @@ const saidOnlyTo: Readonly<Record<string, Capability>> = {
   "agent/features/mysql/settings/server_variables.ts": "SET PERSIST",
   "agent/features/mysql/start/findings.ts": "SET PERSIST",
   "agent/features/mysql/start/safe_start.ts": "SET PERSIST",
+  "agent/features/mysql/tls/renewal.ts": "the reloading of certificates",
   "backup/physical/clone/clone.ts": "the plugin clone",
   "backup/physical/clone/local_clone.ts": "the plugin clone",
   "backup/physical/clone/statement.ts": "the plugin clone",

@@ -32,6 +32,7 @@ import { openRestart } from "../features/mysql/restart/service.ts";
 import { AppliedVariables } from "../features/mysql/settings/applied_variables.ts";
 import { ReplicationPassword } from "../features/mysql/accounts/replication_password.ts";
 import { MemberCertificates } from "../features/mysql/tls/member_certificates.ts";
+import { renewOwnCertificate } from "../features/mysql/tls/renewal.ts";
 import { readOwnCertificate } from "../features/mysql/tls/own_certificate.ts";
 import { openObjects } from "../features/data/objects/service.ts";
 import { openWarming } from "../features/mysql/warm/service.ts";
@@ -152,6 +153,7 @@ async function openContext(options: BuildOptions, resources: AsyncDisposableStac
     new MemberCertificates({
       ...base,
       read: () => readOwnCertificate({ database, query }),
+      renew: (presented) => renewOwnCertificate({ ...base, query }, presented),
       problem: () => database.tlsProblem,
     }),
   );

@@ -47,6 +47,8 @@ export interface FollowGoal {
   readonly acknowledge: boolean;
   /** Reconfigure the channel even if the address is unchanged, as after a password change. */
   readonly renew?: boolean;
+  /** The receiver cannot connect until it stops verifying the source. */
+  readonly cannotVerify?: boolean;
   /**
    * True for an uncertain voter: no election relies on its relay log, so an unreadable one is
    * deleted and fetched again.
@@ -146,8 +148,8 @@ const discarded = {
     "Deleting the relay log because it has unacknowledged transactions that the primary lacks; " +
     "the rest is fetched again",
   needed:
-    "Deleting the relay log and fetching it again from the new primary, because writes wait for " +
-    "this replica; the applier stays stopped",
+    "Deleting the relay log and fetching it again from the primary, because this replica must " +
+    "connect with other settings; the applier stays stopped",
 } as const;
 
 /** Deletes the relay log, for the source to send it again. Both threads end stopped. */
@@ -229,7 +231,8 @@ function keepsChannel(
   const { sourceHost, sourcePort } = replication;
   const sameSource = sourceHost === goal.source.host && sourcePort === goal.source.port;
   const stopped = isApplierHeld(facts) || applierHasFailed(replication);
-  return sameSource && stopped && !isEmpty(unapplied(facts)) && !loginWasRejected(replication);
+  const isRejected = goal.cannotVerify === true || loginWasRejected(replication);
+  return sameSource && stopped && !isEmpty(unapplied(facts)) && !isRejected;
 }
 
 const keepsRelayLog =

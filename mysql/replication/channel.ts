@@ -8,7 +8,7 @@ import { planStopReceiver } from "../plans/plan_apply.ts";
 import { discardRelayLog, follow } from "../plans/plan_follow.ts";
 import type { ReplicaAccounts, SourceName } from "../accounts/replica_accounts.ts";
 import { waitLonger } from "../client/slow_logins.ts";
-import { receiverErrors } from "./receiver_errors.ts";
+import { cannotVerify, receiverErrors } from "./receiver_errors.ts";
 import { CaFile } from "./source_tls.ts";
 import type { ChannelTls } from "../sql/dialect.ts";
 
@@ -96,7 +96,8 @@ export class Channel {
     const { tls } = request;
     const source = { ...request.source, user, password: passwords?.inUse ?? password, ...tls };
     const renewTls = tls !== undefined && !isDeepStrictEqual(tls, facts.replication?.tls);
-    return follow(facts, { ...request, source, renew: renew || renewTls, mayBeStopping });
+    const goal = { ...request, source, renew: renew || renewTls, mayBeStopping };
+    return follow(facts, { ...goal, cannotVerify: cannotVerify(facts, this.tlsProblem) });
   }
 
   /** Records the settings that a completed plan gave the channel. */

@@ -121,20 +121,22 @@ export function requiredOfCandidate(
  * binary log has every transaction of it that counts.
  *
  * "diverged": it has transactions that the leader lacks, which no client saw committed and which must never be
- * applied. "needed": writes wait for this replica, and MySQL deletes the relay log when the source of a
- * stopped applier changes.
+ * applied. "needed": writes wait for this replica, or it `needsChange` to connect at all, and MySQL deletes
+ * the relay log when the channel of a stopped applier changes.
  */
 export function relayLogReplacement(
   { positions: { contains, subtract } }: Config,
   state: State,
   unapplied: Position,
+  needsChange = false,
 ): "diverged" | "needed" | null {
   if (state.role !== "follower" || state.leader?.forHeld === undefined) return null;
   if (!isHeld(state.server)) return null;
   if (subtract(unapplied, state.leader.forHeld.purged) !== unapplied) return null;
   const { invalid, following, leader, durable } = state;
   if (invalid === null) {
-    return following?.acknowledge === true && following.source.id === leader.id ? "needed" : null;
+    if (following?.source.id !== leader.id) return null;
+    return following.acknowledge || needsChange ? "needed" : null;
   }
   // After a forced failover, the leader may lack transactions that clients saw committed.
   const forced = (durable.membership?.override?.term ?? 0) > (durable.lastLeader?.term ?? 0);

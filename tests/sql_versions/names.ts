@@ -54,7 +54,7 @@ export const everywhere: ReadonlySet<string> = new Set([
   ...list(
     `enabled_ssl slave_master_info ssl_verify_server_cert table_schema user_name user_password`,
   ),
-  ...list(`db ssl_ca ssl_cert`),
+  ...list(`db ssl_ca ssl_cert ssl_key`),
   ...list(
     `member_state replication_group_members schema_name schemata log_error_verbosity uninstall warn off_permissive on_permissive`,
   ),
@@ -159,6 +159,7 @@ export const limited: Readonly<Record<string, Capability>> = {
   ordinality: "the function JSON_TABLE",
   log_status: "the table log_status",
   keyring_component_status: "the table keyring_component_status",
+  tls: "the reloading of certificates",
   clone: "the plugin clone",
   clone_progress: "the plugin clone",
   discard: "RETAIN CURRENT PASSWORD",

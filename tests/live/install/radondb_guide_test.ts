@@ -11,7 +11,7 @@ import { FixedLocator } from "../../../sandbox/locator.ts";
 import { writtenIntegers } from "../../../sandbox/verdict.ts";
 import { Workload, workloadSchema } from "../../../sandbox/workload.ts";
 import { assertSafe, assertSameData } from "../../../sandbox/safety.ts";
-import { addCertificate, runStatements } from "../../../sandbox/sandbox.ts";
+import { runStatements } from "../../../sandbox/sandbox.ts";
 import { outputOf } from "../../../sandbox/cluster_node.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { type ProcessResult, succeeded } from "../../../lib/process.ts";
@@ -162,21 +162,16 @@ async function install(system: PackagedHost, [path, serverId, vip]: [string, num
   return host;
 }
 
-/** This build of 5.7 generates none. As the manual advises, it is outside the data directory. */
-async function installCertificate({ system }: GuideHost): Promise<void> {
-  const conf = `${server}/conf`;
-  await addCertificate(system.path(conf));
-  const options =
-    `ssl_ca=${conf}/ca.pem\nssl_cert=${conf}/server-cert.pem\nssl_key=${conf}/server-key.pem\n`;
-  Deno.writeTextFileSync(system.path(`${conf}/my.cnf`), options, { append: true });
-  outputOf(await system.run(["chown", "-R", "mysql:mysql", conf], { deadlineMs: commandMs }));
-}
-
 async function startServer(host: GuideHost): Promise<void> {
   await host.sh(`
     echo "SET sql_log_bin = 0;
       ALTER USER root@localhost IDENTIFIED BY '${password}';" > ${server}/init.sql
     ${mysqld} --initialize-insecure
+    # The manual's step for a build of 5.7 that generates no certificate.
+    if [ ! -e ${server}/data/ca.pem ]; then
+      ${base}/bin/mysql_ssl_rsa_setup --datadir=${server}/data
+      openssl rsa -traditional -in ${server}/data/server-key.pem -out ${server}/data/server-key.pem
+    fi
     ${mysqld} --init-file=${server}/init.sql --daemonize`);
 }
 
@@ -344,7 +339,6 @@ for (const series of ["5.7", "8.0"] as const) {
         const system = new PackagedHost({ ...place, unpacked: null, others: [] });
         all.push(await install(system, [path, all.length + 1, vip]));
       }
-      if (series === "5.7") await Promise.all(all.map(installCertificate));
       await exchangeKeys(all);
       const [first, second, third, fourth] = all as [GuideHost, GuideHost, GuideHost, GuideHost];
       const hosts = [first, second, third];

@@ -1,17 +1,14 @@
 /** A cluster of the previous release without a secret, a replication password or TLS becomes private. */
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { previousRelease } from "../../../agent/schemas/previous_release.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { startSandbox } from "../../../sandbox/sandbox.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { skippable } from "../../programs.ts";
-import {
-  channelCa,
-  disconnectReplicas,
-  replaceCertificate,
-  replicaSessions,
-} from "../support/certificates.ts";
+import { channelCa, disconnectReplicas, replicaSessions } from "../support/certificates.ts";
 import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
 import { waitForWarning } from "../support/reports.ts";
 import { crashPrimary, install, stepsOf, switchOver } from "./upgrade_steps.ts";
@@ -22,7 +19,8 @@ Deno.test(skippable("an open cluster is upgraded under writes", missing), async 
   const step = stepsOf(test);
   await using cluster = await startCluster({
     program: await releasedProgram(previousRelease),
-    serverLines: ["ssl_cert=missing.pem", "ssl_key=missing.pem"],
+    serverLines: ["auto_generate_certs=OFF"],
+    prepare: loseCertificate,
     edit: (config) => config.replace(/^(secret-file = .*|passwd-file = .*replication.*)\n/gm, ""),
   });
   const { primary, replica: first, other: second } = await cluster.roles();
@@ -41,6 +39,9 @@ Deno.test(skippable("an open cluster is upgraded under writes", missing), async 
     await disconnectReplicas(first);
     await workload.waitForWrites(20);
     await waitForWarning(first, "replication_password_unset");
+    // With TLS here, the replicas would refuse a successor of the previous release.
+    assert.deepEqual((await replicaSessions(first)).filter((one) => one.isEncrypted), []);
+    assert.ok(!existsSync(`${first.sandbox.dataDirectory}/server-cert.pem`));
     await crashPrimary(cluster);
     await workload.waitForWrites(20);
   });
@@ -54,10 +55,8 @@ Deno.test(skippable("an open cluster is upgraded under writes", missing), async 
     await workload.waitForWrites(20);
   });
 
-  await step("replication is encrypted and verified once MySQL offers TLS", async () => {
-    const { primary, replica, replicas } = await cluster.roles();
-    await waitForWarning(replica, "replication_cleartext");
-    for (const node of cluster.nodes) await replaceCertificate(node, "a CA of its own");
+  await step("replication is encrypted and verified without a step", async () => {
+    const { primary, replicas } = await cluster.roles();
     await waitFor(async () => {
       const files = await Promise.all(replicas.map(channelCa));
       const encrypted = (await replicaSessions(primary)).filter((one) => one.isEncrypted);
@@ -69,6 +68,14 @@ Deno.test(skippable("an open cluster is upgraded under writes", missing), async 
     await cluster.assertNothingLost();
   });
 });
+
+async function loseCertificate(node: ClusterNode): Promise<void> {
+  await node.sandbox.server.shutdown({ termMs: 120_000 });
+  for (const name of ["ca", "ca-key", "server-cert", "server-key"]) {
+    Deno.removeSync(`${node.sandbox.dataDirectory}/${name}.pem`);
+  }
+  await startSandbox(node.sandbox, { deadlineMs: 120_000 });
+}
 
 async function acceptsNoPassword(node: ClusterNode): Promise<boolean> {
   const rows = await node.sql("SELECT User AS user FROM mysql.user WHERE User LIKE 'repl\\\\_%'");

@@ -1,6 +1,5 @@
 /** With the default settings, replication is encrypted and verified, whatever happens to a certificate. */
 import assert from "node:assert/strict";
-import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { addCertificate } from "../../../sandbox/sandbox.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
@@ -13,6 +12,7 @@ import {
   removeCertificate,
   replaceCertificate,
   replicaSessions,
+  untilReplicating,
 } from "../support/certificates.ts";
 import { waitForWarning } from "../support/reports.ts";
 import { testWithSeries } from "../support/series.ts";
@@ -155,15 +155,4 @@ await testWithSeries("MySQL 5.7 verifies a certificate that a restart has loaded
 
 function rebuild(node: ClusterNode, donor: ClusterNode): Promise<string> {
   return node.xenonOk("mysql", "rebuildme", "--from", donor.id, "--method", "clone", "--yes");
-}
-
-/** Waits until both replicas are connected with TLS, and verify the certificate or do not. */
-async function untilReplicating(cluster: Cluster, primary: ClusterNode, verifies: boolean) {
-  const replicas = cluster.nodes.filter((node) => node !== primary);
-  await waitFor(async () => {
-    const files = await Promise.all(replicas.map(channelCa));
-    const sessions = await replicaSessions(primary);
-    assert.deepEqual(sessions.filter(({ isEncrypted }) => !isEncrypted), []);
-    return sessions.length === 2 && files.every((file) => (file !== "") === verifies);
-  }, () => cluster.describe());
 }

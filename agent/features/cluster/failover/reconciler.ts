@@ -18,6 +18,7 @@ import {
 } from "../../../../raft/model/state.ts";
 import { replicas, waitCount } from "../../../../raft/model/quorum.ts";
 import type { HeartbeatReply } from "../../../../raft/model/message.ts";
+import { cannotVerify } from "../../../../mysql/replication/receiver_errors.ts";
 import { isHeld, isHeldName, relayLogReplacement } from "../../../../raft/data/held.ts";
 import { format } from "../../../../mysql/gtid.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
@@ -176,7 +177,12 @@ export class Reconciler {
     const { database, interpreter } = this.#options;
     const state = this.#options.state();
     const replaceRelayLog = isHeld(state.server)
-      ? relayLogReplacement(this.#options.protocol, state, position(format(unapplied(facts))))
+      ? relayLogReplacement(
+        this.#options.protocol,
+        state,
+        position(format(unapplied(facts))),
+        cannotVerify(facts, database.tlsProblem),
+      )
       : null;
     // A diverged replica has had no source since its receiver was stopped.
     const { following = replaceRelayLog === "diverged" ? null : undefined } = interpreter;

@@ -2,6 +2,7 @@
 import * as v from "valibot";
 import type { JobKind, Jobs } from "../../process/jobs/jobs.ts";
 import { createRebuildTools } from "./rebuild_tools.ts";
+import { provideCertificate } from "../../mysql/tls/renewal.ts";
 import { createRebuildHost } from "./rebuild_host.ts";
 import { watchRejoin } from "./rejoin.ts";
 import { realDirectories } from "../../../../backup/files/real_directories.ts";
@@ -107,7 +108,10 @@ export function rebuildOptions(context: AgentContext): RebuildOptions {
   return {
     host: createRebuildHost(
       context,
-      tools,
+      {
+        ...tools,
+        startServer: () => provideCertificate(context, tools.variables).then(tools.startServer),
+      },
       (files, control) => checkPages({ ...files, mysqld: location.mysqld }, control),
     ),
     markSuspect: (serverUuid, donor) => node.markSuspect(serverUuid, donor),

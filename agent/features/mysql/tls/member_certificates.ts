@@ -7,6 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { Periodic } from "../../../../lib/periodic.ts";
+import { messageOf } from "../../../../lib/text.ts";
 import { has } from "../../../../mysql/capabilities.ts";
 import type { ServerCertificate } from "../../../../mysql/client/server_certificate.ts";
 import { verifiesServer } from "../../../../mysql/client/transport.ts";
@@ -24,9 +25,11 @@ import type { AgentContext } from "../../context.ts";
 import { tlsFindings } from "../../../diagnosis/checks/replication_tls.ts";
 
 export interface MemberCertificatesOptions
-  extends Pick<AgentContext, "config" | "self" | "clock" | "peers" | "store" | "node"> {
+  extends Pick<AgentContext, "config" | "self" | "clock" | "peers" | "store" | "node" | "log"> {
   /** Reads the certificate of the local server. */
   readonly read: () => Promise<ServerCertificate>;
+  /** See `renewOwnCertificate`. */
+  readonly renew: (presented: ServerCertificate) => Promise<boolean>;
   /** Why the receiver does not verify its source. */
   readonly problem: () => string | null;
 }
@@ -39,6 +42,7 @@ const exchangeEveryMs = 15_000;
 /** A certificate that was read this recently is not read again. */
 const freshMs = 500;
 const retryMs = 2_000;
+const failedRenewalMs = 300_000;
 
 export class MemberCertificates implements MemberTransports, Disposable {
   readonly #options: MemberCertificatesOptions;
@@ -47,6 +51,7 @@ export class MemberCertificates implements MemberTransports, Disposable {
   /** When the last reading began, and for which mysqld process. */
   #reading = { at: -Infinity, process: "", done: Promise.resolve() };
   #exchangeAt = -Infinity;
+  #renewAt = -Infinity;
   /** By the address of the server. */
   readonly #known = new Map<string, { readonly id: string; readonly certificate: Known }>();
   readonly #calls = new Map<string, Promise<void>>();
@@ -77,7 +82,7 @@ export class MemberCertificates implements MemberTransports, Disposable {
     server: Endpoint,
     { use, fresh, agent }: Parameters<MemberTransports["transportTo"]>[1],
   ): Promise<SourceTransport> {
-    const { config, node } = this.#options;
+    const { config, node, store } = this.#options;
     const { transport } = config.replication;
     if (transport.mode === "DISABLED" || verifiesServer(transport.mode)) return transport;
     const certificate = await this.#certificateOf(formatEndpoint(server), fresh, agent);
@@ -85,7 +90,7 @@ export class MemberCertificates implements MemberTransports, Disposable {
     if (certificate.kind === "unreadable") {
       return use === "probe" ? preferred : { ...required, pinned: certificate.chain ?? "" };
     }
-    if (this.#requiresTls || use === "rows") return required;
+    if (requiresTls(store) || use === "rows") return required;
     const hasTls = node()?.facts?.replication?.tls.ssl ?? this.#own?.kind !== "none";
     return certificate.kind === "unreported" && hasTls ? required : disabled;
   }
@@ -97,15 +102,6 @@ export class MemberCertificates implements MemberTransports, Disposable {
       this.#exchange(id, fresh).finally(() => this.#calls.delete(key));
     this.#calls.set(key, call);
     return call;
-  }
-
-  /**
-   * False only in a cluster that the previous release has left replicating without TLS, until that has
-   * ended once. Requiring it there would stop the writes.
-   */
-  get #requiresTls(): boolean {
-    const { memory, durable } = this.#options.store.current;
-    return memory.requiresTls === true || durable.membership === null;
   }
 
   async #certificateOf(address: string, fresh: boolean, agent?: string): Promise<Known> {
@@ -199,9 +195,41 @@ export class MemberCertificates implements MemberTransports, Disposable {
       await store.remember({ requiresTls: true }).catch(() => {});
     }
     const isChecked = isMember && config.replication.transport.mode !== "DISABLED";
-    const facts = { lacksTls: this.#own?.kind === "none", requiresTls: this.#requiresTls, channel };
+    const facts = {
+      lacksTls: this.#own?.kind === "none",
+      requiresTls: requiresTls(store),
+      channel,
+    };
     running.reportFindings("tls", isChecked ? tlsFindings({ ...facts, problem: problem() }) : []);
+    if (isChecked) await this.#renew();
   }
+
+  async #renew(): Promise<void> {
+    const { clock, store, renew, log } = this.#options;
+    if (this.#own === null || clock.now() < this.#renewAt) return;
+    const isUpgraded = (id: string) =>
+      this.#known.values().some((one) => one.id === id && one.certificate.kind !== "unreported");
+    // Once a primary offers TLS, its replicas refuse a successor that does not.
+    if (this.#own.kind === "none" && !requiresTls(store) && !this.#others().every(isUpgraded)) {
+      return;
+    }
+    this.#renewAt = clock.now() + exchangeEveryMs;
+    try {
+      // The next reading shows the result.
+      if (await renew(this.#own)) this.#reading = { ...this.#reading, at: -Infinity };
+    } catch (error) {
+      this.#renewAt = clock.now() + failedRenewalMs;
+      log.write("warning", `Cannot renew MySQL's TLS certificate: ${messageOf(error)}`, {});
+    }
+  }
+}
+
+/**
+ * False only in a cluster that the previous release has left replicating without TLS, until that has
+ * ended once. Requiring it there would stop the writes.
+ */
+export function requiresTls({ current: { memory, durable } }: AgentContext["store"]): boolean {
+  return memory.requiresTls === true || durable.membership === null;
 }
 
 const required: SourceTransport = { mode: "REQUIRED", caFile: null };
