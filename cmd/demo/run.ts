@@ -211,9 +211,8 @@ async function takeFirstBackup(cluster: Cluster, report: Reporter): Promise<void
     "A replica takes the first backup; the primary's agent archives the binary log from now on",
   );
   const primary = await cluster.waitForPrimary();
-  const setup = ["backup", "setup", `${cluster.directory}/repository`, "--no-encryption"];
-  const result = await primary.xenon(setup, limits);
-  if (!succeeded(result)) throw new Error(describeResult(result));
+  const args = ["backup", "setup", `${cluster.directory}/repository`, "--no-encryption"];
+  await runShown(primary, { args, report });
 }
 
 /** True if the table has the same rows afterwards. */
