@@ -63,26 +63,21 @@ await testWithSeries(
 );
 
 await testWithSeries(
-  "MySQL 5.7 keeps replicating after an expiry, and loads the new files at its restart",
+  "yaSSL has no TLS with an expired certificate, until a restart loads the renewed one",
   { series: ["5.7"], ...whyMissing("faketime") !== null && { later: whyMissing("faketime") } },
   async (_test, [mysqld]) => {
     await using cluster = await startCluster({ mysqld: mysqld! });
-    const { primary: former, replica: primary, other: held } = await cluster.roles();
-    await replaceDefaultFiles(primary, "generated, valid for 60 s");
-    // Its agent trusts only a file that is older than the server's uptime in whole seconds.
-    await pause(2_000);
-    await primary.xenonOk("mysql", "restart");
-    await switchOver(cluster, primary);
+    const { replica } = await cluster.roles();
     const workload = cluster.startWorkload({ everyMs: 50 });
-    await untilReconnected(cluster, primary, true);
-    await held.xenonOk("mysql", "hold", "--for", "1h");
-    await reconnectAfterExpiry(cluster, { primary, held, other: former });
-    await held.xenonOk("mysql", "release");
-    await primary.waitForLog(/Renewed MySQL's TLS certificate/);
-    await switchOver(cluster, former);
-    await primary.xenonOk("mysql", "restart");
-    await switchOver(cluster, primary);
-    await untilReconnected(cluster, primary, true);
+    await replaceDefaultFiles(replica, "generated, expired, without the CA's key");
+    // The command may report the error that this test expects.
+    await replica.xenon(["mysql", "restart"]);
+    await waitForWarning(replica, "tls_unavailable");
+    await replica.waitForLog(/Renewed MySQL's TLS certificate.*restart/);
+    await replica.xenonOk("mysql", "restart");
+    await replica.waitForStatus(({ troubles }) => troubles.length === 0);
+    await switchOver(cluster, replica);
+    await untilReconnected(cluster, replica, true);
     await workload.waitForWrites(5);
     await cluster.assertNothingLost();
   },

@@ -38,7 +38,6 @@ const recipes = {
     "sign server db middle -extfile server.ext; cat middle.pem >>server.pem",
   "expired": "root CA; clock='faketime -f -60d'; sign server db ca -extfile server.ext",
   "valid for 20 s": "root CA; clock='faketime -f -2591980'; sign server db ca -extfile server.ext",
-  "generated, valid for 60 s": "generated -2591940",
   "not yet valid": "root CA; clock='faketime -f +2d'; sign server db ca -extfile server.ext",
   "another CA in ssl_ca": "root CA; sign server db ca -extfile server.ext; root other",
   "the name of its CA": "root db; sign server db ca -extfile server.ext",

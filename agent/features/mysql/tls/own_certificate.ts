@@ -23,6 +23,9 @@ export async function readOwnCertificate(
   if (certificate.kind === "chain") {
     return { kind: "chain", chain: await completeChain(certificate.chain, authorities) };
   }
+  // yaSSL offers TLS with an expired certificate, but fails every handshake, and shows no date.
+  const [expiry] = await query("SHOW GLOBAL STATUS LIKE 'Ssl_server_not_after'");
+  if (expiry !== undefined && text(expiry, "Value", "") === "") return { kind: "none" };
   const [uptime = {}] = await query("SHOW GLOBAL STATUS LIKE 'Uptime'");
   const loaded = await readIfUnchanged(pathOf("cert"), integer(uptime, "Value")).catch(() => "");
   return loaded === ""

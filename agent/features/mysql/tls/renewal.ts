@@ -27,31 +27,31 @@ async function renewFiles(directory: string, ms: number) {
 
 /** Acts if `presented` is missing or about to expire. True if the server has loaded another. */
 export async function renewOwnCertificate(
-  { query, node, log }: Pick<AgentContext, "query" | "node" | "log">,
+  { query, node, log, store }: Pick<AgentContext, "query" | "node" | "log" | "store">,
   presented: ServerCertificate,
 ): Promise<boolean> {
   const { facts, serverProcess } = node() ?? {};
   if (!facts || !serverProcess) return false;
   const { version, dataDirectory: directory } = facts;
   const reloads = has(version, "the reloading of certificates");
-  // A server that cannot load a new file is verified by the old one for as long as that is valid.
-  const margin = reloads ? marginMs : 0;
   if (presented.kind === "none") {
     // The next restart would turn TLS on for one member only, and the replicas would refuse the others.
-    if (!reloads) return false;
+    if (!reloads && !requiresTls(store)) return false;
     const args = serverArguments(argumentsOf(serverProcess.pid)) ?? [];
     const { options } = readWritten(args, `${version.major}.${version.minor}`);
     const isOff = /^(0|off|false)$/i.test(options.get("ssl") ?? "");
     if (isOff || options.has("skip-ssl") || options.has("disable-ssl")) return false;
-  } else if (lasts(presented.chain, margin)) return false;
+  } else if (lasts(presented.chain, marginMs)) return false;
   const rows = await query("SHOW GLOBAL VARIABLES");
   const variables = new Map(
     rows.map((row) => [text(row, "Variable_name"), text(row, "Value", "")]),
   );
   if (!usesDefaultFiles(variables, directory)) return false;
-  const result = await renewFiles(directory, margin);
+  const result = await renewFiles(directory, marginMs);
   if (result === "renewed") {
-    log.write("info", `Renewed MySQL's TLS certificate in ${directory}`, {});
+    const renewed = `Renewed MySQL's TLS certificate in ${directory}`;
+    if (reloads) log.write("info", renewed, {});
+    else log.write("warning", `${renewed}: run "xenon mysql restart" to load it`, {});
   }
   if (result === "left" || !reloads) return false;
   // Its next start finds these files by itself.
