@@ -231,6 +231,16 @@ Deno.test("follow() changes a failed applier's source only if writes need its ac
   assert.equal(statements.at(-1)?.what, "delete the relay log");
 });
 
+Deno.test("follow() reconnects a held replica whose error does not name the expiry, as on 5.7", () => {
+  const facts = followerWith({
+    received: pendingWork,
+    operator: { receiver: false, applier: true, hold: null, delaySeconds: 0 },
+    replication: { applier: "stopped", receiver: "stopped", receiverErrorNumber: 2026 },
+  });
+  const goal = { ...same, renew: true, replaceRelayLog: "needed", cannotVerify: true } as const;
+  assert.equal(statementsOf(follow(facts, goal)).at(-1)?.what, "delete the relay log");
+});
+
 Deno.test("follow() deletes a relay log for new login settings only if the source rejects the old ones", () => {
   const goal = { ...same, renew: true, replaceRelayLog: "needed" } as const;
   for (const held of [false, true]) {
