@@ -44,6 +44,7 @@ import { bytesBetween, LargeBacklog } from "./backlog.ts";
 import { archivedBefore, loggedBefore, mayOverlap } from "./log_start.ts";
 import { type Refuse, UndoRefusal } from "./refusal.ts";
 import { leadMs, RangeMatcher, type Selection, type TimeRange } from "./selection.ts";
+import { unknownSession } from "./sessions.ts";
 import type { Reading } from "./surroundings.ts";
 
 export interface HistoryOptions {
@@ -171,8 +172,9 @@ export class History implements Disposable {
 
   #pass(reader: LogReader, file: LogFile, transaction: Transaction): Promise<void> {
     const { sessions, range } = this.#options.selection;
+    const named = sessions?.filter(({ server }) => transaction.source.startsWith(server)) ?? [];
     if (
-      sessions?.some(({ server }) => transaction.source.startsWith(server)) &&
+      named.length > 0 && !named.some(({ id }) => id === unknownSession) &&
       isReplicated(file, transaction) && new RangeMatcher(range).covers(transaction)
     ) {
       const problem = "was read from the binary log of a replica, which lacks the sessions";

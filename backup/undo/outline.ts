@@ -9,10 +9,12 @@ import type { LogFile, Transaction } from "../../mysql/binary_log/log_file.ts";
 import { Cursor, type RowVerb, rowVerbOf, tableIdOf } from "../../mysql/binary_log/row_events.ts";
 import type { GtidSet } from "../../mysql/gtid.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
+import { isReplicated } from "../archive/member_logs.ts";
 import type { Statement } from "../archive/statement_text.ts";
 import { visitEvents } from "../archive/transaction_events.ts";
 import { prefixBytes } from "./image_events.ts";
 import { markedGtids } from "./markers.ts";
+import { unknownSession } from "./sessions.ts";
 import type { RowEvent } from "./table_log.ts";
 
 export interface MappedTable extends TableName {
@@ -27,7 +29,7 @@ export interface Outline {
   readonly tables: Map<number, MappedTable>;
   /** What it has undone, if it is a batch of an undo. */
   marked: GtidSet | null;
-  /** The ID of the session that wrote it. A replica logs that of the primary. */
+  /** The ID of the session that wrote it, or `unknownSession`. */
   thread: number | null;
   isXa: boolean;
   rollsBack: boolean;
@@ -65,7 +67,9 @@ export async function readOutline(
     const verb = rowVerbOf(type);
     if (verb !== undefined) tables.get(tableIdOf(start))!.verbs.add(verb);
     else if (type === eventType.query || type === eventType.loadQuery) {
-      outline.thread ??= dataViewOf(start).getUint32(0, true);
+      outline.thread ??= isReplicated(file, transaction)
+        ? unknownSession
+        : dataViewOf(start).getUint32(0, true);
       addQuery(readQuery(start, type));
     }
     return type === eventType.tableMap && !tables.has(tableIdOf(start));

@@ -6,7 +6,7 @@ import { quoteString } from "../../mysql/sql/quote.ts";
 import { type Query, text } from "../../mysql/sql/rows.ts";
 import type { TableName } from "../../mysql/verify/table.ts";
 import { type Earlier, logsSince, precedingIn, readSince } from "../archive/find_on_server.ts";
-import { isReplicated, readMemberLog } from "../archive/member_logs.ts";
+import { readMemberLog } from "../archive/member_logs.ts";
 import { openPieces, piecesIn, SegmentReader } from "../archive/pieces.ts";
 import { type Statement, touchesTable } from "../archive/statement_text.ts";
 import { isReadable, type Segment } from "../repository/catalog.ts";
@@ -66,8 +66,7 @@ export async function summarizePeriod(options: PeriodOptions): Promise<Summary> 
     const hasWanted = shapes.hasRoom || outline.tables.values()
       .some((one) => one.verbs.has("DELETE") || one.verbs.size > 0 && isWanted(one));
     const counts = await shapes.count(file, transaction, outline, () => hasWanted);
-    const thread = isReplicated(file, transaction) ? null : outline.thread;
-    summarizer.add(transaction, counts, outline.marked, thread);
+    summarizer.add(transaction, counts, outline.marked, outline.thread);
   };
 
   let covered = emptySet;

@@ -7,6 +7,8 @@ export interface Session {
   readonly server: string;
 }
 
+/** A replica does not log the original session, so all that it has applied counts as this one. */
+export const unknownSession = 0;
 const serverCharacters = 8;
 /** A printed command names at most this many. */
 export const sessionsMax = 32;

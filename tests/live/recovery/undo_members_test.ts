@@ -66,7 +66,7 @@ Deno.test("a mistake is found and undone after a switchover to a rebuilt member"
   assert.deepEqual(commandIn(found), ["undo", gtid]);
   const summary = JSON.parse(await former.xenonOk(...find, "-o", "json")).summary;
   assert.match(JSON.stringify(summary), /shop\.t:update:b/);
-  assert.doesNotMatch(JSON.stringify(summary), /--session/);
+  assert.doesNotMatch(JSON.stringify(summary), /--session [1-9]/);
   assert.equal((await undoOn(other, range)).complete, true);
   assert.deepEqual(await wrongRows(rebuilt, "b"), []);
 

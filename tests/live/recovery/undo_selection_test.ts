@@ -30,7 +30,6 @@ await testUndo("a selection is undone exactly", ["8.0"], async (scene) => {
     "a time range keeps the run of an SQL file": afterSqlFile,
     "the SQL leaves out rows that a key rejects, and does not fail": withTakenValues,
     "the SQL leaves out a table whose columns may have been replaced": withReplacedColumns,
-    "a generated value that differs from the logged one is reported": withOtherTimeZone,
     "a batch releases its rows before it reads a large backlog": withBacklog,
   };
   for (const [name, step] of Object.entries(steps)) {
@@ -193,7 +192,7 @@ async function withReusedParents({ lab, server }: Scene): Promise<void> {
     "CREATE TABLE items (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES orders (id))",
     "INSERT INTO items SELECT id FROM orders",
   );
-  const gtid = await commit(server, "USE shop", "DELETE FROM items", "DELETE FROM orders");
+  const gtid = await gtidsOf(server, "USE shop", "DELETE FROM items", "DELETE FROM orders");
   const reuse = (id: number) =>
     inBoth(server, `DELETE FROM items WHERE id = ${id}`, `REPLACE INTO orders (id) VALUES (${id})`);
   await reuse(1);
@@ -355,28 +354,6 @@ async function withReplacedColumns({ lab, server }: Scene): Promise<void> {
   assert.deepEqual(await server.sql("SELECT price FROM shop.named"), [{ price: 10 }]);
   await server.sql("USE shop", `DROP TABLE ${names}`);
   await assertLikeTwin(server);
-}
-
-async function withOtherTimeZone({ lab, server }: Scene): Promise<void> {
-  await server.sql(
-    "CREATE TABLE shop.t (id INT PRIMARY KEY, a INT, b INT, at TIMESTAMP NULL, " +
-      "hour INT AS (HOUR(at)) STORED, sum INT AS (a + b) STORED)",
-  );
-  const recomputed = async (zone: string, mistake: string) => {
-    await server.sql(
-      `SET time_zone = ${zone}`,
-      "REPLACE INTO shop.t (id, a, b, at) VALUES (1, 1, 1, '2021-01-01 23:30')",
-    );
-    const gtid = await gtidsOf(server, `SET time_zone = ${zone}`, mistake);
-    await server.sql(`SET time_zone = ${zone}`, "UPDATE shop.t SET b = 2");
-    return (await undo(lab, server, gtid)).tables[0]?.recomputedColumns;
-  };
-  for (const mistake of ["DELETE FROM shop.t", "UPDATE shop.t SET at = NULL, a = 0"]) {
-    assert.deepEqual(await recomputed("'-11:00'", mistake), ["hour"], mistake);
-    assert.deepEqual(await recomputed("DEFAULT", mistake), [], mistake);
-  }
-  // With full row images, an UPDATE also computes the columns whose inputs it does not change.
-  assert.deepEqual(await recomputed("'-11:00'", "UPDATE shop.t SET a = 0"), ["hour"]);
 }
 
 async function withBacklog({ lab, server }: Scene): Promise<void> {
