@@ -333,6 +333,7 @@ export const impureFiles: readonly string[] = [
   "backup/undo/checks.ts",
   "backup/undo/decoder.ts",
   "backup/undo/dependencies.ts",
+  "backup/undo/generated.ts",
   "backup/undo/history.ts",
   "backup/undo/inspect.ts",
   "backup/undo/outline.ts",

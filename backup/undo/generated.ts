@@ -45,12 +45,11 @@ export async function findTimeZones(
       if (!isLogged && kind === "deleted") continue;
       const [alias, rows] = isLogged ? logged(changed) : present(changed);
       const { inputs } = table.generated.get(column)!;
+      const values = inputs.map((one) => copied(one, alias));
       const where = `WHERE ${hasNumber("o", numbers)}`;
       await primary.query(
         `REPLACE INTO ${probe} (${numberColumn}, ${inputs.map(({ name }) => name)}) ` +
-          `SELECT o.${numberColumn}, ${
-            inputs.map((one) => copied(one, alias))
-          } FROM ${rows} ${where}`,
+          `SELECT o.${numberColumn}, ${values} FROM ${rows} ${where}`,
         writeMs,
       );
       const others = await primary.query(
@@ -97,10 +96,9 @@ export async function readGenerated(
     if (!isKept && !isSetBack(changed, column)) continue;
     const expected = isKept ? present(changed) : logged(changed);
     const [alias, from] = values === "expected" ? expected : written;
+    const [value] = exactForms(column, alias);
     const rows = await primary.query(
-      `SELECT o.${numberColumn} AS number, IFNULL(CRC32(${
-        exactForms(column, alias)[0]
-      }), '') AS sum ` +
+      `SELECT o.${numberColumn} AS number, IFNULL(CRC32(${value}), '') AS sum ` +
         `FROM ${from} WHERE ${hasNumber("o", numbers)}`,
       writeMs,
     );

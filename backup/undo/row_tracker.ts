@@ -344,7 +344,8 @@ export class RowTracker {
       // An undo also deletes a row in order to insert it again.
       const isGone = old === null ? after === null && undone === null && !isUncertain : hasLostKey;
       const movesOn = old === null && this.#unitOf.at(record) !== 0 && !origin.isPurge;
-      this.#setConflict(record, isGone ? movesOn ? "movedOn" : "missing" : "changed", origin);
+      if (!isGone) this.#setConflict(record, "changed", origin);
+      else this.#setConflict(record, movesOn ? "movedOn" : "missing", origin);
     }
   }
 

@@ -29,8 +29,10 @@ export class Units {
 
   /** The same number for all units that were merged. */
   rootOf(unit: number): number {
-    for (let parent; (parent = this.#parents.at(unit)) !== 0; unit = parent) {
+    while (this.#parents.at(unit) !== 0) {
+      const parent = this.#parents.at(unit);
       this.#parents.set(unit, this.#parents.at(parent) || parent);
+      unit = parent;
     }
     return unit;
   }

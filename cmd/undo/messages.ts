@@ -212,13 +212,12 @@ export function resultOutput(result: UndoResult, printed: readonly ShownWarning[
 }
 
 function describeRecomputed(table: TableCounts): readonly string[] {
+  const label = tableLabel(table);
   return table.recomputedColumns.map((column) =>
     printable(
-      `Rows of ${
-        tableLabel(table)
-      } were not restored, because the generated column ${column} would ` +
-        "get another value with the server's settings. Use --sql FILE, and run that file with the " +
-        "application's settings.",
+      `Rows of ${label} were not restored, because the generated column ${column} would get ` +
+        "another value with the server's settings. Write them to a file with --sql, and give its " +
+        "SET statements the application's settings.",
     )
   );
 }

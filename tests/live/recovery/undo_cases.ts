@@ -56,17 +56,14 @@ const heldBack = (reason: string, others: number) => [reason, ...Array(others).f
 const inZone = (zone: string, sql: string) =>
   `SET time_zone = '${zone}'; ${sql}; SET time_zone = DEFAULT`;
 
-const dated =
+const insertDated = "INSERT INTO t (id, a, at) VALUES";
+const dated = [
   `CREATE TABLE t (id INT PRIMARY KEY, a INT, at TIMESTAMP NULL, day DATE AS (at) STORED,
-    v INT AS (HOUR(at)), minute INT AS (60 * v + MINUTE(at)) STORED, UNIQUE (a, day));
-  ${
-    inZone(
-      "-11:00",
-      "INSERT INTO t (id, a, at) VALUES (1, 1, '2021-01-01 23:30'), (2, 1, '2021-01-02 00:30')",
-    )
-  };
-  ${inZone("+05:45", "INSERT INTO t (id, a, at) VALUES (3, 3, '2021-01-01 00:30')")};
-  INSERT INTO t (id, a, at) VALUES (4, 4, '2021-01-01 00:30')`;
+    v INT AS (HOUR(at)), minute INT AS (60 * v + MINUTE(at)) STORED, UNIQUE (a, day))`,
+  inZone("-11:00", `${insertDated} (1, 1, '2021-01-01 23:30'), (2, 1, '2021-01-02 00:30')`),
+  inZone("+05:45", `${insertDated} (3, 3, '2021-01-01 00:30')`),
+  `${insertDated} (4, 4, '2021-01-01 00:30')`,
+].join(";");
 
 const manyColumns = Array.from({ length: 300 }, (_, n) => `c${n} INT`);
 
