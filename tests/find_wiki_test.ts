@@ -69,7 +69,6 @@ function find(table: string | null, ...lists: readonly Commit[][]) {
     statement: "UPDATE rows in wiki.page",
     rows: { inserted: 0, updated: 1, deleted: 0, complete: true },
     tables: one.changes.length,
-    changedTable: one.changes[0]![0],
     reversible: true,
     serverVersion: "8.4.2",
   }));

@@ -1,6 +1,5 @@
 /** Searches the archived binary logs for transactions by table, text, time and row count. */
 import { contains, emptySet, type GtidSet, subtract, union } from "../../mysql/gtid.ts";
-import type { TableName } from "../../mysql/verify/table.ts";
 import {
   isReadable,
   keysNeeded,
@@ -58,8 +57,6 @@ export interface Match {
   readonly rows: RowCounts;
   /** The number of tables with row events. */
   readonly tables: number;
-  /** The first table that matches the search and has updated or deleted rows. */
-  readonly changedTable: TableName | null;
   /** Whether it changed only rows, and the binary log has their old and new values. */
   readonly reversible: boolean;
   /** It is a batch of `xenon undo`. */
@@ -195,16 +192,12 @@ export async function matchesIn(
     const statements = matching(all, search);
     if (statements === null || !hasEnoughRows(totalRows(ofTable(all, search)), search)) continue;
     if (search.keeps?.(at) === false) continue;
-    const change = [...statements, ...ofTable(all, search)].find(({ verb }) =>
-      verb === "UPDATE" || verb === "DELETE"
-    );
     found.push({
       gtid: gtidOf(transaction),
       at,
       history,
       statement: summarizeStatements(statements),
       ...changesOf(all),
-      changedTable: change ? { schema: change.database, name: change.table! } : null,
       ...all.some(({ text }) => /^SAVEPOINT .xenon_undo/.test(text)) && { isUndo: true },
       serverVersion: file.serverVersion,
     });

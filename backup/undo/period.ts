@@ -35,15 +35,14 @@ export interface PeriodOptions extends Period {
   readonly progress: (bytesDone: number) => void;
 }
 
-/** A period is compared with as much time before it, within these limits. */
-const comparedMs = { min: 600_000, max: 3_600_000 };
+/** A period is compared with this time before it. */
+const comparedMs = 3_600_000;
 /** Commit times do not rise strictly. */
 const disorderMs = 2_000;
 
 export async function summarizePeriod(options: PeriodOptions): Promise<Summary> {
   const { from, to, table, archive, query, progress } = options;
-  const earlierMs = Math.min(comparedMs.max, Math.max(comparedMs.min, to - from));
-  const times = { from: from - earlierMs, to: options.until };
+  const times = { from: from - comparedMs, to: options.until };
   const shapes = new ShapeReader(query);
   const concerns = (statement: Statement) => table === null || touchesTable(statement, table);
   // Comparing the names takes longer than reading a transaction.

@@ -47,12 +47,6 @@ interface EarlyRows {
   readonly exposed: readonly ChangedTable[];
 }
 
-interface TiedPart {
-  readonly part: number;
-  /** The number of statements before it. */
-  readonly first: number;
-}
-
 /** A statement must fit the heap and the mysql client. */
 const rowMegabytesMax = 4;
 const listChangesMax = 1_000;
@@ -86,16 +80,7 @@ export async function writeReview(
       columns.some(({ type }) => type.startsWith("timestamp"))
     );
     write(scriptStart(extent.gtid, caveats, needsUtc));
-    let statements = 0;
-    let open: TiedPart | null = null;
-    for await (const { change, sql } of reversals(changes, early)) {
-      const part = tiedPartOf(changes, change);
-      if (open !== null && open.part !== part) write(partEnd(statements - open.first));
-      if (open?.part !== part) open = part === null ? null : { part, first: statements };
-      write(open?.first === statements ? partStart + sql : sql);
-      statements++;
-    }
-    if (open !== null) write(partEnd(statements - open.first));
+    const statements = await writeReversals(changes, early, write);
     for await (const sql of corrections(changes, early)) write(sql);
     write(scriptEnd(extent.gtid, statements));
     await file.sync();
@@ -195,6 +180,27 @@ function* ownCaveats({ tables, order }: Changes, conflicts: number): Generator<C
 
 function isTooLarge(table: ChangedTable, change: number): boolean {
   return sizeOf(table, change) > rowMegabytesMax * 2 ** 20;
+}
+
+/** Returns the number of statements. */
+async function writeReversals(changes: Changes, early: EarlyRows, write: (sql: string) => void) {
+  let statements = 0;
+  let part: number | null = null;
+  let beforePart = 0;
+  const begin = (next: number | null) => {
+    if (next === part) return;
+    if (part !== null) write(partEnd(statements - beforePart));
+    if (next !== null) write(partStart);
+    part = next;
+    beforePart = statements;
+  };
+  for await (const { change, sql } of reversals(changes, early)) {
+    begin(tiedPartOf(changes, change));
+    write(sql);
+    statements++;
+  }
+  begin(null);
+  return statements;
 }
 
 /** Null with triggers, which change the order, and make the file skip statements on purpose. */

@@ -228,9 +228,11 @@ export class Scan implements LogReader {
 
   async #addOutside(file: LogFile, transaction: Transaction, outline: Outline): Promise<void> {
     const { marked } = outline;
+    const isConcerned = marked !== null ||
+      outline.tables.values().some((one) => this.#concerns(one));
     // From then on, a batch may hold row locks while the log is read.
     const isWanted = (table: MappedTable) =>
-      this.#isClosed ? this.#logs.has(keyOf(table)) : marked !== null || this.#concerns(table);
+      this.#isClosed ? this.#logs.has(keyOf(table)) : isConcerned;
     const counts = await this.#options.shapes.count(file, transaction, outline, isWanted);
     if (marked === null) this.surroundings.addKept(transaction, counts, false, outline.thread);
     else this.surroundings.addUndo(marked, counts);

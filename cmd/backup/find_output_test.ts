@@ -11,7 +11,6 @@ function update(number: number, updated: number, more: Partial<Match> = {}): Mat
     statement: "UPDATE rows in shop.customers",
     rows: { inserted: 0, updated, deleted: 0, complete: true },
     tables: 1,
-    changedTable: { schema: "shop", name: "customers" },
     reversible: true,
     serverVersion: "8.4.2",
     ...more,
