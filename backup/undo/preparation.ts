@@ -2,6 +2,7 @@
 import type { Connection } from "../../mysql/client/client.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { TableReader } from "../../mysql/verify/table_reader.ts";
+import type { Members } from "../archive/member_logs.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
 import { dropLeftoverAccounts } from "../table_import/import_tables.ts";
@@ -19,6 +20,7 @@ import { alterationRefusal, redefinitionRefusal } from "./rules.ts";
 import { Scan, type ScanOptions } from "./scan.ts";
 import type { Selection } from "./selection.ts";
 import { ShapeReader } from "./shape_reader.ts";
+import { isSameTable } from "./shapes.ts";
 import { openStorage } from "./storage.ts";
 import type { Warning } from "./surroundings.ts";
 import { type Definition, readTable } from "./tables.ts";
@@ -26,10 +28,12 @@ import { checkSpaceForCopy, openWorkDirectory, type WorkDirectory } from "./work
 
 export interface UndoOptions {
   readonly selection: Selection;
-  /** Without one, the primary's binary log must still have the selection. */
+  /** Without one, the binary log of a member must still have the selection. */
   readonly repository: Repository | null;
   /** Opens a connection to the primary with all privileges, at most `connectionsFor` times. */
   readonly connect: () => Promise<Connection>;
+  /** Is called only if the archive and the primary lack transactions. */
+  readonly members?: Members;
   readonly host: RestoreHost;
   /** For the temporary server. */
   readonly directory: string;
@@ -49,8 +53,11 @@ export class Preparation implements AsyncDisposable {
   /** For a review: one refusal for each reason and table. */
   readonly refusals = new Map<string, UndoRefusal>();
   readonly #options: UndoOptions;
-  readonly #isForReview: boolean;
+  /** An undo continues as a review after a refusal for DDL, to find out whether `--sql` would work. */
+  #isForReview: boolean;
+  #refusedDdl: UndoRefusal | null = null;
   readonly #resources = new AsyncDisposableStack();
+  #isRead = false;
   #scan: Scan | null = null;
   #warnings: () => readonly Warning[] = () => [];
 
@@ -70,6 +77,19 @@ export class Preparation implements AsyncDisposable {
 
   /** Changes and locks no row. */
   async readChanges() {
+    const changes = await this.#readChanges().catch((error) => {
+      throw this.#refusedDdl ?? error;
+    });
+    const refusal = this.#refusedDdl;
+    this.#isRead = true;
+    if (refusal === null) return changes;
+    refusal.hasSql = refusal.tables.every((one) =>
+      changes.tables.some((own) => isSameTable(one, own))
+    );
+    throw refusal;
+  }
+
+  async #readChanges() {
     const options = this.#options;
     const refuse = this.#refuse;
     const connect = async () => this.#adopt(await options.connect());
@@ -87,6 +107,7 @@ export class Preparation implements AsyncDisposable {
       selection,
       primary,
       connect,
+      members: () => this.#members(),
       refuse,
       define,
       shapes: new ShapeReader((sql) => primary.query(sql)),
@@ -129,7 +150,11 @@ export class Preparation implements AsyncDisposable {
 
   readonly #refuse: Refuse = (refusal) => {
     if (refusal === null) return;
-    if (!this.#isForReview) throw refusal;
+    if (!this.#isForReview) {
+      if (refusal.reason !== "ddl" || this.#isRead) throw refusal;
+      this.#isForReview = true;
+      this.#refusedDdl = refusal;
+    }
     const key = keyOf(refusal);
     if (!this.refusals.has(key)) this.refusals.set(key, refusal);
   };
@@ -182,6 +207,13 @@ export class Preparation implements AsyncDisposable {
     await decoder.query("SET SESSION sort_buffer_size = 33554432");
     progress("Ordering the rows");
     return await orderChanges(decoder, tables, pages, this.#refuse);
+  }
+
+  async #members(): ReturnType<Members> {
+    return (await this.#options.members?.() ?? []).map(({ id, connect }) => ({
+      id,
+      connect: async () => this.#adopt(await connect()),
+    }));
   }
 
   /** An interruption closes the connection, and MySQL then rolls the open batch back. */

@@ -7,7 +7,7 @@ import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { writeMs } from "../table_import/session.ts";
 import { type ChangedTable, changesOf, kindOf, sizeOf, tableOf } from "./changes.ts";
-import { settle } from "./findings.ts";
+import { holdBack, settle } from "./findings.ts";
 import { NumberList } from "./number_list.ts";
 import type { Changes } from "./plan.ts";
 import { Preparation, type UndoOptions } from "./preparation.ts";
@@ -18,6 +18,8 @@ import {
   caveatOf,
   correction,
   obstacleCounts,
+  partEnd,
+  partStart,
   reversal,
   scriptEnd,
   scriptStart,
@@ -27,6 +29,7 @@ import type { Extent } from "./scan.ts";
 import { isSameTable } from "./shapes.ts";
 import { isConflict } from "./states.ts";
 import type { Warning } from "./surroundings.ts";
+import { usesTimestamp } from "./tables.ts";
 import { neededChanges, triggersFirst } from "./trigger_order.ts";
 import { createPrivateFile } from "./work_files.ts";
 
@@ -56,9 +59,11 @@ export async function writeReview(
   await using preparation = new Preparation(options, "review");
   return await preparation.reporting(async () => {
     const { extent, ...changes } = await preparation.readChanges();
-    findKeyConflicts(changes);
     options.progress("Looking for conflicts");
-    await findObstacles(changes, changes.primary);
+    do {
+      findKeyConflicts(changes);
+      await findObstacles(changes, changes.primary);
+    } while (holdBack(changes, { start: 0, end: changes.order.changes.length }));
     const tables = countChanges(changes);
     const conflicts = tables.reduce((sum, table) => sum + table.conflicts, 0);
     const early = findEarlyRows(changes, [...preparation.refusals.values()]);
@@ -75,11 +80,7 @@ export async function writeReview(
       columns.some(({ type }) => type.startsWith("timestamp"))
     );
     write(scriptStart(extent.gtid, caveats, needsUtc));
-    let statements = 0;
-    for await (const sql of reversals(changes, early)) {
-      write(sql);
-      statements++;
-    }
+    const statements = await writeReversals(changes, early, write);
     for await (const sql of corrections(changes, early)) write(sql);
     write(scriptEnd(extent.gtid, statements));
     await file.sync();
@@ -162,6 +163,13 @@ function* ownCaveats({ tables, order }: Changes, conflicts: number): Generator<C
   if (tables.some((table) => changesOf(table).some((change) => isTooLarge(table, change)))) {
     yield { reason: "size", message: `it leaves out changes of more than ${rowMegabytesMax} MB` };
   }
+  for (const table of tables.filter(({ generated }) => generated.values().some(usesTimestamp))) {
+    yield {
+      reason: "value",
+      message: `a stored generated column of ${tableLabel(table)} uses a TIMESTAMP, and gets ` +
+        "another value than it had unless the application's time zone is UTC",
+    };
+  }
   if (order.largestGroup > 1) {
     yield {
       reason: "order",
@@ -174,7 +182,35 @@ function isTooLarge(table: ChangedTable, change: number): boolean {
   return sizeOf(table, change) > rowMegabytesMax * 2 ** 20;
 }
 
-async function* reversals(changes: Changes, early: EarlyRows): AsyncGenerator<string> {
+/** Returns the number of statements. */
+async function writeReversals(changes: Changes, early: EarlyRows, write: (sql: string) => void) {
+  let statements = 0;
+  let part: number | null = null;
+  let beforePart = 0;
+  const begin = (next: number | null) => {
+    if (next === part) return;
+    if (part !== null) write(partEnd(statements - beforePart));
+    if (next !== null) write(partStart);
+    part = next;
+    beforePart = statements;
+  };
+  for await (const { change, sql } of reversals(changes, early)) {
+    begin(tiedPartOf(changes, change));
+    write(sql);
+    statements++;
+  }
+  begin(null);
+  return statements;
+}
+
+/** Null with triggers, which change the order, and make the file skip statements on purpose. */
+function tiedPartOf({ tables, order }: Changes, change: number): number | null {
+  const part = order.parts.at(change);
+  const hasTriggers = tables.some(({ triggers }) => triggers.length > 0);
+  return order.isTied.at(part) === 1 && !hasTriggers ? part : null;
+}
+
+async function* reversals(changes: Changes, early: EarlyRows) {
   const isParent = new NumberList(changes.pages);
   for (const change of changes.order.changes) {
     for (const parent of parentsOf(changes, change)) isParent.set(parent, 1);
@@ -188,7 +224,7 @@ async function* reversals(changes: Changes, early: EarlyRows): AsyncGenerator<st
         own,
         parents: parentsOf(changes, change),
       });
-      if (sql !== null) yield sql;
+      if (sql !== null) yield { change, sql };
     }
   }
 }

@@ -228,9 +228,11 @@ export class Scan implements LogReader {
 
   async #addOutside(file: LogFile, transaction: Transaction, outline: Outline): Promise<void> {
     const { marked } = outline;
+    const isConcerned = marked !== null ||
+      outline.tables.values().some((one) => this.#concerns(one));
     // From then on, a batch may hold row locks while the log is read.
     const isWanted = (table: MappedTable) =>
-      this.#isClosed ? this.#logs.has(keyOf(table)) : marked !== null || this.#concerns(table);
+      this.#isClosed ? this.#logs.has(keyOf(table)) : isConcerned;
     const counts = await this.#options.shapes.count(file, transaction, outline, isWanted);
     if (marked === null) this.surroundings.addKept(transaction, counts, false, outline.thread);
     else this.surroundings.addUndo(marked, counts);
@@ -244,8 +246,9 @@ export class Scan implements LogReader {
   #addStatement(statement: Statement, gtid: string): void {
     for (const log of this.selected) {
       const effect = effectOn(statement, log.table);
-      if (typeof effect === "string") this.#refuse(laterRefusal(effect, gtid, log.table));
-      else if (effect !== null) log.steps.push(...effect);
+      if (typeof effect === "string") {
+        this.#refuse(laterRefusal(effect, gtid, log.table, statement.isUndecodable));
+      } else if (effect !== null) log.steps.push(...effect);
       log.columnsMayHaveMoved ||= effect === "ddl" && !keepsColumns(statement);
       this.#refuse(droppedCascade(statement, gtid, log));
     }
@@ -292,19 +295,21 @@ export class Scan implements LogReader {
     }
     if (tables.size === 0) return false;
     const undone = marked === null || isInRange ? null : this.#matcher.relate(transaction, marked);
-    const origin = { gtid: transaction, undone, isUncertain: isXa || rollsBack };
+    const isUncertain = isXa || rollsBack;
+    const origin = { gtid: transaction, undone, isUncertain, isPurge: isPurge(outline) };
     const isOwn = selectsSession(selection, transaction, outline.thread);
-    let hasSelected = false;
+    const changed = new Set<TableLog>();
     await readRowEvents(file, transaction, tables, ({ log }, event) => {
       const hasShape = leading && (hasLeading ? shapes.shapesIn(log.table, event) : [])
         .map((shape) => shape !== null && passesFilters(selection, shape));
       if (!log.add(event, origin, isInRange, isOwn ? hasShape : [])) return;
-      hasSelected = true;
+      changed.add(log);
       if (!this.selected.has(log)) log.table.refusals.forEach((one) => this.#refuse(one));
       this.selected.add(log);
     });
-    for (const { log } of tables.values()) log.tracker.endTransaction();
-    return hasSelected;
+    const unit = changed.size > 1 ? this.#options.storage.units.create() : 0;
+    for (const { log } of tables.values()) log.tracker.endTransaction(unit);
+    return changed.size > 0;
   }
 
   /** After a failover, the same ID belongs to another client. */
@@ -336,6 +341,11 @@ export class Scan implements LogReader {
       hasChecksums: file.hasChecksums,
     };
   }
+}
+
+function isPurge({ tables, statement }: Outline): boolean {
+  const verbs = [...tables.values()].flatMap(({ verbs }) => [...verbs]);
+  return statement === null && verbs.join() === "DELETE";
 }
 
 function keyOf({ schema, name }: TableName): string {

@@ -22,6 +22,8 @@ export interface UndoResult extends Extent {
   readonly tables: readonly TableCounts[];
   readonly conflictsFile: string | null;
   readonly warnings: readonly ShownWarning[];
+  /** Null unless rows were restored. */
+  readonly reverseCommand: string | null;
 }
 
 const reasonTexts: Readonly<Record<ConflictReason, string>> = {
@@ -31,6 +33,7 @@ const reasonTexts: Readonly<Record<ConflictReason, string>> = {
   parent: "the parent row is missing",
   children: "other rows reference it",
   rejected: "MySQL does not accept the old values",
+  transaction: "its transaction changed several tables, and has a conflict",
 };
 /** The binary log may lack all rows after these. */
 const withoutRows: readonly RefusalReason[] = [
@@ -161,29 +164,42 @@ function shown(column: SampleValue, time: "before" | "after" | "later"): string 
   return /^-?[\d.]+$/.test(value) ? short : JSON.stringify(short);
 }
 
-export function resultOutput(result: UndoResult): Output {
+export function reversalLines(command: string | null): readonly string[] {
+  return command === null ? [] : [`To reverse this undo: ${command}`];
+}
+
+/** The text leaves out the warnings that were `printed` before the write. */
+export function resultOutput(result: UndoResult, printed: readonly ShownWarning[] = []): Output {
   const { dryRun, tables, conflictsFile, warnings } = result;
+  const later = warnings.filter(({ reason }) => !printed.some((one) => one.reason === reason));
   const conflicts = total(tables, "conflicts");
   const rows = plural(total(tables, dryRun ? "pending" : "restored"), "row");
   const lines = [
     dryRun ? `Dry run: ${rows} would be restored.` : `Restored and read back ${rows}.`,
   ];
-  const recomputed = tables.flatMap(describeRecomputed);
-  lines.push(...recomputed, ...warnings.flatMap(warningLines));
+  lines.push(...later.flatMap(warningLines));
+  lines.push(...tables.flatMap(describeRecomputed));
+  if (tables.some(({ reasons }) => reasons.transaction)) {
+    lines.push(
+      "A transaction that changed several tables is undone whole or not at all. Remove the cause " +
+        "of its conflict and repeat the command, or select the tables to restore with --table.",
+    );
+  }
   if (conflicts > 0) {
     const partial = dryRun ? "The undo would be partial" : "The undo is partial";
     lines.push(`${partial}, because of ${plural(conflicts, "conflict")}.`);
   } else if (warnings.length > 0) {
     lines.push("Wrong rows may remain.");
-  } else if (!dryRun && recomputed.length === 0) lines.push("The undo is complete.");
+  } else if (!dryRun) lines.push("The undo is complete.");
   if (conflictsFile !== null) lines.push(`The old values of those rows are in ${conflictsFile}`);
   if (conflictsFile !== null && tables.some(({ updated, reasons }) => updated && reasons.changed)) {
     lines.push(
       'To correct a counter, add its "before" minus its "after", unless the row has "changedBetween".',
     );
   }
+  lines.push(...reversalLines(result.reverseCommand));
   const counts = ["pending", "restored", "alreadyRestored", "conflicts"] as const;
-  const complete = conflicts + warnings.length + recomputed.length === 0;
+  const complete = conflicts + warnings.length === 0;
   return {
     table: {
       header: ["Table", "Pending", "Restored", "Already restored", "Conflicts"],
@@ -199,9 +215,9 @@ function describeRecomputed(table: TableCounts): readonly string[] {
   const label = tableLabel(table);
   return table.recomputedColumns.map((column) =>
     printable(
-      `Warning: in restored rows of ${label}, the generated column ${column} has another value ` +
-        "than before, because MySQL computed it with the server's time zone and settings. To " +
-        "correct it, update those rows in a session with the application's settings.",
+      `Rows of ${label} were not restored, because the generated column ${column} would get ` +
+        "another value with the server's settings. Write them to a file with --sql, and give its " +
+        "SET statements the application's settings.",
     )
   );
 }
@@ -215,7 +231,7 @@ export function reviewOutput(
   filters: Filters,
   files: { readonly sqlFile: string; readonly conflictsFile: string | null },
 ): Output {
-  const result = { ...review, ...files, dryRun: true };
+  const result = { ...review, ...files, dryRun: true, reverseCommand: null };
   const complete = review.caveats.length + review.warnings.length === 0;
   const lines = [
     ...planLines(review, [], filters),
@@ -232,7 +248,7 @@ export function reviewOutput(
 
 /** The next step after a refusal. */
 export function adviceFor(
-  { reason, tables, firstGtid, typedLastAt, hasOnlyDeletes }: UndoRefusal,
+  { reason, tables, firstGtid, typedLastAt, hasOnlyDeletes, hasSql }: UndoRefusal,
   selection: Selection,
   sqlFile?: string,
   hasRepository = true,
@@ -260,7 +276,10 @@ export function adviceFor(
       "xenon restore --time TIME --copy SCHEMA.TABLE --into OTHER_SCHEMA";
   }
   const restore = restoreAdvice(firstGtid ?? onlyGtid(selection), tables, hasRepository);
-  if (sqlFile !== undefined) return restore;
+  if (reason === "ddl" && !hasSql && !hasRepository) {
+    return `read the old rows in the binary log with mysqlbinlog -v, or ${restore}`;
+  }
+  if (sqlFile !== undefined || reason === "ddl" && !hasSql) return restore;
   if (reason === "statement" && onlyGtid(selection) === "GTID") {
     return `leave that transaction out, add --sql FILE for the others, or ${restore}`;
   }
