@@ -66,16 +66,17 @@ export class ShutdownGuard {
     const started = [...this.#counted].filter((session) =>
       this.#dumps.has(session) || !session.usable
     );
-    const [row = {}] = await connection.query(clientsQuery(facts, [...this.#counted]), {
-      deadlineMs,
-    });
+    const asked = [...this.#counted];
+    const [row = {}] = await connection.query(clientsQuery(facts, asked), { deadlineMs });
     const listed = text(row, "ids", "").split(",").map(Number);
     for (const session of started.filter(({ id }) => !listed.includes(id))) {
       session.destroy();
       this.#dumps.delete(session);
       this.#counted.delete(session);
     }
-    const own = [...this.#counted].filter(({ id }) => listed.includes(id)).length;
+    // A session that was opened meanwhile may be in the count, and cannot be in the list.
+    const own = [...this.#counted].filter((one) => listed.includes(one.id) || !asked.includes(one))
+      .length;
     const clients = Math.max(0, Number(row.clients) - own);
     return { ...facts, semiSyncSource: { ...facts.semiSyncSource, clients } };
   }
