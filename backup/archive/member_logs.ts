@@ -3,7 +3,7 @@
  * commit time of each transaction, but not its session, and the old values of its own rows.
  */
 import { messageOf } from "../../lib/text.ts";
-import { eventType, magic } from "../../mysql/binary_log/events.ts";
+import { dataViewOf, eventType, magic } from "../../mysql/binary_log/events.ts";
 import {
   GtidCollector,
   holds,
@@ -39,6 +39,8 @@ export interface MemberLog extends Member {
   readonly gtids: GtidSet;
 }
 
+/** In the header of an event. */
+const serverIdOffset = 5;
 const limits = { deadlineMs: 10_000 };
 
 /**
@@ -113,6 +115,6 @@ export async function* readMemberLog(
 
 /** Whether a replica has logged it. Its thread ID is then that of an applier, or of earlier DDL. */
 export function isReplicated(file: LogFile, { start, end }: Transaction): boolean {
-  const [format] = file.events(magic.length);
-  return file.serverId({ type: eventType.gtid, start, end }) !== file.serverId(format!);
+  const own = dataViewOf(file.header).getUint32(magic.length + serverIdOffset, true);
+  return file.serverId({ type: eventType.gtid, start, end }) !== own;
 }

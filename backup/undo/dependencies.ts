@@ -71,7 +71,8 @@ export async function findDependencies(
 function tieUnits(dependencies: Dependencies, tables: readonly ChangedTable[], pages: NumberPages) {
   // By unit: its latest change so far, plus 1.
   const latest = new NumberList(pages);
-  for (const table of tables) {
+  // Only SQL is written for a table without a key, and its changes must keep their order.
+  for (const table of tables.filter(({ key }) => key.columns.length > 0)) {
     for (const change of changesOf(table)) {
       const unit = table.log.tracker.unitOf(table.records.at(change - table.first));
       if (unit === 0) continue;

@@ -23,10 +23,10 @@ export interface Changed extends Finding {
   readonly numbers: readonly number[];
 }
 
-/** The offsets from UTC that are in use. */
+/** The offsets from UTC that are in use, up to the limit of MySQL 8.0.16. */
 const offsets = [
-  ...Array.from({ length: 27 }, (_, at) => `${at < 12 ? "-" : "+"}${Math.abs(at - 12)}:00`),
-  ..."-9:30 -3:30 -2:30 +3:30 +4:30 +5:30 +5:45 +6:30 +8:45 +9:30 +10:30 +12:45 +13:45".split(" "),
+  ...Array.from({ length: 26 }, (_, at) => `${at < 12 ? "-" : "+"}${Math.abs(at - 12)}:00`),
+  ..."-9:30 -3:30 -2:30 +3:30 +4:30 +5:30 +5:45 +6:30 +8:45 +9:30 +10:30 +12:45".split(" "),
 ];
 
 /** By change: the offset in which to write it, unless the server's time zone fits it, or none does. */
@@ -41,9 +41,9 @@ export async function findTimeZones(
     const found = new Set<number>();
     for (const [column, probe] of table.probes) {
       // A column that is newer than a deleted row never had a value there.
-      const isLogged = isSetBack(changed, column);
-      if (!isLogged && kind === "deleted") continue;
-      const [alias, rows] = isLogged ? logged(changed) : present(changed);
+      if (kind === "deleted" && !isSetBack(changed, column)) continue;
+      const { alias, rows, ofValue } = expectation(changed, column);
+      const isRight = ofValue((source) => same([column], "p", source));
       const { inputs } = table.generated.get(column)!;
       const values = inputs.map((one) => copied(one, alias));
       const where = `WHERE ${hasNumber("o", numbers)}`;
@@ -54,7 +54,7 @@ export async function findTimeZones(
       );
       const others = await primary.query(
         `SELECT o.${numberColumn} AS number FROM ${rows} STRAIGHT_JOIN ${probe} AS p ` +
-          `ON p.${numberColumn} = o.${numberColumn} ${where} AND NOT ${same([column], "p", alias)}`,
+          `ON p.${numberColumn} = o.${numberColumn} ${where} AND NOT ${isRight}`,
         writeMs,
       );
       for (const { number } of others) found.add(Number(number));
@@ -77,8 +77,8 @@ export async function findTimeZones(
 }
 
 /**
- * A checksum by change, for each column whose values are predictable. If all inputs of a column are set
- * back, the logged value is expected, and if none is, the present one.
+ * A checksum by change, for each column whose values are predictable. That needs all or none of its
+ * inputs to be set back.
  */
 export async function readGenerated(
   { primary }: Plan,
@@ -87,19 +87,17 @@ export async function readGenerated(
 ): Promise<ReadonlyMap<Column, ReadonlyMap<number, string>>> {
   const { table, kind, columns, numbers } = changed;
   const sums = new Map<Column, ReadonlyMap<number, string>>();
-  const written = [
-    "t",
-    `${stagedRows(table, "deleted")} STRAIGHT_JOIN ${rowWithKey(table, "o")}`,
-  ] as const;
+  const written = `${stagedRows(table, "deleted")} STRAIGHT_JOIN ${rowWithKey(table, "o")}`;
   for (const [column, { inputs }] of kind === "inserted" ? [] : table.generated) {
     const isKept = kind === "updated" && !inputs.some((input) => columns.includes(input));
     if (!isKept && !isSetBack(changed, column)) continue;
-    const expected = isKept ? present(changed) : logged(changed);
-    const [alias, from] = values === "expected" ? expected : written;
-    const [value] = exactForms(column, alias);
+    const sumOf = (source: string) => `IFNULL(CRC32(${exactForms(column, source)[0]}), '')`;
+    const { rows: before, ofValue } = expectation(changed, column);
+    const [sum, from] = values === "expected" ? [ofValue(sumOf), before] : [sumOf("t"), written];
     const rows = await primary.query(
-      `SELECT o.${numberColumn} AS number, IFNULL(CRC32(${value}), '') AS sum ` +
-        `FROM ${from} WHERE ${hasNumber("o", numbers)}`,
+      `SELECT o.${numberColumn} AS number, ${sum} AS sum FROM ${from} WHERE ${
+        hasNumber("o", numbers)
+      }`,
       writeMs,
     );
     sums.set(column, new Map(rows.map((row) => [Number(row.number), text(row, "sum")])));
@@ -113,12 +111,23 @@ function isSetBack({ table, kind, columns }: Changed, column: Column): boolean {
     table.generated.get(column)!.inputs.every((input) => written.includes(input));
 }
 
-/** The alias of the old values, and the tables for FROM. */
-function logged({ table }: Changed) {
-  return ["o", stagedRows(table, "deleted")] as const;
-}
-
-/** The same for updated rows as they are before the write. */
-function present({ table }: Changed) {
-  return ["t", `${stagedRows(table, "updated")} STRAIGHT_JOIN ${rowWithKey(table, "n")}`] as const;
+/**
+ * Where the inputs and the value of a column are before the write. `rows` follows FROM, `alias` has the
+ * inputs, and `ofValue` applies an expression to the alias that has the value.
+ */
+function expectation(changed: Changed, column: Column) {
+  const { table, columns } = changed;
+  type Expression = (alias: string) => string;
+  if (isSetBack(changed, column)) {
+    return { alias: "o", rows: stagedRows(table, "deleted"), ofValue: (of: Expression) => of("o") };
+  }
+  const { inputs } = table.generated.get(column)!;
+  const rows = `${stagedRows(table, "updated")} STRAIGHT_JOIN ${rowWithKey(table, "n")}`;
+  // A mistake in another time zone has changed the value without its inputs.
+  const mayBeWrong = table.stagedGenerated.includes(column) &&
+    !inputs.some((input) => columns.includes(input));
+  const isWrong = `${same(inputs, "t", "o")} AND ${same([column], "t", "n")}`;
+  const ofValue = (of: Expression) =>
+    mayBeWrong ? `IF(${isWrong}, ${of("o")}, ${of("t")})` : of("t");
+  return { alias: "t", rows, ofValue };
 }

@@ -16,6 +16,7 @@ import { countChanges, imagesQuery, type TableCounts, writeConflicts } from "./r
 import {
   type Caveat,
   caveatOf,
+  changesOnlyIgnored,
   correction,
   obstacleCounts,
   partEnd,
@@ -24,6 +25,7 @@ import {
   scriptEnd,
   scriptStart,
   selectValue,
+  uncounted,
 } from "./review_sql.ts";
 import type { Extent } from "./scan.ts";
 import { isSameTable } from "./shapes.ts";
@@ -60,6 +62,7 @@ export async function writeReview(
   return await preparation.reporting(async () => {
     const { extent, ...changes } = await preparation.readChanges();
     options.progress("Looking for conflicts");
+    rejectLargeTiedChanges(changes);
     do {
       findKeyConflicts(changes);
       await findObstacles(changes, changes.primary);
@@ -86,6 +89,14 @@ export async function writeReview(
     await file.sync();
     return { ...extent, tables, statements, caveats, warnings: preparation.warnings() };
   });
+}
+
+/** The file leaves them out, and must then leave out the rest of their transactions too. */
+function rejectLargeTiedChanges({ tables, order, states }: Changes): void {
+  for (const change of order.changes) {
+    if (states.of(change) !== "pending" || order.isTied.at(order.parts.at(change)) === 0) continue;
+    if (isTooLarge(tableOf(tables, change), change)) states.set(change, "rejected");
+  }
 }
 
 /** An undo finds these on the primary. A later row with the key of a parent is not that parent. */
@@ -186,17 +197,18 @@ function isTooLarge(table: ChangedTable, change: number): boolean {
 async function writeReversals(changes: Changes, early: EarlyRows, write: (sql: string) => void) {
   let statements = 0;
   let part: number | null = null;
-  let beforePart = 0;
+  let required = 0;
   const begin = (next: number | null) => {
     if (next === part) return;
-    if (part !== null) write(partEnd(statements - beforePart));
+    if (part !== null) write(partEnd(required));
     if (next !== null) write(partStart);
     part = next;
-    beforePart = statements;
+    required = 0;
   };
-  for await (const { change, sql } of reversals(changes, early)) {
+  for await (const { change, sql, isOptional } of reversals(changes, early)) {
     begin(tiedPartOf(changes, change));
-    write(sql);
+    write(part !== null && isOptional ? uncounted(sql) : sql);
+    if (!isOptional) required++;
     statements++;
   }
   begin(null);
@@ -224,7 +236,7 @@ async function* reversals(changes: Changes, early: EarlyRows) {
         own,
         parents: parentsOf(changes, change),
       });
-      if (sql !== null) yield { change, sql };
+      if (sql !== null) yield { change, sql, isOptional: changesOnlyIgnored(old, latest) };
     }
   }
 }

@@ -50,6 +50,7 @@ export function caveatOf({ reason, message }: Caveat): Caveat {
 export function scriptStart(gtid: string, caveats: readonly Caveat[], needsUtc: boolean): string {
   const comments = [
     `Reverses row changes of ${gtid}`,
+    "Run it with mysql < FILE, which stops at an error and then commits nothing.",
     "A statement has no effect if its row has other values than those changes left.",
     "With IGNORE, it also has no effect if a constraint rejects the row.",
     "A row that is replaced or changed back after this file was written passes that guard.",
@@ -77,6 +78,19 @@ export const partStart = "SET @before = @restored;\n";
 export function partEnd(statements: number): string {
   return `SET SESSION sql_mode = IF(@restored - @before IN (0, ${statements}), @@sql_mode,\n` +
     "  'a transaction would be undone only in part: ROLLBACK and write the file again');\n";
+}
+
+/** Such a statement has no effect if other work has written those columns, which is no conflict. */
+export function changesOnlyIgnored(old: Values, latest: Values): boolean {
+  return old !== null && latest !== null &&
+    old.keys().every((one) =>
+      one.isIgnored || one.isGenerated || literal(one, old) === literal(one, latest)
+    );
+}
+
+/** Keeps a statement out of the count of `partEnd`. */
+export function uncounted(sql: string): string {
+  return `SET @before = @before - @restored;\n${sql}SET @before = @before + @restored;\n`;
 }
 
 export function selectValue({ name, type }: Column, alias: string): string {

@@ -3,6 +3,7 @@
  * Those are not logged, and end with the session.
  */
 import { quoteTable } from "../../mysql/facts/engines.ts";
+import { quoteIdentifier } from "../../mysql/sql/quote.ts";
 import { tableLabel } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { readLiterals } from "../table_import/rows.ts";
@@ -65,22 +66,26 @@ export async function stageTable(
   const plainKeys = table.uniqueKeys.filter(({ isPlain }) => isPlain);
   const keys = [table.key, ...affected(table, [...plainKeys, ...table.parents, ...table.children])];
   const generated = table.columns.filter((column) =>
-    table.generated.get(column)?.inputs.some((input) => mayDiffer(table, input))
+    table.generated.has(column) &&
+    [column, ...table.generated.get(column)!.inputs].some((one) => mayDiffer(table, one))
   );
+  const inputs = generated.flatMap((column) => table.generated.get(column)!.inputs);
   const columns = [
-    ...new Set([...compared, ...generated, ...keys.flatMap(({ columns }) => columns)]),
+    ...new Set([...compared, ...generated, ...inputs, ...keys.flatMap(({ columns }) => columns)]),
   ];
   const create = async (
     suffix: string,
     columns: readonly Column[],
     more: readonly string[] = [],
+    collation = "",
   ) => {
     const name = quoteTable({ ...table, name: `xenon_undo_${table.images.name}_${suffix}` });
+    const collate = collation && `COLLATE=${quoteIdentifier(collation)}`;
     await runDdlBytes(
       primary,
       `CREATE TEMPORARY TABLE ${toBytes(name)} (${numberColumn} INT UNSIGNED PRIMARY KEY, ` +
         `${[...columns.map(({ definition }) => definition), ...more.map(toBytes)]}) ` +
-        "ENGINE=InnoDB ROW_FORMAT=DYNAMIC",
+        `ENGINE=InnoDB ROW_FORMAT=DYNAMIC ${collate}`,
     );
     return name;
   };
@@ -89,7 +94,12 @@ export async function stageTable(
     if (!usesTimestamp(computation)) continue;
     probes.set(
       column,
-      await create(`probe${probes.size}`, computation.inputs, computation.definitions),
+      await create(
+        `probe${probes.size}`,
+        computation.inputs,
+        computation.definitions,
+        column.collation,
+      ),
     );
   }
   const staged = {

@@ -138,8 +138,13 @@ export class TableLog {
   }
 
   #select({ before, after }: RowChange, changed: readonly number[], origin: Origin): void {
-    const { columns } = this.table;
-    const isUndone = (at: number) => this.#isChosen[at] || columns[at]!.isGenerated;
+    const { columns, generated } = this.table;
+    const keepsInput = (column: Column) =>
+      changed.some((at) =>
+        !this.#isChosen[at] && generated.get(column)?.inputs.includes(columns[at]!)
+      );
+    const isUndone = (at: number) =>
+      this.#isChosen[at] || columns[at]!.isGenerated && !keepsInput(columns[at]!);
     for (const at of changed.filter(isUndone)) this.updated.add(columns[at]!);
     if (changed.every(isUndone)) return this.tracker.select({ before, after });
     const between = before!.map((value, at) => isUndone(at) ? value : after![at]);

@@ -367,6 +367,10 @@ export const undoCases: Readonly<Record<string, UndoCase>> = {
     setup: dated,
     mistake: inZone("-11:00", "UPDATE t SET a = 9 WHERE id < 3"),
   },
+  generated_changed_by_the_time_zone_of_the_mistake: {
+    setup: dated,
+    mistake: "UPDATE t SET a = id + 10",
+  },
   generated_with_other_settings: {
     setup: `CREATE TABLE t (id INT PRIMARY KEY, exact TIME(1), whole TIME AS (exact) STORED);
       INSERT INTO t (id, exact) VALUES (1, 0.9); SET sql_mode = TIME_TRUNCATE_FRACTIONAL;

@@ -79,13 +79,20 @@ async function whole(scene: Scene, gtid: string): Promise<void> {
 }
 
 async function withSql({ lab, server }: Scene): Promise<void> {
-  await server.sql("INSERT INTO wiki.revision VALUES (7001, 7001), (7002, 7002)");
+  await server.sql(
+    "INSERT INTO wiki.revision VALUES (7001, 7001), (7002, 7002)",
+    "CREATE TABLE wiki.stats (id INT PRIMARY KEY, touched DATETIME ON UPDATE NOW())",
+    "INSERT INTO wiki.stats VALUES (1, NULL)",
+  );
   const before = await contentOf(server, "wiki");
   const gtid = await commit(
     server,
     "INSERT INTO wiki.archive SELECT * FROM wiki.revision",
     "DELETE FROM wiki.revision",
+    "UPDATE wiki.stats SET touched = '2001-01-01'",
   );
+  // Later work on an automatic timestamp is no conflict.
+  await server.sql("UPDATE wiki.stats SET touched = NULL");
   const write = async (name: string) => {
     const files = {
       sql: `${lab.directory}/${name}.sql`,
