@@ -16,19 +16,26 @@ import { RowConflict, writeRows } from "./write.ts";
 
 const batchRows = 1_000;
 const batchBytes = 4 * 2 ** 20;
-/** Each waits for one second. */
+/** Each waits for up to one second. */
 const lockAttempts = 60;
+/** A tied part asks this often for the rows of a list, before it releases all its rows for a while. */
+const lockPolls = 10;
 /** If the command is suspended or loses its host, MySQL ends the session, which releases its locks. */
 const limitIdleTime = "SET @idle_seconds = @@wait_timeout, SESSION wait_timeout = 10";
 const resetIdleTime = "SET SESSION wait_timeout = @idle_seconds";
-/** ER_LOCK_WAIT_TIMEOUT, ER_LOCK_DEADLOCK and ER_LOCK_NOWAIT. */
-const lockErrors = [1205, 1213, 3572];
+/** ER_LOCK_NOWAIT, which ends only the statement. */
+const lockNowait = 3572;
+/** With ER_LOCK_WAIT_TIMEOUT and ER_LOCK_DEADLOCK. */
+const lockErrors = [1205, 1213, lockNowait];
 const conflictErrors: Readonly<Record<number, ConflictReason>> = {
   1062: "duplicate", // ER_DUP_ENTRY
   1526: "rejected", // ER_NO_PARTITION_FOR_GIVEN_VALUE
   1690: "rejected", // ER_DATA_OUT_OF_RANGE, in a generated column
   3819: "rejected", // ER_CHECK_CONSTRAINT_VIOLATED
 };
+
+/** What a batch does if a client has locked one of its rows. */
+type OnLock = "fail" | "wait" | "poll";
 
 /** The changes of a span that pass a filter. */
 interface Batch extends Span {
@@ -103,17 +110,20 @@ export async function restoreBatch(plan: Plan, span: Span): Promise<void> {
 
 /**
  * A batch that fails is divided until the cause is one part. Only that waits for a client's row lock,
- * because InnoDB would end a deadlock by rolling back the smaller transaction: the client's.
+ * because InnoDB would end a deadlock by rolling back the smaller transaction: the client's. A tied
+ * part holds many rows, so it polls instead.
  */
 async function restoreOrDivide(plan: Plan, batch: Batch): Promise<void> {
-  const { states, order, tables } = plan;
+  const { primary, states, order, tables } = plan;
   const spans = halves(order, batch);
+  const isTied = order.isTied.at(order.parts.at(order.changes.at(batch.start))) === 1;
+  const alone = isTied ? "poll" : "wait";
   const hasPending = () =>
     changesIn(order, batch).some((one) => states.of(one) === "pending" && batch.has(one));
   for (let waited = 0; hasPending(); holdBack(plan, batch)) {
     let list: readonly number[] = [];
     try {
-      await commitBatch(plan, batch, spans === null, (next) => list = next);
+      await commitBatch(plan, batch, spans === null ? alone : "fail", (next) => list = next);
     } catch (error) {
       const errno = error instanceof DatabaseError ? error.errno : 0;
       const conflict = error instanceof RowConflict ? error : null;
@@ -128,7 +138,7 @@ async function restoreOrDivide(plan: Plan, batch: Batch): Promise<void> {
       } else if (++waited === lockAttempts) {
         const label = tableLabel(tableOf(tables, list[0]!));
         throw new Error(`another session holds a lock that a row of ${label} needs`);
-      }
+      } else if (isTied) await primary.query("DO SLEEP(0.5)");
     }
   }
 }
@@ -137,11 +147,10 @@ async function restoreOrDivide(plan: Plan, batch: Batch): Promise<void> {
 async function commitBatch(
   plan: Plan,
   batch: Batch,
-  waits: boolean,
+  onLock: OnLock,
   onList: (changes: readonly number[]) => void,
 ): Promise<void> {
   const { primary, states, tables, order, uncommitted } = plan;
-  const locking = waits ? "FOR UPDATE OF t" : "FOR UPDATE OF t NOWAIT";
   const checked = new Set<ChangedTable>();
   const stopsItsPart = (change: number) =>
     order.isTied.at(order.parts.at(change)) === 1 && isConflict(states.of(change));
@@ -151,7 +160,7 @@ async function commitBatch(
     await primary.query("START TRANSACTION");
     for (const list of listsOf(plan, batch)) {
       onList(list);
-      const findings = await inspect(plan, list, locking);
+      const findings = await lockAndInspect(plan, list, onLock);
       if (list.some(stopsItsPart)) return;
       // From here on, the transaction's metadata locks keep DDL out.
       for (const table of new Set(list.map((one) => tableOf(tables, one))).difference(checked)) {
@@ -159,7 +168,7 @@ async function commitBatch(
         if (await readFingerprint(primary, table) === table.fingerprint) continue;
         throw new UndoRefusal("ddl", `DDL has changed ${tableLabel(table)} during the undo`);
       }
-      await writeRows(plan, findings, waits);
+      await writeRows(plan, findings, onLock === "wait");
       // The next list sees these writes, so they must not count as pending.
       for (const change of findings.keys()) {
         uncommitted.push(change);
@@ -172,6 +181,22 @@ async function commitBatch(
     if (gtid !== "") plan.committed.push(gtid);
   } finally {
     await endBatch(plan, isCommitted);
+  }
+}
+
+async function lockAndInspect(plan: Plan, list: readonly number[], onLock: OnLock) {
+  for (let polls = 1;; polls++) {
+    try {
+      return await inspect(
+        plan,
+        list,
+        onLock === "wait" ? "FOR UPDATE OF t" : "FOR UPDATE OF t NOWAIT",
+      );
+    } catch (error) {
+      const isLocked = error instanceof DatabaseError && error.errno === lockNowait;
+      if (!isLocked || onLock !== "poll" || polls === lockPolls) throw error;
+      await plan.primary.query("DO SLEEP(0.05)");
+    }
   }
 }
 

@@ -43,7 +43,7 @@ async function besideClients({ lab, server }: Scene): Promise<void> {
     "CREATE TABLE p (id INT PRIMARY KEY, code INT UNIQUE)",
     "CREATE TABLE c (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES p (code) ON DELETE CASCADE)",
   );
-  const gtid = await commit(server, mistake, "INSERT INTO shop.p VALUES (1, 1), (2, 2)");
+  const gtid = await gtidsOf(server, mistake, "INSERT INTO shop.p VALUES (1, 1), (2, 2)");
   await using writer = await connectAsXenon(server.sandbox);
   await using inserter = await connectAsXenon(server.sandbox);
   for (const client of [writer, inserter]) await client.query("BEGIN", limits);
@@ -156,7 +156,7 @@ async function whileSuspended({ lab, server }: Scene): Promise<void> {
   const gtid = await commit(server, mistake);
   const write = () =>
     server.sql("UPDATE shop.t SET a = -1 WHERE id = 1").catch(() => assert.fail("It stays locked"));
-  const connect = pausingAt(server, "COMMIT", write);
+  const connect = pausingAt(server, "SAVEPOINT", write);
   await assert.rejects(undo(lab, server, gtid, { connect }), DatabaseError);
   await undo(lab, server, gtid);
   assert.deepEqual(await wrongRows(server), [1]);

@@ -4,6 +4,7 @@ import { formatLine } from "../../../mysql/gtid.ts";
 import { writeReview } from "../../../backup/undo/review.ts";
 import { Undo } from "../../../backup/undo/undo.ts";
 import { sequence } from "../../lab/profile/full_binlog.ts";
+import { connectAsXenon } from "../support/lab.ts";
 import {
   commit,
   contentOf,
@@ -42,6 +43,7 @@ await testUndo(
       "it is restored in one transaction, which can be reversed",
       () => whole(scene, gtid),
     );
+    await t.step("it lets a client finish that needs one of its rows", () => besideClient(scene));
     await t.step("an SQL file restores all of it or fails", () => withSql(scene));
     await t.step("the reversal of many batches keeps other work", () => manyBatches(scene));
   },
@@ -75,6 +77,29 @@ async function whole(scene: Scene, gtid: string): Promise<void> {
   assert.ok(!("from" in range) && !formatLine(range).split(":")[1]!.includes("-"));
   assert.deepEqual((await contentOf(server, "wiki")).map(({ length }) => length), [0, rows]);
   await applied(scene, formatLine(range), () => Promise.resolve());
+  assert.deepEqual(await contentOf(server, "wiki"), before);
+}
+
+async function besideClient({ lab, server }: Scene): Promise<void> {
+  const before = await contentOf(server, "wiki");
+  const gtid = await commit(
+    server,
+    "UPDATE wiki.archive SET title = NULL WHERE id < 3000",
+    "INSERT INTO wiki.revision VALUES (1, 1)",
+  );
+  await using client = await connectAsXenon(server.sandbox);
+  const lock = (id: number) =>
+    client.query(`SELECT 1 FROM wiki.archive WHERE id = ${id} FOR UPDATE`, { deadlineMs: 60_000 });
+  await client.query("BEGIN", { deadlineMs: 60_000 });
+  await lock(2_500);
+  let work: Promise<unknown> | undefined;
+  // The undo has written row 1 by then, so this would be a deadlock if it waited for the client.
+  const connect = pausingAt(server, "DO SLEEP", () => {
+    work ??= lock(1).then(() => client.query("COMMIT", { deadlineMs: 60_000 }));
+    return Promise.resolve();
+  });
+  await undo(lab, server, gtid, { connect });
+  assert.ok(await work);
   assert.deepEqual(await contentOf(server, "wiki"), before);
 }
 
