@@ -39,7 +39,7 @@ export function summaryLines(
     "Find a large transaction with --min-rows, or preview a loop with xenon undo --from, --to and --shape.",
     statements !== null &&
     `${plural(statements.transactions, "statement")} changed data without logging its rows, ` +
-      `from ${gtidOf(statements.first)} on. --min-rows 1000000000 lists only those.`,
+      `from ${gtidOf(statements.first)} on. Find those with --text, as in --text DROP.`,
     isLimited && "Some changes are left out. Narrow the search with --table or --since.",
   ].filter((line) => line !== false);
   let shown = 0;
@@ -61,7 +61,7 @@ function entryLines(entry: Entry): readonly string[] {
   const children = entry.unrestoredChildren?.map(tableLabel) ?? [];
   const details = [
     `${plural(stretch.transactions, "transaction")}, ${times}`,
-    largest && (largest.rows > 1 || stretch.transactions === 1) &&
+    largest && (largest.rows > 1 || stretch.transactions === 1 || largest.companions) &&
     `The largest is ${gtidOf(largest.first)}, with ${plural(largest.rows, "such row")}`,
     selection?.sessions && "The command keeps the changes of other sessions",
     selection && included.size > 0 && `The command includes ${describeChanges(included)}`,

@@ -182,7 +182,7 @@ export function resultOutput(result: UndoResult, printed: readonly ShownWarning[
   if (tables.some(({ reasons }) => reasons.transaction)) {
     lines.push(
       "A transaction that changed several tables is undone whole or not at all. Remove the cause " +
-        "of its conflict and repeat the command, or select the tables to restore with --table.",
+        "of its conflict and repeat the command, unless the application has already restored those rows.",
     );
   }
   if (conflicts > 0) {

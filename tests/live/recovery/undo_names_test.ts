@@ -99,20 +99,21 @@ async function withPrintedCommands(scene: Scene): Promise<void> {
   await node.sql(
     `CREATE DATABASE ${quoteIdentifier(schema)}`,
     `CREATE TABLE ${table} (id INT PRIMARY KEY, ${price} INT)`,
-    `INSERT INTO ${table} VALUES (1, 1), (2, 2), (3, 3)`,
+    `INSERT INTO ${table} SELECT n, 1 FROM ${sequence(2)}`,
   );
-  const update = (id: number) => `UPDATE ${table} SET ${price} = 0 WHERE id = ${id}`;
-  const gtid = await gtidsOf(node, update(1));
-  await node.sql(update(2), update(3));
+  const updates = [...Array(100).keys()].map((id) =>
+    `UPDATE ${table} SET ${price} = 0 WHERE id = ${id}`
+  );
+  const gtid = (await gtidsOf(node, ...updates)).replace(/-\d+$/, "");
   await untilArchived(node);
 
-  const found = await node.xenonOk("backup", "find", "--table", table, "--text", "UPDATE rows");
-  const preview = /^ *(xenon undo --from .*) --dry-run$/m.exec(found)?.[1];
+  const found = await node.xenonOk("backup", "find", "--table", table);
+  const preview = /^ *(xenon undo --from .*)$/m.exec(found)?.[1];
   assert.ok(preview, found);
   assert.match((await paste(scene, `${preview} --dir a:b --yes`)).text, /--dir without a colon/);
   const dir = quoteShell(path.replace(":", ""));
   await succeed(scene, `${preview} --ignore-column ${quoteShell(price)} --dir ${dir} --yes`);
-  assert.deepEqual(await prices(table), [{ sum: 6 }]);
+  assert.deepEqual(await prices(table), [{ sum: 100 }]);
 
   await node.sql(`ALTER TABLE ${table} DROP PRIMARY KEY`);
   const { text } = await paste(scene, `xenon undo ${gtid} --yes`);
@@ -120,7 +121,7 @@ async function withPrintedCommands(scene: Scene): Promise<void> {
   assert.ok(advice, text);
   await succeed(scene, advice);
   const into = `${schema}_before_${gtid.split(":").at(-1)}`;
-  assert.deepEqual(await prices(quoteTable({ schema: into, name })), [{ sum: 6 }]);
+  assert.deepEqual(await prices(quoteTable({ schema: into, name })), [{ sum: 100 }]);
 }
 
 /** In `ignored`, the columns are set back only if they still have the values of the mistake. */
