@@ -206,7 +206,7 @@ async function endBatch({ primary, states, uncommitted }: Plan, isCommitted: boo
     if (!isCommitted) await primary.query("ROLLBACK", writeMs);
     await primary.query(resetIdleTime);
   } finally {
-    if (!isCommitted) { for (const change of uncommitted) states.set(change, "pending"); }
+    for (const change of isCommitted ? [] : uncommitted) states.set(change, "pending");
     uncommitted.truncate(0);
   }
 }

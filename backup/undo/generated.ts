@@ -95,9 +95,8 @@ export async function readGenerated(
     const { rows: before, ofValue } = expectation(changed, column);
     const [sum, from] = values === "expected" ? [ofValue(sumOf), before] : [sumOf("t"), written];
     const rows = await primary.query(
-      `SELECT o.${numberColumn} AS number, ${sum} AS sum FROM ${from} WHERE ${
-        hasNumber("o", numbers)
-      }`,
+      `SELECT o.${numberColumn} AS number, ${sum} AS sum FROM ${from} ` +
+        `WHERE ${hasNumber("o", numbers)}`,
       writeMs,
     );
     sums.set(column, new Map(rows.map((row) => [Number(row.number), text(row, "sum")])));

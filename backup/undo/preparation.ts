@@ -197,8 +197,8 @@ export class Preparation implements AsyncDisposable {
       } catch (error) {
         const hasOthers = tables.length > 0 || log !== logs.at(-1);
         if (!(error instanceof UndoRefusal && this.#isForReview && hasOthers)) throw error;
-        const message =
-          `${error.message}. No row of that table is included, so a transaction that also changed other tables is undone in part`;
+        const message = `${error.message}. No row of that table is included, so a transaction ` +
+          "that also changed other tables is undone in part";
         const refusal = new UndoRefusal(error.reason, message, [log.table]);
         this.refusals.set(keyOf(refusal), refusal);
       }
