@@ -41,7 +41,7 @@ const comparedMs = 3_600_000;
 const disorderMs = 2_000;
 
 export async function summarizePeriod(options: PeriodOptions): Promise<Summary> {
-  const { from, to, table, archive, query, progress } = options;
+  const { from, table, archive, query, progress } = options;
   const times = { from: from - comparedMs, to: options.until };
   const shapes = new ShapeReader(query);
   const concerns = (statement: Statement) => table === null || touchesTable(statement, table);

@@ -21,7 +21,8 @@ export class Units {
 
   /** Returns the unit that has the rows of both. */
   merge(one: number, other: number): number {
-    const [first, second] = [this.rootOf(one), this.rootOf(other)];
+    const first = this.rootOf(one);
+    const second = this.rootOf(other);
     if (first === 0 || second === 0 || first === second) return first || second;
     this.#parents.set(Math.max(first, second), Math.min(first, second));
     return Math.min(first, second);

@@ -6,13 +6,7 @@
  */
 import type { Heartbeat, HeartbeatReply, PreVote, PreVoteReply } from "../model/message.ts";
 import { type Common, type Follower, gtidFault, hasMarker, type Leader } from "../model/state.ts";
-import {
-  type Config,
-  type Durable,
-  EMPTY_POSITION,
-  intersection,
-  type Position,
-} from "../model/types.ts";
+import { type Config, EMPTY_POSITION, intersection, type Position } from "../model/types.ts";
 import { replaces } from "../sites/seed.ts";
 import { inForce } from "./committed.ts";
 import { isUnchecked } from "./diverged.ts";
