@@ -91,7 +91,7 @@ Deno.test("a connection uses the transport that the server offers and the config
     await root.query("SET GLOBAL ssl_cert = 'nowhere'", quick);
     await root.query("ALTER INSTANCE RELOAD TLS NO ROLLBACK ON ERROR", quick);
     assert.equal(await cipherOf(tcp), "");
-    await refused({ ...tcp, ...by("REQUIRED") }, "denied", /TLS.*mysql\.ssl-mode/);
+    await refused({ ...tcp, ...by("REQUIRED") }, "denied", /support TLS/);
   });
 });
 
