@@ -133,7 +133,7 @@ function insertRows(plan: Plan, { table, moves, numbers }: Step, zone?: string):
   const values = columns.map((column) => copied(column, "o"));
   const sql = `INSERT INTO ${quoteTable(table)} (${names}) SELECT ${values} ` +
     `FROM ${moves ? table.movedRows : table.oldRows} AS o WHERE ${hasNumber("o", numbers)}`;
-  return writeWith(plan, zone && `time_zone = ${zone}`, sql);
+  return writeWith(plan, zone && `SET SESSION time_zone = ${zone}`, sql);
 }
 
 function updateRows(plan: Plan, step: Step, zone?: string): Promise<void> {
@@ -150,13 +150,15 @@ function updateRows(plan: Plan, step: Step, zone?: string): Promise<void> {
     : `${rowsWithOldKey(step)} SET ${assignments} WHERE ${hasNumber("o", numbers)}`;
   // Unlike INSERT, an UPDATE with a join validates dates, and converts a TIMESTAMP to local time and back.
   const converts = [...columns, ...kept].some(({ type }) => /^(date|timestamp)/.test(type));
-  const settings = `time_zone = ${zone ?? (table.needsLocalTime ? "DEFAULT" : "'+00:00'")}, ` +
+  const own = zone ?? (table.needsLocalTime ? "DEFAULT" : "'+00:00'");
+  const settings = `SET SESSION time_zone = ${own}, ` +
     "sql_mode = CONCAT(@@sql_mode, ',ALLOW_INVALID_DATES')";
   return writeWith(plan, converts || zone ? settings : undefined, `UPDATE ${rows}`);
 }
 
+/** `other` is a statement that changes the settings for this write. */
 async function writeWith({ primary, settings }: Plan, other: string | undefined, sql: string) {
-  if (other) await primary.query(`SET SESSION ${other}`);
+  if (other) await primary.query(other);
   try {
     await primary.query(sql, writeMs);
   } finally {

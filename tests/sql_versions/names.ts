@@ -95,7 +95,7 @@ export const everywhere: ReadonlySet<string> = new Set([
   ...list(`
     auto_increment bool create_time delay_key_write dynamic force int is_nullable key myisam primary
     row_format unique_constraint_catalog unsigned image is_old new_image number old_image other t
-    between idle_seconds collations names restored unique`),
+    between idle_seconds collations names restored unique o p before binlog_row_image`),
 ]);
 
 /** mysqld options that are not variables. */
