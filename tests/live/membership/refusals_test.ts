@@ -231,11 +231,12 @@ async function refused(
   assert.deepEqual(nodes.map((node) => node.state()), before, "no reservation is left behind");
 }
 
-/** Waits until the agent has polled its server and stored the server's incarnation. */
+/** Waits until the agent has polled its server and stored the server's incarnation and the need for TLS. */
 async function seen(node: ClusterNode): Promise<void> {
   await node.waitForStatus((status) =>
     !status.sentence.includes("; MySQL is ") &&
-    JSON.parse(node.state()).payload.durable.incarnation !== null
+    JSON.parse(node.state()).payload.durable.incarnation !== null &&
+    JSON.parse(node.state()).payload.memory.requiresTls === true
   );
 }
 
