@@ -122,8 +122,6 @@ export function summaryValue(summary: Summary) {
       lastAt: formatTime(entry.stretch.last.at),
       occurredBefore: entry.occurredBefore,
       included: listed(entry.included),
-      // 0.9.0 printed commands that kept a part of their transactions.
-      kept: [],
       command: entry.selection && undoCommandFor(entry.selection),
     })),
   };
