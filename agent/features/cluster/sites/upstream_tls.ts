@@ -2,11 +2,12 @@
  * Verifies the certificate of a standby's source without a CA from the user. An empty `pinned` asks for
  * that: a cluster's agents report their certificates, and a plain server keeps that of the first contact.
  */
+import { releaseOf } from "../../../../lib/release_version.ts";
 import { DatabaseError, tlsFailed } from "../../../../mysql/client/client_error.ts";
 import type { TransportSettings } from "../../../../mysql/client/transport.ts";
 import type { Upstream } from "../../../../raft/model/types.ts";
 import { parseEndpoint } from "../../../config/endpoint.ts";
-import { reportsNoCertificate } from "../../../schemas/previous_release.ts";
+import { previousRelease } from "../../../schemas/previous_release.ts";
 import { callPeer, type Peers } from "../../../transport/rpc/calls.ts";
 
 const callMs = 5_000;
@@ -23,12 +24,21 @@ export async function siteTransport(
   return await Promise.any(addresses.map(async (id) => {
     const answer = await callPeer(peers, id, call);
     if ("ok" in answer) return { ...transport, pinned: answer.ok.pinned };
-    const { failed } = answer;
-    if (failed.kind === "rpc" && reportsNoCertificate(failed.name)) return transport;
-    throw new Error(failed.message);
+    if (answer.failed.kind === "denied" && await runsPreviousRelease(peers, id)) return transport;
+    throw new Error(answer.failed.message);
   })).catch(({ errors: [first] }: AggregateError) => {
     throw new Error(`Cannot read the TLS certificate of ${endpoint}: ${first.message}`);
   });
+}
+
+/** Its agents report no certificates, and its API denies the methods that it does not know. */
+async function runsPreviousRelease(peers: Peers, id: string): Promise<boolean> {
+  const status = await callPeer(peers, id, {
+    method: "node.status",
+    params: {},
+    deadlineMs: callMs,
+  });
+  return "ok" in status && releaseOf(status.ok.agentVersion) === previousRelease;
 }
 
 /** The end of an error message, or "". */
