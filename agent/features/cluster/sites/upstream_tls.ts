@@ -24,14 +24,14 @@ export async function siteTransport(
   return await Promise.any(addresses.map(async (id) => {
     const answer = await callPeer(peers, id, call);
     if ("ok" in answer) return { ...transport, pinned: answer.ok.pinned };
-    if (answer.failed.kind === "denied" && await runsPreviousRelease(peers, id)) return transport;
+    if (answer.failed.kind === "rpc" && await runsPreviousRelease(peers, id)) return transport;
     throw new Error(answer.failed.message);
   })).catch(({ errors: [first] }: AggregateError) => {
     throw new Error(`Cannot read the TLS certificate of ${endpoint}: ${first.message}`);
   });
 }
 
-/** Its agents report no certificates, and its API denies the methods that it does not know. */
+/** Its agents report no certificates, and its API refuses the methods that it does not know. */
 async function runsPreviousRelease(peers: Peers, id: string): Promise<boolean> {
   const status = await callPeer(peers, id, {
     method: "node.status",
