@@ -201,6 +201,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/mysql/start/own_options.ts",
   "agent/features/mysql/start/safe_start.ts",
   "agent/features/mysql/start/start_files.ts",
+  "agent/features/mysql/tls/fixed_certificate.ts",
   "agent/features/mysql/tls/generated_files.ts",
   "agent/features/mysql/tls/own_certificate.ts",
   "agent/features/mysql/tls/renewal.ts",

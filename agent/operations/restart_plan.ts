@@ -9,7 +9,7 @@ import type {
 } from "../schemas/restart.ts";
 import type { NodeStatus } from "../schemas/status.ts";
 import { type Cluster, Refusal } from "../transport/rpc/agents.ts";
-import { primaryServesClients, unhealthy } from "../diagnosis/cluster/conditions.ts";
+import { hasWarning, primaryServesClients, unhealthy } from "../diagnosis/cluster/conditions.ts";
 import { gatherCluster, type Gathered, statusesOf } from "../diagnosis/cluster/gather.ts";
 import { type MemberJob, routineKinds } from "./routine_jobs.ts";
 import { listed, oneLine } from "../diagnosis/cluster/text.ts";
@@ -158,11 +158,18 @@ export function isServerDown({ mysqld, role }: NodeStatus): boolean {
   return role !== "WITNESS" && mysqld.running === "NOTRUNNING";
 }
 
-/** The members whose restart costs the least failure tolerance come first, and the primary last. */
+function lacksTls(status: NodeStatus): boolean {
+  return hasWarning(status, "tls_unavailable");
+}
+
+/**
+ * The members whose restart costs the least failure tolerance come first, and the primary last. A
+ * primary without TLS comes first, because a restarted replica could not reconnect to it.
+ */
 export function restartOrder({ nodes, view }: Gathered, ids: readonly string[]): NodeStatus[] {
   const rank = (status: NodeStatus) => {
     const { id } = status;
-    if (id === view.leader) return 4;
+    if (id === view.leader) return lacksTls(status) ? -1 : 4;
     if (isServerDown(status)) return 0;
     if (unhealthy({ id, ok: status }, view) !== null || hasReason(status, "server_unfit")) return 1;
     return view.voters.includes(id) ? 3 : 2;
@@ -171,7 +178,7 @@ export function restartOrder({ nodes, view }: Gathered, ids: readonly string[]):
     .sort((one, other) => rank(one) - rank(other));
 }
 
-/** Why writes would stop without this server, or null. The `expected` ones count as running. */
+/** Why writes or replication would stop with a restart of this server, or null. The `expected` ones count as running. */
 export function writeOutage(
   gathered: Gathered,
   id: string,
@@ -180,6 +187,10 @@ export function writeOutage(
   const { role, leader } = gathered.view;
   const running = committingServers(gathered, id, expected);
   if (role !== "LEADER" || !running.some((status) => status.id === id)) return null;
+  if (id !== leader && lacksTls(gathered.view) && !expected.includes(leader)) {
+    return `MySQL on ${id} could not reconnect after a restart, because the primary offers no ` +
+      `TLS: run "xenon mysql restart" on ${leader} first`;
+  }
   const outage = `Writes stop while MySQL on ${id} restarts, because`;
   if (id === leader && !hasSuccessor(gathered)) return `${outage} no replica can take over`;
   const shortage = shortageWithout(gathered, id, running);
@@ -187,11 +198,12 @@ export function writeOutage(
 }
 
 /** Whether the configuration of any reachable replica allows it to become the primary. */
-export function hasSuccessor({ nodes, view: { voters, leader, witness } }: Gathered): boolean {
+export function hasSuccessor({ nodes, view }: Gathered): boolean {
+  const { voters, leader, witness } = view;
   return statusesOf(nodes).some((status) =>
     voters.includes(status.id) && status.id !== leader && status.id !== witness &&
     !status.lacksUnlogged && !hasReason(status, "replica_delayed") &&
-    operatorHold(status) === null &&
+    operatorHold(status) === null && !(lacksTls(view) && lacksTls(status)) &&
     !status.ineligible?.reasons.some(({ name }) => isNeverWritable({ ineligibleName: name }))
   );
 }
@@ -222,6 +234,7 @@ const pendingLabels: Readonly<Record<string, string>> = {
   options: "option files changed",
   variables: "variables changed",
   binary: "mysqld was replaced",
+  certificate: "TLS certificate renewed",
 };
 
 /** A line for the status if any member needs a restart. */

@@ -16,4 +16,9 @@ export type CertificateReport = Readonly<v.InferOutput<typeof reportSchema>>;
 /** With `fresh`, the receiver reads its certificate again. */
 export const exchangeParams = v.object({ ...reportSchema.entries, fresh: v.boolean() });
 
-export const transportParams = v.object({ host: id, port: v.number() });
+/** `otherSite` asks for the certificate in any `replication.ssl-mode`, whose CA file that site lacks. */
+export const transportParams = v.object({
+  host: id,
+  port: v.number(),
+  otherSite: v.optional(v.boolean()),
+});

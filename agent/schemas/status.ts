@@ -335,7 +335,7 @@ export const nodeStatusSchema = v.object({
     awaitsLeader: v.exactOptional(v.boolean()),
     /** Its data directory is empty, so the agent does not start it. */
     noData: v.exactOptional(v.boolean()),
-    /** What has changed since mysqld started: "options", "variables" or "binary". Absent if nothing has. */
+    /** What has changed since mysqld started: "options", "variables", "binary" or "certificate". */
     pendingRestart: v.exactOptional(names),
     /** On a replica; absent without a recent comparison with the primary's buffer pool. */
     bufferPool: v.exactOptional(measurementSchema),

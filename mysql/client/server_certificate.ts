@@ -19,8 +19,14 @@ export type ServerCertificate =
   | { readonly kind: "chain"; readonly chain: string }
   /** TLS is off. */
   | { readonly kind: "none" }
-  /** TLS is on, but only with protocols or keys that the runtime lacks. `chain` is from its files. */
-  | { readonly kind: "unreadable"; readonly chain?: string | undefined };
+  /** TLS is on, but only with protocols or keys that the runtime lacks. */
+  | {
+    readonly kind: "unreadable";
+    /** From its files. */
+    readonly chain?: string | undefined;
+    /** The date from which it fails every handshake. Only its own agent knows this. */
+    readonly tlsEndsAt?: number;
+  };
 
 /** `ca` is the content of a CA file. */
 export type Verification = { readonly ca: string } | { readonly problem: string };

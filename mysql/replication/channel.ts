@@ -1,6 +1,7 @@
 /** Decides the settings of the default replication channel: source address, account and TLS. */
 
 import { isDeepStrictEqual } from "node:util";
+import { has } from "../capabilities.ts";
 import type { DatabaseSettings, Following } from "../database_types.ts";
 import type { ServerFacts } from "../facts/facts.ts";
 import { hasStep, type Plan } from "../plans/plan.ts";
@@ -9,7 +10,7 @@ import { discardRelayLog, follow } from "../plans/plan_follow.ts";
 import type { ReplicaAccounts, SourceName } from "../accounts/replica_accounts.ts";
 import { waitLonger } from "../client/slow_logins.ts";
 import { cannotVerify, receiverErrors } from "./receiver_errors.ts";
-import { CaFile } from "./source_tls.ts";
+import { CaFile, isOtherDirectory } from "./source_tls.ts";
 import type { ChannelTls } from "../sql/dialect.ts";
 
 export interface ChannelParts {
@@ -46,8 +47,9 @@ export class Channel {
    */
   async prepareTls(
     source: NonNullable<Following["source"]>,
-    { replication, dataDirectory: directory }: ServerFacts,
+    facts: ServerFacts,
   ): Promise<ChannelTls> {
+    const { replication, dataDirectory: directory, version } = facts;
     const { members } = this.#parts.replication;
     const stays = replication?.sourceHost === source.host && replication.sourcePort === source.port;
     if (stays && replication.receiverErrorNumber === receiverErrors.tlsFailed) {
@@ -66,20 +68,26 @@ export class Channel {
       return replication.tls;
     }
     const { options, problem } = await this.#caFile.prepare(transport, { directory, check: !runs });
-    const isUnreadable = this.#cannotReadFile(replication) && Boolean(transport.pinned);
+    const isUnreadable = Boolean(transport.pinned) && await this.#cannotReadFile(facts);
     this.tlsProblem = isUnreadable
       ? "mysqld cannot read the CA file in its data directory"
       : problem;
+    // Neither would one with yaSSL whose certificate has expired.
+    const mayBeRefused = problem !== null && !has(version, "the reloading of certificates");
+    if (runs && replication.tls.ssl && mayBeRefused) return replication.tls;
     return isUnreadable ? { ...options, sslCa: "" } : options;
   }
 
   /**
    * As if mysqld runs in a container. The error arises before the handshake, so the network cannot cause
-   * it. It must last, because a file that was only missing has been written again by now.
+   * it. It must last, because a file that was only missing has been written again by now. 5.7 does not
+   * name the cause, so the directory must show it.
    */
-  #cannotReadFile(replication: ServerFacts["replication"]): boolean {
+  async #cannotReadFile({ replication, dataDirectory, serverUuid }: ServerFacts): Promise<boolean> {
+    const fails = replication?.receiverErrorNumber === receiverErrors.tlsFailed &&
+      (replication.receiverError.includes("set_default_verify_paths") ||
+        await isOtherDirectory(dataDirectory, serverUuid));
     const now = this.#parts.now();
-    const fails = replication?.receiverError.includes("set_default_verify_paths") === true;
     this.#fileErrorSince = fails ? this.#fileErrorSince ?? now : null;
     return this.#isFileUnreadable ||= now - (this.#fileErrorSince ?? now) >= fileErrorMs;
   }

@@ -84,6 +84,14 @@ export class CaFile {
   }
 }
 
+/** Whether the server has other files at this path than the agent, as in a container. */
+export async function isOtherDirectory(directory: string, serverUuid: string): Promise<boolean> {
+  return await Deno.readTextFile(`${directory}/auto.cnf`).then(
+    (content) => !content.toLowerCase().includes(serverUuid.toLowerCase()),
+    (error) => error instanceof Deno.errors.NotFound,
+  );
+}
+
 /**
  * Not synced: a failover waits for this, and a damaged file is written again. No step follows a link,
  * because the directory belongs to MySQL's user.

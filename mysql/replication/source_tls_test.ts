@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
+import { followerFacts } from "../../tests/fakes/mysql_server.ts";
 import { certificate } from "../../tests/fakes/mysqld/certificate.ts";
-import { CaFile, channelTls } from "./source_tls.ts";
+import { Channel } from "./channel.ts";
+import { receiverErrors } from "./receiver_errors.ts";
+import { CaFile, channelTls, fixedTransport } from "./source_tls.ts";
 
 const pinned = { mode: "REQUIRED", caFile: null, pinned: certificate } as const;
 
@@ -39,4 +42,45 @@ Deno.test("without a writable directory the channel stays encrypted, and says wh
   });
   assert.deepEqual(options, { ssl: true, sslCa: "", sslVerifyName: false });
   assert.match(problem ?? "", /cannot write \/missing/);
+});
+
+const replication = followerFacts.replication!;
+const source = { host: replication.sourceHost, port: replication.sourcePort };
+
+/** The CA file after handshakes have failed for a minute, with the error text of MySQL 5.7. */
+async function caAfterFailures(serverUuid: string | null): Promise<string> {
+  const dataDirectory = Deno.makeTempDirSync();
+  using cleanup = new DisposableStack();
+  cleanup.defer(() => Deno.removeSync(dataDirectory, { recursive: true }));
+  if (serverUuid !== null) {
+    Deno.writeTextFileSync(`${dataDirectory}/auto.cnf`, `[auto]\nserver-uuid=${serverUuid}\n`);
+  }
+  let nowMs = 0;
+  const members = fixedTransport(pinned);
+  const channel = new Channel({
+    replication: { password: "secret", members },
+    accounts: { renews: () => false, pointed: () => {} },
+    now: () => nowMs,
+  });
+  const failing = {
+    ...replication,
+    receiver: "connecting",
+    receiverErrorNumber: receiverErrors.tlsFailed,
+    receiverError: "error connecting to master 'repl@10.0.0.2:3306' - retry-time: 1  retries: 2",
+  } as const;
+  const facts = { ...followerFacts, dataDirectory, replication: failing };
+  assert.notEqual((await channel.prepareTls(source, facts)).sslCa, "");
+  nowMs = 60_000;
+  const { ssl, sslCa } = await channel.prepareTls(source, facts);
+  assert.equal(ssl, true);
+  return sslCa;
+}
+
+Deno.test("a server that has another data directory than its agent replicates without the CA file", async () => {
+  assert.equal(await caAfterFailures(null), "");
+  assert.equal(await caAfterFailures(crypto.randomUUID()), "");
+});
+
+Deno.test("failed handshakes alone never turn the verification off", async () => {
+  assert.notEqual(await caAfterFailures(followerFacts.serverUuid), "");
 });

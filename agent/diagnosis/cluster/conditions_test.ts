@@ -12,7 +12,7 @@ import {
 } from "./conditions.ts";
 import { guideNodes, statusOf } from "../../../tests/fakes/cluster.ts";
 import type { Gathered, StatusResult } from "./gather.ts";
-import { writeOutage } from "../../operations/restart_plan.ts";
+import { restartOrder, writeOutage } from "../../operations/restart_plan.ts";
 
 const [first = "", second = "", leader = ""] = guideNodes;
 
@@ -97,6 +97,17 @@ Deno.test("a restart does not rely on a receiver that has yet to connect", () =>
   assert.equal(writeOutage(connecting, second), null);
   const both = gathered({ [first]: { acknowledges: "restarting" }, [second]: null });
   assert.match(writeOutage(both, first) ?? "", /too few replicas remain/);
+});
+
+Deno.test("a primary without TLS restarts before the replicas, which could not reconnect", () => {
+  const lacking = { warnings: [{ name: "tls_unavailable", message: "" }] };
+  const all = [first, second, leader];
+  const alone = gathered({ [leader]: lacking });
+  assert.equal(restartOrder(alone, all)[0]?.id, leader);
+  assert.match(writeOutage(alone, first) ?? "", /could not reconnect/);
+  assert.deepEqual(all.flatMap((id) => writeOutage(alone, id, all) ?? []), []);
+  const everywhere = gathered({ [first]: lacking, [second]: lacking, [leader]: lacking });
+  assert.match(writeOutage(everywhere, leader, all) ?? "", /no replica can take over/);
 });
 
 Deno.test("the primary of two voters can restart, although its replica does not acknowledge", () => {

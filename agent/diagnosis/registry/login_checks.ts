@@ -82,8 +82,8 @@ export const loginChecks = {
     details: "See [TLS to MySQL](../security.md#tls-to-mysql).",
     rows: "intact",
     election: "blocked",
-    remedy: "put back the files of ssl_ca, ssl_cert and ssl_key, check tls_version, and run " +
-      '"xenon mysql restart"',
+    remedy: "remove any skip_ssl or empty tls_version, check that the files of ssl_ca, ssl_cert " +
+      'and ssl_key are valid, and run "xenon mysql restart"',
   },
   replication_cleartext: {
     severity: "error",
@@ -91,7 +91,8 @@ export const loginChecks = {
     details: "A cluster that already replicated without TLS continues until its primary offers it.",
     rows: "intact",
     election: "ignored",
-    remedy: "turn TLS on in MySQL on every member, and release any hold of this replica",
+    remedy: "on every member, remove any skip_ssl or empty tls_version, and on 5.7 create a " +
+      'certificate; then run "xenon cluster restart --pending", and release any hold of this replica',
   },
   source_unverified: {
     severity: "warning",

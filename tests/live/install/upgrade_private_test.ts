@@ -4,11 +4,15 @@ import { existsSync } from "node:fs";
 import { previousRelease } from "../../../agent/schemas/previous_release.ts";
 import { Connection } from "../../../mysql/client/client.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
-import { startSandbox } from "../../../sandbox/sandbox.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { skippable } from "../../programs.ts";
-import { channelCa, disconnectReplicas, replicaSessions } from "../support/certificates.ts";
+import {
+  channelCa,
+  disconnectReplicas,
+  loseCertificate,
+  replicaSessions,
+} from "../support/certificates.ts";
 import { releasedProgram, whyReleaseMissing } from "../support/releases.ts";
 import { waitForWarning } from "../support/reports.ts";
 import { crashPrimary, install, stepsOf, switchOver } from "./upgrade_steps.ts";
@@ -68,14 +72,6 @@ Deno.test(skippable("an open cluster is upgraded under writes", missing), async 
     await cluster.assertNothingLost();
   });
 });
-
-async function loseCertificate(node: ClusterNode): Promise<void> {
-  await node.sandbox.server.shutdown({ termMs: 120_000 });
-  for (const name of ["ca", "ca-key", "server-cert", "server-key"]) {
-    Deno.removeSync(`${node.sandbox.dataDirectory}/${name}.pem`);
-  }
-  await startSandbox(node.sandbox, { deadlineMs: 120_000 });
-}
 
 async function acceptsNoPassword(node: ClusterNode): Promise<boolean> {
   const rows = await node.sql("SELECT User AS user FROM mysql.user WHERE User LIKE 'repl\\\\_%'");

@@ -73,7 +73,8 @@ await testWithSeries(
     // The command may report the error that this test expects.
     await replica.xenon(["mysql", "restart"]);
     await waitForWarning(replica, "tls_unavailable");
-    await replica.waitForLog(/Renewed MySQL's TLS certificate.*restart/);
+    await waitForWarning(replica, "certificate_expiry", /restart --pending/);
+    await replica.waitForStatus(({ mysqld }) => mysqld.pendingRestart?.includes("certificate"));
     await replica.xenonOk("mysql", "restart");
     await replica.waitForStatus(({ troubles }) => troubles.length === 0);
     await switchOver(cluster, replica);

@@ -4,6 +4,7 @@ import { describeResult, run, succeeded } from "../../../lib/process.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
+import { startSandbox } from "../../../sandbox/sandbox.ts";
 import { waitFor } from "../../../sandbox/wait.ts";
 
 const functions = `set -e
@@ -47,6 +48,7 @@ const recipes = {
   "only for clients":
     "root CA; echo extendedKeyUsage=clientAuth >server.ext; sign server db ca -extfile server.ext",
   "generated, valid for 10 days": "generated -20d",
+  "generated, valid for 45 s": "generated -2591955",
   "generated, expired, without the CA's key": "generated -60d; rm ca.key",
 } as const;
 
@@ -85,6 +87,15 @@ export async function replaceCertificate(node: ClusterNode, kind: CertificateKin
     "SET sql_log_bin = 0",
     "ALTER INSTANCE RELOAD TLS",
   );
+}
+
+/** Restarts a server without an agent, and without its certificate files. */
+export async function loseCertificate(node: ClusterNode): Promise<void> {
+  await node.sandbox.server.shutdown({ termMs: 120_000 });
+  for (const name of ["ca", "ca-key", "server-cert", "server-key"]) {
+    Deno.removeSync(`${node.sandbox.dataDirectory}/${name}.pem`);
+  }
+  await startSandbox(node.sandbox, { deadlineMs: 120_000 });
 }
 
 /** Turns TLS off in a running server. Its sessions stay. */

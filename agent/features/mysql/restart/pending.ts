@@ -9,7 +9,10 @@ import type { ReadFiles } from "../../../../mysql/server/option_files.ts";
 import { readWritten } from "../../../../mysql/server/server_location.ts";
 import { argumentsOf, type ServerProcess } from "../../../../mysql/server/server_process.ts";
 import { text } from "../../../../mysql/sql/rows.ts";
+import { has } from "../../../../mysql/capabilities.ts";
+import type { ExpiringCertificate } from "../../../diagnosis/checks/replication_tls.ts";
 import type { AgentContext } from "../../context.ts";
+import { readExpiring } from "../tls/fixed_certificate.ts";
 import {
   changedOptions,
   type Globals,
@@ -21,7 +24,7 @@ import {
 import { optionLines } from "../../../../mysql/sql/cluster_variables.ts";
 import { serialQueue } from "../../../../lib/serial_queue.ts";
 
-type Cause = "options" | "variables" | "binary";
+type Cause = "options" | "variables" | "binary" | "certificate";
 
 const startSchema = v.object({
   incarnation: v.string(),
@@ -42,6 +45,7 @@ export class PendingRestart {
   #start: StartRecord | null = null;
   #written: { readonly fingerprint: string; readonly files: ReadFiles } | null = null;
   #found = { incarnation: "", causes: [] as readonly Cause[] };
+  #certificate: ExpiringCertificate | null = null;
   readonly #queued = serialQueue();
 
   constructor(context: AgentContext) {
@@ -52,6 +56,12 @@ export class PendingRestart {
   get causes(): readonly Cause[] {
     const { incarnation, causes } = this.#found;
     return this.#context.node()?.serverProcess?.incarnation === incarnation ? causes : [];
+  }
+
+  /** See `readExpiring`. */
+  get certificate(): ExpiringCertificate | null {
+    const isCurrent = this.#context.node()?.serverProcess?.incarnation === this.#found.incarnation;
+    return isCurrent ? this.#certificate : null;
   }
 
   /** As of the last check. */
@@ -95,7 +105,19 @@ export class PendingRestart {
     const running = await Deno.readLink(`/proc/${process.pid}/exe`).catch(() => "");
     const replaced = this.#start.executable !== await fingerprintOf([location.mysqld]);
     if (replaced || running.endsWith(" (deleted)")) causes.push("binary");
+    this.#certificate = await this.#readCertificate();
+    if (this.#certificate?.isRenewed) causes.push("certificate");
     this.#found = { incarnation, causes };
+  }
+
+  /** While the server does not respond, the last result stays. */
+  async #readCertificate(): Promise<ExpiringCertificate | null> {
+    const { node, config } = this.#context;
+    const version = node()?.facts?.version;
+    if (version === undefined) return this.certificate;
+    const isUsed = config.replication.transport.mode !== "DISABLED";
+    if (!isUsed || has(version, "the reloading of certificates")) return null;
+    return await readExpiring(this.#context).catch(() => this.certificate);
   }
 
   /** Reads them only after a change, because the reads block the agent while a disk is stalled. */

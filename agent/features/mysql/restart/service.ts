@@ -6,6 +6,7 @@ import { messageOf } from "../../../../lib/text.ts";
 import { Connection } from "../../../../mysql/client/client.ts";
 import { findRemovals } from "../../../../mysql/facts/removals.ts";
 import { readVersion } from "../../../../mysql/version.ts";
+import { expiryFindings } from "../../../diagnosis/checks/replication_tls.ts";
 import {
   clusterRequestSchema,
   phaseSchema,
@@ -41,6 +42,8 @@ export function openRestart(
   const run = async () => {
     await restartIfUnusable(options);
     await pending.refresh();
+    const findings = () => expiryFindings(pending.certificate, context.date());
+    context.node()?.reportFindings("loaded certificate", findings);
   };
   const onError = (error: unknown) =>
     log.write("debug", `Cannot check for a pending restart: ${messageOf(error)}`, {});

@@ -25,7 +25,8 @@ import type { AgentContext } from "../../context.ts";
 import { tlsFindings } from "../../../diagnosis/checks/replication_tls.ts";
 
 export interface MemberCertificatesOptions
-  extends Pick<AgentContext, "config" | "self" | "clock" | "peers" | "store" | "node" | "log"> {
+  extends
+    Pick<AgentContext, "config" | "self" | "clock" | "date" | "peers" | "store" | "node" | "log"> {
   /** Reads the certificate of the local server. */
   readonly read: () => Promise<ServerCertificate>;
   /** See `renewOwnCertificate`. */
@@ -37,6 +38,8 @@ export interface MemberCertificatesOptions
 /** "unreported": the server's agent runs the previous release. */
 type Known = ServerCertificate | { readonly kind: "unreported" };
 
+type Use = Parameters<MemberTransports["transportTo"]>[1];
+
 const tickMs = 500;
 const exchangeEveryMs = 15_000;
 /** A certificate that was read this recently is not read again. */
@@ -47,7 +50,7 @@ const failedRenewalMs = 300_000;
 export class MemberCertificates implements MemberTransports, Disposable {
   readonly #options: MemberCertificatesOptions;
   readonly #tick: Periodic;
-  #own: ServerCertificate | null = null;
+  #lastRead: ServerCertificate | null = null;
   /** When the last reading began, and for which mysqld process. */
   #reading = { at: -Infinity, process: "", done: Promise.resolve() };
   #exchangeAt = -Infinity;
@@ -66,6 +69,13 @@ export class MemberCertificates implements MemberTransports, Disposable {
     this.#tick.stop();
   }
 
+  get #own(): ServerCertificate | null {
+    const read = this.#lastRead;
+    const hasEnded = read?.kind === "unreadable" &&
+      this.#options.date() >= (read.tlsEndsAt ?? Infinity);
+    return hasEnded ? { kind: "none" } : read;
+  }
+
   methods(): RpcMethods {
     return serve({
       "certificate.exchange": async ({ fresh, ...report }, { from }) => {
@@ -73,18 +83,23 @@ export class MemberCertificates implements MemberTransports, Disposable {
         if (fresh || this.#own === null) await this.#readOwn();
         return this.#report();
       },
-      "certificate.transport": (server) =>
-        refusing(() => this.transportTo(server, { use: "rows", fresh: true })),
+      "certificate.transport": ({ otherSite, ...server }) => {
+        const how = { use: "rows", fresh: true } as const;
+        return refusing(() =>
+          otherSite ? this.#byCertificate(server, how) : this.transportTo(server, how)
+        );
+      },
     });
   }
 
-  async transportTo(
-    server: Endpoint,
-    { use, fresh, agent }: Parameters<MemberTransports["transportTo"]>[1],
-  ): Promise<SourceTransport> {
-    const { config, node, store } = this.#options;
-    const { transport } = config.replication;
+  async transportTo(server: Endpoint, how: Use): Promise<SourceTransport> {
+    const { transport } = this.#options.config.replication;
     if (transport.mode === "DISABLED" || verifiesServer(transport.mode)) return transport;
+    return await this.#byCertificate(server, how);
+  }
+
+  async #byCertificate(server: Endpoint, { use, fresh, agent }: Use): Promise<SourceTransport> {
+    const { node, store } = this.#options;
     const certificate = await this.#certificateOf(formatEndpoint(server), fresh, agent);
     if (certificate.kind === "chain") return { ...required, pinned: certificate.chain };
     if (certificate.kind === "unreadable") {
@@ -141,6 +156,10 @@ export class MemberCertificates implements MemberTransports, Disposable {
     if (certificate !== null) this.#known.set(address, { id, certificate });
   }
 
+  #kindOf(id: string): Known["kind"] | undefined {
+    return this.#known.values().find((known) => known.id === id)?.certificate.kind;
+  }
+
   #report(): CertificateReport {
     return {
       address: formatEndpoint(this.#options.config.mysql.advertised),
@@ -165,8 +184,8 @@ export class MemberCertificates implements MemberTransports, Disposable {
       return this.#reading.done;
     }
     const done = read().then((certificate) => {
-      if (!isDeepStrictEqual(certificate, this.#own)) this.#exchangeAt = -Infinity;
-      this.#own = certificate;
+      if (!isDeepStrictEqual(certificate, this.#lastRead)) this.#exchangeAt = -Infinity;
+      this.#lastRead = certificate;
       this.#reading.process = process;
     }, () => {});
     this.#reading = { ...this.#reading, at: clock.now(), done };
@@ -181,7 +200,7 @@ export class MemberCertificates implements MemberTransports, Disposable {
     const hasRestarted = this.#reading.process !== running.state.server.incarnation?.process;
     const ageMs = clock.now() - this.#reading.at;
     if (isMember && ageMs >= (hasRestarted ? retryMs : exchangeEveryMs)) await this.#readOwn();
-    const lacks = (id: string) => !this.#known.values().some((known) => known.id === id);
+    const lacks = (id: string) => this.#kindOf(id) === undefined;
     const waitMs = this.#others().some(lacks) ? retryMs : exchangeEveryMs;
     if (isMember && clock.now() - this.#exchangeAt >= waitMs) {
       this.#exchangeAt = clock.now();
@@ -199,6 +218,7 @@ export class MemberCertificates implements MemberTransports, Disposable {
       lacksTls: this.#own?.kind === "none",
       requiresTls: requiresTls(store),
       channel,
+      withoutTls: this.#others().filter((id) => this.#kindOf(id) === "none"),
     };
     running.reportFindings("tls", isChecked ? tlsFindings({ ...facts, problem: problem() }) : []);
     if (isChecked) await this.#renew();
@@ -207,12 +227,7 @@ export class MemberCertificates implements MemberTransports, Disposable {
   async #renew(): Promise<void> {
     const { clock, store, renew, log } = this.#options;
     if (this.#own === null || clock.now() < this.#renewAt) return;
-    const isUpgraded = (id: string) =>
-      this.#known.values().some((one) => one.id === id && one.certificate.kind !== "unreported");
-    // Once a primary offers TLS, its replicas refuse a successor that does not.
-    if (this.#own.kind === "none" && !requiresTls(store) && !this.#others().every(isUpgraded)) {
-      return;
-    }
+    if (this.#own.kind === "none" && !requiresTls(store) && !this.#mayTurnOnTls()) return;
     this.#renewAt = clock.now() + exchangeEveryMs;
     try {
       // The next reading shows the result.
@@ -221,6 +236,18 @@ export class MemberCertificates implements MemberTransports, Disposable {
       this.#renewAt = clock.now() + failedRenewalMs;
       log.write("warning", `Cannot renew MySQL's TLS certificate: ${messageOf(error)}`, {});
     }
+  }
+
+  /** Once a primary offers TLS, its replicas refuse a successor that does not. So it is the last. */
+  #mayTurnOnTls(): boolean {
+    const { node, store } = this.#options;
+    const { members = [] } = store.current.durable.membership ?? {};
+    const leads = node()?.state.role === "leader";
+    return this.#others().every((id) => {
+      const kind = this.#kindOf(id);
+      if (kind !== "none") return kind !== undefined && kind !== "unreported";
+      return !leads || !members.some((one) => one.id === id && one.kind === "voter");
+    });
   }
 }
 

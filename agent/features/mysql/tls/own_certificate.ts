@@ -8,6 +8,7 @@ import {
 } from "../../../../mysql/client/server_certificate.ts";
 import { integer, text } from "../../../../mysql/sql/rows.ts";
 import type { AgentContext } from "../../context.ts";
+import { readExpiry } from "./fixed_certificate.ts";
 
 /** A server with intermediate certificates does not send its root, which is then only in ssl_ca. */
 export async function readOwnCertificate(
@@ -23,14 +24,14 @@ export async function readOwnCertificate(
   if (certificate.kind === "chain") {
     return { kind: "chain", chain: await completeChain(certificate.chain, authorities) };
   }
-  // yaSSL offers TLS with an expired certificate, but fails every handshake, and shows no date.
-  const [expiry] = await query("SHOW GLOBAL STATUS LIKE 'Ssl_server_not_after'");
-  if (expiry !== undefined && text(expiry, "Value", "") === "") return { kind: "none" };
+  const { expiresAt, endsTls } = await readExpiry(query);
   const [uptime = {}] = await query("SHOW GLOBAL STATUS LIKE 'Uptime'");
   const loaded = await readIfUnchanged(pathOf("cert"), integer(uptime, "Value")).catch(() => "");
-  return loaded === ""
-    ? certificate
-    : { kind: "unreadable", chain: await completeChain(loaded, authorities) };
+  return {
+    kind: "unreadable",
+    ...loaded !== "" && { chain: await completeChain(loaded, authorities) },
+    ...endsTls && expiresAt < Infinity && { tlsEndsAt: expiresAt },
+  };
 }
 
 /** A file that was written after the server's start may differ from what it presents. */

@@ -13,10 +13,9 @@ import { argumentsOf } from "../../../../mysql/server/server_process.ts";
 import type { ServerVariables } from "../../../../mysql/server/server_variables.ts";
 import { text } from "../../../../mysql/sql/rows.ts";
 import type { AgentContext } from "../../context.ts";
+import { renewalMarginMs } from "./fixed_certificate.ts";
 import { requiresTls } from "./member_certificates.ts";
 
-/** Longer than a hold, in which a replica cannot change its TLS settings. */
-const marginMs = 30 * 86_400_000;
 const defaultFiles = { ssl_ca: "ca.pem", ssl_cert: "server-cert.pem", ssl_key: "server-key.pem" };
 const reloadMs = 10_000;
 
@@ -41,17 +40,15 @@ export async function renewOwnCertificate(
     const { options } = readWritten(args, `${version.major}.${version.minor}`);
     const isOff = /^(0|off|false)$/i.test(options.get("ssl") ?? "");
     if (isOff || options.has("skip-ssl") || options.has("disable-ssl")) return false;
-  } else if (lasts(presented.chain, marginMs)) return false;
+  } else if (lasts(presented, renewalMarginMs)) return false;
   const rows = await query("SHOW GLOBAL VARIABLES");
   const variables = new Map(
     rows.map((row) => [text(row, "Variable_name"), text(row, "Value", "")]),
   );
   if (!usesDefaultFiles(variables, directory)) return false;
-  const result = await renewFiles(directory, marginMs);
+  const result = await renewFiles(directory, renewalMarginMs);
   if (result === "renewed") {
-    const renewed = `Renewed MySQL's TLS certificate in ${directory}`;
-    if (reloads) log.write("info", renewed, {});
-    else log.write("warning", `${renewed}: run "xenon mysql restart" to load it`, {});
+    log.write("info", `Renewed MySQL's TLS certificate in ${directory}`, {});
   }
   if (result === "left" || !reloads) return false;
   // Its next start finds these files by itself.
@@ -82,7 +79,11 @@ export async function provideCertificate(
   }
 }
 
-function lasts(chain: string | undefined, ms: number): boolean {
+function lasts(
+  { chain, tlsEndsAt = Infinity }: { chain?: string | undefined; tlsEndsAt?: number },
+  ms: number,
+): boolean {
+  if (tlsEndsAt <= Date.now() + ms) return false;
   return pemCertificates(chain ?? "").map((pem) => new X509Certificate(pem)).every((one) =>
     validityProblem(one) === null && Date.parse(one.validTo) > Date.now() + ms
   );
