@@ -44,7 +44,7 @@ await testWithSeries(
       removeOption();
       outputOf(await xenonOn(primary, "cluster", "restart", "--pending", "--yes"));
       await waitFor(
-        async () => (await replicaSessions(primary)).filter((one) => one.isEncrypted).length === 2,
+        async () => (await replicaSessions(primary)).every((one) => one.isEncrypted),
         () => cluster.describe(),
       );
       await untilReplicating(cluster, primary, true);
