@@ -5,6 +5,7 @@
  * The pure functions in `plans/` decide which statements to run, and `operations/` runs them. All
  * changes go through the queue of `operations/executor.ts`; a fence aborts whatever is in it.
  */
+import { AccountGuard } from "./accounts/account_guard.ts";
 import { Administration } from "./accounts/administration.ts";
 import { AdoptingPrimary, AdoptingReplica } from "./operations/adopt.ts";
 import {
@@ -86,6 +87,7 @@ export class MysqlDatabase implements AsyncDisposable {
   readonly temporaryAccounts: TemporaryAccounts;
   readonly logins: Logins;
   readonly adopting: { readonly primary: AdoptingPrimary; readonly replica: AdoptingReplica };
+  readonly accountGuard: AccountGuard;
   readonly upstream: UpstreamChannel;
   readonly objectWriter: ObjectWriter;
   readonly #settings: DatabaseSettings;
@@ -121,6 +123,7 @@ export class MysqlDatabase implements AsyncDisposable {
     const limits = { statementMs: () => settings.statementMs };
     const own = { ...settings, ...limits, sessions: this.#sessions };
     this.#accounts = new ReplicaAccounts(own);
+    this.accountGuard = new AccountGuard(this.#executor, this.#accounts);
     this.#replica = new ReplicaReconciler(this.#executor, this.#accounts);
     this.#maintenance = new ReplicaMaintenance(settings, this.#sessions);
     this.#events = new EventScheduler(settings, this.#executor.schedulerPause);
@@ -227,6 +230,11 @@ export class MysqlDatabase implements AsyncDisposable {
   /** Applies transactions from another member's logs. Both replication threads end stopped. */
   applyFile(file: RelayFile): Promise<void> {
     return applyFile(this.#executor, this.upstream, file);
+  }
+
+  /** Runs the statements of `planWorkerTable`. */
+  passWorkerTable(statements: readonly Statement[]): Promise<void> {
+    return this.#executor.change("resume the applier", {}, (runner) => runner.run(statements));
   }
 
   giveUpRelayLog(facts: ServerFacts): Promise<void> {

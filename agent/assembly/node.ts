@@ -77,6 +77,7 @@ export class Node implements RunningNode {
     const { watch, healthChecks, operations, loop, interpreter, leaderProbe } = this.#parts;
     if (!this.#services.protocol.witness) watch.start();
     healthChecks.start();
+    this.#parts.accounts.start();
     using _variables = this.#parts.variables.start();
     using _links = this.#parts.links.start();
     using _stateDirectory = this.#parts.stateDirectory.start();
@@ -96,6 +97,7 @@ export class Node implements RunningNode {
       operations.stop();
       this.#parts.standby.stop();
       healthChecks.stop();
+      this.#parts.accounts.stop();
       watch.stop();
       leaderProbe.stop();
     }

@@ -37,6 +37,7 @@ import { HealthProbes } from "../features/monitoring/checks/probes.ts";
 import { type Cooldown, cooldownOf, keepsLossyPrimary } from "../features/mysql/watch/cooldown.ts";
 import type { LeaderEnd } from "../features/mysql/watch/view.ts";
 import { InheritedVariables } from "../features/mysql/settings/inherited_variables.ts";
+import { AccountWatch } from "../features/mysql/accounts/account_watch.ts";
 import { SafeStart } from "../features/mysql/start/safe_start.ts";
 import { RelayLogSync } from "../features/mysql/watch/relay_log_sync.ts";
 import { Watch } from "../features/mysql/watch/watch.ts";
@@ -95,6 +96,7 @@ export class NodeParts {
   readonly skips: SkippedTransactions;
   readonly unlogged: UnloggedWrites;
   readonly healthChecks: HealthProbes;
+  readonly accounts: AccountWatch;
   readonly exchanges: Exchanges;
   readonly interpreter: Interpreter;
   readonly throttle: Throttle;
@@ -148,6 +150,7 @@ export class NodeParts {
       onHint: () => services.objects.compareSoon(),
     });
     this.healthChecks = this.#createProbes();
+    this.accounts = new AccountWatch(context);
     this.stateDirectory = new StateDirectoryCheck(context);
     const { counters, errants, health, reads, stateDirectory, traffic, watch } = this;
     this.exchanges = new Exchanges({
@@ -278,7 +281,9 @@ export class NodeParts {
 
   #createReconciler(): Reconciler {
     const { interpreter, errants, throttle, applier, safeStart } = this;
-    return new Reconciler({ ...this.#context, interpreter, errants, throttle, applier, safeStart });
+    const parts = { interpreter, errants, throttle, applier, safeStart };
+    const beforeSkip = (gtids: string) => this.skips.expect(gtids);
+    return new Reconciler({ ...this.#context, ...parts, beforeSkip });
   }
 
   #createProbes(): HealthProbes {

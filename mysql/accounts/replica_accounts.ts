@@ -12,6 +12,7 @@ import {
   accountRows,
   accountsQuery,
   createAccounts,
+  dropAccounts,
   givePassword,
   isUsable,
   type ReplicaName,
@@ -19,6 +20,9 @@ import {
   spreadPassword,
   usableRow,
 } from "./replication_account.ts";
+import type { CreationOptions } from "./own_accounts.ts";
+import type { Damage } from "./replica_guard.ts";
+import { disableBinaryLog } from "../plans/statements.ts";
 import type { Sessions } from "../client/sessions.ts";
 import type { StatementRunner } from "../operations/statement_runner.ts";
 import { receiverErrors } from "../replication/receiver_errors.ts";
@@ -62,6 +66,10 @@ export class ReplicaAccounts {
   readonly #replicated = new Set<string>();
   /** The number of failed test logins per account. */
   readonly #failures = new Map<string, number>();
+  /** The accounts that are damaged on this server. */
+  #damaged: readonly Damage[] = [];
+  /** The accounts that were repaired on this primary, but not yet on its replicas. */
+  #unreplicated: readonly Damage[] = [];
   #tryAt = 0;
   #makeAt = 0;
   /**
@@ -184,6 +192,16 @@ export class ReplicaAccounts {
     return () => !this.#outdated;
   }
 
+  /** The primary's next reconciliation repairs these accounts, or else the next promotion. */
+  setDamaged(damaged: readonly Damage[]): void {
+    if (damaged.length > 0 && damaged !== this.#damaged) this.forget();
+    this.#damaged = damaged;
+  }
+
+  damageOf(user: string): Damage | undefined {
+    return this.#damaged.find((damage) => damage.user === user);
+  }
+
   /** Clears the cache before a promotion or a member removal. */
   forget(): void {
     this.#known.clear();
@@ -223,10 +241,17 @@ export class ReplicaAccounts {
       readonly expectsLogin?: boolean;
     },
   ): Promise<void> {
+    const users = request.replicas.map((replica) => this.nameOf(replica));
+    await this.#repairHere(runner, users);
     if (missingAcknowledgers(request.facts.semiSyncSource) !== null) return;
+    if (this.#unreplicated.length > 0) {
+      if (request.expectsLogin) return void (this.#makeAt = this.#parts.now() + postponeMs);
+      const options = { deadline: "acknowledged", connection: "marker", mayFail: true } as const;
+      await runner.run(this.#repairs(this.#unreplicated, users, options));
+      this.#unreplicated = [];
+    }
     const { sessions, statementMs, replication: { password } } = this.#parts;
     const deadlineMs = statementMs();
-    const users = request.replicas.map((replica) => this.nameOf(replica));
     const work = await sessions.get("work");
     const query = () => work.query(accountsQuery(users), { deadlineMs });
     const what = "look for replication accounts";
@@ -259,6 +284,31 @@ export class ReplicaAccounts {
     for (const user of local) this.#replicated.add(user);
     await runner.run(spreadPassword(local, password));
     for (const user of users) this.#known.add(user);
+  }
+
+  /** Writes no transaction, which could wait for a replica that needs its account to connect. */
+  async #repairHere(runner: StatementRunner, users: readonly string[]): Promise<void> {
+    const damaged = this.#damaged;
+    const repairs = this.#repairs(damaged, users, { deadline: "thread", connection: "marker" });
+    if (repairs.length === 0) return;
+    // Each attempt on a read-only primary locks all tables.
+    this.#makeAt = this.#parts.now() + tryAgainMs;
+    await runner.run([disableBinaryLog, ...repairs]);
+    this.#makeAt = 0;
+    this.#damaged = [];
+    this.#unreplicated = [...this.#unreplicated, ...damaged];
+  }
+
+  /** Only for `users`, because the account of a removed member must stay locked. */
+  #repairs(damaged: readonly Damage[], users: readonly string[], options: CreationOptions) {
+    const { password, passwords } = this.#parts.replication;
+    const among = (some: readonly Damage[]) =>
+      users.filter((user) => some.some((damage) => damage.user === user));
+    return [
+      ...dropAccounts(among(damaged.filter(({ drops }) => drops)), options),
+      // During a rotation, the first is the one that will remain.
+      ...createAccounts(among(damaged), passwords?.all[0] ?? password, options),
+    ];
   }
 }
 

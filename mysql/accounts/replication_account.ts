@@ -146,6 +146,20 @@ export function createAccounts(
 }
 
 /**
+ * Must precede `createAccounts` for an account that is only in MySQL's memory, as after the load of a
+ * dump. CREATE USER would leave that as it is, and GRANT would then fail.
+ */
+export function dropAccounts(
+  users: readonly string[],
+  options: CreationOptions = {},
+): readonly Statement[] {
+  if (users.length === 0) return [];
+  const names = users.map((user) => quoteAccount(user, anyHost)).join(", ");
+  const what = `drop the remains of the account ${users.join(", ")}`;
+  return [statement(`DROP USER IF EXISTS ${names}`, what, options)];
+}
+
+/**
  * Sets the configured password, which may have changed, on existing accounts. If the server
  * supports it, the old password stays valid for replicas whose agents have not read the new one.
  *

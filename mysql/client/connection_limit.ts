@@ -13,7 +13,7 @@ import { done, type Plan, run, statement } from "../plans/plan.ts";
 export const tooManyConnections = 1040;
 
 /** Enough for the agent's sessions or for all replicas. */
-const freeMin = 9;
+const freeMin = 10;
 const step = 32;
 /** Each connection takes memory, so the limit is at most doubled, or raised by this much. */
 const smallRaiseMax = 256;

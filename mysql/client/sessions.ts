@@ -24,6 +24,7 @@ import { ConnectionLimit, tooManyConnections } from "./connection_limit.ts";
  * "request" accepts several statements in one query. "diagnostics" runs every other query that
  * must work without a new login, so that neither its duration nor its timeout affects a poll.
  * "logins" detects an account change that blocks logins, which can block "diagnostics" too.
+ * "accounts" watches the grant tables, and restores the agent's account when it cannot log in.
  */
 export type SessionName = typeof names[number];
 
@@ -56,6 +57,7 @@ const names = [
   "log",
   "diagnostics",
   "logins",
+  "accounts",
   "spare",
 ] as const;
 /** More at once indicate a missing `release`. */
@@ -163,6 +165,14 @@ export class Sessions implements AsyncDisposable {
     await connection.close();
   }
 
+  /** The same, and returns the account as `user@host`. */
+  async probeAccount(): Promise<string> {
+    await using connection = await this.#connect();
+    const limits = { deadlineMs: this.#settings.connectMs };
+    const [row = {}] = await connection.query("SELECT CURRENT_USER() AS account", limits);
+    return String(row["account"]);
+  }
+
   /** What the server offers now, by a new login. Rejects if that fails for another reason than TLS. */
   async certificate(): Promise<ServerCertificate> {
     // MySQL would count and log each attempt with TLS as an aborted connection.
@@ -210,7 +220,7 @@ export class Sessions implements AsyncDisposable {
 
   /** An open connection for a short statement; that of the poll only if there is no other. */
   anyOpen(): Connection | undefined {
-    const others = names.filter((name) => name !== "poll");
+    const others = names.filter((name) => name !== "poll" && name !== "accounts");
     return (["diagnostics", "release", ...others, "poll"] as const)
       .map((name) => this.openNow(name)).find((open) => open !== undefined);
   }

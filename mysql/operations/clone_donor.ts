@@ -4,6 +4,9 @@
  * https://dev.mysql.com/doc/refman/9.7/en/clone-plugin-remote.html
  */
 import { createOwnAccounts } from "../accounts/own_accounts.ts";
+import { showAccount } from "../accounts/login_cache.ts";
+import { accountsQuery, anyHost, dropAccounts } from "../accounts/replication_account.ts";
+import { quoteAccount } from "../sql/quote.ts";
 import { missingAcknowledgers } from "../replication/acknowledgers.ts";
 import { DatabaseError, secretReason } from "../client/client_error.ts";
 import { applierHasFailed, type ServerFacts } from "../facts/facts.ts";
@@ -94,14 +97,15 @@ export class CloneDonor {
    */
   async admit(account: { readonly user: string; readonly password: string }): Promise<void> {
     const { sessions, statementMs, unfenced, facts, executor } = this.#parts;
-    if (executor.leadsReadOnly) return await this.#runReadOnly(accountStatements(account));
-    if (await this.awaitsReplica()) return await this.#runUnlogged(accountStatements(account));
+    const statements = [...await this.#dropRemains(account.user), ...accountStatements(account)];
+    if (executor.leadsReadOnly) return await this.#runReadOnly(statements);
+    if (await this.awaitsReplica()) return await this.#runUnlogged(statements);
     const [row = {}] = await this.ask("SELECT @@GLOBAL.read_only AS closed");
     if (flag(row, "closed")) {
       throw new Error("Cannot create the clone account because this server is read-only");
     }
     const missing = missingAcknowledgers((await facts()).semiSyncSource);
-    if (missing !== null) return await this.#runUnlogged(accountStatements(account));
+    if (missing !== null) return await this.#runUnlogged(statements);
     const signal = AbortSignal.any([unfenced(), AbortSignal.timeout(3 * accountChangeMs)]);
     await using runner = new StatementRunner({
       sessions,
@@ -110,7 +114,16 @@ export class CloneDonor {
       commitTimeout: { kind: "bounded", deadlineMs: accountChangeMs },
       warn: () => {},
     });
-    await runner.run(accountStatements(account));
+    await runner.run(statements);
+  }
+
+  /** See `dropAccounts`. */
+  async #dropRemains(user: string): Promise<readonly Statement[]> {
+    const ask = (sql: string) => this.ask(sql, accountChangeMs);
+    if ((await ask(accountsQuery([user]))).length > 0) return [];
+    const shown = await showAccount(ask, `SHOW CREATE USER ${quoteAccount(user, anyHost)}`);
+    if (shown === null) return [];
+    return dropAccounts([user], { deadline: "acknowledged", connection: "marker" });
   }
 
   /** Is this an elected leader whose term marker waits for an acknowledgement? */

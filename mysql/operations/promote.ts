@@ -45,7 +45,7 @@ export interface PromotionParts {
   readonly spare: Pick<Sessions, "fresh" | "release" | "ids" | "killedAppliers">;
   readonly replicaReadOnly: Pick<ReplicaReadOnly, "waiting" | "blocksWorker">;
   readonly goal: PromoteGoal;
-  readonly accounts: Pick<ReplicaAccounts, "isGiven" | "gave">;
+  readonly accounts: Pick<ReplicaAccounts, "isGiven" | "gave" | "damageOf">;
   /**
    * The GTID set reported to the voters. It must be executed before the server becomes writable.
    */
@@ -282,9 +282,14 @@ async function withPresentAccounts(parts: PromotionParts): Promise<PromoteGoal> 
   if (users.length === 0) return goal;
   const rows = accountRows(await work.query(accountsQuery(users), { deadlineMs: statementMs }));
   const replicationAccounts = goal.replicationAccounts.map((account) => {
-    const row = usableRow(rows, account.user);
+    const damage = parts.accounts.damageOf(account.user);
+    const row = damage ? undefined : usableRow(rows, account.user);
     const { hasPassword = false, native = false } = row ?? {};
-    return { ...account, present: row !== undefined, hasPassword, native };
+    // A dump may have removed it too recently to be reported.
+    const isGone = !rows.some(({ user }) => user === account.user) &&
+      parts.accounts.isGiven(parts.lastFacts?.serverUuid ?? "", account.user);
+    const drops = isGone || damage?.drops === true;
+    return { ...account, present: row !== undefined, drops, hasPassword, native };
   });
   return { ...goal, replicationAccounts };
 }

@@ -38,9 +38,9 @@ export const waitSliceSeconds = 1;
  * The connection that runs a statement. "work" runs the change queue. Consecutive "marker"
  * statements share one new connection, because `gtid_next` is per session; it is closed after the
  * last of them or on failure. "request" sets super_read_only, which can block. "fence" is kept open
- * for kills and polls while others are blocked.
+ * for kills and polls while others are blocked. "accounts" restores the agent's account.
  */
-export type Connection = "work" | "marker" | "request" | "fence";
+export type Connection = "work" | "marker" | "request" | "fence" | "accounts";
 
 /** Starts or stops the receiver, the applier, or both ("Replica"). */
 export type ThreadCommand = `${"start" | "stop"}${"Receiver" | "Applier" | "Replica"}`;

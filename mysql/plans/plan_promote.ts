@@ -24,7 +24,7 @@ import {
 import { applyReceived, planStopReceiver } from "./plan_apply.ts";
 import { waitForExecuted } from "../sql/dialect.ts";
 import type { Sysvars } from "../sql/sysvars.ts";
-import { createAccounts, givePassword } from "../accounts/replication_account.ts";
+import { createAccounts, dropAccounts, givePassword } from "../accounts/replication_account.ts";
 import { whyIneligible } from "../eligibility.ts";
 import { plural } from "../../lib/text.ts";
 import { channelWarning, readOnlyOff, superReadOnlyOff, threadStatement } from "./statements.ts";
@@ -36,6 +36,8 @@ export interface ReplicationAccount {
   readonly password: string;
   /** It exists on this server and is usable. */
   readonly present: boolean;
+  /** See `dropAccounts`. */
+  readonly drops?: boolean;
   /** This agent has set its password on this server. */
   readonly given: boolean;
   /** False for an empty password, which RETAIN CURRENT PASSWORD cannot keep. */
@@ -196,6 +198,8 @@ function whileSemiSyncIsOff(facts: ServerFacts, goal: PromoteGoal): readonly Sta
   const mayFail = accounts.length - missing.length > goal.k;
   const [first] = missing;
   const users = missing.map(({ user }) => user);
+  const remains = missing.filter(({ drops }) => drops).map(({ user }) => user);
+  statements.push(...dropAccounts(remains, { mayFail }));
   statements.push(...createAccounts(users, first?.password ?? "", { mayFail }));
   statements.push(...givePassword(old, old[0]?.password ?? "", facts.version));
   if (statements.length === 0) return [];

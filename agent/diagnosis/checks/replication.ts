@@ -14,6 +14,7 @@ import { type Finding, remedyOf } from "../registry/finding.ts";
 import { loginRemedies, rebuildRemedy, remedies } from "./remedies.ts";
 import { tooManyConnections } from "../../../mysql/client/connection_limit.ts";
 import { receiverCause } from "../../../mysql/replication/receiver_causes.ts";
+import { workerTableTransaction } from "../../../mysql/replication/worker_table.ts";
 import { quoteApplierError } from "../../../mysql/row_values.ts";
 import { truncate } from "../../../lib/text.ts";
 import { commands } from "../registry/commands.ts";
@@ -210,6 +211,12 @@ function networkFix(error: string, primary: string): string {
 const missingHere = new Set([1008, 1032, 1049, 1051, 1146, 1305, 1396]);
 
 function applierFix(replication: ReplicationFacts, start: string) {
+  if (workerTableTransaction(replication) !== null) {
+    return {
+      fix: "a dump of the mysql schema replaces the applier's own table; the agent skips that " +
+        "statement, unless the replica is held",
+    };
+  }
   if (applierMayResume(replication)) {
     return {
       fix: "free disk space or end the session that holds the lock; the agent then retries",

@@ -23,6 +23,22 @@ export const loginChecks = {
     election: "blocked",
     remedy: "correct the agent's account, or mysql.passwd",
   },
+  account_changed: {
+    severity: "warning",
+    title: "One of xenon's accounts was changed, and is not restored yet",
+    details: "See [Changed accounts](../security.md#changed-accounts).",
+    rows: "intact",
+    election: "ignored",
+    remedy: "correct that error before MySQL or the agent restarts",
+  },
+  account_restored: {
+    severity: "note",
+    title: "The agent has restored one of xenon's accounts",
+    details: "The status shows it for 10 minutes.",
+    rows: "intact",
+    election: "ignored",
+    remedy: "leave xenon's accounts out of dumps and scripts",
+  },
   replica_login_failed: {
     severity: "error",
     title: "This node could not replicate from another member",

@@ -19,6 +19,7 @@ import {
 import { replicas, waitCount } from "../../../../raft/model/quorum.ts";
 import type { HeartbeatReply } from "../../../../raft/model/message.ts";
 import { cannotVerify } from "../../../../mysql/replication/receiver_errors.ts";
+import { planWorkerTable, workerTable } from "../../../../mysql/replication/worker_table.ts";
 import { isHeld, isHeldName, relayLogReplacement } from "../../../../raft/data/held.ts";
 import { format } from "../../../../mysql/gtid.ts";
 import { gtidPositions, position } from "../../../schemas/positions.ts";
@@ -58,6 +59,8 @@ export interface ReconcilerOptions extends
   > {
   readonly interpreter: Interpreter;
   readonly errants: Pick<ErrantReconciler, "skip">;
+  /** Keeps the agent's own empty transaction from making this replica suspect. */
+  readonly beforeSkip?: (gtids: string) => Promise<void>;
   readonly throttle: Pick<Throttle, "adjust">;
   readonly applier: Pick<ApplierSizing, "observe">;
   /** Reports the operator's persisted values that the preparation would replace. */
@@ -79,6 +82,7 @@ export class Reconciler {
   #raised = false;
   #raises = 0;
   #resumedAt = -Infinity;
+  #passed = { gtid: "", at: -Infinity };
   #libraryMissing: { readonly run: string; readonly at: number } | null = null;
   #lastBlocker = "";
   #lastRepair = "";
@@ -129,6 +133,7 @@ export class Reconciler {
     if (!isManaged(state.durable)) return null;
     const unsafe = corrections(facts, "member");
     if (unsafe.length > 0 && await this.#correct(unsafe)) return null;
+    if (await this.#passWorkerTable(facts)) return null;
     if (state.role === "leader") return await this.#reconcilePrimary(state, { view, facts });
     if (this.#options.interpreter.busy || state.role === "fencing" || view.superWritable) {
       return null;
@@ -170,6 +175,22 @@ export class Reconciler {
       `Corrected an unsafe setting: ${all}; if my.cnf or a persisted variable has it, remove it there`;
     log.write("warning", message, {});
     recordEvent("change_reverted", message);
+    return true;
+  }
+
+  /** Also without a leader, because no replica with a stopped applier can be elected. */
+  async #passWorkerTable(facts: ServerFacts): Promise<boolean> {
+    const { database, interpreter, beforeSkip, clock, log } = this.#options;
+    const plan = planWorkerTable(facts);
+    if (plan === null || interpreter.busy) return false;
+    // After a failure, the rest of the reconciliation must still run.
+    if (plan.gtid === this.#passed.gtid && clock.now() - this.#passed.at < resumeMs) return false;
+    this.#passed = { gtid: plan.gtid, at: clock.now() };
+    await beforeSkip?.(plan.gtid);
+    if (interpreter.busy) return true;
+    await database.passWorkerTable(plan.statements);
+    const message = `Skipped ${plan.gtid}, with which a dump replaces the applier's ${workerTable}`;
+    log.write("info", message, {});
     return true;
   }
 

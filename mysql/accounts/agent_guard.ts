@@ -1,0 +1,147 @@
+/**
+ * Restores the agent's account through a session that is already open. Each agent does that on its
+ * own server and without a transaction, because the account can differ between the servers.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { quoteAccount } from "../sql/quote.ts";
+import type { Query } from "../sql/rows.ts";
+import type { Version } from "../version.ts";
+import {
+  describeChange,
+  judge,
+  overwritten,
+  type Repair,
+  type SavedAccount,
+} from "./agent_repair.ts";
+import {
+  type AccountName,
+  lostPrivileges,
+  ownRow,
+  readAgentRows,
+  secondHash,
+  writeAgentRows,
+} from "./agent_rows.ts";
+import { isLoaded, readTableCreation, showAccount } from "./login_cache.ts";
+import { Settling } from "./settling.ts";
+
+export interface AgentGuardParts {
+  readonly query: Query;
+  /** The account that a new login gets; null if the server refuses it. */
+  readonly logIn: () => Promise<AccountName | null>;
+  /** The name that the agent tries first. */
+  readonly user: () => string;
+  /** Runs statements without binary logging, also on a read-only server. */
+  readonly write: (statements: readonly string[]) => Promise<void>;
+  readonly now: () => number;
+}
+
+export interface AgentCheck {
+  readonly version: Version;
+  /** See `Settling`. */
+  readonly settleMs: number;
+  /** The size of the grant tables. */
+  readonly size: string;
+}
+
+export type AgentOutcome =
+  | { readonly kind: "unchanged" }
+  | { readonly kind: "saved"; readonly saved: SavedAccount }
+  | { readonly kind: "restored"; readonly saved: SavedAccount; readonly change: string }
+  | { readonly kind: "password"; readonly change: string }
+  | { readonly kind: "failed"; readonly change: string; readonly error: unknown };
+
+/** The time to update the password file after a manual change of the password. */
+const passwordFileMs = 60_000;
+const firstLoginEveryMs = 30_000;
+const unchanged = { kind: "unchanged" } as const;
+
+export class AgentGuard {
+  readonly #parts: AgentGuardParts;
+  readonly #settling: Settling;
+  #triedAt = -Infinity;
+  /** Its rows are written, but not in effect yet. */
+  #unfinished: Repair | null = null;
+
+  constructor(parts: AgentGuardParts) {
+    this.#parts = parts;
+    this.#settling = new Settling(parts.now);
+  }
+
+  async check(saved: SavedAccount | null, check: AgentCheck): Promise<AgentOutcome> {
+    const { query, user } = this.#parts;
+    const { version, size, settleMs } = check;
+    if (saved === null || saved.user !== user()) return await this.#saveFirst(version);
+    if (this.#unfinished !== null) return await this.#restore(saved, this.#unfinished, version);
+    const rows = await readAgentRows(query, saved, version);
+    const unchangedMs = this.#settling.update([rows, size]);
+    if (isDeepStrictEqual(rows, saved.rows) || unchangedMs < settleMs) return unchanged;
+    const working = await this.#readWorking(version);
+    // An account for another host is as good, if it has the privileges.
+    if (working !== null && lostPrivileges(saved.rows, working.rows).length === 0) {
+      const hasSecond = secondHash(ownRow(working.rows, working) ?? {}) !== undefined;
+      const addedPassword = saved.addedPassword && hasSecond;
+      return { kind: "saved", saved: { ...working, addedPassword } };
+    }
+    const isReplaced = await readTableCreation(query) !== saved.created;
+    const verdict = judge(saved, { rows, isReplaced, logsIn: working !== null });
+    if (verdict.kind === "unrelated") return unchanged;
+    if (verdict.kind === "manual" || verdict.waits && unchangedMs < passwordFileMs) {
+      return { kind: "password", change: describeChange(saved, verdict.what) };
+    }
+    // The checks above took time, in which the next table of a dump may have been replaced.
+    if (!isDeepStrictEqual(rows, await readAgentRows(query, saved, version))) return unchanged;
+    return await this.#restore(saved, verdict, version);
+  }
+
+  async #restore(saved: SavedAccount, repair: Repair, version: Version): Promise<AgentOutcome> {
+    const change = describeChange(saved, repair.what);
+    try {
+      if (this.#unfinished === null) await this.#parts.write(writeAgentRows(repair.rows));
+      this.#unfinished = repair;
+      // A flush would also activate the other accounts of a dump, which is the operator's decision.
+      if (repair.what !== overwritten || await this.#show(saved) !== saved.shown) {
+        await this.#parts.write(["FLUSH LOCAL PRIVILEGES"]);
+      }
+      const addedPassword = saved.addedPassword || repair.addsPassword;
+      const restored = { ...await this.#read(saved, version), addedPassword };
+      this.#unfinished = null;
+      return { kind: "restored", saved: restored, change };
+    } catch (error) {
+      return { kind: "failed", change, error };
+    }
+  }
+
+  async #saveFirst(version: Version): Promise<AgentOutcome> {
+    const now = this.#parts.now();
+    if (now - this.#triedAt < firstLoginEveryMs) return unchanged;
+    this.#triedAt = now;
+    const saved = await this.#readWorking(version);
+    return saved === null ? unchanged : { kind: "saved", saved };
+  }
+
+  /** Null unless a new login works, and would also work after a restart. */
+  async #readWorking(version: Version): Promise<SavedAccount | null> {
+    const { query, logIn, user } = this.#parts;
+    const account = await logIn();
+    if (account?.user !== user()) return null;
+    const read = await this.#read(account, version);
+    const row = ownRow(read.rows, account);
+    if (row?.account_locked !== "N" || row.password_expired !== "N") return null;
+    const credentials = { plugin: row.plugin ?? "", hash: row.authentication_string ?? "" };
+    return await isLoaded(query, { ...account, ...credentials }) ? read : null;
+  }
+
+  async #read({ user, host }: AccountName, version: Version): Promise<SavedAccount> {
+    const { query } = this.#parts;
+    const rows = await readAgentRows(query, { user, host }, version);
+    const created = await readTableCreation(query);
+    const shown = await this.#show({ user, host });
+    return { user, host, rows, created, shown, addedPassword: false };
+  }
+
+  async #show({ user, host }: AccountName): Promise<string> {
+    const name = quoteAccount(user, host);
+    const show = (what: string) => showAccount(this.#parts.query, `SHOW ${what} ${name}`);
+    return `${await show("CREATE USER")}\n${await show("GRANTS FOR")}`;
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Finds the replication accounts with which replicas could not log in to this server, now or after its
+ * restart. It changes nothing: the primary repairs them, and so does a promotion.
+ */
+import { quoteString } from "../sql/quote.ts";
+import { type Query, type Row, text } from "../sql/rows.ts";
+import { overwritten } from "./agent_repair.ts";
+import { isLoaded, readTableCreation } from "./login_cache.ts";
+import { passwordPlugins } from "./passwords.ts";
+import { anyHost } from "./replication_account.ts";
+import { Settling } from "./settling.ts";
+
+export interface Damage {
+  readonly user: string;
+  /** Completes "the account ...". Null if this agent has never seen it. */
+  readonly what: string | null;
+  /** Only DROP USER removes what remains of it. Otherwise it keeps an operator's additions. */
+  readonly drops: boolean;
+}
+
+export interface ReplicaGuardParts {
+  readonly query: Query;
+  /** Whether the server rejects all configured passwords. */
+  readonly rejectsPassword: (user: string) => Promise<boolean>;
+  readonly now: () => number;
+}
+
+export class ReplicaGuard {
+  readonly #parts: ReplicaGuardParts;
+  readonly #settling: Settling;
+  /** The credentials with which each account was last intact. */
+  readonly #intact = new Map<string, string>();
+  #created = "";
+  #last: { readonly state: string; readonly found: readonly Damage[] } | null = null;
+
+  constructor(parts: ReplicaGuardParts) {
+    this.#parts = parts;
+    this.#settling = new Settling(parts.now);
+  }
+
+  /** Null while the accounts are still changing. */
+  async check(
+    users: readonly string[],
+    { size, settleMs }: { readonly size: string; readonly settleMs: number },
+  ): Promise<readonly Damage[] | null> {
+    const { query } = this.#parts;
+    const rows = await query(
+      "SELECT User AS user, plugin, authentication_string AS hash, account_locked AS locked, " +
+        "password_expired AS expired, Repl_slave_priv AS replicates, ssl_type FROM mysql.user " +
+        `WHERE Host = '${anyHost}' AND User IN (${users.map((user) => quoteString(user))})`,
+    );
+    const state = JSON.stringify([users, rows]);
+    const unchangedMs = this.#settling.update([state, size]);
+    const isFirst = this.#last === null && rows.length === users.length;
+    if (unchangedMs < settleMs && !isFirst) return null;
+    if (state === this.#last?.state) return this.#last.found;
+    const created = await readTableCreation(query);
+    const isReplaced = created !== this.#created;
+    const found: Damage[] = [];
+    for (const user of users) {
+      const row = rows.find((one) => text(one, "user") === user);
+      const damage = row ? await this.#examine(user, row) : { what: "was dropped", drops: true };
+      if (damage === null) continue;
+      const what = isReplaced ? overwritten : damage.what;
+      found.push({ user, what: this.#intact.has(user) ? what : null, drops: damage.drops });
+    }
+    if (found.length === 0) this.#created = created;
+    this.#last = { state, found };
+    return found;
+  }
+
+  async #examine(user: string, row: Row): Promise<Omit<Damage, "user"> | null> {
+    const { query, rejectsPassword } = this.#parts;
+    const [plugin, hash, tls] = [text(row, "plugin"), text(row, "hash", ""), text(row, "ssl_type")];
+    if (["X509", "SPECIFIED"].includes(tls)) {
+      return { what: "was changed to require a client certificate", drops: true };
+    }
+    const credentials = `${plugin} ${hash}`;
+    const before = this.#intact.get(user);
+    if (credentials !== before) {
+      const changed = { what: "got another password", drops: true };
+      if (!await isLoaded(query, { user, host: anyHost, plugin, hash })) return changed;
+      if (!passwordPlugins.includes(plugin) && before !== undefined) return changed;
+      // A local login may have no TLS.
+      const canTest = before !== undefined && tls === "" && text(row, "locked") === "N";
+      if (canTest && await rejectsPassword(user)) return { ...changed, drops: false };
+    }
+    if (text(row, "locked") === "Y") return { what: "was locked", drops: false };
+    if (text(row, "expired") === "Y") return { what: "had its password expired", drops: false };
+    if (text(row, "replicates") !== "Y") return { what: "lost REPLICATION SLAVE", drops: false };
+    this.#intact.set(user, credentials);
+    return null;
+  }
+}

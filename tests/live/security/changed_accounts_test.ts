@@ -1,0 +1,147 @@
+/** xenon's accounts return after the load of an old server's dump, and after changes by hand. */
+import assert from "node:assert/strict";
+import { dirname } from "node:path";
+import { run } from "../../../lib/process.ts";
+import { has } from "../../../mysql/capabilities.ts";
+import type { Cluster } from "../../../sandbox/cluster.ts";
+import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
+import { startCluster } from "../../lab/start_cluster.ts";
+import { disconnectReplicas } from "../support/certificates.ts";
+import { LabServer } from "../support/lab.ts";
+import { replicationAccounts } from "../support/waiting_commits.ts";
+
+const wiki = { user: "wiki", password: "Old-1" };
+const limit = { deadlineMs: 120_000 };
+
+Deno.test("xenon's accounts return by themselves", async (test) => {
+  const step = async (name: string, work: () => Promise<void>) =>
+    assert.ok(await test.step(name, work), name);
+  await using cluster = await startCluster({
+    // A rotation rewrites each member's files.
+    edit: (text, { setup: { directory, number } }) =>
+      text.replaceAll(/\w+\.password/g, (name) => {
+        Deno.copyFileSync(`${directory}/${name}`, `${directory}/${number}-${name}`);
+        return `${number}-${name}`;
+      }),
+  });
+  const dump = await dumpOldServer(cluster);
+  const { primary, replica, other } = await cluster.roles();
+  const accounts = await replicationAccounts(primary);
+  const hasClone = has(primary.sandbox.version, "the plugin clone");
+  const rootRow = async (node: ClusterNode) =>
+    JSON.stringify(await node.sql("SELECT * FROM mysql.user WHERE User = 'root'").catch(String));
+  const roots = await Promise.all(cluster.nodes.map(rootRow));
+
+  /** New logins of the agents and the replicas work, and every member applies a commit. */
+  const recovers = async (source: ClusterNode, cause: RegExp) => {
+    await cluster.waitFor(async () => cause.test(await notes(source)), `${cause} is not named`);
+    for (const [index, node] of cluster.nodes.entries()) {
+      await cluster.waitFor(async () => await rootRow(node) === roots[index], `root on ${node.id}`);
+    }
+    await disconnectReplicas(source);
+    await source.sql("INSERT wiki.page VALUES (NULL)");
+    for (const node of cluster.nodes) assert.ok(await node.catchUp(await source.executed()));
+    assert.equal(await cluster.waitHealthy(), source);
+  };
+
+  await step("a dump without FLUSH PRIVILEGES", async () => {
+    // The clone account then exists only in memory.
+    await primary.sql("CREATE USER xenon_clone");
+    await load(primary, dump);
+    await recovers(primary, /replication account .* overwritten by a dump/);
+    assert.match(await notes(replica), /'root'@'localhost' was overwritten by a dump/);
+    await assert.rejects(primary.connect(wiki), { errno: 1045 });
+    if (hasClone) await other.xenonOk("mysql", "rebuildme", "--yes");
+    roots[cluster.nodes.indexOf(other)] = await rootRow(other);
+  });
+  await step("the accounts survive a restart", async () => {
+    await cluster.waitHealthy();
+    await primary.signalServer("SIGKILL");
+    await cluster.waitForPrimary({ except: primary });
+    await cluster.waitHealthy();
+    await using _ = await primary.connect(wiki);
+  });
+  const next = await cluster.waitHealthy();
+  await step("a dump with FLUSH PRIVILEGES, and a lost connection", async () => {
+    const kills = await killStatements(next);
+    await load(next, `${dump}\nFLUSH PRIVILEGES;\nDO SLEEP(1);\n${kills}`);
+    await recovers(next, /replication account .* overwritten by a dump/);
+  });
+  await step("DROP USER, ALTER USER and REVOKE", async () => {
+    const [first, second, third] = accounts.split(", ");
+    await next.sql(
+      `DROP USER ${first}`,
+      `ALTER USER ${second} IDENTIFIED BY 'another'`,
+      `REVOKE REPLICATION SLAVE ON *.* FROM ${third}`,
+      "ALTER USER root@localhost ACCOUNT LOCK",
+      "REVOKE ALL PRIVILEGES, GRANT OPTION FROM root@localhost",
+    );
+    await recovers(next, /lost REPLICATION SLAVE/);
+    for (const cause of [/was dropped/, /another password/, /locked and lost its privileges/]) {
+      assert.match(await notes(next), cause);
+    }
+    await next.sql("DROP USER root@localhost");
+    await recovers(next, /'root'@'localhost' was dropped/);
+  });
+  await step("a rotation stays in effect", async () => {
+    const before = await notes(next);
+    for (const account of ["replication", "admin"]) await next.xenonOk("mysql", "rotate", account);
+    const rootPassword = Deno.readTextFileSync(`${cluster.directory}/1-root.password`).trim();
+    for (const { sandbox } of cluster.nodes) Object.assign(sandbox, { rootPassword });
+    const [{ hash } = {}] = await next.sql(
+      "SELECT RIGHT(authentication_string, 20) AS hash FROM mysql.user WHERE User = 'root'",
+    );
+    for (const { stateDirectory } of cluster.nodes) {
+      const path = `${stateDirectory}/agent-account.json`;
+      await cluster.waitFor(() => Deno.readTextFileSync(path).includes(String(hash)));
+      assert.equal(Deno.statSync(path).mode! & 0o077, 0);
+    }
+    assert.equal(await notes(next), before);
+  });
+  for (const node of cluster.nodes) console.log(await notes(node, ""));
+  console.log(await next.xenonOk("status"), await next.xenonOk("why"));
+});
+
+/** The messages about completed repairs. */
+async function notes(node: ClusterNode, prefix = "account_restored"): Promise<string> {
+  const { troubles = [] } = await node.status() ?? {};
+  return troubles.filter(({ name }) => name.startsWith(prefix)).map(({ sentence }) => sentence)
+    .join("\n");
+}
+
+/** Its root has no password. */
+async function dumpOldServer({ directory }: Cluster): Promise<string> {
+  await using old = await LabServer.start(99);
+  await client(
+    old.sandbox,
+    "mysql",
+    [],
+    `SET GLOBAL read_only = OFF; CREATE DATABASE wiki;
+    CREATE TABLE wiki.page (id SERIAL PRIMARY KEY); CREATE USER wiki IDENTIFIED BY 'Old-1'`,
+  );
+  const file = `${directory}/old.sql`;
+  const options = ["--all-databases", "--set-gtid-purged=OFF", `--result-file=${file}`];
+  await client(old.sandbox, "mysqldump", options);
+  return Deno.readTextFileSync(file);
+}
+
+function load({ sandbox }: ClusterNode, dump: string): Promise<void> {
+  return client(sandbox, "mysql", [], dump);
+}
+
+async function client(
+  { mysqld, socket, rootPassword }: ClusterNode["sandbox"],
+  name: string,
+  options: readonly string[],
+  stdin = "",
+): Promise<void> {
+  const command = [`${dirname(mysqld)}/${name}`, "--no-defaults", "-uroot", `--socket=${socket}`];
+  outputOf(
+    await run([...command, ...options], { ...limit, stdin, env: { MYSQL_PWD: rootPassword } }),
+  );
+}
+
+async function killStatements(source: ClusterNode): Promise<string> {
+  const sql = "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog%'";
+  return (await source.sql(sql)).map(({ id }) => `KILL ${id};`).join("\n");
+}
