@@ -382,6 +382,7 @@ export const impureFiles: readonly string[] = [
   "lib/trust_store.ts",
   "main.ts",
   "mod.ts",
+  "mysql/accounts/account_guard.ts",
   "mysql/accounts/administration.ts",
   "mysql/accounts/replica_accounts.ts",
   "mysql/accounts/revoke_replica.ts",

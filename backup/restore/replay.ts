@@ -13,6 +13,7 @@ import {
   parse,
   subtract,
 } from "../../mysql/gtid.ts";
+import { replacesWorkerTable } from "../../mysql/replication/worker_table.ts";
 import { useOneWorker } from "../../mysql/plans/plan_applier.ts";
 import { text } from "../../mysql/sql/rows.ts";
 import { replaySummary } from "../../mysql/row_values.ts";
@@ -62,11 +63,14 @@ export async function replay(options: ReplayOptions): Promise<void> {
   if (!await applyMissing(connection, options)) {
     // Parallel workers stop in any order. A single one stops at the first transaction that fails.
     await connection.query(useOneWorker(server.version), limits);
-    if (!await applyMissing(connection, options)) {
+    while (!await applyMissing(connection, options)) {
       const missing = subtract(plan.gtids, await executedOn(connection));
       const failed = await firstTransaction(repository, plan.segments, missing);
       if (failed === null) throw server.failure(`The replay stopped before ${formatLine(missing)}`);
-      throw new ReplayFailure(failed, lastErrors(server.directory));
+      if (!replacesWorkerTable(failed.statement)) {
+        throw new ReplayFailure(failed, lastErrors(server.directory));
+      }
+      await commitEmpty(connection, parse(failed.gtid));
     }
   }
   const executed = await executedOn(connection);

@@ -13,6 +13,7 @@ import type { Version } from "../version.ts";
 import { AgentGuard, type AgentOutcome } from "./agent_guard.ts";
 import type { SavedAccount } from "./agent_repair.ts";
 import type { AccountName } from "./agent_rows.ts";
+import { readTableCreation } from "./login_cache.ts";
 import type { ReplicaAccounts } from "./replica_accounts.ts";
 import { type Damage, ReplicaGuard } from "./replica_guard.ts";
 import type { ReplicaName } from "./replication_account.ts";
@@ -64,11 +65,9 @@ export class AccountGuard {
     const [row = {}] = await this.#query(`SELECT ${counts.join(", ")}`);
     const sizes = tables.map((table) => integer(row, `in_${table}`));
     if (sizes.includes(0)) return null;
-    const check = {
-      version,
-      size: `${sizes}`,
-      settleMs: settleMs[isPrimary ? "primary" : "replica"],
-    };
+    const created = await readTableCreation(this.#query);
+    const role = isPrimary ? "primary" : "replica";
+    const check = { version, size: sizes.join(), created, settleMs: settleMs[role] };
     const agent = await this.#agent.check(saved, check);
     // That result must not be lost to an error of the other check.
     if (agent.kind === "restored") return { agent, replication: null };

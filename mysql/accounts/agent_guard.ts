@@ -35,19 +35,21 @@ export interface AgentGuardParts {
   readonly now: () => number;
 }
 
-export interface AgentCheck {
+export interface GuardCheck {
   readonly version: Version;
   /** See `Settling`. */
   readonly settleMs: number;
   /** The size of the grant tables. */
   readonly size: string;
+  /** See `readTableCreation`. */
+  readonly created: string;
 }
 
 export type AgentOutcome =
   | { readonly kind: "unchanged" }
   | { readonly kind: "saved"; readonly saved: SavedAccount }
   | { readonly kind: "restored"; readonly saved: SavedAccount; readonly change: string }
-  | { readonly kind: "password"; readonly change: string }
+  | { readonly kind: "pending" | "password"; readonly change: string }
   | { readonly kind: "failed"; readonly change: string; readonly error: unknown };
 
 /** The time to update the password file after a manual change of the password. */
@@ -67,14 +69,17 @@ export class AgentGuard {
     this.#settling = new Settling(parts.now);
   }
 
-  async check(saved: SavedAccount | null, check: AgentCheck): Promise<AgentOutcome> {
+  async check(saved: SavedAccount | null, check: GuardCheck): Promise<AgentOutcome> {
     const { query, user } = this.#parts;
-    const { version, size, settleMs } = check;
+    const { version, size, created, settleMs } = check;
     if (saved === null || saved.user !== user()) return await this.#saveFirst(version);
     if (this.#unfinished !== null) return await this.#restore(saved, this.#unfinished, version);
     const rows = await readAgentRows(query, saved, version);
-    const unchangedMs = this.#settling.update([rows, size]);
-    if (isDeepStrictEqual(rows, saved.rows) || unchangedMs < settleMs) return unchanged;
+    const unchangedMs = this.#settling.update([rows, size, created]);
+    const isReplaced = created !== saved.created;
+    if (isDeepStrictEqual(rows, saved.rows)) {
+      return isReplaced ? { kind: "saved", saved: { ...saved, created } } : unchanged;
+    }
     const working = await this.#readWorking(version);
     // An account for another host is as good, if it has the privileges.
     if (working !== null && lostPrivileges(saved.rows, working.rows).length === 0) {
@@ -82,11 +87,13 @@ export class AgentGuard {
       const addedPassword = saved.addedPassword && hasSecond;
       return { kind: "saved", saved: { ...working, addedPassword } };
     }
-    const isReplaced = await readTableCreation(query) !== saved.created;
     const verdict = judge(saved, { rows, isReplaced, logsIn: working !== null });
     if (verdict.kind === "unrelated") return unchanged;
     if (verdict.kind === "manual" || verdict.waits && unchangedMs < passwordFileMs) {
       return { kind: "password", change: describeChange(saved, verdict.what) };
+    }
+    if (unchangedMs < settleMs) {
+      return { kind: "pending", change: describeChange(saved, verdict.what) };
     }
     // The checks above took time, in which the next table of a dump may have been replaced.
     if (!isDeepStrictEqual(rows, await readAgentRows(query, saved, version))) return unchanged;

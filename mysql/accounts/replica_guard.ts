@@ -4,8 +4,9 @@
  */
 import { quoteString } from "../sql/quote.ts";
 import { type Query, type Row, text } from "../sql/rows.ts";
+import type { GuardCheck } from "./agent_guard.ts";
 import { overwritten } from "./agent_repair.ts";
-import { isLoaded, readTableCreation } from "./login_cache.ts";
+import { isLoaded } from "./login_cache.ts";
 import { passwordPlugins } from "./passwords.ts";
 import { anyHost } from "./replication_account.ts";
 import { Settling } from "./settling.ts";
@@ -41,7 +42,7 @@ export class ReplicaGuard {
   /** Null while the accounts are still changing. */
   async check(
     users: readonly string[],
-    { size, settleMs }: { readonly size: string; readonly settleMs: number },
+    { size, created, settleMs }: Omit<GuardCheck, "version">,
   ): Promise<readonly Damage[] | null> {
     const { query } = this.#parts;
     const rows = await query(
@@ -49,12 +50,11 @@ export class ReplicaGuard {
         "password_expired AS expired, Repl_slave_priv AS replicates, ssl_type FROM mysql.user " +
         `WHERE Host = '${anyHost}' AND User IN (${users.map((user) => quoteString(user))})`,
     );
-    const state = JSON.stringify([users, rows]);
+    const state = JSON.stringify([users, rows, created]);
     const unchangedMs = this.#settling.update([state, size]);
     const isFirst = this.#last === null && rows.length === users.length;
     if (unchangedMs < settleMs && !isFirst) return null;
     if (state === this.#last?.state) return this.#last.found;
-    const created = await readTableCreation(query);
     const isReplaced = created !== this.#created;
     const found: Damage[] = [];
     for (const user of users) {

@@ -45,7 +45,7 @@ export interface PromotionParts {
   readonly spare: Pick<Sessions, "fresh" | "release" | "ids" | "killedAppliers">;
   readonly replicaReadOnly: Pick<ReplicaReadOnly, "waiting" | "blocksWorker">;
   readonly goal: PromoteGoal;
-  readonly accounts: Pick<ReplicaAccounts, "isGiven" | "gave" | "damageOf">;
+  readonly accounts: Pick<ReplicaAccounts, "isGiven" | "gave" | "damageOf" | "setDamaged">;
   /**
    * The GTID set reported to the voters. It must be executed before the server becomes writable.
    */
@@ -313,6 +313,7 @@ function accountsMade(
   { serverUuid }: ServerFacts,
   goal: PromoteGoal,
 ): PromoteGoal {
+  accounts.setDamaged([]);
   accounts.gave(serverUuid, goal.replicationAccounts.map(({ user }) => user));
   const replicationAccounts = goal.replicationAccounts.map((account) => {
     return { ...account, present: true, given: true };

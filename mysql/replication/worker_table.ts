@@ -14,11 +14,18 @@ export const workerTable = "mysql.slave_worker_info";
 
 /** ER_NO_SUCH_TABLE for the DROP, and then ER_TABLE_EXISTS_ERROR for the CREATE. */
 const errors = [1146, 1050];
+const statements =
+  "(?:DROP TABLE IF EXISTS `slave_worker_info` /\\*|CREATE TABLE `slave_worker_info` \\()";
 const failure = new RegExp(
   "^Worker \\d+ failed executing transaction '([\\w:-]+):(\\d+)' at \\w+ log [^;]*; " +
-    "Error '[^`]*' on query\\. Default database: 'mysql'\\. Query: '" +
-    "(?:DROP TABLE IF EXISTS `slave_worker_info` /\\*|CREATE TABLE `slave_worker_info` \\()",
+    "Error '(?:(?! on query).)*' on query\\. Default database: 'mysql'\\. Query: '" +
+    statements,
 );
+
+/** For a statement on which an applier has stopped, if its error is unknown. */
+export function replacesWorkerTable(sql: string): boolean {
+  return new RegExp(`^${statements}`).test(sql);
+}
 
 /** The transaction on which the applier has stopped, if it is one of those two. */
 export function workerTableTransaction(
@@ -40,10 +47,10 @@ export function planWorkerTable(
   const gtid = `${failed.source}:${failed.number}`;
   const what = `leave out the replacement of ${workerTable}`;
   const isSkipped = contains(parse(facts.executed), parse(gtid));
-  const statements = [
+  const steps = [
     ...isSkipped ? [] : emptyTransaction(failed.source, failed.number, what),
     // A standby retries its applier itself, with its limit.
     ...facts.upstream ? [] : [threadStatement(facts, "startApplier")],
   ];
-  return statements.length === 0 ? null : { gtid, statements };
+  return steps.length === 0 ? null : { gtid, statements: steps };
 }

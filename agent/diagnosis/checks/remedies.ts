@@ -32,13 +32,15 @@ export const remedies = {
 /** The remedies for a replication login that `node` refuses. */
 export function loginRemedies(node: string): Partial<Record<ReceiverCause, string>> {
   const account = `on ${node}, for that account,`;
+  const restored = "the primary's agent restores a changed account within seconds; otherwise";
   return {
-    password: `${remedies.replicationPassword}, or fix the account`,
+    password: `${restored} ${remedies.replicationPassword}, or fix the account`,
     hostBlocked: `unblock this host with TRUNCATE TABLE performance_schema.host_cache on ${node}`,
-    account: `${account} check that it exists for the host % and has REPLICATION SLAVE`,
+    account:
+      `${restored}, ${account} check that it exists for the host % and has REPLICATION SLAVE`,
     plugin: `${account} load its authentication plugin, or give it another with ALTER USER`,
     expired: `run xenon doctor on ${node}, which names the expired account and the fix`,
-    locked: `${account} run ALTER USER with ACCOUNT UNLOCK`,
+    locked: `${restored}, ${account} run ALTER USER with ACCOUNT UNLOCK`,
     accountLimit: `${account} remove its resource limits or raise max_user_connections`,
     needsTls: `give MySQL on ${node} a TLS certificate and check replication.ssl-mode, or set ` +
       "require_secure_transport = OFF there",

@@ -46,6 +46,8 @@ const newAccount = {
   plugin: "caching_sha2_password",
   authentication_string: "",
   password_last_changed: null,
+  password_expired: "N",
+  ssl_type: "",
   account_locked: "N",
   repl_slave_priv: "N",
 };

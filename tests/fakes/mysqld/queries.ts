@@ -1,6 +1,6 @@
 /** The system tables of a fake server, and its answers to the queries that select.ts cannot evaluate. */
 import { dumpQueries } from "./dump.ts";
-import { unsupported } from "./errors.ts";
+import { ServerError, unsupported } from "./errors.ts";
 import { type Row, select, type Value } from "./select.ts";
 import type { FakeServer, Session } from "./server.ts";
 import { binlogName, gtidsOf } from "./storage.ts";
@@ -25,6 +25,7 @@ const emptyTable = new RegExp(
 
 const tables: Readonly<Record<string, (server: FakeServer) => readonly Row[]>> = {
   "mysql.user": ({ storage }) => [...storage.accounts.rows.values()],
+  "mysql.global_grants": () => [{ user: "root" }],
   "information_schema.schemata": ({ storage }) =>
     storage.hasSchema ? [{ schema_name: "shop" }] : [],
   "information_schema.processlist": (server) => processList(server, (name) => name.toLowerCase()),
@@ -70,6 +71,10 @@ export const queries: readonly Rule[] = [
     /^SHOW GRANTS$/,
     () => [{ grants: "GRANT ALL PRIVILEGES ON *.* TO `root`@`localhost` WITH GRANT OPTION" }],
   ],
+  [/^SHOW CREATE USER '([^']+)'@/, showAccount],
+  [/^SHOW GRANTS FOR /, () => []],
+  // The agent gets no copy of its account, so it restores none.
+  [/^SELECT \* FROM mysql\./, () => []],
   [/^SHOW (?:GLOBAL )?(VARIABLES|STATUS)(.*)/, show],
   [/^(XA RECOVER.*|SHOW REPLICAS)$/, () => []],
   [new RegExp(`(?<!LEFT) JOIN (\\(SELECT [\\w, ]+ FROM )?(${emptyTable.source})`, "i"), () => []],
@@ -120,6 +125,12 @@ function query({ server, user, host }: Session, sql: string): readonly Row[] {
     variable: (name) => selectedValue(server.variables, name),
     table: (name) => tables[name]?.(server) ?? (emptyTable.test(name) ? [] : unsupported(name)),
   });
+}
+
+function showAccount({ server }: Session, user: string): readonly Row[] {
+  const row = server.storage.accounts.rows.get(user);
+  if (row === undefined) throw new ServerError(1396, "Operation SHOW CREATE USER failed");
+  return [{ definition: `IDENTIFIED WITH '${row.plugin}' AS '${row.authentication_string}'` }];
 }
 
 function show(session: Session, table: string, filter: string): readonly Row[] {

@@ -129,7 +129,7 @@ async function rewind(members: Members): Promise<void> {
   await catchUp(other, confined);
   // The replica cannot log in again, so the commit waits for an acknowledgement.
   await confined.must(
-    `mysql -Ne "SELECT CONCAT('ALTER USER ', QUOTE(user), ' ACCOUNT LOCK; KILL ', id, ';')
+    `mysql -Ne "SELECT CONCAT('CREATE USER ', QUOTE(user), '@', QUOTE('_%'), ' ACCOUNT LOCK; KILL ', id, ';')
       FROM information_schema.PROCESSLIST WHERE command LIKE 'Binlog Dump%'" |
       mysql --init-command='SET sql_log_bin = 0'
     mysql -e "INSERT INTO shop.t (n) VALUES (100)" >/dev/null 2>&1 &
@@ -138,8 +138,10 @@ async function rewind(members: Members): Promise<void> {
   );
   await waitFor(() => isWritable(other), "the other member is promoted", waitMs);
   // The locked account would prevent the next failover, so the cluster would not become healthy.
-  await other.must(`mysql -Ne "SELECT CONCAT('ALTER USER ', QUOTE(user), ' ACCOUNT UNLOCK;')
-    FROM mysql.user WHERE user LIKE 'repl%'" | mysql`);
+  await other.must(
+    `mysql -Ne "SELECT CONCAT('DROP USER IF EXISTS ', QUOTE(user), '@', QUOTE('_%'), ';')
+    FROM mysql.user WHERE user LIKE 'repl%'" | mysql`,
+  );
   await assertSameRows(members);
   assert.match(await confined.must("xenon mysql rewound --timeout 120 -o json"), /binlog\.\d+/);
 }

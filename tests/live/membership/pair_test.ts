@@ -4,7 +4,7 @@ import { succeeded } from "../../../lib/process.ts";
 import { stepsOf } from "../install/upgrade_steps.ts";
 import { ExistingTopology } from "../support/existing_topology.ts";
 import { startCommit, waitCountOf } from "../support/wait_count.ts";
-import { disconnectReplicas } from "../support/waiting_commits.ts";
+import { disconnectReplicas, overridingAccounts } from "../support/waiting_commits.ts";
 
 Deno.test("an adopted pair obeys min-acknowledgements", async (test) => {
   const step = stepsOf(test);
@@ -51,6 +51,8 @@ Deno.test("an adopted pair obeys min-acknowledgements", async (test) => {
 
   await step("the loss of the primary loses no acknowledged write", async () => {
     const writer = await existing.startWriter();
+    const overriding = await overridingAccounts(primary);
+    await primary.sql("SET sql_log_bin = 0", `CREATE USER ${overriding} ACCOUNT LOCK`);
     await disconnectReplicas(primary, [replica]);
     await (await startCommit(primary, "INSERT shop.items VALUES (2003, 'cut off')")).assertWaits();
     await primary.kill();

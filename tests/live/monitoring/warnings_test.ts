@@ -82,11 +82,11 @@ async function failoverWarnings(test: Deno.TestContext, cluster: Cluster): Promi
   });
 }
 
-/** Changes this replica's password on the primary, without telling the replica's agent. */
+/** Gives this replica's logins another password, by an account that the agent does not restore. */
 async function changePassword(leader: ClusterNode, node: ClusterNode): Promise<void> {
   await using root = await node.root();
   const [row] = await root.query("SHOW REPLICA STATUS", quick);
-  await leader.sql(`ALTER USER '${row?.["Source_User"]}'@'%' IDENTIFIED BY 'another'`);
+  await leader.sql(`CREATE USER '${row?.["Source_User"]}'@'_%' IDENTIFIED BY 'another'`);
 }
 
 /** Waits for this warning on the node, and returns its message. */

@@ -3,6 +3,7 @@
  * exactly there. The file moves are too quick for that; backup/rebuild/rebuild_test.ts cancels at
  * every step.
  */
+import { overridingAccounts } from "../support/waiting_commits.ts";
 import assert from "node:assert/strict";
 import type { Cluster, Roles } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
@@ -130,15 +131,7 @@ async function lockTable({ other }: Roles): Promise<AsyncDisposable> {
 
 /** Connected replicas stay connected; a new one cannot connect. */
 export async function lockReplicas({ primary }: Roles): Promise<AsyncDisposable> {
-  const turn = async (word: "LOCK" | "UNLOCK") => {
-    await using connection = await primary.root();
-    const sql = "SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS account FROM mysql.user " +
-      "WHERE Repl_slave_priv = 'Y' AND User <> 'root'";
-    for (const { account } of await connection.query(sql, { deadlineMs: statementMs })) {
-      const change = `ALTER USER ${account} ACCOUNT ${word}`;
-      await connection.query(change, { deadlineMs: statementMs });
-    }
-  };
-  await turn("LOCK");
-  return { [Symbol.asyncDispose]: () => turn("UNLOCK") };
+  const accounts = await overridingAccounts(primary);
+  await primary.sql(`CREATE USER ${accounts} ACCOUNT LOCK`);
+  return { [Symbol.asyncDispose]: async () => void await primary.sql(`DROP USER ${accounts}`) };
 }

@@ -2,12 +2,16 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { run } from "../../../lib/process.ts";
+import { AgentGuard } from "../../../mysql/accounts/agent_guard.ts";
+import type { SavedAccount } from "../../../mysql/accounts/agent_repair.ts";
+import { readTableCreation } from "../../../mysql/accounts/login_cache.ts";
+import { Connection } from "../../../mysql/client/client.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
 import { disconnectReplicas } from "../support/certificates.ts";
-import { LabServer } from "../support/lab.ts";
+import { connectAsXenon, LabServer } from "../support/lab.ts";
 import { replicationAccounts } from "../support/waiting_commits.ts";
 
 const wiki = { user: "wiki", password: "Old-1" };
@@ -34,9 +38,17 @@ Deno.test("xenon's accounts return by themselves", async (test) => {
 
   /** New logins of the agents and the replicas work, and every member applies a commit. */
   const recovers = async (source: ClusterNode, cause: RegExp) => {
-    await cluster.waitFor(async () => cause.test(await notes(source)), `${cause} is not named`);
+    await cluster.waitFor(
+      async () => cause.test(await notes(source)),
+      `${cause} is not named`,
+      40_000,
+    );
     for (const [index, node] of cluster.nodes.entries()) {
-      await cluster.waitFor(async () => await rootRow(node) === roots[index], `root on ${node.id}`);
+      await cluster.waitFor(
+        async () => await rootRow(node) === roots[index],
+        `root on ${node.id}`,
+        40_000,
+      );
     }
     await disconnectReplicas(source);
     await source.sql("INSERT wiki.page VALUES (NULL)");
@@ -100,6 +112,79 @@ Deno.test("xenon's accounts return by themselves", async (test) => {
   });
   for (const node of cluster.nodes) console.log(await notes(node, ""));
   console.log(await next.xenonOk("status"), await next.xenonOk("why"));
+});
+
+Deno.test("the agent's account on one server", async (test) => {
+  await using lab = await LabServer.start(1);
+  const { version, socket: socketPath } = lab.sandbox;
+  const hasRoles = has(version, "dynamic privileges");
+  await using root = await connectAsXenon(lab.sandbox);
+  const query = (sql: string) => root.query(sql, limit);
+  const account = { user: "dba", host: "localhost" };
+  const worksWith = (password: string) =>
+    Connection.connect({ user: "dba", password, socketPath, connectMs: limit.deadlineMs })
+      .then((session) => session.close().then(() => true), () => false);
+  let [file, now] = ["first", 0];
+  let saved: SavedAccount | null = null;
+  const guard = new AgentGuard({
+    query,
+    logIn: async () => await worksWith(file) ? account : null,
+    user: () => account.user,
+    write: async (statements) => {
+      for (const sql of statements) await query(sql);
+    },
+    now: () => now,
+  });
+  /** The outcomes at once, and after a minute. */
+  const after = async (...statements: string[]) => {
+    for (const sql of statements) await query(sql);
+    const kinds = [];
+    for (const ms of [0, 60_000]) {
+      now += ms;
+      const created = await readTableCreation(query);
+      const outcome = await guard.check(saved, { version, created, size: "", settleMs: 1 });
+      if ("saved" in outcome) saved = outcome.saved;
+      kinds.push(outcome.kind);
+    }
+    return kinds.join();
+  };
+  await after(
+    "SET GLOBAL read_only = OFF",
+    "CREATE USER dba@localhost IDENTIFIED BY 'first'",
+    ...hasRoles
+      ? [
+        "CREATE ROLE ha",
+        "GRANT ALL ON *.* TO ha",
+        "GRANT ha TO dba@localhost",
+        "SET DEFAULT ROLE ha TO dba@localhost",
+      ]
+      : ["GRANT ALL ON *.* TO dba@localhost"],
+  );
+
+  await test.step("it returns with its privileges and roles", async () => {
+    const grants = await query("SHOW GRANTS FOR dba@localhost");
+    const changes = [
+      "DROP USER dba@localhost",
+      "ALTER USER dba@localhost PASSWORD EXPIRE",
+      "ALTER USER dba@localhost REQUIRE X509",
+      hasRoles ? "DROP ROLE ha" : "REVOKE SUPER ON *.* FROM dba@localhost",
+    ];
+    for (const sql of changes) {
+      assert.equal(await after(sql), "pending,restored", sql);
+      assert.ok(await worksWith(file), sql);
+      assert.deepEqual(await query("SHOW GRANTS FOR dba@localhost"), grants);
+    }
+  });
+  await test.step("a password that an operator has set stays valid", async () => {
+    const holdsTwo = has(version, "RETAIN CURRENT PASSWORD");
+    const outcomes = await after("ALTER USER dba@localhost IDENTIFIED BY 'second'");
+    assert.equal(outcomes, holdsTwo ? "password,restored" : "password,password");
+    assert.deepEqual([await worksWith("first"), await worksWith("second")], [holdsTwo, true]);
+    file = "second";
+    const discard = holdsTwo ? ["ALTER USER dba@localhost DISCARD OLD PASSWORD"] : [];
+    assert.equal(await after(...discard), "saved,unchanged");
+    assert.ok(!saved?.addedPassword && !await worksWith("first"));
+  });
 });
 
 /** The messages about completed repairs. */

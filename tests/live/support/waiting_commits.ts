@@ -40,7 +40,10 @@ export async function waitingCommits(
   };
 }
 
-/** Locks the accounts of some or all replicas on this server only, and ends their sessions. */
+/**
+ * Locks the accounts of some or all replicas on this server only, and ends their sessions. A running
+ * agent unlocks them after 4 s; `overridingAccounts` last longer.
+ */
 export async function disconnectReplicas(
   primary: ClusterNode,
   only?: readonly ClusterNode[],
@@ -81,4 +84,12 @@ export async function uuidOf(node: ClusterNode): Promise<string> {
   await using root = await node.root();
   const [row] = await root.query("SELECT @@server_uuid AS uuid", quick);
   return String(row?.["uuid"]);
+}
+
+/**
+ * Accounts that take precedence over those of the replicas, whose host is "%". Unlike a change of those,
+ * the agent leaves them in place.
+ */
+export async function overridingAccounts(node: ClusterNode): Promise<string> {
+  return (await replicationAccounts(node)).replaceAll("@'%'", "@'_%'");
 }

@@ -32,6 +32,7 @@ const everyMs = 2_000;
 const shownMs = 600_000;
 /** A dump drops each grant table just before it creates it. */
 const unreadableMs = 10_000;
+const restores = "the agent restores it";
 const call = "the agent's account";
 
 export class AccountWatch {
@@ -142,10 +143,11 @@ export class AccountWatch {
     return [
       ...this.#agent ? [this.#agent] : [],
       ...this.#saved?.addedPassword ? [secondPassword(this.#saved)] : [],
-      ...this.#damage.map((message): Finding => ({ name, message, fix: "the agent restores it" })),
+      ...this.#damage.map((message): Finding => ({ name, message, fix: restores })),
       ...now - since >= unreadableMs ? [failedCheck(name, unreadable)] : [],
       ...[...this.#restored.keys()].map((change): Finding => ({
         name: "account_restored",
+        severity: "note",
         message: `${change}, and the agent has restored it`,
       })),
     ];
@@ -162,10 +164,11 @@ const updateFile = "write the new password to mysql.passwd-file on every member"
 function findingOf(outcome: AgentOutcome): Finding | null {
   const name = "account_changed";
   if (outcome.kind === "password") return { name, message: outcome.change, fix: updateFile };
+  if (outcome.kind === "pending") return { name, message: outcome.change, fix: restores };
   if (outcome.kind !== "failed") return null;
   const { change, error } = outcome;
   return error instanceof ApplierBusy
-    ? { name, message: change, fix: "the agent restores it after the applier's long transaction" }
+    ? { name, message: change, fix: `${restores} after the applier's long transaction` }
     : failedCheck(name, `${change}, and its repair fails (${messageOf(error)})`);
 }
 
