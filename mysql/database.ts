@@ -512,8 +512,9 @@ export class MysqlDatabase implements AsyncDisposable {
   /**
    * Calls `stop` between two operations, then closes the connections that would delay the shutdown.
    */
-  stopBetweenOperations(stop: () => Promise<void>): Promise<void> {
-    return this.#executor.queue.run("stop", async () => {
+  async stopBetweenOperations(stop: () => Promise<void>): Promise<void> {
+    await this.accountGuard.beforeStop();
+    await this.#executor.queue.run("stop", async () => {
       await (this.#sessions.threads?.trackShutdown(stop) ?? stop());
       await this.#sessions.closeAll();
     });

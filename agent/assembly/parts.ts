@@ -145,10 +145,8 @@ export class NodeParts {
     this.readerWarnings = new ReaderWarnings(context);
     this.readerWarnings.report();
     this.suspicion = new SuspicionTracker(context);
-    this.unlogged = new UnloggedWrites({
-      ...context,
-      onHint: () => services.objects.compareSoon(),
-    });
+    const onHint = () => services.objects.compareSoon();
+    this.unlogged = new UnloggedWrites({ ...context, onHint });
     this.healthChecks = this.#createProbes();
     this.accounts = new AccountWatch(context);
     this.stateDirectory = new StateDirectoryCheck(context);

@@ -1,5 +1,6 @@
 /** Runs a point-in-time restore: download, replay, and then either a running temporary server or a data directory. */
 import { makeOpenDirectory, unlessMissing } from "../../lib/files.ts";
+import { accountsQuery } from "../../mysql/accounts/replication_account.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { describeTable } from "../../mysql/facts/engines.ts";
 import { contains, emptySet, formatLine, isEmpty, parse, union } from "../../mysql/gtid.ts";
@@ -315,11 +316,9 @@ async function replayInto(run: Run, plan: Plan, state: RestoreState): Promise<Te
       if (index > 0) {
         reporter.report("Restarting the temporary server, because the primary's settings changed");
       }
-      const server = await startWithSettings(
-        start,
-        settings,
-        (message) => reportDefect(run, "settings", message),
-      );
+      const startServer = () =>
+        startWithSettings(start, settings, (message) => reportDefect(run, "settings", message));
+      const server = await startServer();
       await using connection = await server.connect();
       if (index === 0) {
         await completeGtids(server, plan);
@@ -341,7 +340,12 @@ async function replayInto(run: Run, plan: Plan, state: RestoreState): Promise<Te
       });
       if (!isLast) continue;
       await checkSelection(connection, tables);
-      return server;
+      if ((await connection.query(accountsQuery([restoreAccount]), limits)).length > 0) {
+        return server;
+      }
+      // A replayed dump of the mysql schema has removed the account, which each start creates.
+      await connection.close();
+      return await startServer();
     }
   } catch (error) {
     await stopServerIn(work);

@@ -1,4 +1,5 @@
 /** Watches the agent's account and the replication accounts, on a session that stays open for that. */
+import { endOf } from "../../lib/real_clock.ts";
 import { has } from "../capabilities.ts";
 import { Connection } from "../client/client.ts";
 import { DatabaseError } from "../client/client_error.ts";
@@ -31,8 +32,13 @@ export interface GuardResult {
   readonly replication: readonly Damage[] | null;
 }
 
+/** See `Settling`. */
+const primaryMs = 3_000;
 /** A replica waits longer, because the primary rejects a CREATE USER that comes after its own repair. */
-const settleMs = { primary: 3_000, replica: 7_000 };
+const replicaMs = 7_000;
+/** Without a check for this long, the server is no longer managed. */
+const watchedMs = 10_000;
+const beforeStopMs = 3_000;
 const loginMs = 15_000;
 const wrongPassword = [1045, 1698];
 
@@ -41,6 +47,7 @@ export class AccountGuard {
   readonly #accounts: ReplicaAccounts;
   readonly #agent: AgentGuard;
   readonly #replicas: ReplicaGuard;
+  #last: { readonly request: GuardRequest; readonly at: number } | null = null;
   readonly #query: Query = (sql) => this.#executor.sessions.diagnose(sql, "accounts");
 
   constructor(executor: Executor, accounts: ReplicaAccounts) {
@@ -58,16 +65,32 @@ export class AccountGuard {
     this.#replicas = new ReplicaGuard({ ...shared, rejectsPassword });
   }
 
+  /** Restores the agent's account at once, because no session outlasts a stop. Never rejects. */
+  async beforeStop(): Promise<void> {
+    const { now, warn } = this.#executor.settings;
+    if (this.#last === null || now() - this.#last.at > watchedMs) return;
+    const checked = this.#check(this.#last.request, 0).then((result) => {
+      if (result?.agent.kind === "restored") warn?.(`Restored an account: ${result.agent.change}`);
+    }, () => {});
+    await endOf(checked, beforeStopMs);
+  }
+
   /** Null while a dump has created a grant table, but not filled it. */
-  async check({ version, saved, replicas, isPrimary }: GuardRequest): Promise<GuardResult | null> {
+  async check(request: GuardRequest): Promise<GuardResult | null> {
+    const result = await this.#check(request, request.isPrimary ? primaryMs : replicaMs);
+    const { saved } = result !== null && "saved" in result.agent ? result.agent : request;
+    this.#last = { request: { ...request, saved }, at: this.#executor.settings.now() };
+    return result;
+  }
+
+  async #check({ version, saved, replicas }: GuardRequest, settleMs: number) {
     const tables = ["user", ...has(version, "dynamic privileges") ? ["global_grants"] : []];
     const counts = tables.map((table) => `(SELECT COUNT(*) FROM mysql.${table}) AS in_${table}`);
     const [row = {}] = await this.#query(`SELECT ${counts.join(", ")}`);
     const sizes = tables.map((table) => integer(row, `in_${table}`));
     if (sizes.includes(0)) return null;
     const created = await readTableCreation(this.#query);
-    const role = isPrimary ? "primary" : "replica";
-    const check = { version, size: sizes.join(), created, settleMs: settleMs[role] };
+    const check = { version, size: sizes.join(), created, settleMs };
     const agent = await this.#agent.check(saved, check);
     // That result must not be lost to an error of the other check.
     if (agent.kind === "restored") return { agent, replication: null };

@@ -148,7 +148,8 @@ export class AgentGuard {
 
   async #show({ user, host }: AccountName): Promise<string> {
     const name = quoteAccount(user, host);
-    const show = (what: string) => showAccount(this.#parts.query, `SHOW ${what} ${name}`);
-    return `${await show("CREATE USER")}\n${await show("GRANTS FOR")}`;
+    const { query } = this.#parts;
+    const definition = await showAccount(query, `SHOW CREATE USER ${name}`);
+    return `${definition}\n${await showAccount(query, `SHOW GRANTS FOR ${name}`)}`;
   }
 }

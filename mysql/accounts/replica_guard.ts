@@ -71,7 +71,9 @@ export class ReplicaGuard {
 
   async #examine(user: string, row: Row): Promise<Omit<Damage, "user"> | null> {
     const { query, rejectsPassword } = this.#parts;
-    const [plugin, hash, tls] = [text(row, "plugin"), text(row, "hash", ""), text(row, "ssl_type")];
+    const plugin = text(row, "plugin");
+    const hash = text(row, "hash", "");
+    const tls = text(row, "ssl_type");
     if (["X509", "SPECIFIED"].includes(tls)) {
       return { what: "was changed to require a client certificate", drops: true };
     }

@@ -72,7 +72,7 @@ const messages: readonly (readonly [string, Partial<ServerFacts>, RegExp])[] = [
   [
     "receiver_refused",
     { replication: { ...replication, ...failing(1045, denied) } },
-    /refuses .* \(1045: Access denied for user 'repl_1'@'a' \(using password: YES\)\): set the same repl/,
+    /refuses .* \(1045: Access denied for user 'repl_1'@'a' \(using password: YES\)\): .* otherwise set the same repl/,
   ],
   [
     "server_id_twice",
@@ -107,7 +107,7 @@ const messages: readonly (readonly [string, Partial<ServerFacts>, RegExp])[] = [
   [
     "receiver_refused",
     { replication: { ...replication, ...failing(3118, "Account is locked") } },
-    /locked\): on b:1, .* ACCOUNT UNLOCK$/,
+    /locked\): .* on b:1, .* ACCOUNT UNLOCK$/,
   ],
   [
     "receiver_unconnected",

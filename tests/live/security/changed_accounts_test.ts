@@ -9,9 +9,18 @@ import { Connection } from "../../../mysql/client/client.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
+import { tableChecksums } from "../../../sandbox/safety.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { unencrypted } from "../../lab/unencrypted.ts";
+import {
+  repositorySection,
+  restoreOn,
+  untilArchived,
+  untilRepository,
+} from "../recovery/repository_steps.ts";
 import { disconnectReplicas } from "../support/certificates.ts";
-import { connectAsXenon, LabServer } from "../support/lab.ts";
+import { connectAsXenon, LabServer, TemporaryDirectory } from "../support/lab.ts";
+import { ownPasswordFiles, useRotatedPassword } from "../support/passwords.ts";
 import { replicationAccounts } from "../support/waiting_commits.ts";
 
 const wiki = { user: "wiki", password: "Old-1" };
@@ -20,51 +29,31 @@ const limit = { deadlineMs: 120_000 };
 Deno.test("xenon's accounts return by themselves", async (test) => {
   const step = async (name: string, work: () => Promise<void>) =>
     assert.ok(await test.step(name, work), name);
+  using repository = new TemporaryDirectory();
+  const clones = (node: ClusterNode) => has(node.sandbox.version, "the plugin clone");
   await using cluster = await startCluster({
-    // A rotation rewrites each member's files.
-    edit: (text, { setup: { directory, number } }) =>
-      text.replaceAll(/\w+\.password/g, (name) => {
-        Deno.copyFileSync(`${directory}/${name}`, `${directory}/${number}-${name}`);
-        return `${number}-${name}`;
-      }),
+    edit: (text, node) =>
+      ownPasswordFiles(text, node) +
+      (clones(node) ? repositorySection(unencrypted(repository.path)) : ""),
   });
   const dump = await dumpOldServer(cluster);
   const { primary, replica, other } = await cluster.roles();
   const accounts = await replicationAccounts(primary);
-  const hasClone = has(primary.sandbox.version, "the plugin clone");
-  const rootRow = async (node: ClusterNode) =>
-    JSON.stringify(await node.sql("SELECT * FROM mysql.user WHERE User = 'root'").catch(String));
-  const roots = await Promise.all(cluster.nodes.map(rootRow));
-
-  /** New logins of the agents and the replicas work, and every member applies a commit. */
-  const recovers = async (source: ClusterNode, cause: RegExp) => {
-    await cluster.waitFor(
-      async () => cause.test(await notes(source)),
-      `${cause} is not named`,
-      40_000,
-    );
-    for (const [index, node] of cluster.nodes.entries()) {
-      await cluster.waitFor(
-        async () => await rootRow(node) === roots[index],
-        `root on ${node.id}`,
-        40_000,
-      );
-    }
-    await disconnectReplicas(source);
-    await source.sql("INSERT wiki.page VALUES (NULL)");
-    for (const node of cluster.nodes) assert.ok(await node.catchUp(await source.executed()));
-    assert.equal(await cluster.waitHealthy(), source);
-  };
+  if (clones(primary)) await untilRepository(primary, ({ overview }) => overview?.backups.length);
+  for (const node of cluster.nodes) {
+    await node.waitForStatus(({ backup }) => backup.state === "NONE");
+  }
 
   await step("a dump without FLUSH PRIVILEGES", async () => {
-    // The clone account then exists only in memory.
-    await primary.sql("CREATE USER xenon_clone");
     await load(primary, dump);
-    await recovers(primary, /replication account .* overwritten by a dump/);
-    assert.match(await notes(replica), /'root'@'localhost' was overwritten by a dump/);
+    // It stops before the agent's usual time for a repair.
+    assert.ok(await other.catchUp(await primary.executed()));
+    await other.xenonOk("mysql", "restart");
+    await recovers(cluster, /repl_.*dump/);
+    assert.match(await notes(replica), /'root'@'localhost'.*dump/);
     await assert.rejects(primary.connect(wiki), { errno: 1045 });
-    if (hasClone) await other.xenonOk("mysql", "rebuildme", "--yes");
-    roots[cluster.nodes.indexOf(other)] = await rootRow(other);
+    // The clone account now exists only in memory.
+    if (clones(other)) await other.xenonOk("mysql", "rebuildme", "--yes");
   });
   await step("the accounts survive a restart", async () => {
     await cluster.waitHealthy();
@@ -77,7 +66,12 @@ Deno.test("xenon's accounts return by themselves", async (test) => {
   await step("a dump with FLUSH PRIVILEGES, and a lost connection", async () => {
     const kills = await killStatements(next);
     await load(next, `${dump}\nFLUSH PRIVILEGES;\nDO SLEEP(1);\n${kills}`);
-    await recovers(next, /replication account .* overwritten by a dump/);
+    await recovers(cluster, /repl_.*dump/);
+  });
+  await step("a restore replays both dumps", async () => {
+    if (!clones(next)) return;
+    await untilArchived(next);
+    assert.deepEqual((await restoreOn(next, "--latest")).checksums, await tableChecksums(next));
   });
   await step("DROP USER, ALTER USER and REVOKE", async () => {
     const [first, second, third] = accounts.split(", ");
@@ -88,18 +82,17 @@ Deno.test("xenon's accounts return by themselves", async (test) => {
       "ALTER USER root@localhost ACCOUNT LOCK",
       "REVOKE ALL PRIVILEGES, GRANT OPTION FROM root@localhost",
     );
-    await recovers(next, /lost REPLICATION SLAVE/);
-    for (const cause of [/was dropped/, /another password/, /locked and lost its privileges/]) {
+    await recovers(cluster, /lost REPLICATION SLAVE/);
+    for (const cause of [/was dropped/, /another password/, /locked.*privileges/]) {
       assert.match(await notes(next), cause);
     }
     await next.sql("DROP USER root@localhost");
-    await recovers(next, /'root'@'localhost' was dropped/);
+    await recovers(cluster, /'root'@'localhost' was dropped/);
   });
   await step("a rotation stays in effect", async () => {
     const before = await notes(next);
     for (const account of ["replication", "admin"]) await next.xenonOk("mysql", "rotate", account);
-    const rootPassword = Deno.readTextFileSync(`${cluster.directory}/1-root.password`).trim();
-    for (const { sandbox } of cluster.nodes) Object.assign(sandbox, { rootPassword });
+    useRotatedPassword(cluster.nodes);
     const [{ hash } = {}] = await next.sql(
       "SELECT RIGHT(authentication_string, 20) AS hash FROM mysql.user WHERE User = 'root'",
     );
@@ -110,8 +103,6 @@ Deno.test("xenon's accounts return by themselves", async (test) => {
     }
     assert.equal(await notes(next), before);
   });
-  for (const node of cluster.nodes) console.log(await notes(node, ""));
-  console.log(await next.xenonOk("status"), await next.xenonOk("why"));
 });
 
 Deno.test("the agent's account on one server", async (test) => {
@@ -124,7 +115,8 @@ Deno.test("the agent's account on one server", async (test) => {
   const worksWith = (password: string) =>
     Connection.connect({ user: "dba", password, socketPath, connectMs: limit.deadlineMs })
       .then((session) => session.close().then(() => true), () => false);
-  let [file, now] = ["first", 0];
+  let file = "first";
+  let now = 0;
   let saved: SavedAccount | null = null;
   const guard = new AgentGuard({
     query,
@@ -187,10 +179,23 @@ Deno.test("the agent's account on one server", async (test) => {
   });
 });
 
-/** The messages about completed repairs. */
-async function notes(node: ClusterNode, prefix = "account_restored"): Promise<string> {
+/** The primary names the cause, new logins work, and every member applies a commit. */
+async function recovers(cluster: Cluster, cause: RegExp): Promise<void> {
+  const primary = await cluster.waitForPrimary();
+  await cluster.waitFor(async () => cause.test(await notes(primary)), `${cause} is not named`);
+  for (const node of cluster.nodes) {
+    await cluster.waitFor(async () => await notes(node, "account_changed") === "");
+  }
+  await disconnectReplicas(primary);
+  await primary.sql("INSERT wiki.page VALUES (NULL)");
+  for (const node of cluster.nodes) assert.ok(await node.catchUp(await primary.executed()));
+  assert.equal(await cluster.waitHealthy(), primary);
+}
+
+/** The messages of one check, by default those about completed repairs. */
+async function notes(node: ClusterNode, check = "account_restored"): Promise<string> {
   const { troubles = [] } = await node.status() ?? {};
-  return troubles.filter(({ name }) => name.startsWith(prefix)).map(({ sentence }) => sentence)
+  return troubles.filter(({ name }) => name === check).map(({ sentence }) => sentence)
     .join("\n");
 }
 

@@ -6,7 +6,6 @@ import type { SavedAccount } from "../../../../mysql/accounts/agent_repair.ts";
 import type { Damage } from "../../../../mysql/accounts/replica_guard.ts";
 import { databaseCauseOf } from "../../../../mysql/client/client_error.ts";
 import { quoteAccount } from "../../../../mysql/sql/quote.ts";
-import { ApplierBusy } from "../../../../mysql/replication/busy_applier.ts";
 import { replicas } from "../../../../raft/model/quorum.ts";
 import { isManaged } from "../../../../raft/model/state.ts";
 import { failedCheck, type Finding } from "../../../diagnosis/registry/finding.ts";
@@ -167,9 +166,7 @@ function findingOf(outcome: AgentOutcome): Finding | null {
   if (outcome.kind === "pending") return { name, message: outcome.change, fix: restores };
   if (outcome.kind !== "failed") return null;
   const { change, error } = outcome;
-  return error instanceof ApplierBusy
-    ? { name, message: change, fix: `${restores} after the applier's long transaction` }
-    : failedCheck(name, `${change}, and its repair fails (${messageOf(error)})`);
+  return failedCheck(name, `${change}, and its repair fails (${messageOf(error)})`);
 }
 
 function secondPassword({ user, host }: SavedAccount): Finding {
