@@ -6,6 +6,7 @@ import { AgentGuard } from "../../../mysql/accounts/agent_guard.ts";
 import type { SavedAccount } from "../../../mysql/accounts/agent_repair.ts";
 import { readTableCreation } from "../../../mysql/accounts/login_cache.ts";
 import { Connection } from "../../../mysql/client/client.ts";
+import { killSessions } from "../../../mysql/client/kill.ts";
 import { has } from "../../../mysql/capabilities.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import { type ClusterNode, outputOf } from "../../../sandbox/cluster_node.ts";
@@ -64,8 +65,11 @@ Deno.test("xenon's accounts return by themselves", async (test) => {
   });
   const next = await cluster.waitHealthy();
   await step("a dump with FLUSH PRIVILEGES, and a lost connection", async () => {
-    const kills = await killStatements(next);
-    await load(next, `${dump}\nFLUSH PRIVILEGES;\nDO SLEEP(1);\n${kills}`);
+    await using root = await next.root();
+    await load(next, `${dump}\nFLUSH PRIVILEGES;`);
+    const dumps =
+      "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog%'";
+    await killSessions(root, (await root.query(dumps, limit)).map(({ id }) => Number(id)), limit);
     await recovers(cluster, /repl_.*dump/);
   });
   await step("a restore replays both dumps", async () => {
@@ -229,9 +233,4 @@ async function client(
   outputOf(
     await run([...command, ...options], { ...limit, stdin, env: { MYSQL_PWD: rootPassword } }),
   );
-}
-
-async function killStatements(source: ClusterNode): Promise<string> {
-  const sql = "SELECT ID AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog%'";
-  return (await source.sql(sql)).map(({ id }) => `KILL ${id};`).join("\n");
 }
