@@ -24,7 +24,8 @@ const dataFile = new RegExp(
     /\.(\d{6,}|index|index_crash_safe|~rec~|pid|sock|sock\.lock)$/,
   ].map(({ source }) => source).join("|"),
 );
-const usualFile = /^\.|keyring|\.(pem|crt|cer|key|my|cnf|err|log)$/;
+/** Such as .bashrc, server-key.pem, db1.err, and the core dump of a server that lost its files. */
+const usualFile = /^\.|keyring|^core(\.\d+)?$|\.(pem|crt|cer|key|my|cnf|err|log)$/;
 const pathVariable = /ssl_(ca|capath|cert|key|crl|crlpath)$|_key_path$|_file(_data)?$|tmpdir$/;
 const depthMax = 4;
 

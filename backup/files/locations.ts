@@ -69,12 +69,18 @@ export function belongs(location: DataLocation, name: string): boolean {
   return location.names === null || matches(location.names, name);
 }
 
-/** Files left by a start in an empty directory. They contain no transactions. */
-const debris = /^((mysqld-)?auto\.cnf|.*\.index)$/;
+/**
+ * Files without transactions that a running server creates again after its data was deleted, such as
+ * mysqld-auto.cnf.backup, ib_buffer_pool, ibtmp1, undo_1_trunc.log and binlog.~rec~.
+ */
+const transientFiles =
+  /^(mysqld-auto\.cnf.*|ib_buffer_pool.*|ibtmp\d+|undo_\d+_trunc\.log|.*\.(index_crash_safe|~rec~))$/;
+/** Files left by a start in an empty directory, such as auto.cnf and binlog.index. */
+const debris = /^(auto\.cnf|.*\.index)$/;
 
 /** Whether an entry can contain transactions. */
 export function mayHoldData(location: DataLocation, name: string): boolean {
-  return belongs(location, name) && !debris.test(name);
+  return belongs(location, name) && !debris.test(name) && !transientFiles.test(name);
 }
 
 /**
@@ -119,25 +125,35 @@ export function pathProblem(path: string, role: DataLocation["role"] = "data"): 
   return systemDirectories.test(path) ? refuse("it is a system directory") : null;
 }
 
+/** Files that only a data directory has, such as ibdata1, mysql.ibd and #innodb_redo. */
 const serverFiles =
   /^(ibdata\d+|mysql\.ibd|(mysqld-)?auto\.cnf|#innodb_(redo|temp)|#ib_\d+_\d+\.dblwr|#clone|ib_logfile\d+|undo_?\d+)$/;
 
-/** A replica that is still running creates these again after its data was deleted. */
-const recreatedFiles =
-  /^(master\.info|(worker-)?relay-log\.info(\.\d+)?|.*relay.*\.(\d{6,}|index)|ib_buffer_pool)$/;
+/** A running replica also creates these again, such as master.info and db1-relay-bin.000002. */
+const replicaFiles = /^(master\.info|(worker-)?relay-log\.info(\.\d+)?|.*relay.*\.(\d{6,}|index))$/;
+/** Such as binlog.000001 and binlog.index. */
 const logFiles = /\.(\d{6,}|index)$/;
 
-/** Binary logs alone do not count, because they may be a backup. */
-function wasEmptiedWhileRunning(names: readonly string[]): boolean {
-  const others = names.filter((name) => !recreatedFiles.test(name));
+/** Binary logs alone do not count, because they may be a backup, unless their index is the server's. */
+function wasEmptiedWhileRunning(names: readonly string[], isIndex: (name: string) => boolean) {
+  const others = names.filter((name) =>
+    !replicaFiles.test(name) && !transientFiles.test(name) && !isIndex(name)
+  );
   return others.length < names.length && others.every((name) => logFiles.test(name));
 }
 
-/** A message if a data directory is not empty and contains no MySQL files. */
-export function contentProblem(directory: string, names: readonly string[]): string | null {
+/**
+ * A message if a data directory is not empty and contains no MySQL files. `logIndex` is the path of
+ * the server's binary log index.
+ */
+export function contentProblem(
+  directory: string,
+  names: readonly string[],
+  logIndex?: string,
+): string | null {
   const entries = names.filter((name) => !name.startsWith(ownPrefix) && name !== "lost+found");
   if (entries.length === 0 || entries.some((name) => serverFiles.test(name))) return null;
-  if (wasEmptiedWhileRunning(entries)) return null;
+  if (wasEmptiedWhileRunning(entries, (name) => `${directory}/${name}` === logIndex)) return null;
   const shown = entries.slice(0, 5).join(", ");
   return `The data directory ${JSON.stringify(directory)} contains files, but no MySQL data ` +
     `(${shown}): empty it, or correct datadir in the option file`;

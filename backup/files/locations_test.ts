@@ -5,6 +5,7 @@ import {
   contentProblem,
   locationFor,
   locationsOf,
+  mayHoldData,
   pathProblem,
   separateLocations,
 } from "./locations.ts";
@@ -92,4 +93,29 @@ Deno.test("contentProblem() accepts what a running replica writes after its data
   assert.equal(contentProblem(data, [...binaryLogs, "ib_buffer_pool"]), null);
   assert.match(contentProblem(data, [...relayLogs, "letters"]) ?? "", /no MySQL data/);
   assert.match(contentProblem("/backup/logs", binaryLogs) ?? "", /no MySQL data/);
+});
+
+Deno.test("what a running primary writes after its data was deleted does not prevent a rebuild", () => {
+  const location = { role: "data", directory: data, names: null } as const;
+  for (
+    const name of [
+      "mysqld-auto.cnf.backup",
+      "ib_buffer_pool",
+      "ib_buffer_pool.incomplete",
+      "ibtmp1",
+      "undo_1_trunc.log",
+      "binlog.index_crash_safe",
+      "binlog.~rec~",
+    ]
+  ) {
+    assert.equal(contentProblem(data, [name]), null, name);
+    assert.equal(mayHoldData(location, name), false, name);
+  }
+  const logs = ["binlog.000001", "binlog.index"];
+  assert.equal(contentProblem(data, logs, `${data}/binlog.index`), null);
+  assert.match(contentProblem(data, logs, "/logs/binlog.index") ?? "", /no MySQL data/);
+  assert.match(
+    contentProblem(data, [...logs, "letters"], `${data}/binlog.index`) ?? "",
+    /no MySQL/,
+  );
 });

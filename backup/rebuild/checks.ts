@@ -458,6 +458,7 @@ async function findLocations(
   }
   const { kept, expected, links } = await findHostFiles(directories, real, variables);
   const locations = keeping(real, kept);
+  const logIndex = await realPathOf(directories, named.binaryLog?.index ?? "");
   const oldData: string[] = [];
   let holdsData = false;
   for (const location of locations) {
@@ -466,7 +467,7 @@ async function findLocations(
     problems.push(
       pathProblem(directory, role),
       role === "data"
-        ? contentProblem(directory, names.filter((name) => !expected.includes(name)))
+        ? contentProblem(directory, names.filter((name) => !expected.includes(name)), logIndex)
         : null,
       await mountPointProblem(directories, location),
     );

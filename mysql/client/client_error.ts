@@ -2,6 +2,7 @@
  * Classifies connection and statement errors by what the caller can do about them, and keeps
  * passwords out of their messages.
  */
+import { isRecord } from "../../lib/json.ts";
 import { messageOf } from "../../lib/text.ts";
 
 export type DatabaseErrorKind =
@@ -148,14 +149,18 @@ const shownMessageMax = 500;
 
 /** A statement as it may appear in an error or a log: one line, short, and without secrets. */
 export function shownSql(sql: string): string {
-  const line = hideSecrets(sql, sql).replace(/\s+/g, " ").trim();
+  const line = (mayHoldSecrets.test(sql) ? hideLiterals(sql) : sql).replace(/\s+/g, " ").trim();
   return line.length > shownSqlMax ? `${line.slice(0, shownSqlMax)}…` : line;
 }
 
 /** The server's or driver's message about `sql`, truncated and without secrets. */
 export function shownMessage(failure: unknown, sql: string): string {
   const text = messageOf(failure);
-  return hideSecrets(text, sql).replace(/\s+/g, " ").slice(0, shownMessageMax);
+  // A trigger's SIGNAL has any text.
+  const isSignal = isRecord(failure) && (failure.errno === 1644 || failure.sqlState === "45000");
+  const hide = isSignal ? hideLiterals : hideValues;
+  const shown = mayHoldSecrets.test(sql) ? hide(text) : text;
+  return shown.replace(/\s+/g, " ").slice(0, shownMessageMax);
 }
 
 const knownReasons: ReadonlyMap<number, string> = new Map([
@@ -177,9 +182,31 @@ export function secretReason({ kind, errno, code }: DatabaseErrorDetails): strin
   return `${knownReasons.get(errno) ?? code} (error ${errno})`;
 }
 
-/** A syntax error repeats a part of the statement, so its text is as secret as the statement. */
-function hideSecrets(text: string, sql: string): string {
-  if (!/password|identified|secret|auth/i.test(sql)) return text;
-  // Quotes nest in such a message and may be cut, so everything from the first one on is hidden.
+const mayHoldSecrets = /password|identified|secret|auth/i;
+
+/** Quotes nest in a message and may be cut, so everything from the first literal on is hidden. */
+function hideLiterals(text: string): string {
   return text.replace(/(?:['"]|\b0x).*$/s, "'…'");
+}
+
+const name = "'[^']*'(?:@'[^']*')?";
+const objects =
+  "channel|column|database|directory|file|for|host|library|plugin|table|user|variable";
+/**
+ * The start of a message whose quotes are only apostrophes, or names after the kind of their object:
+ * `Can't open shared library 'a.so'`, or `Unknown column 'a' in 'field list'`.
+ */
+const namesOnly = new RegExp(
+  `^(?:\\b(?:${objects}):? ${name}(?:(?:,| in )${name})*|n't\\b|(?!\\b0x)[^'"])*`,
+  "i",
+);
+/** What follows the value in `Duplicate entry 'a' for key 'k'`, and in similar messages. */
+const afterValue =
+  /(?<=')(?:(?<=^Duplicate entry .*) for key '[^']*'| for column '[^']*' at row \d+| is too long for [\w ()]+)$/s;
+
+/** Hides the values of a message. A syntax error repeats a part of the statement. */
+function hideValues(message: string): string {
+  const start = namesOnly.exec(message)?.[0] ?? "";
+  const rest = message.slice(start.length);
+  return rest === "" ? start : start + hideLiterals(rest) + (afterValue.exec(message)?.[0] ?? "");
 }

@@ -65,3 +65,52 @@ Deno.test("shownMessage() hides the part of a statement that a syntax error repe
   assert.doesNotMatch(shownMessage(said, sql), /geheim/);
   assert.equal(shownMessage(new Error("Unknown column 'a'"), "SELECT a"), "Unknown column 'a'");
 });
+
+const clone = "CLONE INSTANCE FROM 'copier'@'db2':3306 IDENTIFIED BY 'geheim'";
+
+Deno.test("shownMessage() keeps apostrophes, and the names of objects", () => {
+  for (
+    const message of [
+      "Plugin 'clone' is not loaded",
+      "Can't open shared library '/usr/lib/mysql/plugin/auth_pam.so' (errno: 2 No such file)",
+      "Can't create database '/db/copy'; database exists",
+      "Can't create/write to file '/db/copy/ibdata1' (OS errno 28 - No space left on device)",
+      "Clone Donor Error: 1045 : Access denied for user 'copier'@'db1' (using password: YES).",
+      "Operation CREATE USER failed for 'a'@'%','b'@'%'",
+      "SELECT command denied to user 'xenon'@'localhost' for table 'user'",
+      "Table 'shop.authors' doesn't exist",
+      "Unknown column 'password_lifetime' in 'field list'",
+      "Unknown system variable 'authentication_policy'",
+      "Replica channel 'upstream' does not exist.",
+    ]
+  ) assert.equal(shownMessage(new Error(message), clone), message);
+});
+
+Deno.test("shownMessage() hides values, also those that look like a name", () => {
+  const shown = (message: string) => shownMessage(new Error(message), clone);
+  for (
+    const [message, expected] of [
+      ["Duplicate entry 'geheim' for key 'users.name'", "Duplicate entry '…' for key 'users.name'"],
+      ["Duplicate entry 'a' for key 'geheim' for key 'k'", "Duplicate entry '…' for key 'k'"],
+      [
+        "Incorrect integer value: 'it's geheim' for column 'a' at row 1",
+        "Incorrect integer value: '…' for column 'a' at row 1",
+      ],
+      [
+        "String 'geheim' is too long for password (should be no longer than 32)",
+        "String '…' is too long for password (should be no longer than 32)",
+      ],
+      [
+        "Variable 'a' can't be set to the value of 'geheim'",
+        "Variable 'a' can't be set to the value of '…'",
+      ],
+      ["An error near 'user 'geheim'' at line 1", "An error near '…'"],
+      ["An error near 'x' for key 'geheim'' at line 1", "An error near '…'"],
+      ["Key for table 't', record 'geheim' is a duplicate", "Key for table 't', record '…'"],
+      ['Invalid JSON text: "geheim"', "Invalid JSON text: '…'"],
+      ["Can't use 0x67656865696d", "Can't use '…'"],
+    ] as const
+  ) assert.equal(shown(message), expected);
+  const signal = Object.assign(new Error("No user 'geheim'"), { errno: 1644, sqlState: "45000" });
+  assert.equal(shownMessage(signal, "INSERT INTO authors VALUES ('geheim')"), "No user '…'");
+});

@@ -26,6 +26,7 @@ import {
 } from "../plans/statements.ts";
 import { unlessApplierBusy } from "../replication/busy_applier.ts";
 import { isApplierHeld } from "../replication/operator_holds.ts";
+import { cloneLibrary, libraryProblem } from "../server/server_directories.ts";
 import type { Executor } from "./executor.ts";
 
 export interface CloneDonorParts {
@@ -64,7 +65,8 @@ export class CloneDonor {
 
   async #loadPlugin(): Promise<void> {
     const [row = {}] = await this.ask(
-      `SELECT @@version AS version, @@GLOBAL.super_read_only AS closed, ${isLoaded} AS loaded`,
+      "SELECT @@version AS version, @@GLOBAL.super_read_only AS closed, " +
+        `@@GLOBAL.plugin_dir AS plugin_dir, ${isLoaded} AS loaded`,
     );
     if (flag(row, "loaded")) return;
     const read = parseVersion(text(row, "version"));
@@ -72,12 +74,14 @@ export class CloneDonor {
       const version = text(row, "version");
       throw new Error(`cloning requires MySQL 8.0.17 or later, but this server is ${version}`);
     }
+    const lacking = await libraryProblem(text(row, "plugin_dir", ""));
+    if (lacking !== null) throw new Error(`its ${lacking}`);
     const load = "load the clone plugin";
     if (this.#parts.executor.leadsReadOnly) return await this.#runReadOnly([installClone]);
     // The promotion occupies the queue until a replica acknowledges, and that replica needs this copy.
     if (await this.awaitsReplica()) return await this.#runUnlogged([installClone]);
     if (!flag(row, "closed")) return await this.#parts.queued(load, [installClone]);
-    // The same batch restores super_read_only, even if the library is missing.
+    // The same batch restores super_read_only, even if the library cannot be loaded.
     await this.#parts.queued(load, [
       superReadOnlyOff,
       { ...installClone, mayFail: true },
@@ -184,10 +188,10 @@ export class CloneDonor {
     const connection = await sessions.fresh(connectMs);
     try {
       await connection.query(disableBinaryLog.sql, { deadlineMs: accountChangeMs });
-      for (const { sql, what } of statements) {
+      for (const { sql, what, secret } of statements) {
         await connection.query(sql, { deadlineMs: accountChangeMs }).catch((error) => {
           if (error instanceof DatabaseError && alreadyInstalled.includes(error.errno)) return;
-          throw new Error(`Cannot ${what}: ${secretReason(error)}`);
+          throw new Error(`Cannot ${what}: ${secret ? secretReason(error) : error.message}`);
         });
       }
     } finally {
@@ -209,7 +213,7 @@ export class CloneDonor {
 const isLoaded = "(SELECT COUNT(*) > 0 FROM information_schema.PLUGINS " +
   "WHERE PLUGIN_NAME = 'clone' AND PLUGIN_STATUS = 'ACTIVE')";
 
-const installClone = installPlugin({ plugin: "clone", library: "mysql_clone.so" });
+const installClone = installPlugin({ plugin: "clone", library: cloneLibrary });
 
 function accountStatements(
   { user, password }: { readonly user: string; readonly password: string },

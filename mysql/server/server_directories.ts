@@ -129,3 +129,23 @@ export function isLittle(leftBytes: number, wholeBytes: number): boolean {
 export async function isFull(directory: string): Promise<boolean> {
   return await freeBytes(directory) < startBytes;
 }
+
+export const cloneLibrary = "mysql_clone.so";
+
+/**
+ * Names the libraries that this host's plugin_dir lacks, with the remedy; null if it has all.
+ * Changes nothing, and needs no running server.
+ */
+export async function libraryProblem(
+  pluginDirectory: string | undefined,
+  libraries: readonly string[] = [cloneLibrary],
+): Promise<string | null> {
+  if (!pluginDirectory) return null;
+  const missing: string[] = [];
+  for (const library of new Set(libraries)) {
+    if (!await mayExist(`${pluginDirectory}/${library}`)) missing.push(library);
+  }
+  if (missing.length === 0) return null;
+  return `plugin_dir ${JSON.stringify(pluginDirectory)} lacks ${missing.join(" and ")}: ` +
+    "reinstall the package that provides it, or copy it from a host with the same MySQL version";
+}

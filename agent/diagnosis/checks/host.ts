@@ -331,6 +331,10 @@ function checkCopyTool(host: LoggedIn): Result | null {
     ...ssh ? [] : ["ssh"],
   ].join(", ");
   if (about === "") return passed(`rebuilds and backups can use xtrabackup ${xtrabackup}`);
+  if (has(server.facts.version, "the plugin clone") && !rebuildTools.clone) {
+    const message = "rebuilds and backups fail, because plugin_dir lacks mysql_clone.so";
+    return { message, fix: "reinstall the MySQL server package", about: "mysql_clone.so" };
+  }
   const need = canClone(host, server) ? "[backup] ssh-key is set" : "MySQL has no clone plugin";
   const fix = "install Percona XtraBackup for this MySQL series and openssh-client, or correct " +
     "[backup] xtrabackup-bindir";

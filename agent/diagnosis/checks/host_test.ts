@@ -92,7 +92,7 @@ const cases: Readonly<Record<string, readonly [Partial<HostFacts>, string, RegEx
   "neither clone nor xtrabackup": [
     { rebuildTools: { clone: false, xtrabackup: null, ssh: true, xbstream: false } },
     "warning copy_tool",
-    /install Percona XtraBackup/,
+    /reinstall the MySQL server package/,
   ],
   "no answer at the agent's port": [{ port: "silent" }, "warning agent_port", /^check the load/],
   "another program at the agent's port": [{ port: "taken" }, "error agent_port", /^find it with/],

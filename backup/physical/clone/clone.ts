@@ -11,6 +11,7 @@ import { DatabaseError, tlsFailed } from "../../../mysql/client/client_error.ts"
 import { formatAddress, messageOf } from "../../../lib/text.ts";
 import { integer, rowsOf } from "../../../mysql/sql/rows.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
+import { libraryProblem } from "../../../mysql/server/server_directories.ts";
 import { CaFile, type SourceTransport } from "../../../mysql/replication/source_tls.ts";
 import { type CloneOffer, packetProblems, versionProblem } from "./offer.ts";
 import {
@@ -19,6 +20,7 @@ import {
   type CopyMethod,
   type CopyRequest,
   DonorUnreachable,
+  DonorUnsuitable,
 } from "../copy_method.ts";
 import { EarlyCopy, untilReady } from "../early_copy.ts";
 import { isolateServer, type Isolation } from "../../temporary/isolation.ts";
@@ -124,9 +126,21 @@ async function check(
     add(error);
   }
   // A donor that cannot be cloned needs neither plugin nor account.
+  if (problems.length > 0) return problems;
   const { id } = request.donor;
-  const offer = problems.length === 0 && await options.offer(id, control).catch(add);
-  if (offer && id !== options.local?.id) problems.push(...packetProblems(id, offer));
+  const isRemote = id !== options.local?.id;
+  const pluginDirectory = isRemote ? (await options.variables()).get("plugin_dir") : undefined;
+  const lacking = await libraryProblem(pluginDirectory);
+  if (lacking !== null) return [`this host's ${lacking}`];
+  const offer = await options.offer(id, control).catch((error) => {
+    control.signal.throwIfAborted();
+    throw new DonorUnsuitable(messageOf(error));
+  });
+  if (isRemote) problems.push(...packetProblems(id, offer));
+  const others = await libraryProblem(pluginDirectory, offer.libraries);
+  if (others !== null) {
+    problems.push(`a clone needs the plugins of ${id}, but this host's ${others}`);
+  }
   if (problems.length === 0) await ensureAccount(options, request, control).catch(add);
   return problems;
 }

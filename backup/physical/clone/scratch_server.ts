@@ -4,6 +4,7 @@
  */
 import { run, succeeded } from "../../../lib/process.ts";
 import { versionOf } from "../../../mysql/server/server.ts";
+import { cloneLibrary } from "../../../mysql/server/server_directories.ts";
 import { readOnlyStartOptions } from "../../../mysql/server/start_options.ts";
 import { realDirectories } from "../../files/real_directories.ts";
 import { withoutDirectories } from "../fixed_settings.ts";
@@ -79,7 +80,7 @@ export async function startScratchServer(scratch: ScratchOptions): Promise<Tempo
 /** The server's own data is discarded, so durability is turned off. */
 export function recipientOptions(offer: CloneOffer, donor: string): readonly string[] {
   // Loading a plugin twice is an error.
-  const libraries = [...new Set(["mysql_clone.so", ...offer.libraries])];
+  const libraries = [...new Set([cloneLibrary, ...offer.libraries])];
   return [
     "--performance-schema=ON",
     // CLONE refuses a recipient in which one of the next five differs.

@@ -29,6 +29,8 @@ export const copyMsMax = 2_147_483_000;
 const tooManyClones = /Clone Donor Error: 3634\b/;
 /** ER_NET_READ_ERROR to ER_NET_WRITE_INTERRUPTED, on the connection to the donor. */
 const networkErrors = [1158, 1159, 1160, 1161];
+/** ER_PLUGIN_IS_NOT_LOADED. A server starts without a plugin whose library it cannot load. */
+const pluginNotLoaded = 1524;
 /** Length limit for server error texts. */
 const shownMax = 300;
 
@@ -55,6 +57,12 @@ export async function cloneOnce(
     control.signal.throwIfAborted();
     const errorText = reasonOf(error);
     if (tooManyClones.test(errorText)) return "donor busy";
+    if (error instanceof DatabaseError && error.errno === pluginNotLoaded) {
+      throw new Error(
+        `Cannot clone ${request.donor.id}: ${errorText}. Check that mysql_clone.so in plugin_dir of ` +
+          "this host is readable, and from the same package as mysqld",
+      );
+    }
     // Both connections are to the receiver. It reports a lost donor as an SQL error.
     const cause = error instanceof DatabaseError && error.kind === "lost"
       ? `the receiving mysqld on this host closed its connection, and may have been killed (${errorText})`
