@@ -6,13 +6,14 @@ import { isInaccessible } from "./errno.ts";
 
 /**
  * Creates directories that mysqld, which runs as another user, must be able to enter. New ones get
- * mode 0755 whatever the umask is. Existing ones are left as they are.
+ * mode 0755 whatever the umask is. Existing ones are left as they are. Returns the new ones, innermost first.
  */
-export function makeOpenDirectory(path: string): void {
+export function makeOpenDirectory(path: string): readonly string[] {
   const missing: string[] = [];
   for (let at = resolve(path); !existsSync(at); at = dirname(at)) missing.push(at);
   mkdirSync(path, { recursive: true });
   for (const created of missing) chmodSync(created, 0o755);
+  return missing;
 }
 
 /** Null instead of a "not found" error. */

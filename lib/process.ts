@@ -142,7 +142,7 @@ export function describeResult(result: ProcessResult, { timed = true } = {}): st
   return `"${program}" ${describeEnd(result, { timed })}${lastLine && `: ${lastLine}`}`;
 }
 
-export function lastErrorLine({ stderrTail }: ProcessResult): string {
+export function lastErrorLine({ stderrTail }: Pick<ProcessResult, "stderrTail">): string {
   return stderrTail.trimEnd().split("\n").at(-1)?.trim() ?? "";
 }
 

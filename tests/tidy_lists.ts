@@ -230,6 +230,7 @@ export const impureFiles: readonly string[] = [
   "agent/features/routing/vip/privileges.ts",
   "agent/features/routing/vip/service.ts",
   "agent/features/routing/vip/sudo_ip.ts",
+  "agent/features/routing/vip/sudo_ip_test.ts",
   "agent/features/routing/vip/tcp_counters.ts",
   "agent/features/routing/vip/tickles.ts",
   "agent/features/web/api/service.ts",

@@ -1,4 +1,5 @@
 /** A repository in a directory, normally a network file system that every member mounts. */
+import { lchown } from "node:fs/promises";
 import { dirname } from "node:path";
 import { isOutOfSpace } from "../../lib/errno.ts";
 import { syncPath, unlessMissing, writeAtomically } from "../../lib/files.ts";
@@ -22,16 +23,18 @@ export class DirectoryStore implements Store {
   async put(key: string, content: Bytes, { ifAbsent = false }: PutOptions = {}): Promise<boolean> {
     // Without this check, an unmounted repository would continue on the local disk.
     const required = key === markerKey ? this.#root : `${this.#root}/${markerKey}`;
-    if (await unlessMissing(Deno.stat(required)) === null) {
+    const found = await unlessMissing(Deno.stat(required));
+    if (found === null) {
       throw new Error(`${required} does not exist: create or mount the repository's directory`);
     }
     const path = `${this.#root}/${key}`;
-    // Root may write a lost marker again for agents that run as another user.
-    const owner = key === markerKey && Deno.uid() === 0
+    // Root may run a command for agents of another user, or write their lost marker again.
+    const model = key === markerKey
       ? await unlessMissing(Deno.stat(`${this.#root}/catalog`))
-      : null;
+      : found;
+    const owner = Deno.uid() === 0 && model?.uid ? { uid: model.uid, gid: null } : null;
     try {
-      await makeDirectory(dirname(path));
+      await makeDirectory(dirname(path), owner?.uid);
       await writeAtomically(path, content, { replace: !ifAbsent, ...owner && { owner } });
       return true;
     } catch (error) {
@@ -70,9 +73,10 @@ export class DirectoryStore implements Store {
   }
 }
 
-async function makeDirectory(path: string): Promise<void> {
+async function makeDirectory(path: string, uid?: number): Promise<void> {
   if (await unlessMissing(Deno.stat(path)) !== null) return;
-  await makeDirectory(dirname(path));
+  await makeDirectory(dirname(path), uid);
   await Deno.mkdir(path, { recursive: true, mode: 0o700 });
+  if (uid !== undefined && (await Deno.stat(path)).uid !== uid) await lchown(path, uid, -1);
   await syncPath(dirname(path));
 }

@@ -37,7 +37,14 @@ import {
   stagesOf,
   startWithSettings,
 } from "./replay_server.ts";
-import { lockRestoreDirectory, type RestoreState, workName, writeState } from "./restore_state.ts";
+import {
+  lockRestoreDirectory,
+  makeSharedDirectory,
+  type RestoreState,
+  shareWork,
+  workName,
+  writeState,
+} from "./restore_state.ts";
 import { applyFilter, checkSelection } from "./table_filter.ts";
 import { allTables, describeSelection } from "./target.ts";
 import { stopServerIn, type TemporaryServer } from "../temporary/server.ts";
@@ -92,7 +99,8 @@ const limits = { deadlineMs: 600_000 };
 /** Returns the option file for clients of the temporary server, or null for a data directory. */
 export async function runRestore(options: RestoreOptions): Promise<string | null> {
   const { request, host, reporter } = options;
-  makeOpenDirectory(options.directory);
+  // The owner of a data directory decides as which user the server runs.
+  (options.result === "datadir" ? makeOpenDirectory : makeSharedDirectory)(options.directory);
   const directory = await Deno.realPath(options.directory);
   using _lock = await lockRestoreDirectory(directory);
   const run = {
@@ -102,6 +110,7 @@ export async function runRestore(options: RestoreOptions): Promise<string | null
     owner: await ownerFor(options),
     defects: new Set<Defect>(),
   };
+  await using _shared = { [Symbol.asyncDispose]: () => shareWork(run.work, run.owner) };
   let state = await resumable(run);
   if (state?.phase === "moving") return await install(run, state);
   const plan = await planFor(run, state);

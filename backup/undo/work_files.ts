@@ -1,10 +1,9 @@
 /** The private files of an undo, which hold row values. */
 import { statfsSync } from "node:fs";
-import { makeOpenDirectory } from "../../lib/files.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import type { Owner } from "../files/directories.ts";
 import type { RestoreHost } from "../restore/restore_checks.ts";
-import { lockRestoreDirectory } from "../restore/restore_state.ts";
+import { lockRestoreDirectory, makeSharedDirectory } from "../restore/restore_state.ts";
 import { ownerFor } from "../restore/run_restore.ts";
 import { killServerIn } from "../temporary/server.ts";
 
@@ -21,7 +20,7 @@ export async function openWorkDirectory(
   host: RestoreHost,
   resources: AsyncDisposableStack,
 ): Promise<WorkDirectory> {
-  makeOpenDirectory(directory);
+  makeSharedDirectory(directory);
   resources.use(await lockRestoreDirectory(directory));
   const path = `${await Deno.realPath(directory)}/.xenon-undo`;
   const remove = async () => {

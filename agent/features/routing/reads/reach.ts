@@ -2,7 +2,7 @@
 import type { ServerView } from "../../../../raft/model/server_view.ts";
 import type { Context } from "../../context.ts";
 import { VipBinding } from "../vip/binding.ts";
-import type { ReadAddressProbes } from "../vip/reachability.ts";
+import { type ReadAddressProbes, sudoFinding } from "../vip/reachability.ts";
 
 export interface Obstacle {
   readonly message: string;
@@ -36,6 +36,8 @@ export class ReadAddressReach {
     if (now - this.#linkUpAt > this.#options.protocol.leaseMs) {
       return { message: `the interface ${name} has no link` };
     }
+    const sudo = sudoFinding(this.#probes);
+    if (sudo !== null) return { message: sudo.message };
     if (mayBeRemote && now - this.#network.at >= networkMs) {
       this.#network = { isLocal: isInOwnSubnet(), at: now };
     }

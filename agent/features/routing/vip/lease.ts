@@ -126,6 +126,11 @@ export class VipLease implements VirtualIp {
     return this.#wanted && this.#options.clock.now() < this.#expiresAt;
   }
 
+  /** Whether this node should have the address. */
+  get isWanted(): boolean {
+    return this.#wanted;
+  }
+
   /** Why the address has expired although this node should have it, if a renewal has failed. */
   get renewalFailure(): string | null {
     if (!this.#wanted || this.holds() || this.#lastError === "") return null;

@@ -24,6 +24,8 @@ export interface VipAccess extends Disposable {
   readonly privileges: VipPrivileges;
   /** Runs the commands of the virtual IP with these privileges. */
   readonly run: typeof run;
+  /** Only with sudo; see `SudoIp.check`. */
+  readonly check?: () => string | null;
 }
 
 /** Starts sudo at most once, because a restarted primary renews its address only afterwards. */
@@ -60,6 +62,7 @@ export async function openVipAccess(address: string, user = userName()): Promise
       const resetsClients = command[0] === "nft" || command.includes("--kill");
       return resetsClients ? Promise.resolve(skipped(command)) : run(command, options);
     },
+    check: () => sudo.check(),
     [Symbol.dispose]: () => sudo[Symbol.dispose](),
   };
 }

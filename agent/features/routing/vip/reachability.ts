@@ -5,6 +5,7 @@ import type { Finding } from "../../../diagnosis/registry/finding.ts";
 import type { Context } from "../../context.ts";
 import { type BindingProbes, VipBinding } from "./binding.ts";
 import { LinkLosses } from "./link_losses.ts";
+import { sudoBatchCommand } from "./vip_commands.ts";
 import { commands } from "../../../diagnosis/registry/commands.ts";
 
 export type LinkState = "up" | "noCarrier" | "down" | "missing";
@@ -12,6 +13,8 @@ export type LinkState = "up" | "noCarrier" | "down" | "missing";
 export interface VipProbes extends BindingProbes {
   readonly interface: string;
   link(): LinkState;
+  /** Why this host could not add the address. Null for its holder, whose renewals show that. */
+  readonly sudoFailure?: () => string | null;
   /** See `VipLease`. */
   readonly lease: { readonly renewalFailure: string | null; readonly renewalTimedOut: boolean };
 }
@@ -43,16 +46,17 @@ export class VipReachability {
   /** Called for every poll. */
   observe(view: ServerView): Pick<ServerView, "reachable" | "vipDownSince"> {
     const { renewalFailure, renewalTimedOut } = this.#probes.lease;
+    const sudo = sudoFinding(this.#probes);
     const state = this.#probes.link();
     const isUnstable = this.#losses.observe(state === "up", this.#options.clock.now());
     const link = isUnstable && state !== "missing" ? "unstable" : state;
     void this.binding.observe(view);
     this.#report([
-      linkFinding(link, this.#probes) ?? renewalFinding(renewalFailure),
+      linkFinding(link, this.#probes) ?? renewalFinding(renewalFailure) ?? sudo,
       this.binding.finding,
     ].filter((finding) => finding !== null));
     // The load that makes a renewal time out would move to the next primary.
-    if (link !== "up" || renewalFailure !== null && !renewalTimedOut) {
+    if (link !== "up" || sudo !== null || renewalFailure !== null && !renewalTimedOut) {
       this.#downSince ??= this.#options.clock.now();
       return { reachable: false, vipDownSince: this.#downSince };
     }
@@ -82,6 +86,17 @@ function linkFinding(link: LinkState | "unstable", vip: VipProbes): Finding | nu
   if (link !== "down") return { name, message, fix: "check its cable and switch port" };
   const command = { line: `ip link set dev ${quoteShell(vip.interface)} up` };
   return { name, message, fix: `run "${command.line}"`, command };
+}
+
+export function sudoFinding({ sudoFailure, address }: VipProbes): Finding | null {
+  const failure = sudoFailure?.() ?? null;
+  return failure === null ? null : {
+    name: "virtual_address",
+    message: `the agent could not add ${address} to this host (${failure})`,
+    fix:
+      `make "${sudoBatchCommand.join(" ")}" work for the agent's user, as "xenon config check" ` +
+      "describes; the agent tries again within a minute",
+  };
 }
 
 function renewalFinding(failure: string | null): Finding | null {

@@ -40,6 +40,7 @@ Deno.test("clients need a link, and an address that can be renewed", async () =>
   for (const state of ["noCarrier", "down", "missing"] as const) {
     assert.equal(await reachable("*", { link: () => state }), false);
   }
+  assert.equal(await reachable("*", { sudoFailure: () => "sudo: a password is required" }), false);
   for (const renewalTimedOut of [true, false]) {
     const lease = { renewalFailure: "Cannot renew", renewalTimedOut };
     assert.equal(await reachable("*", { lease }), renewalTimedOut);

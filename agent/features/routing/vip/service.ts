@@ -131,7 +131,7 @@ async function openLease(
 }
 
 function createProbes(
-  { config: { server }, clock, log, resources }: Opening,
+  { config: { server }, clock, log, resources, access }: Opening,
   vip: VipConfig,
   lease: VipLease,
 ): VipProbes {
@@ -145,6 +145,7 @@ function createProbes(
     address: vip.address,
     interface: vip.interface,
     lease,
+    sudoFailure: () => lease.isWanted ? null : access.check?.() ?? null,
     link: () => link?.read() ?? "up",
     listeners: readListeners,
     hasClients: (port) =>

@@ -8,9 +8,11 @@
  * user's signals; it exits when its input is closed, also if the agent is killed.
  */
 import { Buffer } from "node:buffer";
+import { backoffMs } from "../../../../lib/backoff.ts";
 import type { Clock } from "../../../../lib/clock.ts";
 import {
   endFromStatus,
+  lastErrorLine,
   type ProcessEnd,
   type ProcessResult,
   type RunOptions,
@@ -31,6 +33,12 @@ const lastLine = "xenon-confirm";
 const failedLine = /^Command failed -:(\d+)$/;
 /** sudo logs each refusal, and may send mail, so a process is replaced at most this often. */
 const restartMs = 5_000;
+/** Without a request, the interval doubles up to a minute while sudo keeps failing. */
+const idleRestart = { firstMs: restartMs, maxMs: 60_000 };
+/** An idle process is tested this often. That starts no process, and logs nothing. */
+const testMs = 1_000;
+/** A process that is silent for this long would fail a promotion, whose commands get one second. */
+const silentMsMax = 3_000;
 /** ip(8) remembers the index of an interface, which changes if that is created again. */
 const outdatedIndex = /no such device|device not found/i;
 
@@ -41,6 +49,9 @@ export class SudoIp implements Disposable {
   #startedAt = 0;
   #sent = 0;
   #disposed = false;
+  /** Of the processes since the last one that answered: how many have ended, and why the last did. */
+  #failure: { readonly count: number; readonly reason: string } | null = null;
+  #test = { at: -Infinity, isAnswered: true };
 
   constructor(clock: Clock, command = sudoBatchCommand) {
     this.#clock = clock;
@@ -67,6 +78,20 @@ export class SudoIp implements Disposable {
     signal?.removeEventListener("abort", abort);
     const durationMs = Math.round(this.#clock.now() - startedAt);
     return { ...answer, command: this.#command, durationMs, stdoutTail: "", stdoutCut: false };
+  }
+
+  /**
+   * Why a request would fail now, or null. Called for every poll of a member that makes no requests,
+   * so that its process is also tested, and replaced once sudo works again.
+   */
+  check(): string | null {
+    const now = this.#clock.now();
+    const pauseMs = backoffMs(idleRestart, (this.#failure?.count ?? 1) - 1);
+    if (this.#batch.hasEnded && now - this.#startedAt >= pauseMs) this.#replace(this.#batch);
+    if (this.#batch.hasAnswered && !this.#batch.hasEnded) this.#failure = null;
+    if (this.#test.isAnswered && now - this.#test.at >= testMs) this.#sendTest(this.#batch);
+    const isSilent = !this.#test.isAnswered && now - this.#test.at >= silentMsMax;
+    return this.#failure?.reason ?? (isSilent ? "sudo or ip does not respond" : null);
   }
 
   [Symbol.dispose](): void {
@@ -96,8 +121,22 @@ export class SudoIp implements Disposable {
   #start(): Batch {
     this.#startedAt = this.#clock.now();
     const batch = new Batch(this.#command);
-    void batch.ended.then(() => this.#replace(batch));
+    void batch.ended.then((answer) => {
+      if (batch !== this.#batch) return;
+      const count = (batch.hasAnswered ? 0 : this.#failure?.count ?? 0) + 1;
+      const reason = lastErrorLine(answer) || "sudo has ended";
+      this.#failure = { count, reason };
+      this.#replace(batch);
+      // The end of a process that worked is no failure yet, if the next one has started.
+      if (batch.hasAnswered && batch !== this.#batch) this.#failure = null;
+    });
+    this.#sendTest(batch);
     return batch;
+  }
+
+  #sendTest(batch: Batch): void {
+    const test = this.#test = { at: this.#clock.now(), isAnswered: false };
+    void batch.send([]).then(() => test.isAnswered = true);
   }
 }
 
@@ -110,6 +149,7 @@ function addressIn(text: string): string | undefined {
 class Batch {
   readonly ended: Promise<Answer>;
   hasEnded = false;
+  hasAnswered = false;
   #input: WritableStreamDefaultWriter<Uint8Array> | null = null;
   readonly #requests: Request[] = [];
   #lines = 0;
@@ -176,6 +216,7 @@ class Batch {
     } else if (Number(failed) !== this.#requests[0]?.line) this.#hasFailed = true;
     else {
       const ended = { how: "exit", code: this.#hasFailed ? 1 : 0 } as const;
+      this.hasAnswered = true;
       this.#requests.shift()?.answer.resolve({ ended, stderrTail: this.#messages.join("\n") });
       this.#messages = [];
       this.#hasFailed = false;
