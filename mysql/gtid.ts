@@ -30,6 +30,7 @@ export const emptySet: GtidSet = { sources: new Map() };
 /** The greatest transaction number of MySQL, 2^63 - 2. */
 export const numberMax = 2n ** 63n - 2n;
 
+/** Such as 3e11fa47-71ca-11e1-9e33-c80aa9429562. */
 const uuidPattern = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 const tagPattern = /^[a-z_][a-z0-9_]{0,31}$/;
 

@@ -133,6 +133,7 @@ function pathOf({ section, name }: Pick<Wanted, "section" | "name">): string {
   return findSetting(path)?.path ?? path;
 }
 
+/** A TOML value on one line, such as `"a\"b"`, `'a'`, `3306` or `true`. */
 const scalarValue = /"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|[^\s#"'[{][^\s#]*/.source;
 
 /** A key with its equals sign, and a value that only a comment follows. */

@@ -21,12 +21,15 @@ interface Move {
   readonly interface: string;
 }
 
+/** What may precede the program's name, such as `sudo -n /sbin/`. */
 const asRoot = String.raw`^(?:sudo\s+(?:-\w+\s+)*)?(?:\S*/)?`;
+/** `ip a add 10.0.0.9/24 dev eth0`. The groups are the verb, address, prefix and interface. */
 const movePattern = new RegExp(
   asRoot +
     String.raw`ip\s+(?:-[46]\s+)?a(?:ddr(?:ess)?)?\s+(a(?:dd)?|replace|d(?:el(?:ete)?)?)\s+` +
     String.raw`([0-9a-fA-F.:]+)(?:/(\d{1,3}))?\s+dev\s+([\w.@-]+)(?:\s|$)`,
 );
+/** `sudo arping -c 3 -A 10.0.0.9`. */
 const announcePattern = new RegExp(asRoot + String.raw`(?:arping|ndsend)\s`);
 
 /** Null if the hooks do not move one address. */

@@ -146,8 +146,11 @@ function memberIn(directory: string): string | null {
 // The record is a file beside the configuration. It applies while the setting keeps its value.
 
 const recordSchema = v.object({
+  /** The relative `meta-datadir` in the configuration. The record lapses when that changes. */
   written: v.string(),
+  /** The absolute path that it stands for. */
   used: v.pipe(v.string(), v.startsWith("/")),
+  /** The real path of the configuration file. */
   config: v.string(),
   /** No member list has confirmed the directory yet. */
   isGuess: v.boolean(),

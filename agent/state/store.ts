@@ -29,6 +29,7 @@ export interface Stored {
 }
 
 const threadState = v.picklist(["running", "stopped", "operator"]);
+/** `ThreadRecord` describes the fields. */
 const threadsSchema = v.object({
   server: v.string(),
   startedAt: v.number(),
@@ -38,6 +39,7 @@ const threadsSchema = v.object({
   stopping: v.exactOptional(v.pipe(v.array(v.picklist(["receiver", "applier"])), v.readonly())),
 });
 
+/** A variable, and its values before and after the agent's change. */
 const changeSchema = v.object({ name: v.string(), from: v.string(), to: v.string() });
 
 /** A default is both the value of a new node, and that of a file from before the field existed. */
@@ -47,6 +49,7 @@ const memorySchema = v.object({
    * exclude them.
    */
   errant: v.string(),
+  /** Separates those from the server's other GTIDs. It applies to one server UUID. */
   errantRecord: v.optional(recordSchema, {}),
   /** Whether a crashed server is restarted. Null uses the configuration. */
   monitor: v.nullable(v.boolean()),
@@ -54,6 +57,7 @@ const memorySchema = v.object({
   stopped: v.optional(v.boolean(), false),
   /** Wall-clock time at which "raft disable --for" ends, or null. */
   disabledUntil: v.optional(v.nullable(v.number()), null),
+  /** The switchover that an operator has scheduled, or null. */
   switchover: v.optional(
     v.nullable(v.object({
       /** Wall-clock time on the leader. */
@@ -62,6 +66,7 @@ const memorySchema = v.object({
       to: v.nullable(v.string()),
       /** False after --no-warm. */
       warm: v.exactOptional(v.boolean()),
+      /** True after --force. */
       force: v.exactOptional(v.boolean()),
       /** The term in which it was scheduled. It is dropped when that term ends. */
       term: v.number(),
@@ -74,6 +79,7 @@ const memorySchema = v.object({
   purge: v.optional(v.nullable(v.boolean()), null),
   /** Readers of the binary log outside the cluster. A rewind names them, also after a power loss. */
   readers: v.exactOptional(v.pipe(v.array(readerSchema), v.readonly())),
+  /** Those that need an operator after a rewind or rebuild of this server. */
   affectedReaders: v.exactOptional(v.pipe(v.array(affectedReaderSchema), v.readonly())),
   /** The GTIDs that were last added to those, so that a dismissed warning does not return. */
   discardedGtids: v.exactOptional(v.string()),
@@ -110,6 +116,7 @@ const memorySchema = v.object({
   })),
   /** What "xenon cluster set" has changed on this server, by name. */
   variables: v.exactOptional(v.record(v.string(), appliedSchema)),
+  /** The variables that this server takes over from the primary if it is promoted. */
   inheritance: v.exactOptional(inheritanceSchema),
   /** The variables that buffer pool warming may have to restore, by name. */
   temporaryVariables: v.exactOptional(
@@ -119,16 +126,21 @@ const memorySchema = v.object({
   hostNames: v.exactOptional(v.record(v.string(), v.string())),
   /** When each member that has been unreachable for a while last responded. */
   lastSeen: v.exactOptional(v.record(v.string(), v.string())),
+  /** The open conditions, and the last events for webhooks. */
   healthEvents: v.exactOptional(healthRecordSchema),
+  /** Why the rows may differ from the primary's. It applies only to the server with its UUID. */
   suspicion: v.exactOptional(v.nullable(suspicionSchema)),
+  /** Where the search of the binary log for skipped transactions continues. */
   skipSearch: v.exactOptional(v.nullable(skipSearchSchema)),
   /** The errant transactions of other members that the agent has committed here as empty ones. */
   ownSkips: v.exactOptional(v.string()),
+  /** Changes on this server that are in no binary log, and that some members lack. */
   unlogged: v.exactOptional(v.nullable(unloggedSchema)),
   /** From when this primary or former primary must still look for unlogged writes, in seconds. */
   unloggedSince: v.exactOptional(v.nullable(v.number())),
   /** When the mysqld started in which it has looked for them. */
   unloggedRun: v.exactOptional(v.number()),
+  /** A session may have made such changes, and the tables have not been compared yet. */
   unloggedHint: v.exactOptional(v.nullable(unloggedHintSchema)),
   /** That search has missed some, as after a crash; see `isUncompared`. */
   uncompared: v.exactOptional(v.boolean()),

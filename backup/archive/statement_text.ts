@@ -57,9 +57,13 @@ export function termAfter({ shape, terms }: Reading, start: RegExp): readonly st
   return matched === undefined ? undefined : terms[matched.split(" ").length - 1];
 }
 
+/** Matches the shape of a statement such as `TRUNCATE t` or `ALTER TABLE t DROP PARTITION p0`. */
 const removesRows =
   /^(TRUNCATE|DROP (TABLES?|DATABASE|SCHEMA)|ALTER .* ((DROP|TRUNCATE|EXCHANGE) PARTITION|DISCARD)) /;
-/** The word COLUMN is optional. */
+/**
+ * The word COLUMN is optional. `ALTER TABLE t DROP a` matches, and `ALTER TABLE t DROP INDEX a`
+ * does not.
+ */
 const dropsColumn =
   /^ALTER TABLE .* DROP (?!(INDEX|KEY|PRIMARY|FOREIGN|CHECK|CONSTRAINT|DEFAULT) )/;
 

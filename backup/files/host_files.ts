@@ -15,7 +15,10 @@ export interface HostFiles {
   readonly links: readonly string[];
 }
 
-/** Files that hold data, or that describe one particular set of data files. */
+/**
+ * Files that hold data, or that describe one particular set of data files. Examples are ibdata1,
+ * auto.cnf, t.ibd and binlog.000001.
+ */
 const dataFile = new RegExp(
   [
     /^(#|ib_|ibdata|ibtmp|undo_?\d|xtrabackup_|xb_doublewrite|mysql_upgrade_|mysqld-auto\.cnf)/,
@@ -26,6 +29,7 @@ const dataFile = new RegExp(
 );
 /** Such as .bashrc, server-key.pem, db1.err, and the core dump of a server that lost its files. */
 const usualFile = /^\.|keyring|^core(\.\d+)?$|\.(pem|crt|cer|key|my|cnf|err|log)$/;
+/** Variables that name a path, such as ssl_ca, slow_query_log_file and innodb_tmpdir. */
 const pathVariable = /ssl_(ca|capath|cert|key|crl|crlpath)$|_key_path$|_file(_data)?$|tmpdir$/;
 const depthMax = 4;
 

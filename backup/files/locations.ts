@@ -12,7 +12,9 @@ import type { Directories } from "./directories.ts";
 
 /** A directory and which of its entries belong to the server. */
 export const locationSchema = v.object({
+  /** The first location of a server is always "data". */
   role: v.picklist(["data", "system", "redo", "undo", "binaryLog", "relayLog", "tablespace"]),
+  /** An absolute path, such as /var/lib/mysql. */
   directory: v.string(),
   /** Patterns of whole names; null means everything. */
   names: v.nullable(v.pipe(v.array(v.string()), v.readonly())),

@@ -24,6 +24,7 @@ const path = v.pipe(
 /** The tables outside InnoDB whose rows a backup lacks. */
 export const excludedSchema = v.pipe(v.array(engineTableSchema), v.readonly());
 
+/** One file. Its path is relative to `dataName`, such as shop/orders.ibd. */
 export const fileSchema = v.object({
   path,
   bytes: count,
@@ -45,8 +46,10 @@ const manifestSchema = v.object({
   source: v.string(),
   /** The backup's GTID set, on one line. */
   gtids: v.string(),
+  /** In ISO 8601, like `endedAt`. */
   startedAt: v.string(),
   endedAt: v.string(),
+  /** The sum of the sizes in `files`. */
   bytes: count,
   /** All subdirectories, including empty ones, which the server may need. */
   folders: v.pipe(v.array(path), v.readonly()),

@@ -38,11 +38,15 @@ export const checkpointSchema = v.object({
    * server again.
    */
   phase: v.picklist(["stopping", "copying", "placing", "starting", "undoing", "done"]),
+  /** The directory of the backup. */
   backup: v.string(),
+  /** The GTID set in its manifest. */
   gtids: v.string(),
   method: v.optional(v.picklist(copyMethodNames), "clone"),
   locations: v.pipe(v.array(locationSchema), v.readonly()),
+  /** The OS user of the server, who gets the files. */
   owner: v.object({ uid: v.number(), gid: v.number() }),
+  /** The name of this job's work directory, the same in every location. */
   work: v.string(),
 });
 

@@ -38,6 +38,7 @@ interface Tablespace {
   readonly flags: number;
 }
 
+/** Such as shop/orders.ibd, ibdata1 and undo_001. */
 export const tablespaceName = /\.ib[du]$|(^|\/)(ibdata1|undo_?\d+)$/;
 /** Other engines have no page checksums, and later system tablespace files have no header. */
 const otherDataName = /\.(MYD|ARZ)$|(^|\/)ibdata\d+$/;

@@ -27,6 +27,7 @@ const ownerSchema = v.object({ uid: v.number(), gid: v.number() });
 const checkpointSchema = v.object({
   phase: v.picklist(phases),
   method: v.picklist(copyMethodNames),
+  /** As it was during the checks. `CopyDonor` describes the fields. */
   donor: v.object({
     id: v.string(),
     mysql: v.object({ host: v.string(), port: v.number() }),
@@ -39,12 +40,14 @@ const checkpointSchema = v.object({
    * cannot arrive by replication.
    */
   wanted: v.string(),
+  /** The directories whose server files are replaced. The first is the data directory. */
   locations: v.pipe(v.array(locationSchema), v.readonly()),
   /** Where this host's server keeps its binary log. */
   binaryLog: v.optional(
     v.nullable(v.object({ directory: v.string(), base: v.string(), index: v.string() })),
     null,
   ),
+  /** The OS user of the server, who gets the new files. */
   owner: ownerSchema,
   /** Names of this job's holding and work directories, the same in every location. */
   holding: v.string(),
@@ -68,7 +71,10 @@ const checkpointSchema = v.object({
     tables: v.pipe(v.array(v.string()), v.readonly()),
     schemas: v.exactOptional(v.pipe(v.array(v.string()), v.readonly())),
   })),
-  /** The GTID set that the copy method reported. */
+  /**
+   * The GTID set that the copy method reported. Null before the end of the copy, and if only a
+   * started server knows it.
+   */
   gtids: v.nullable(v.string()),
 });
 

@@ -5,6 +5,9 @@
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
 
+/**
+ * The objects of one stream, in order: entry 0 describes the object whose name ends with .000000.
+ */
 export const partsSchema = v.array(v.object({
   bytes: v.pipe(v.number(), v.safeInteger(), v.minValue(0)),
   sha256: v.string(),

@@ -39,7 +39,9 @@ const partsOfBackup = v.union([v.instance(PartList), partsSchema]);
 const recipients = v.optional(v.pipe(v.array(v.string()), v.readonly()));
 
 export const markerSchema = v.object({
+  /** A program whose `formatVersion` is lower refuses the repository. */
   format: count,
+  /** A UUID. It tells this repository from another one at the same location. */
   id: v.string(),
   /** The public keys at the creation, one per line; null without encryption. */
   recipient: v.nullable(v.string()),
@@ -51,10 +53,13 @@ export const historyReasons = ["first", "restore", "forced_failover", "lost_tran
 
 /** A history (a timeline). A new one starts when the cluster continues from an earlier state of its data. */
 export const historySchema = v.object({
+  /** Counts from 1, and names the record. */
   number: count,
+  /** The ID of the cluster that began it. */
   cluster: v.string(),
   /** The term of the cluster's last forced failover; 0 if there was none. */
   forcedTerm: count,
+  /** The number of the history that it continues, or null. */
   parent: v.nullable(count),
   /** The transactions shared with the parent, or those that existed before archiving began. */
   start: v.string(),
@@ -64,7 +69,9 @@ export const historySchema = v.object({
 
 /** A piece is a complete binary log: the header of its source file and whole transactions. */
 const pieceSchema = v.object({
+  /** Exactly its transactions. */
   gtids: v.string(),
+  /** The earliest and the latest commit time in it. */
   firstAt: time,
   lastAt: time,
   bytes: count,
@@ -74,6 +81,7 @@ const pieceSchema = v.object({
 /** A segment lists pieces that follow each other without a gap. Only one process ever writes it. */
 export const segmentSchema = v.object({
   name,
+  /** The number of the history that has its transactions. */
   history: count,
   /** The transactions that precede the first piece, except those of `originOf`. */
   before: v.string(),
@@ -89,6 +97,7 @@ export const segmentSchema = v.object({
 
 export const backupSchema = v.object({
   name,
+  /** The number of the history whose binary logs continue it. */
   history: count,
   /** Its directory below backups/. */
   directory: name,
@@ -98,16 +107,20 @@ export const backupSchema = v.object({
   fullReason: v.optional(v.string()),
   /** It remains only as a monthly backup, so the binary logs after it have expired. */
   monthly: v.optional(v.boolean()),
+  /** The GTID set of its data. */
   gtids: v.string(),
   /** The end of the copy. The data is from this time or slightly earlier. */
   takenAt: time,
+  /** `host:port` of the agent whose server was copied. */
   source: v.string(),
   /** The member that ran the job. Without the clone plugin, that is not the source. */
   takenBy: v.optional(v.string()),
   /** Of a source that copied itself. A rebuild changes it. */
   serverUuid: v.optional(v.string()),
   method: v.picklist(copyMethodNames),
+  /** Such as "8.4.3". */
   serverVersion: v.string(),
+  /** What a server must have to start on it, such as the page size; null if unknown. */
   settings: v.nullable(settingsSchema),
   /** Absent in older records. */
   server: v.optional(serverSettingsSchema),
@@ -120,10 +133,13 @@ export const backupSchema = v.object({
   hashes: v.optional(partsOfBackup),
 });
 
+/** The result of one restore drill. */
 export const drillSchema = v.object({
   endedAt: time,
+  /** The member that ran it. */
   node: v.string(),
   ok: v.boolean(),
+  /** Its duration. */
   seconds: v.number(),
   message: v.string(),
   /** It has passed without comparing all rows. */
@@ -146,6 +162,7 @@ export const drillSchema = v.object({
 export const leaseSchema = v.object({
   cluster: name,
   renewedAt: time,
+  /** The lease ends this long after its last renewal. */
   durationMs: count,
   recipients,
   /** At this time the primary had only these transactions, and those of `originOf`. */
@@ -158,7 +175,10 @@ export const leaseSchema = v.object({
   renewals: v.optional(v.object({ since: time, count })),
 });
 
-/** An operator's choice of the owner. */
+/**
+ * An operator's choice of the owner. `dismissed` are the other clusters that the repository knew at
+ * that time.
+ */
 export const claimSchema = v.object({ cluster: name, at: time, dismissed: v.array(v.string()) });
 
 export type Lease = Readonly<v.InferOutput<typeof leaseSchema>>;

@@ -5,9 +5,11 @@ import type { Repository } from "./repository.ts";
 import { mapAhead } from "./streams.ts";
 
 const amount = v.pipe(v.number(), v.finite(), v.minValue(0));
+/** The values of repository.keep-count, keep-days and keep-months. */
 const policySchema = v.object({ keepCount: amount, keepDays: amount, keepMonths: amount });
 
 const recordSchema = v.object({
+  /** The policy in force, which can differ from `configured`. */
   policy: policySchema,
   /** The members whose settings it came from; null if it came from a lease. */
   sources: v.nullable(v.pipe(v.array(v.string()), v.readonly())),

@@ -36,6 +36,7 @@ export interface RepositoryOptions {
   readonly bandwidthMegabytes: number;
 }
 
+/** `s3://bucket/a/b`. The groups are the bucket and `/a/b`. */
 const s3Url = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,62})((?:\/[\w-][\w.-]*)*)\/?$/;
 
 /** The first problem of the options, as the key that has it and its fix; null if there is none. */

@@ -140,7 +140,7 @@ async function planAround(
     .map(({ name }) => name);
   const { target } = request;
   const present = presentOf(listed, Date.now());
-  // With a target in the future, this host's clock cannot tell which times are wrong.
+  // Times after the present count as wrong, unless the target is later too: this host's clock may be slow.
   const now = target.kind === "time" && target.at > present ? Infinity : present;
   const catalog = withPlausibleTimes(
     withDamage(listed, { ...damage, names: [...damage.names, ...avoided] }),

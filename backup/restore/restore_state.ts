@@ -19,9 +19,11 @@ import { excludedSchema } from "../local/manifest.ts";
 export const workName = ".xenon-restore";
 
 const stateSchema = v.object({
+  /** The ID in its marker. */
   repository: v.string(),
   /** The options that define the restore. Only the same ones continue it. */
   request: v.string(),
+  /** The planned history, the name of the backup, and the GTID set of the result. */
   history: v.number(),
   backup: v.string(),
   gtids: v.string(),
@@ -33,6 +35,10 @@ const stateSchema = v.object({
   excluded: v.optional(excludedSchema),
   /** Why the data is known to be incomplete. The warnings of the restore have the details. */
   defects: v.optional(v.pipe(v.array(v.picklist(defects)), v.readonly())),
+  /**
+   * "downloading" is planned again, and "replaying" continues. "moving" installs a data directory.
+   * "done" is a finished restore into a temporary server.
+   */
   phase: v.picklist(["downloading", "replaying", "moving", "done"]),
 });
 

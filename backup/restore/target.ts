@@ -11,6 +11,10 @@ export type Target =
   /** Keeps everything that precedes this transaction. */
   | { readonly kind: "before"; readonly gtid: string };
 
+/**
+ * `2026-07-31 16:10:02.5 UTC` or `2026/07/31T16:10+02:00`. The groups are the date, the hour with
+ * the minute, the seconds, their fraction and the zone.
+ */
 const timePattern =
   /^(\d{4}[-/]\d\d[-/]\d\d)(?: +|T)(\d\d?:\d\d)(?::(\d\d)(?:[.,](\d{1,6})\d*)?)? *([a-z+-][\w/:+-]*)$/i;
 

@@ -7,6 +7,7 @@ import { changeList, nameOf } from "./sql.ts";
 import { isTable } from "../restore/table_names.ts";
 
 const list = /\(/;
+/** Ends at the parenthesis in `b int GENERATED ALWAYS AS (a + 1)` or `b int DEFAULT (rand())`. */
 const columnExpression = / (GENERATED ALWAYS AS|DEFAULT) \(/;
 
 /** `items` are the lines of the definition, and `rows` describe the columns with which they begin. */

@@ -54,12 +54,18 @@ export async function listObjects(server: TableReader, schema: string): Promise<
 }
 
 const identifier = '(?:(?:`[^`]*`)+|(?:"[^"]*")+)';
-/** MySQL prints the start of a statement and its comment in UTF-8, and the rest as the client sent it. */
+/**
+ * MySQL prints the start of a statement and its comment in UTF-8, and the rest as the client sent
+ * it. A statement up to the end of its object's name: `CREATE DEFINER=app@localhost VIEW shop.v`,
+ * with quoted names.
+ */
 const head = new RegExp(
   `^CREATE .*? (?:TRIGGER|FUNCTION|PROCEDURE|VIEW|EVENT) ${identifier}(?:\\.${identifier})?`,
   "s",
 );
+/** The string after COMMENT in the definition of a routine or a disabled event. */
 const comment = /(?<=\n {4}COMMENT | DISABLE COMMENT )'(?:[^'\\]|\\.|'')*'/s;
+/** The last word of `ON COMPLETION PRESERVE ENABLE`, or `DISABLE ON SLAVE` in its place. */
 const eventState = /(?<= ON COMPLETION (?:NOT )?PRESERVE )(ENABLE|DISABLE( ON \w+)?)/;
 const sessionVariables = ["sql_mode", "time_zone", "character_set_client", "collation_connection"];
 

@@ -169,6 +169,10 @@ async function addObjects(options: Planning, plan: ImportPlan, names: readonly O
   plan.objects.push(...await selfContained(options, names[0].schema, missing));
 }
 
+/**
+ * A function like `f() RETURNS enum('?') CHARSET utf8mb4`, where `?` may stand for a lost
+ * character.
+ */
 const lossyResult = /\) RETURNS (enum|set)\(.*\?.*\) CHARSET /;
 
 /** Changes to an imported table in another schema must not reach the tables in use. */

@@ -46,7 +46,9 @@ export function hexLiteral(value: Buffer): string {
   return `X'${value.toString("hex")}'`;
 }
 
-/** Hides the content of strings and names, and keeps every position. */
+/**
+ * Hides the content of strings and names, and keeps every position. `a 'b,c'` becomes `a '___'`.
+ */
 export function masked(sql: string): string {
   return sql.replace(
     /`[^`]*`|'[^'\\]*(?:\\.[^'\\]*)*'/gs,
@@ -62,7 +64,10 @@ export function withoutMatches(sql: string, pattern: RegExp): string {
   );
 }
 
-/** Divides `sql` at the list whose opening parenthesis is the end of the first match; null if there is none. */
+/**
+ * Divides `sql` at the list whose opening parenthesis is the end of the first match; null if there
+ * is none. `KEY (a,f(b,c)) x` has the items `a` and `f(b,c)`, between `KEY (` and `) x`.
+ */
 export function splitAtList(sql: string, start: RegExp) {
   const plain = masked(sql);
   const found = start.exec(plain);
@@ -99,7 +104,10 @@ export function nameOf(item: string): string {
   return fromBytes(/`((?:[^`]|``)+)`/.exec(item)?.[1] ?? "").replaceAll("``", "`");
 }
 
-/** Replaces a schema in the text of a view, in which MySQL qualifies and quotes every name. */
+/**
+ * Replaces a schema in the text of a view, in which MySQL qualifies and quotes every name. Only the
+ * first part of a name such as shop.orders.id changes, and no string does.
+ */
 export function renameSchema(view: string, from: string, to: string): string {
   const [old, wanted] = [from, to].map((schema) => `${toBytes(quoteIdentifier(schema))}.`);
   return view.replace(
@@ -117,8 +125,15 @@ export interface ForeignKey {
   readonly actions: string;
 }
 
+/** A quoted name, in which a backtick is doubled. */
 const name = "`(?:[^`]|``)+`";
+/** Quoted names in parentheses. The group is the text between those. */
 const names = `\\(((?:${name}|[, ])+)\\)`;
+/**
+ * A line of SHOW CREATE TABLE with the comma before it. Without the backticks: `CONSTRAINT fk
+ * FOREIGN KEY (a, b) REFERENCES shop.parent (x, y) ON DELETE CASCADE`. The groups are `fk`, `a, b`,
+ * `shop` (absent for the table's own schema), `parent`, `x, y` and the actions.
+ */
 const foreignKey = new RegExp(
   `,\\n  CONSTRAINT (${name}) FOREIGN KEY ${names} REFERENCES (?:(${name})\\.)?(${name}) ${names}([A-Z ]*)`,
   "g",
@@ -142,7 +157,10 @@ export function splitDefinition(created: string, schema: string) {
   };
 }
 
-/** From SHOW CREATE TRIGGER, because information_schema loses the escapes in string literals. */
+/**
+ * From SHOW CREATE TRIGGER, because information_schema loses the escapes in string literals. It is
+ * the text after the first unquoted FOR EACH ROW.
+ */
 export function triggerBody(created: string): string {
   const head = /^(?:`[^`]*`|"[^"]*"|[^`"])*?\bFOR\s+EACH\s+ROW\b/i.exec(created);
   if (head === null) throw new Error("Cannot read the definition of a trigger");

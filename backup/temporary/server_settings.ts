@@ -17,6 +17,7 @@ const variableName = v.pipe(v.string(), v.regex(/^[\w.]+$/));
 const libraryName = /^[\w-]+\.so$/;
 
 export const serverSettingsSchema = v.object({
+  /** Global values by name, as the server shows them. */
   variables: v.record(variableName, v.string()),
   /** From SET PERSIST. The value is null if it is free text, which may be a secret. */
   persisted: v.record(variableName, v.nullable(v.string())),

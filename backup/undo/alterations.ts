@@ -17,22 +17,35 @@ interface Term {
   readonly inner: readonly Term[];
 }
 
+/**
+ * Table options that take one value, such as `ALGORITHM = INPLACE` or `DEFAULT CHARSET utf8mb4`.
+ */
 const options = "ALGORITHM|LOCK|AUTO_INCREMENT|COMMENT|ROW_FORMAT|KEY_BLOCK_SIZE|COMPRESSION|" +
   "ENCRYPTION|TABLESPACE|AUTOEXTEND_SIZE|STATS_\\w+|(DEFAULT )?(CHARSET|CHARACTER SET|COLLATE)";
 const repartitioning = "PARTITION BY .*|REMOVE PARTITIONING ";
+/**
+ * The shape of a clause that changes no row and no column: table options and partitioning (`ENGINE
+ * = INNODB COMMENT ? `), or an index or constraint that is not unique (`ADD INDEX I () `).
+ */
 const harmless = new RegExp(
   `^((${options}) (= )?\\S+ |ENGINE (= )?INNODB |FORCE )*(${repartitioning})?$|` +
     "^(ADD (INDEX|KEY|FULLTEXT|SPATIAL|(CONSTRAINT (\\S+ )?)?(FOREIGN KEY|CHECK))|" +
     "(ALTER|RENAME) (INDEX|KEY)|(ALTER|DROP) CHECK|DROP FOREIGN KEY|(DISABLE|ENABLE) KEYS) ",
 );
-/** Nothing but the names of further partitions can follow. */
+/**
+ * Nothing but the names of further partitions can follow. An example is `REBUILD PARTITION p0, p1`.
+ */
 const keepsPartitionRows = /^(ADD|REORGANIZE|COALESCE|REBUILD|OPTIMIZE|ANALYZE) PARTITION /;
+/** Clauses such as `DROP a`, `RENAME TO other` and `ADD b INT AFTER a`. */
 const movesColumn = new RegExp(
   "^DROP (?!(INDEX|KEY|PRIMARY|FOREIGN|CHECK|CONSTRAINT|PARTITION) )|" +
     "^RENAME (?!(COLUMN|INDEX|KEY) )| (FIRST|AFTER) ",
 );
 
-/** Null for any other statement, and in case of doubt. */
+/**
+ * Null for any other statement, and in case of doubt. `ALTER TABLE t ADD b INT, ADD KEY (b)` has
+ * one step, which adds `b`.
+ */
 export function readAlteration(sql: string): Alteration | null {
   const [first = null, ...others] = quotings.map((quoting) =>
     stepsOf(termsOf(tokensOf(sql, quoting)))
@@ -53,6 +66,7 @@ export function mayMoveColumns(sql: string): boolean {
   });
 }
 
+/** What follows `ALTER TABLE t` or `ALTER TABLE s . t`, divided at the commas. */
 function clausesOf(alterTable: readonly Term[]): readonly (readonly Term[])[] {
   return split(alterTable.slice(alterTable[3]?.shape === "." ? 5 : 3));
 }
@@ -117,6 +131,10 @@ function split(terms: readonly Term[]): readonly (readonly Term[])[] {
   return items;
 }
 
+/**
+ * The text that the patterns match. Each term ends with a space: `add key k (a) comment 'x'`
+ * becomes `ADD KEY K () COMMENT ? `.
+ */
 function shapeOf(terms: readonly Term[]): string {
   return terms.map(({ shape }) => `${shape} `).join("");
 }

@@ -13,16 +13,22 @@ import {
 } from "../archive/statement_text.ts";
 import { type Alteration, mayMoveColumns, readAlteration } from "./alterations.ts";
 
+/** This and the next pattern match the first word of a statement, in upper case. */
 const dml = /^(INSERT|UPDATE|DELETE|REPLACE|LOAD|SELECT|WITH|DO|CALL)$/;
 const withoutEffect = /^(SAVEPOINT|ROLLBACK|XA|SET|GRANT|REVOKE|FLUSH|ANALYZE|OPTIMIZE)$/;
 const otherObjects = "USER|ROLE|VIEW|TRIGGER|EVENT|FUNCTION|PROCEDURE|LIBRARY|TEMPORARY";
+/** DDL that changes no existing table, such as `CREATE TABLE t` or `DROP VIEW v`. */
 const harmlessDdl = new RegExp(
   `^(CREATE (?!UNIQUE )\\w+|(ALTER|DROP|RENAME) (${otherObjects})|` +
     "ALTER (DATABASE|SCHEMA|INSTANCE|ALGORITHM|DEFINER|SQL SECURITY)) ",
 );
+/** DDL that may change the rows or the keys of a table, such as `RENAME TABLE a TO b`. */
 const tableDdl =
   /^(ALTER TABLE|DROP (TABLES?|INDEX|DATABASE|SCHEMA)|RENAME TABLES?|TRUNCATE|CREATE UNIQUE) /;
-/** Checksum tools read a table in statement format, and write to another. */
+/**
+ * Checksum tools read a table in statement format, and write to another. It matches the words
+ * before `t` in `REPLACE INTO t SELECT`.
+ */
 const singleTarget =
   /^((INSERT|REPLACE) (IGNORE )?INTO |UPDATE (?=\S+ SET )|DELETE FROM (?=\S+ WHERE ))/;
 /** A longer statement may have been cut, because a character has up to three bytes. */
@@ -85,6 +91,7 @@ export function dropsForeignKey({ table, text }: Statement): boolean {
 
 const firstWords = "UPDATE|DELETE FROM|(INSERT|REPLACE)( IGNORE)? INTO|TRUNCATE( TABLE)?|" +
   "(ALTER|DROP) TABLE( IF EXISTS)?";
+/** The words before `t` in `UPDATE IGNORE t` or `DROP TABLE IF EXISTS t`. */
 const beforeFirstTable = new RegExp(`^(${firstWords})( LOW_PRIORITY)?( IGNORE)? `);
 
 /** The first table of a common statement, for the advice after a refusal. */

@@ -11,6 +11,7 @@ const restoredSchema = v.object({
   gtids: v.string(),
   /** The MySQL account that the restore has created. */
   login: v.object({ mysqlAdmin: v.string(), mysqlPasswdFile: v.string() }),
+  /** Configuration values for the new cluster, by key. */
   settings: v.record(v.string(), v.union([v.string(), v.number(), v.boolean()])),
   /** The name of the original's `mysql.admin`, if the repository has recorded it. */
   originalAdmin: v.optional(v.string()),

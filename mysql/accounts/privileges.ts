@@ -84,6 +84,10 @@ export function globalPrivileges(grants: readonly string[]) {
   return { account, granted };
 }
 
+/**
+ * `GRANT RELOAD, PROCESS ON *.* TO a@b WITH GRANT OPTION`. The groups are the privileges and the
+ * account.
+ */
 const globalGrant = /^GRANT (.+?) ON \*\.\* TO (.+?)(?: (?:WITH|IDENTIFIED|REQUIRE) .*)?$/;
 
 /** The missing privileges and the GRANT for them; null if none are missing. */

@@ -125,6 +125,7 @@ const frame = /^(BEGIN|XA START |XA END |SAVEPOINT |ROLLBACK TO )/;
 const commit = /^COMMIT/;
 /** Spaces, comments, and the delimiters of executable comments. */
 const gap = String.raw`(?:\s|/\*!\d*|\*/|/\*(?!!)(?:(?!\*/)[^])*\*/|(?:--|#)[^\n]*\n)*`;
+/** `CREATE DATABASE shop`, also with comments around its first word. */
 const createsSchema = new RegExp(`^${gap}CREATE${gap}(?:DATABASE|SCHEMA)`, "i");
 /** These are logged as atomic DDL, but have deleted or rewritten the file before their commit. */
 const changesFile = new RegExp(

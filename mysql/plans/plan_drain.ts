@@ -24,6 +24,7 @@ export interface KeptAccounts {
 
 /** The temporary accounts of clones and login checks. */
 const temporaryAccount = /^xenon_(?:clone$|trial_)/;
+/** The column Host of the process list, such as `localhost` or `127.0.0.1:40312`. */
 const localHost = /^(?:localhost|127\.0\.0\.1|::1)(?::\d+)?$/;
 
 /** Backups use the agent's account on its own host. From another host, that name is an application. */

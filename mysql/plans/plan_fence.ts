@@ -234,6 +234,7 @@ function waitsForLocks({ request, requestId, sessions }: FenceFacts): boolean {
     sessions.some(({ id, state }) => id === requestId && lockState.test(state));
 }
 
+/** Such as `SET GLOBAL super_read_only = OFF`. */
 const makesWritable = /^SET\b.*\b(super_)?read_only *= *(OFF|0)/i;
 const lockState = /^Waiting for (global read|commit) lock/;
 

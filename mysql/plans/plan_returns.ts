@@ -24,6 +24,7 @@ const readOnlyErrors = [1290, 1836];
 
 const ping = "statement/com/Ping";
 const reset = "statement/com/Reset Connection";
+/** The end of an event name such as `statement/sql/select` or `statement/com/Ping`. */
 const harmless = /\/(?:select|set_option|show_\w+|do|begin|rollback|change_db|com\/(?!Execute).*)$/;
 
 /** `commands` are the last ones of a session, the oldest first. */

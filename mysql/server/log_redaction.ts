@@ -2,6 +2,7 @@
 import { unknownTextStart } from "../safe_text.ts";
 
 const redacted = "(redacted)";
+/** Such as `2026-07-31T16:10:02.123456Z 0 [Warning] `. */
 const entryStart = /^\d{4}-\d\d-\d\dT\S+ +\d+ \[(System|Note|Warning|ERROR)\] /;
 
 /** The signal, the assertion and the stack frames of a crash report. */

@@ -226,7 +226,12 @@ export interface OptionError {
   readonly locations?: readonly string[] | undefined;
 }
 
+/** The prefixes of an option's name, as in `skip-log-bin` or `maximum-sort-buffer-size`. */
 const modifier = /^(?:(?:skip|disable|enable|maximum)-)?(?:plugin-)?/;
+/**
+ * `Error while setting value 'x' to 'sql_mode'`, or `option '--port' requires an argument`. One
+ * group is the name.
+ */
 const invalidValue =
   /Error while setting value '.*' to '(.+?)'|option '--(.+?)' (?:requires|cannot take) an argument/g;
 

@@ -8,6 +8,7 @@ import { greetsClients } from "./greeting.ts";
 import { argumentsOf } from "./server_process.ts";
 
 const serverPackages = ["mysql*-server*", "percona-server-server*"];
+/** A command line such as `/usr/bin/apt-get upgrade`. */
 const packageManager = /(^|\/)(dpkg|apt|apt-get|aptitude|unattended-upgrades?)( |$)/;
 const queryMs = 10_000;
 

@@ -54,6 +54,7 @@ const crashCauses: readonly RegExp[] = [
   /Semaphore wait has lasted > \d+ seconds/,
   /Operating system error number \d+/,
 ];
+/** Such as `Assertion failure: fil0fil.cc:123` or `mysqld got signal 11`. */
 const crashEnd =
   /Assertion failure(: [\w.]+:\d+| in thread \d+ in file [\w.]+ line \d+)|mysqld got signal \d+/;
 /** InnoDB dumps a damaged page between its message and the crash. */

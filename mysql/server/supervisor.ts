@@ -125,8 +125,11 @@ function startersOf(
   return found;
 }
 
+/** A shell loop, such as `while true; do mysqld; done`. */
 const loopBody = /\b(?:while|until)\b[^]*?\bdone\b/g;
+/** A command with the word mysqld or mysqld_safe, as in `/usr/sbin/mysqld` or `"$MYSQLD"`. */
 const serverCommand = /(?:^|[\s/${])mysqld(?:_safe)?[}"']*(?:\s|$)/i;
+/** Commands that only mention it, such as `pgrep mysqld`. */
 const otherCommand = /\b(?:echo|printf|logger|p?grep|pidof|ps|p?kill|killall|test)\s|\[\s/;
 
 function restartsInLoop(running: HostProcess, files: ConfigFiles): boolean {

@@ -20,7 +20,11 @@ const monitFiles = [
 ];
 const supervisordFiles = ["/etc/supervisord.conf", "/etc/supervisor/supervisord.conf"];
 
-/** The name of the check that starts this server, or null. */
+/**
+ * The name of the check that starts this server, or null. `check process db with pidfile
+ * /run/db.pid start program = "..."` gives `db`. A check may also have `matching "mysqld"` in place
+ * of the pid file.
+ */
 export function monitService(
   monit: Daemon,
   server: { readonly pidFile: string; readonly commandLine: string },
@@ -41,7 +45,10 @@ export function monitService(
   return null;
 }
 
-/** False only if the section of this process turns off both autostart and autorestart. */
+/**
+ * False only if the section of this process turns off both autostart and autorestart.
+ * `[program:db]` is the section of a process with SUPERVISOR_PROCESS_NAME=db.
+ */
 export function supervisordStarts(supervisord: Daemon, pid: number, files: ConfigFiles): boolean {
   const environment = files.text(`/proc/${pid}/environ`)?.split("\0") ?? [];
   const include = /^files\s*[=:](.+)/gm;

@@ -26,9 +26,11 @@ export function sqlOf({ statements }: Sysvars): string {
 
 const lengthMax = 16_384;
 
+/** Such as `max_connections` or `validate_password.length`. */
 const namePattern = /^[A-Za-z][A-Za-z0-9_]{0,63}(?:\.[A-Za-z][A-Za-z0-9_]{0,63})?$/;
 const numberPattern = /^[+-]?\d{1,20}(?:\.\d{1,20})?$/;
 const wordPattern = /^[A-Za-z_][A-Za-z0-9_,.-]{0,255}$/;
+/** A string without backslashes, such as `'it''s'` or `"a"`. One group is its content. */
 const quotedPattern = /^'((?:[^'\\]|'')*)'$|^"((?:[^"\\]|"")*)"$/;
 
 /**

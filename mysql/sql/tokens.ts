@@ -17,6 +17,9 @@ export type Quoting = typeof quotings[number];
 const space = String
   .raw`[\0- ]+|(?:#|--(?=[\0- \x7f]|$))[^\n]*|/\*!(?:\d{6}(?=\s)|\d{5})?|/\*[^]*?(?:\*/|$)`;
 
+/**
+ * One token outside quotes: space or a comment (group 1), a word (group 2), or any one character.
+ */
 const unquoted = new RegExp(`(${space})|([\\w$\\x80-\\uffff]+)|[^]`, "y");
 
 /** The quotes within which a backslash escapes the next character. */

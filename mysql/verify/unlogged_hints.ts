@@ -99,6 +99,10 @@ function isUserSchema(schema: string): boolean {
   return schema !== "" && !systemSchemas.includes(schema);
 }
 
+/**
+ * A digest quotes each name, and has spaces around the dot. Without the backticks, `INSERT INTO
+ * shop . item` gives the groups `shop` and `item`.
+ */
 const targetPattern =
   /\b(?:INSERT|REPLACE|^UPDATE|IGNORE|INTO|TRUNCATE|TABLE|EXISTS|TO|CALL|DELETE FROM) `([^`]+)`(?: \. `([^`]+)`)?/g;
 

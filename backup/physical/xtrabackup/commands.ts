@@ -167,6 +167,7 @@ const quotedQuery = new RegExp(
   `Waiting for query [^]*?(?=${entryStart.source}|${ddlError.source}|$)`,
   "g",
 );
+/** A line such as `[ERROR] [MY-011825] [Xtrabackup] ...` or `xbstream: write failed.` */
 const errorLine = /\[ERROR\]|\berror:|\bfailed\b[ :]|\bfailed\.?$/i;
 const errorsMax = 3;
 /** The time, thread, level and code of a log entry. A line may quote other entries. */

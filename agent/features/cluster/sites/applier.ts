@@ -31,7 +31,7 @@ export class ApplierRetries {
     return true;
   }
 
-  /** The same during a forced promotion. */
+  /** Whether a forced promotion may start the applier, to apply the rest of the relay log. */
   mayDrain({ upstream: channel }: StandbyFacts, blocked: boolean): boolean {
     const failed = channel !== undefined && applierHasFailed(channel);
     const attempts = failed && applierMayResume(channel) ? drainAttempts : 1;

@@ -9,6 +9,7 @@ import type { ServerSummary } from "./follow_plan.ts";
 import { purposeUuid } from "../../../../mysql/sql/empty_transaction.ts";
 import { isOfOrigins, ownOrigins } from "./own_data.ts";
 
+/** The start of a statement such as `DROP USER app` or `GRANT SELECT ON shop.* TO app`. */
 const accountChange = /^(?:(?:CREATE|ALTER|DROP) (?:USER|ROLE)|GRANT|REVOKE|SET PASSWORD)\b/i;
 const accountName = /['`]([^'`]+)['`]@/g;
 

@@ -30,6 +30,7 @@ export interface Writers {
 }
 
 const serversMax = 32;
+/** A system schema, alone or with a table: `sys` or `mysql.%`. */
 const systemRule = /^(mysql|sys|innodb_memcache|(performance|information)_schema)(\.|$)/;
 const groupWarning =
   "warning: the source's group makes its next primary writable: after the promotion, run " +

@@ -25,6 +25,7 @@ import { named } from "../../../diagnosis/registry/problems.ts";
 /** The data directory of the distribution packages, and the configuration's default. */
 const packagedDirectory = "/var/lib/mysql";
 
+/** The job journal stores this. `RebuildRequest` describes the fields. */
 const rebuildRequestSchema = v.object({
   from: v.nullable(
     v.pipe(v.string(), v.check((from) => parseEndpoint(from) !== null, "HOST:PORT of an agent")),

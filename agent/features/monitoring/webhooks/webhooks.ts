@@ -330,6 +330,9 @@ const idsMax = 600;
 const text = v.pipe(v.string(), v.maxLength(200));
 const schema = v.object({
   version: v.literal(1),
+  /**
+   * By the digest of a URL: the time from which it gets events, and the IDs of those that it got.
+   */
   urls: v.record(text, v.object({ since: v.pipe(v.number(), v.finite()), got: v.array(text) })),
   /** Since when health events have been on; absent while they are off. */
   healthSince: v.optional(v.pipe(v.number(), v.finite())),

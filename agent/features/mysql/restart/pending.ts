@@ -27,7 +27,9 @@ import { serialQueue } from "../../../../lib/serial_queue.ts";
 type Cause = "options" | "variables" | "binary" | "certificate";
 
 const startSchema = v.object({
+  /** Identifies the run of mysqld that this record describes. */
   incarnation: v.string(),
+  /** The options of that start, by name. */
   options: v.record(v.string(), v.string()),
   /** The files had been edited since the start, so `options` may have some that MySQL never read. */
   inferred: v.exactOptional(v.boolean()),

@@ -13,6 +13,7 @@ import { pemCertificates } from "../../../../lib/trust_store.ts";
 const algorithm = { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
 const dayMs = 86_400_000;
 const lifetimeMs = 3_650 * dayMs;
+/** Such as `CN=MySQL_Server_8.4.3_Auto_Generated_CA_Certificate`. */
 const generatedName = /^CN=MySQL_Server_\S+_Auto_Generated_(CA|Server)_Certificate$/;
 
 /** Makes the files valid for at least `marginMs`. Changes nothing if an operator has issued one. */

@@ -16,24 +16,33 @@ export interface JobFiles extends Files {
 }
 
 const recordSchema = v.object({
+  /** Increases with each job of this node, and names the file. */
   number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
+  /** Such as "rebuild" or "repository-backup". */
   kind: v.string(),
   /** The request, whose format depends on the job kind. */
   request: v.unknown(),
+  /** A job that is "running" when the agent starts was interrupted. */
   state: v.picklist(jobStates),
+  /** The name of the last step that has begun; empty before the first. */
   step: v.string(),
+  /** What the status shows as the state of the backup, such as "NONE" or "CANCELED". */
   backupState: v.string(),
   /** The checkpoint from which a restarted agent resumes; null before the first step. */
   checkpoint: v.unknown(),
   /** Why this job controls the server instead of the agent, or null. */
   controlReason: v.nullable(v.string()),
+  /** In ISO 8601, like `endedAt`, which is null while the job is running. */
   startedAt: v.string(),
   endedAt: v.nullable(v.string()),
+  /** The result or the error of a job that has ended. */
   message: v.string(),
+  /** The number of lines that preceded `lines[0]`. */
   linesDropped: v.pipe(v.number(), v.safeInteger(), v.minValue(0)),
   lines: v.pipe(v.array(v.string()), v.maxLength(jobLinesMax)),
   /** The numbers of the lines that are details, counted from 0 over the whole job. */
   details: v.exactOptional(v.array(v.number())),
+  /** The result lacks rows, or they were not checked, so the command exits with 3. */
   incomplete: v.exactOptional(v.boolean()),
 });
 

@@ -115,6 +115,7 @@ export function filesOf(command: string): readonly string[] {
   return [...requirementsOf(command)].map(({ name }) => name);
 }
 
+/** Shell words with their quotes, and separators: `a 'b c'; d` gives `a`, `'b c'`, `;` and `d`. */
 const words = /(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|>&|&>|[^\s;&|'"\\])+|[;&|\n]+/gs;
 const separator = /^[;&|\n]/;
 /** The first argument of these, apart from options and a duration, is another program. */

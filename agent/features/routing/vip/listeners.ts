@@ -3,7 +3,12 @@ import { Buffer } from "node:buffer";
 import { endianness } from "node:os";
 import type { Endpoint } from "../../../config/endpoint.ts";
 
+/**
+ * A line of /proc/net/tcp in the state LISTEN: `0: 0100007F:0CEA 00000000:0000 0A` is
+ * 127.0.0.1:3306.
+ */
 const listening = /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) \S+ 0A /gm;
+/** Such a line in any other state. */
 const connected = /^ *\d+: \S+ \S+ (?!0A)\w\w /m;
 const mappedIpv4 = "00000000000000000000ffff";
 
