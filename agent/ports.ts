@@ -88,6 +88,8 @@ export interface Server {
   startProgress(identity: ServerProcess): { readonly ms: number; readonly phase: string | null };
   /** log_bin_basename according to its command line and option files. */
   configuredBinlogBase(identity: ServerProcess): Promise<string>;
+  /** Whether those turn skip_name_resolve on. */
+  skipsNameResolve?(identity: ServerProcess): boolean;
   /** The name and size of the newest binary log file. `base` is log_bin_basename. */
   newestBinlog(base: string): Promise<string>;
   /** Whether the disks of the data and the binary log have free space and complete writes. */

@@ -79,6 +79,8 @@ export interface FailedPoll {
   readonly message: string;
   /** The poll may be waiting for a free thread of the server's thread pool. */
   readonly pooled?: boolean;
+  /** With "loggingIn": the server's options turn skip_name_resolve on. */
+  readonly skipsNames?: boolean;
 }
 
 /** A statement timeout that starts again while the server is working. */

@@ -13,6 +13,7 @@ import { Traffic } from "../features/routing/clients/traffic.ts";
 import { ErrantReconciler } from "../features/data/errant/reconciler.ts";
 import { FailoverCalls } from "../features/cluster/members/failover_calls.ts";
 import { Fetcher } from "../features/cluster/members/fetcher.ts";
+import { blockedLogins } from "../features/cluster/members/preflight_node.ts";
 import { MembershipCalls } from "../features/cluster/members/membership_calls.ts";
 import { describeChangeImpact } from "../features/cluster/members/membership_messages.ts";
 import { localNodeInfo } from "../features/monitoring/status/node_info.ts";
@@ -331,7 +332,8 @@ export class NodeParts {
         describeChangeImpact(membership(), change, protocol.minAcknowledgements),
       entryOf: (id) => membership()?.members.find((member) => member.id === id),
       member: () => memberOf(membership(), protocol.id) !== undefined,
-      admissionBlocker: () => this.safeStart.admissionBlocker(),
+      admissionBlocker: async () =>
+        await blockedLogins(this.#context) ?? await this.safeStart.admissionBlocker(),
       deadlineMs: protocol.transferMs,
     });
   }

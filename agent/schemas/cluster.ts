@@ -222,6 +222,7 @@ export const admissionSchema = v.pipe(
       port: v.number(),
       bindAddress: v.string(),
       skipNetworking: v.boolean(),
+      skipsNames: v.exactOptional(v.boolean()),
       files: v.record(v.string(), v.string()),
     })),
   }),

@@ -10,6 +10,8 @@ export interface ListenAddress {
   readonly port: number;
   readonly bindAddress: string;
   readonly skipNetworking: boolean;
+  /** skip_name_resolve is ON, so no login waits for DNS. */
+  readonly skipsNames?: boolean;
   /** Option file paths by variable name; absent if no file sets it. */
   readonly files: Readonly<Record<string, string>>;
 }
@@ -20,7 +22,8 @@ const settings = ["bind_address", "port", "skip_networking"];
 export async function readListenAddress(ask: Query): Promise<ListenAddress> {
   const [row = {}] = await ask(
     "SELECT @@GLOBAL.port AS port, @@GLOBAL.bind_address AS bind_address, " +
-      "@@GLOBAL.skip_networking AS skip_networking, @@version AS version",
+      "@@GLOBAL.skip_networking AS skip_networking, " +
+      "@@GLOBAL.skip_name_resolve AS skip_name_resolve, @@version AS version",
   );
   const read = parseVersion(text(row, "version", ""));
   const knowsFiles = read.ok && has(read.version, "the table variables_info");
@@ -28,6 +31,7 @@ export async function readListenAddress(ask: Query): Promise<ListenAddress> {
     port: Number(text(row, "port")),
     bindAddress: text(row, "bind_address", ""),
     skipNetworking: Number(text(row, "skip_networking")) === 1,
+    ...text(row, "skip_name_resolve", "") === "1" && { skipsNames: true },
     files: knowsFiles ? await filesOf(ask) : {},
   };
 }

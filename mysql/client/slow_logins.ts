@@ -14,8 +14,30 @@ export const lookupMsMax = 30_000;
 /** A login must be able to outlast a slow DNS lookup, or the delays of a busy host. */
 export const loginMsMax = lookupMsMax + 10_000;
 
-export const slowLoginAdvice =
-  "unless it is overloaded, it may be waiting for DNS lookups: set skip_name_resolve=ON in its my.cnf";
+/** Turning the variable off ends the wait, but needs a session. */
+function sourceOffAdvice(variable: string): string {
+  return `run SET GLOBAL ${variable} = OFF in a session that is already open, or else restart ` +
+    "MySQL with that setting";
+}
+
+export const accountChangeAdvice =
+  "an account change such as CREATE USER blocks all logins while it waits for semi-sync, as on a " +
+  "replica with the source side on. If so, " +
+  sourceOffAdvice("rpl_semi_sync_source_enabled");
+
+/** For a login without a greeting. `skipsNames`: skip_name_resolve is known to be ON. */
+export function slowLoginAdvice(skipsNames: boolean): string {
+  const lookups = "it may be waiting for DNS lookups: set skip_name_resolve=ON in its my.cnf; or ";
+  return `unless it is overloaded, ${skipsNames ? "" : lookups}${accountChangeAdvice}`;
+}
+
+/** The cause of a login that hangs on this server, if its applier waits for semi-sync; else null. */
+export function waitingApplier(facts: ServerFacts): string | null {
+  if (facts.replication === null || facts.semiSyncSource.waitSessions === 0) return null;
+  const { enabled } = dialectOfFacts(facts).semiSyncSource;
+  return `new logins hang, because ${enabled} is ON on this replica, so its applier waits for ` +
+    `an acknowledgement in an account change: ${sourceOffAdvice(enabled)}`;
+}
 
 /** An account change that need not wait holds its lock for milliseconds. */
 const lockedSecondsMin = 3;

@@ -75,7 +75,7 @@ export function missingOptions(options: ServerOptions, version: Version): readon
 }
 
 /** Null if no option has one of these names. False if any spelling turns it off. */
-function switchOf(options: ServerOptions, names: readonly string[]): boolean | null {
+export function switchOf(options: ServerOptions, names: readonly string[]): boolean | null {
   const values = [...options].flatMap(([option, value]) => {
     const name = option.replaceAll("-", "_");
     if (names.includes(name.replace(/^enable_/, ""))) return asSwitch(value ?? "ON") === "ON";

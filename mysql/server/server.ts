@@ -16,6 +16,7 @@ import { type IdentityResult, ServerFinder } from "./server_finder.ts";
 import { makeDirectories } from "./server_directories.ts";
 import { explainEnd, logSize, startPhase } from "./server_log.ts";
 import { binaryLogBaseOf, type ServerPaths } from "./server_paths.ts";
+import { switchOf } from "./next_start.ts";
 import type { OptionError } from "./option_files.ts";
 import {
   findOptionErrors,
@@ -76,6 +77,7 @@ export class MysqlServer {
   #terminated = "";
   /** The size of the error log at the last start. Earlier lines belong to previous runs. */
   #logBegin = 0;
+  #nameResolution = { pid: 0, skips: false };
 
   constructor(settings: ServerSettings) {
     this.#settings = settings;
@@ -150,6 +152,15 @@ export class MysqlServer {
     const { options } = readWritten(serverArguments(argumentsOf(pid)) ?? []);
     const { dataDirectory } = await this.paths();
     return binaryLogBaseOf(options, { dataDirectory, hostname: Deno.hostname() });
+  }
+
+  /** For a server that accepts no login. The files are read once per process, because a disk may stall. */
+  skipsNameResolve({ pid }: ServerProcess): boolean {
+    if (this.#nameResolution.pid !== pid) {
+      const { options } = readWritten(serverArguments(argumentsOf(pid)) ?? []);
+      this.#nameResolution = { pid, skips: switchOf(options, ["skip_name_resolve"]) === true };
+    }
+    return this.#nameResolution.skips;
   }
 
   /** See `realIndex`. This may run systemctl, so callers keep the result while the server runs. */

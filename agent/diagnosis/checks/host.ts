@@ -64,8 +64,10 @@ const serverChecks: Checks<LoggedIn> = {
   option_invalid: ({ server, options: { file, errors = [] } }) =>
     checkOptionErrors(errors, file, [...server.variables.keys()]),
   // A failover has about one second.
-  login_slow: ({ greetingMs }) =>
-    greetingMs > 500 ? slowLogin(greetingMs) : passed("new logins are fast"),
+  login_slow: ({ greetingMs, server: { listenAddress } }) =>
+    greetingMs > 500
+      ? slowLogin(greetingMs, undefined, listenAddress.skipsNames)
+      : passed("new logins are fast"),
   server_unfit: ({ server }) =>
     settingMismatches(server.facts).flatMap(({ line, ...result }) => line === null ? [result] : []),
   replica_skips_changes: ({ server }) => checkSkipSettings(server.facts),

@@ -165,10 +165,10 @@ function errorText({ errorNumber, because, detail = because }: Failed): string {
 }
 
 /** The fix for a failed replication login at `node`, if the error alone determines it. */
-function fixOfError(node: string, login: Failed): string | undefined {
+function fixOfError(node: string, login: Failed, skipsNames = false): string | undefined {
   const { reason, connected, errorNumber, code = "" } = login;
   if (wrongPassword.has(errorNumber)) return remedies.replicationPassword;
-  if (reason === "timeout" && connected) return remedies.slowLogins(node);
+  if (reason === "timeout" && connected) return remedies.slowLogins(node, skipsNames);
   if (code === tlsFailed) return remedies.replicationTls(node);
   if (["ENOTFOUND", "EAI_AGAIN"].includes(code)) {
     return `add the host name of ${node} to DNS, or to /etc/hosts on every node`;
@@ -222,16 +222,19 @@ export function checkConnectivity(
 
 /** Null for a login that is good enough for a failover. */
 function loginProblem(node: ProbedNode, login: LoginProbeResult): string | null {
+  const skipsNames = node.listenAddress?.skipsNames;
   if (login.kind === "failed") {
     // Without the client's host, the same error from several nodes is reported once.
     const error = errorText(login).replace(/'@'[^']*'/, "'");
-    return `${error}; ${fixOfError(node.id, login) ?? connectionFix(node, login)}`;
+    return `${error}; ${fixOfError(node.id, login, skipsNames) ?? connectionFix(node, login)}`;
   }
   if (login.serverUuid !== node.serverUuid) {
     return `a different server (${login.serverUuid}) answers at ${formatEndpoint(node)}; correct ` +
       `server.endpoint or mysql.port (or mysql.advertise) on ${node.id}, or the address that its name resolves to`;
   }
-  return login.greetingMs < 4_000 ? null : describe(slowLogin(login.greetingMs, node.id));
+  return login.greetingMs < 4_000
+    ? null
+    : describe(slowLogin(login.greetingMs, node.id, skipsNames));
 }
 
 /** Suggests a network problem only if the server's own settings are correct. */

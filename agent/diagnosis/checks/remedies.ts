@@ -11,12 +11,17 @@ import { commands } from "../registry/commands.ts";
 
 const on = (node?: string) => node === undefined ? "" : ` on ${node}`;
 
+const lookupRemedy = "if it is normal and skip_name_resolve is OFF, fix DNS, or set " +
+  "skip_name_resolve = ON in my.cnf, on a replica also super_read_only = ON, and restart MySQL; ";
+const waitingChangeRemedy =
+  "also look in the process list for an account change that is waiting, " +
+  "because it blocks all logins";
+
 export const remedies = {
   network: (node?: string) => `check the network, the firewall and bind_address${on(node)}`,
   /** The load comes first, because a restart would harm a server that is only busy. */
-  slowLogins: (node?: string) =>
-    `check the load${on(node)}; if it is normal and skip_name_resolve is OFF, fix DNS, or ` +
-    "set skip_name_resolve = ON in my.cnf, on a replica also super_read_only = ON, and restart MySQL",
+  slowLogins: (node?: string, skipsNames = false) =>
+    `check the load${on(node)}; ${skipsNames ? "" : lookupRemedy}${waitingChangeRemedy}`,
   replicationPassword: "set the same replication.passwd on every node and restart those agents",
   replicationTls: (node: string) =>
     `replication needs TLS: check ssl_cert, ssl_key and tls_version of MySQL on ${node} (on 5.7, ` +
@@ -70,11 +75,11 @@ export function diskFull(directory: string): Result {
   };
 }
 
-export function slowLogin(greetingMs: number, node?: string): Result {
+export function slowLogin(greetingMs: number, node?: string, skipsNames = false): Result {
   const seconds = (greetingMs / 1_000).toFixed(1);
   return {
     message: `a new login waits ${seconds} s for MySQL${on(node)}`,
-    fix: remedies.slowLogins(node),
+    fix: remedies.slowLogins(node, skipsNames),
   };
 }
 

@@ -65,10 +65,10 @@ export const loginChecks = {
   },
   login_slow: {
     severity: "warning",
-    title: "Logins are slow, because of load or DNS lookups",
+    title: "Logins are slow, because of load, DNS lookups or a waiting account change",
     rows: "intact",
     election: "unhealthy",
-    remedy: "reduce the load, repair DNS, or set skip_name_resolve",
+    remedy: "reduce the load, repair DNS, set skip_name_resolve, or end that wait",
   },
   init_connect_unsafe: {
     severity: "error",

@@ -9,6 +9,9 @@ import type { LoginProbeResult } from "../../../../mysql/client/login_probe.ts";
 import type { Clock, TemporaryAccountsPort } from "../../../ports.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
+import { atMost } from "../../../../lib/clock.ts";
+import { waitingApplier } from "../../../../mysql/client/slow_logins.ts";
+import type { AgentContext } from "../../context.ts";
 import type { Input } from "../../../schemas/methods.ts";
 
 export interface PreflightCallsOptions {
@@ -27,6 +30,21 @@ export interface PreflightCallsOptions {
   readonly learnCertificate?: (id: string) => Promise<void>;
   /** Why its server must not become a member, or null. */
   readonly admissionBlocker?: () => Promise<string | null>;
+}
+
+/** Shorter than the caller's wait for `admit`. */
+const ownLoginMs = 2_000;
+
+/** Why a server accepts no login, if its applier is the cause. One that waits in another statement does no harm. */
+export async function blockedLogins(
+  { facts, database, clock }: Pick<AgentContext, "facts" | "database" | "clock">,
+): Promise<string | null> {
+  const server = facts();
+  const cause = server && waitingApplier(server);
+  if (cause === null) return null;
+  let hasEnded = false;
+  await atMost(ownLoginMs, clock, database.logins.agent().then(() => hasEnded = true));
+  return hasEnded ? null : cause;
 }
 
 export type LoginProbeTarget = Input<"node.visit">["nodes"][number];

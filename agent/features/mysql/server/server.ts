@@ -154,6 +154,7 @@ export function serverPort(server: MysqlServer): Server {
       phase: server.startPhase(),
     }),
     configuredBinlogBase: (identity) => server.binaryLogBase(identity),
+    skipsNameResolve: (identity) => server.skipsNameResolve(identity),
     newestBinlog: newestLogFile,
     disksWork: async (binlogBase) => {
       const directories = [dirname(binlogBase), (await server.paths()).dataDirectory];

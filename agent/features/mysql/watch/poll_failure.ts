@@ -2,7 +2,7 @@
  * Explains why the server is unavailable: a failed poll, the end of its process, or a start that
  * does not happen.
  */
-import { slowLoginAdvice } from "../../../../mysql/client/slow_logins.ts";
+import { loginMsMax, slowLoginAdvice } from "../../../../mysql/client/slow_logins.ts";
 import type { FailedPoll } from "../../../../mysql/database_types.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import type { Server } from "../../../ports.ts";
@@ -30,7 +30,7 @@ export const pollTimeoutMsMax = 10_000;
 export const loginDeadlock =
   "an account change waits for a replica's acknowledgement, and blocks that replica's login";
 
-const waiting = `MySQL has not sent its greeting to the agent's login yet: ${slowLoginAdvice}`;
+const waiting = "MySQL has not sent its greeting to the agent's login yet";
 
 /**
  * Classifies a failed poll: the server is shutting down, is hung, or only rejects the agent.
@@ -38,7 +38,7 @@ const waiting = `MySQL has not sent its greeting to the agent's login yet: ${slo
  * Null if it is too early to tell. A primary may be replaced unless its health is "unknown".
  */
 export function classifyPollFailure(
-  { reason, message }: FailedPoll,
+  { reason, message, skipsNames = false }: FailedPoll,
   { answered, unresponsiveMs, timeoutMs, working = false }: Unresponsiveness,
 ): { readonly health: Unhealthy; readonly reason: string } | null {
   // The server responded, so waiting longer would not help.
@@ -49,13 +49,15 @@ export function classifyPollFailure(
     return { health: "shuttingDown", reason: stopping };
   }
   if (unresponsiveMs < timeoutMs || reason === "stalled") return null;
-  if (reason === "loggingIn") return { health: "unknown", reason: waiting };
+  if (reason === "loggingIn") {
+    return { health: "unknown", reason: `${waiting}: ${slowLoginAdvice(skipsNames)}` };
+  }
   if (reason !== "timeout") return { health: "unknown", reason: message };
   if (working) return null;
-  return {
-    health: "slow",
-    reason: `the server has not answered for ${Math.round(unresponsiveMs)} ms`,
-  };
+  const silence = `the server has not answered for ${Math.round(unresponsiveMs)} ms`;
+  // The first login has outlasted any DNS lookup.
+  const isBlocked = !answered && unresponsiveMs >= loginMsMax;
+  return { health: "slow", reason: isBlocked ? `${silence}: ${slowLoginAdvice(true)}` : silence };
 }
 
 export const gone = "the server process has exited";

@@ -30,3 +30,12 @@ Deno.test("a server that has not sent its greeting does not count as hung", () =
   assert.equal(judged?.health, "unknown");
   assert.match(judged?.reason ?? "", /skip_name_resolve=ON/);
 });
+
+Deno.test("a hung login is not blamed on DNS if the server makes no lookups, or none takes so long", () => {
+  const late = { ...known, answered: false, unresponsiveMs: 60_000 };
+  for (const look of [{ reason: "loggingIn", skipsNames: true }, { reason: "timeout" }] as const) {
+    const judged = classifyPollFailure({ kind: "failed", message: "why", ...look }, late);
+    assert.match(judged?.reason ?? "", /account change/);
+    assert.doesNotMatch(judged?.reason ?? "", /DNS/);
+  }
+});

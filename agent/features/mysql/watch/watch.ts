@@ -467,7 +467,8 @@ export class Watch {
       this.#see({ kind: "sampled", use: server.readUse(identity) });
       void this.#readBinlog(identity, detection.stalls.silence.since);
     }
-    this.#see({ kind: "failed", poll });
+    const skipsNames = poll.reason === "loggingIn" && server.skipsNameResolve?.(identity);
+    this.#see({ kind: "failed", poll: skipsNames ? { ...poll, skipsNames } : poll });
   }
 
   async #readBinlog(identity: ServerProcess, since: number): Promise<void> {
