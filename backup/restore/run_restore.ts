@@ -3,8 +3,17 @@ import { makeOpenDirectory, unlessMissing } from "../../lib/files.ts";
 import { accountsQuery } from "../../mysql/accounts/replication_account.ts";
 import type { Connection } from "../../mysql/client/client.ts";
 import { describeTable } from "../../mysql/facts/engines.ts";
-import { contains, emptySet, formatLine, isEmpty, parse, union } from "../../mysql/gtid.ts";
-import { plural } from "../../lib/text.ts";
+import {
+  contains,
+  emptySet,
+  formatLine,
+  intersect,
+  isEmpty,
+  parse,
+  subtract,
+  union,
+} from "../../mysql/gtid.ts";
+import { plural, quoteShell } from "../../lib/text.ts";
 import { fixedOptions } from "../physical/fixed_settings.ts";
 import { realDirectories } from "../files/real_directories.ts";
 import { sizeOf, syncDirectory } from "../files/trees.ts";
@@ -16,7 +25,7 @@ import type { Owner } from "../files/directories.ts";
 import { downloadBackup } from "../repository/backups.ts";
 import { reserveForRestore } from "../repository/reservations.ts";
 import type { Defect } from "./defects.ts";
-import type { Plan } from "./plan.ts";
+import type { Plan, PlanRequest } from "./plan.ts";
 import {
   assertEmpty,
   checkHost,
@@ -54,7 +63,9 @@ import type { DataLocation } from "../files/locations.ts";
 import { isolateServer } from "../temporary/isolation.ts";
 import { DamagedPages } from "../physical/copy_method.ts";
 import { checkPages } from "../physical/pages.ts";
-import { completeGtids, skipTransactions } from "./restored_gtids.ts";
+import { dialectOf } from "../../mysql/sql/dialect.ts";
+import { has } from "../../mysql/capabilities.ts";
+import { quoteString } from "../../mysql/sql/quote.ts";
 
 export type { RestoreHost };
 
@@ -406,4 +417,38 @@ async function install(run: Run, { locations, defects = [] }: RestoreState): Pro
   await removeWork(realDirectories, layout);
   reporter.finished?.(defects);
   return null;
+}
+
+/** A continued restore may skip more than the interrupted one, but cannot undo what that has done. */
+async function skipTransactions(
+  run: { readonly request: PlanRequest; readonly directory: string; readonly work: string },
+  connection: Connection,
+  state: RestoreState,
+): Promise<void> {
+  const { skip = emptySet } = run.request;
+  const executed = await executedOn(connection);
+  const skipped = parse(state.skipped ?? "");
+  const changed = intersect(executed, union(subtract(skip, skipped), subtract(skipped, skip)));
+  if (!isEmpty(changed)) {
+    const passed = formatLine(changed);
+    throw new Error(
+      `The interrupted restore has passed ${passed} with another --skip: repeat that one, ` +
+        `or start again after "xenon restore --stop --dir ${quoteShell(run.directory)}"`,
+    );
+  }
+  await writeState(run.work, { ...state, skipped: formatLine(skip) });
+  await commitEmpty(connection, subtract(skip, executed));
+}
+
+/** An xtrabackup copy may hold transactions that only its binary log records, which this server does not read. */
+async function completeGtids(server: TemporaryServer, { backup }: Plan): Promise<void> {
+  await using connection = await server.connect();
+  const executed = await executedOn(connection);
+  if (backup.method === "clone" || contains(executed, backup.gtids)) return;
+  const appends = has(server.version, "SET PERSIST");
+  if (!appends) await connection.query(dialectOf(server.version).resetBinaryLogs, limits);
+  const set = appends
+    ? `+${formatLine(subtract(backup.gtids, executed))}`
+    : formatLine(backup.gtids);
+  await connection.query(`SET GLOBAL gtid_purged = ${quoteString(set)}`, limits);
 }

@@ -9,7 +9,7 @@ import { findingsOf } from "../../agent/config/findings.ts";
 import { renderSettings, type TomlValue } from "../../agent/config/toml_text.ts";
 import { type Finding, passed } from "../../agent/diagnosis/registry/finding.ts";
 import { plural } from "../../lib/text.ts";
-import { observedFindings } from "../../procedures/observed_findings.ts";
+import { observedFindings, observing } from "../../procedures/observed_findings.ts";
 import { checkHost, diagnosticsOf } from "../../agent/diagnosis/checks/host.ts";
 import type { HostFacts } from "../../agent/diagnosis/checks/host_facts.ts";
 import { lacksStopHook } from "../../agent/diagnosis/checks/stop_hook.ts";
@@ -23,13 +23,15 @@ import { withSudoTested } from "../config/address_hooks.ts";
 import { exitCodes, explain } from "../exit.ts";
 import { lookForConfig } from "../lookup.ts";
 import { render } from "../output/output.ts";
-import type { CommandContext, Doctor, FoundConfig, Services, Setup } from "../ports.ts";
+import type { Cluster, CommandContext, Doctor, FoundConfig, Services, Setup } from "../ports.ts";
 import { appArmorFix } from "./apparmor.ts";
 import { checkCluster, type ClusterFindings, mergeServerFindings, noCluster } from "./cluster.ts";
 import { fixObjects } from "./objects.ts";
-import { forLaterMember, isOutsideCluster, localStatus, observedSteps } from "./observed.ts";
 import { allowForProxy, isUnbound } from "./proxy.ts";
 import { needsWork, shownFindings } from "./show.ts";
+import type { NodeReplication } from "../../agent/schemas/replication.ts";
+import { askLocal } from "../../procedures/gather.ts";
+import { observedBlock } from "../cluster/observed.ts";
 
 export const doctorCommand = command({
   name: "doctor",
@@ -269,4 +271,40 @@ async function firstConfig(setup: Setup): Promise<Config> {
   const result = parseConfig(renderSettings(new Map(known)));
   if (result.kind === "config") return result.config;
   throw new Error("Cannot check this host: the detected settings are invalid");
+}
+
+function unknown(error: unknown): null {
+  if (error instanceof Refusal) return null;
+  throw error;
+}
+
+/** Null if the agent does not respond. */
+async function localStatus(open: () => Promise<Cluster | null>, deadlineMs: number) {
+  const cluster = await open().catch(unknown);
+  return cluster && await askLocal(cluster, deadlineMs).catch(unknown);
+}
+
+/** Asks the agent, or reads its state file if it is not running. */
+async function isOutsideCluster(
+  open: () => Promise<Cluster | null>,
+  deadlineMs: number,
+): Promise<boolean> {
+  const cluster = await open().catch(unknown);
+  if (cluster === null) return true;
+  if ((await cluster.members?.() ?? null) !== null) return false;
+  return ((await askLocal(cluster, deadlineMs).catch(unknown))?.cluster ?? null) === null;
+}
+
+/**
+ * For a server that doctor cannot log in to, and that may therefore be in use. Outside a cluster, the
+ * agent does not start MySQL, so whatever starts it now must stay.
+ */
+function forLaterMember(finding: Finding): Finding {
+  const isAboutStart = ["unit_starts", "other_supervisor"].includes(finding.name);
+  if (!isAboutStart || !finding.fix) return finding;
+  return { ...finding, fix: `once this host is a member, ${finding.fix}` };
+}
+
+function observedSteps(node: NodeReplication): readonly string[] {
+  return [observing, ...observedBlock(node)];
 }

@@ -9,15 +9,15 @@ import type { Sessions } from "../client/sessions.ts";
 import { emptyTransaction } from "../sql/empty_transaction.ts";
 import { quoteString } from "../sql/quote.ts";
 import { type GtidSet, isEmpty, parse, subtract } from "../gtid.ts";
-import { rowsOf, text } from "../sql/rows.ts";
+import { type Query, rowsOf, text } from "../sql/rows.ts";
 import { StatementRunner } from "../operations/statement_runner.ts";
 import { findLocalCommits, type LocalCommits } from "./local_commits.ts";
 import { type FoundTransaction, type LogSearch, searchLog } from "./log_search.ts";
 import type { LogPosition } from "../facts/facts.ts";
-import { affectedTables } from "./affected_tables.ts";
 import type { TableName } from "../verify/table.ts";
 import { ownedOf } from "../facts/poll.ts";
 import type { Statement } from "../plans/plan.ts";
+import { listTables, systemSchemas } from "../facts/tables.ts";
 
 export interface ErrantServerParts {
   readonly sessions: Sessions;
@@ -180,4 +180,30 @@ async function eventTime(
   await log.seek(position, Deno.SeekMode.Start);
   if (await log.read(bytes) !== bytes.length) return null;
   return new Date(new DataView(bytes.buffer).getUint32(0, true) * 1_000).toISOString();
+}
+
+/**
+ * The tables with these names (`schema.table`), or with `all` every user table too. Tables that a foreign key
+ * cascades to are included, because the binary log does not show those changes.
+ */
+async function affectedTables(
+  query: Query,
+  names: readonly string[],
+  all: boolean,
+): Promise<readonly TableName[]> {
+  const keys = await query(
+    "SELECT CONCAT(UNIQUE_CONSTRAINT_SCHEMA, '.', REFERENCED_TABLE_NAME) AS parent, " +
+      "CONCAT(CONSTRAINT_SCHEMA, '.', TABLE_NAME) AS child " +
+      "FROM information_schema.REFERENTIAL_CONSTRAINTS " +
+      "WHERE UPDATE_RULE IN ('CASCADE', 'SET NULL') OR DELETE_RULE IN ('CASCADE', 'SET NULL')",
+  );
+  // Lower case, as lower_case_table_names may differ from what a statement spelled.
+  const wanted = new Set(names.map((name) => name.toLowerCase()));
+  for (const parent of wanted) {
+    const children = keys.filter((row) => text(row, "parent").toLowerCase() === parent);
+    for (const row of children) wanted.add(text(row, "child").toLowerCase());
+  }
+  return (await listTables(query)).filter(({ schema, name }) =>
+    wanted.has(`${schema}.${name}`.toLowerCase()) || (all && !systemSchemas.includes(schema))
+  );
 }

@@ -7,9 +7,8 @@ import { plural } from "../../../lib/text.ts";
 import { parseVersion } from "../../../mysql/version.ts";
 import { isLoopback, parseEndpoint } from "../../config/endpoint.ts";
 import type { Fingerprint } from "../../schemas/cluster.ts";
-import { compareClientKeys } from "./client_keys.ts";
 import type { Durations } from "./durations.ts";
-import { describe, failedCheck, type Finding, passed } from "../registry/finding.ts";
+import { describe, failedCheck, type Finding, passed, remedyOf } from "../registry/finding.ts";
 import type { Diagnostics } from "../../schemas/checks.ts";
 import { remedies } from "./remedies.ts";
 import { compareVariables } from "./variable_differences.ts";
@@ -218,4 +217,22 @@ export function* compareDiagnostics(members: readonly Member[]): Iterable<Findin
     : failedCheck("clocks_differ", message);
   yield* compareClientKeys(members.map(({ diagnostics }) => diagnostics));
   yield* compareVariables(members.map(({ id, diagnostics: { variables } }) => ({ id, variables })));
+}
+
+const keyLabels = [["ca", "CA certificates"], ["rsa", "RSA keys"]] as const;
+
+/** Compares the keys that clients can pin. Different ones are MySQL's default, so this is a note. */
+function* compareClientKeys(members: readonly Diagnostics[]): Iterable<Finding> {
+  const differing = keyLabels.filter(([key]) =>
+    new Set(members.flatMap(({ clientKeys }) => clientKeys?.[key] ?? [])).size > 1
+  );
+  if (differing.length === 0) return;
+  const what = differing.map(([, label]) => label).join(" and ");
+  yield {
+    name: "client_keys_differ",
+    message:
+      `the MySQL servers have different ${what}, so a client that uses a copy of one cannot ` +
+      "log in after a failover, nor can a caching_sha2_password client without TLS or key retrieval",
+    ...remedyOf("client_keys_differ"),
+  };
 }

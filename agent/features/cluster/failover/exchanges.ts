@@ -13,7 +13,6 @@ import type { Health } from "../../monitoring/checks/health.ts";
 import { inventory } from "../../../../raft/membership/forced_quorum.ts";
 import type { StateDirectoryCheck } from "../../monitoring/checks/state_directory.ts";
 import type { Counters } from "../../monitoring/status/counters.ts";
-import { probeAsSuccessor, type SuccessorProbeOptions } from "./successor_probe.ts";
 import { followCampaign } from "./campaign.ts";
 import { AutoEnable } from "./auto_enable.ts";
 import { type OperatorAnswer, Requests } from "../../../transport/rpc/requests.ts";
@@ -29,9 +28,11 @@ import { serve } from "../../../transport/rpc/serve.ts";
 import type { Context } from "../../context.ts";
 import { announceStop, prepareStop } from "./planned_stop.ts";
 import { askToLead } from "../../peer_calls.ts";
-import { reducedCount } from "../../../../raft/model/quorum.ts";
+import { ackers, quorum, reducedCount } from "../../../../raft/model/quorum.ts";
 import type { Reads } from "../../routing/reads/service.ts";
 import { readsIn, withReads } from "../../../schemas/reads.ts";
+import { callPeer } from "../../../transport/rpc/calls.ts";
+import { areEnough, unreachableFrom } from "../../../diagnosis/checks/logins.ts";
 
 export interface ExchangesOptions extends
   LeaderChecksOptions,
@@ -248,4 +249,41 @@ function refuseWith(finding: Finding | undefined): void {
 
 function refuseFor(reason: Reason | null): void {
   if (reason !== null) throw new RpcError("refused", reasonMessage(reason));
+}
+
+type SuccessorProbeOptions = Pick<Context, "protocol" | "peers" | "state" | "facts">;
+
+/** Longer than the probe of the other agent, which a firewall may leave without an answer. */
+const probeMs = 9_000;
+
+/**
+ * Tests before a switchover that the other voters can connect to this node's MySQL now.
+ * The periodic probes confirm a new firewall rule only after half a minute. Returns as soon as enough
+ * voters have connected. A refused login does not count, because a promotion resets the accounts.
+ */
+async function probeAsSuccessor(
+  { protocol: { id, source: { host, port } }, peers, state, facts }: SuccessorProbeOptions,
+): Promise<Finding | undefined> {
+  const { membership } = state().durable;
+  const user = facts()?.replication?.user;
+  if (membership === null || !user) return undefined;
+  const params = { nodes: [{ id, host, port, user }] };
+  const count = membership.reduced ?? quorum(membership);
+  const failing: string[] = [];
+  const enough = Promise.withResolvers<void>();
+  let connected = 0;
+  const probes = ackers(membership).filter((other) => other.id !== id).map(async (other) => {
+    const answer = await callPeer(peers, other.id, {
+      method: "node.visit",
+      params,
+      deadlineMs: probeMs,
+    });
+    const login = "ok" in answer ? answer.ok.sights[0]?.mysql : null;
+    if (!login) return;
+    if (login.kind === "failed" && !login.connected) failing.push(other.id);
+    else if (areEnough(++connected, count)) enough.resolve();
+  });
+  await Promise.race([enough.promise, Promise.all(probes)]);
+  if (failing.length === 0 || areEnough(connected, count)) return undefined;
+  return unreachableFrom(failing.sort(), id);
 }

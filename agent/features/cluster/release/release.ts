@@ -10,10 +10,10 @@ import { isManaged } from "../../../../raft/model/state.ts";
 import { freshDurable } from "../../../../raft/model/types.ts";
 import {
   detachRefusal,
+  ignoresAfterRelease,
   memberBlocker,
   quorumRefusal,
 } from "../../../../raft/membership/release.ts";
-import { guardMethods, shownAfterRelease } from "./release_guard.ts";
 import {
   type ChangeReport,
   type Inspection,
@@ -33,6 +33,7 @@ import { callEach } from "../../../transport/rpc/calls.ts";
 import type { AgentContext, Context, RunningNode } from "../../context.ts";
 import { describeAddress, type ReadAddress, type VirtualIp } from "../../routing/vip/vip.ts";
 import { readAddressOf } from "../../../config/config_shape.ts";
+import { decodeEnvelope } from "../../../schemas/raft.ts";
 
 export interface ReleaseParts extends AgentContext, Pick<Context, "jobs"> {
   readonly vip: VirtualIp;
@@ -222,4 +223,44 @@ export class Release {
     await writeDurably("saveRelease", this.#path, `${JSON.stringify(record)}\n`);
     this.#stored = record;
   }
+}
+
+const unfinished = 'A release is not finished: repeat "xenon cluster release"';
+
+/** Refuses the calls that would make a released node a member again. */
+function guardMethods(methods: RpcMethods, record: () => ReleaseRecord | null): RpcMethods {
+  const guarded = (name: string, refusal: (own: ReleaseRecord, params: unknown) => boolean) => {
+    const method = methods[name];
+    const call: RpcMethods[string] = async (params, context) => {
+      const own = record();
+      if (own === null || !refusal(own, params)) return await method?.(params, context);
+      throw new RpcError("refused", own.finished ? "This node was released" : unfinished);
+    };
+    return { [name]: call };
+  };
+  return {
+    ...methods,
+    ...guarded("cluster.add", ({ finished }) => !finished),
+    ...guarded("raft.message", (own, params) => {
+      const decoded = decodeEnvelope(params);
+      return decoded.kind === "decoded" && ignoresAfterRelease(own, decoded.envelope);
+    }),
+  };
+}
+
+/** The released primary keeps answering `/primary` while it is writable, so that load balancers keep it. */
+function shownAfterRelease(node: ShownNode, record: () => ReleaseRecord | null): ShownNode {
+  return {
+    leader: () => node.leader(),
+    status() {
+      const status = node.status();
+      return record()?.finished === false ? { ...status, message: unfinished } : status;
+    },
+    isWritable() {
+      const plan = record()?.plan;
+      if (plan === undefined) return node.isWritable();
+      const { id, mysql } = node.status();
+      return id === plan.primary && mysql.option === "READWRITE" && !mysql.receiverRunning;
+    },
+  };
 }

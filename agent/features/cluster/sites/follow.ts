@@ -26,7 +26,6 @@ import { endPause, startPause } from "../../../operations/pause.ts";
 import { isPrimary, primaryState, type SiteContext } from "./context.ts";
 import { findExtra } from "./extra.ts";
 import { planFollow, readSummary, type ServerSummary } from "./follow_plan.ts";
-import { refuseManagedSource } from "./managed_source.ts";
 import { missingTables } from "./missing_tables.ts";
 import { seedOptions, seedRequest } from "./seed.ts";
 import { decodeSiteAccess, sitePeers } from "./site_peers.ts";
@@ -47,6 +46,11 @@ import { dataNotes, isDump, notesForSource, ownOrigins } from "./own_data.ts";
 import { filterProblems } from "./source_writers.ts";
 import { readJobToEnd, requireDone } from "../../../operations/job_pages.ts";
 import { pauseMsMax } from "../../../schemas/cluster.ts";
+import { DatabaseError } from "../../../../mysql/client/client_error.ts";
+import { programName } from "../../../../mysql/client/sessions.ts";
+import { anyMemberAccountPattern } from "../../../../mysql/accounts/replication_account.ts";
+import { quoteString } from "../../../../mysql/sql/quote.ts";
+import type { Query } from "../../../../mysql/sql/rows.ts";
 
 /**
  * The checkpoints once the primary has the data, by a copy or without one. Before, it is null or that
@@ -416,4 +420,30 @@ export class FollowJob {
 
 function lacks({ executed, received }: NodeStatus["mysql"], gtids: GtidSet): boolean {
   return !contains(union(parse(executed), parse(received)), gtids);
+}
+
+/** An agent outside a cluster creates no accounts, and a copy of a member has no agent. */
+const signsOfMember = [
+  `SELECT 1 FROM mysql.user WHERE User REGEXP ${quoteString(anyMemberAccountPattern)} LIMIT 1`,
+  "SELECT 1 FROM performance_schema.session_connect_attrs " +
+  `WHERE ATTR_NAME = 'program_name' AND ATTR_VALUE = ${quoteString(programName)} LIMIT 1`,
+];
+
+/** Refuses a member of a xenon cluster: it sends uncommitted transactions, which a failover may rewind. */
+async function refuseManagedSource(source: Query, address: string): Promise<void> {
+  for (const sql of signsOfMember) {
+    // A managed service may hide these tables, and runs no agent.
+    if ((await source(sql).catch(noRowsIfDenied)).length === 0) return;
+  }
+  throw new Error(
+    `${address} belongs to a xenon cluster, and this cluster would keep the transactions that a ` +
+      'failover rewinds there: run "xenon token create NAME --role site" on that cluster, and ' +
+      "repeat this command with an agent's address and --token-file",
+  );
+}
+
+/** ER_DBACCESS_DENIED_ERROR, ER_TABLEACCESS_DENIED_ERROR and ER_NO_SUCH_TABLE. */
+function noRowsIfDenied(error: unknown): readonly never[] {
+  if (error instanceof DatabaseError && [1044, 1142, 1146].includes(error.errno)) return [];
+  throw error;
 }

@@ -17,8 +17,12 @@ import { sameRun } from "../../../../raft/data/uncertain.ts";
 import { BinaryLogCheck, type BinaryLogCheckOptions } from "./binary_logs.ts";
 import { LoginProbes, type LoginProbesOptions } from "./login_probes.ts";
 import { MemberProbes, type MemberProbesOptions } from "./member_probes.ts";
-import { expiryProbeMs, probePasswordExpiry } from "./expiry_probe.ts";
 import { carries } from "../../../diagnosis/registry/effects.ts";
+import { readPasswordExpiries } from "../../../../mysql/accounts/expiry.ts";
+import {
+  checkPasswordExpiry,
+  expiryWarningSeconds,
+} from "../../../diagnosis/checks/password_expiry.ts";
 
 type Options =
   & LoginProbesOptions
@@ -142,4 +146,31 @@ function donorRemedy(locks: readonly Lock[]): { fix: string; sql?: string } {
   return locks.some(({ kind }) => kind === "backup")
     ? wait('with the copy, or with "xenon jobs cancel" on the receiving node')
     : release;
+}
+
+const expiryProbeMs = 60_000;
+/** The warning should end soon after the operator has followed its advice. */
+const repeatMs = 10_000;
+
+/** Reports a password of the agent or of a replica that expires soon. Returns the next delay. */
+async function probePasswordExpiry(
+  { config, facts, query, reportFindings }: Pick<
+    Context,
+    "config" | "facts" | "query" | "reportFindings"
+  >,
+): Promise<number> {
+  const server = facts();
+  if (server === null) {
+    reportFindings("password_expiry", []);
+    return repeatMs;
+  }
+  // The login probes report a login that fails, also if its password has expired.
+  const expiries = await readPasswordExpiries(query, config.replication.user).catch(() => []);
+  const due = expiries.filter(({ secondsLeft }) => secondsLeft <= expiryWarningSeconds);
+  const findings = due.map((expiry): Finding => ({
+    name: "password_expiry",
+    ...checkPasswordExpiry(expiry, server),
+  }));
+  reportFindings("password_expiry", findings);
+  return due.length > 0 ? repeatMs : expiryProbeMs;
 }

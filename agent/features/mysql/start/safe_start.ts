@@ -7,7 +7,7 @@
  */
 import { persistedSettings } from "../../../../backup/files/first_start.ts";
 import { atMost } from "../../../../lib/clock.ts";
-import { mayExist, unlessMissing, writeAtomically } from "../../../../lib/files.ts";
+import { mayExist, readIfPossible, unlessMissing, writeAtomically } from "../../../../lib/files.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
 import { serialQueue } from "../../../../lib/serial_queue.ts";
 import { messageOf } from "../../../../lib/text.ts";
@@ -17,6 +17,7 @@ import type { ServerFacts } from "../../../../mysql/facts/facts.ts";
 import { persistReadOnly } from "../../../../mysql/plans/plan_prepare.ts";
 import {
   isSafelyPersisted,
+  missingOptions,
   type Persisted,
   persistedOff,
   readOnlyOffWins,
@@ -36,8 +37,12 @@ import {
   checkStart,
   startsWritable,
 } from "./findings.ts";
-import { completeOptions, staysWritable } from "./own_options.ts";
-import { type StartFacts, StartFiles } from "./start_files.ts";
+import { type Start, type StartFacts, StartFiles } from "./start_files.ts";
+import { accessSync, constants } from "node:fs";
+import { dirname } from "node:path";
+import { readOwnLines } from "../../../../mysql/server/option_files.ts";
+import type { Config } from "../../../config/config_shape.ts";
+import { readFiles, writeOwnFile } from "../server/server_changes.ts";
 
 type Options = Pick<
   Context,
@@ -278,5 +283,43 @@ export class SafeStart {
     const note: Finding = { name: "start_unsafe", severity: "note", message, fix };
     const endsAt = clock.now() + noteMs;
     reportFindings("start_corrected", () => clock.now() < endsAt ? [note] : []);
+  }
+}
+
+/** Writes what MySQL cannot persist to xenon's own option file. Returns a message, or null for no change. */
+async function completeOptions(config: Config, facts: StartFacts): Promise<string | null> {
+  const { own, repeated, version } = facts;
+  const starts = [own, repeated ?? own].filter(({ knowsOptions }) => knowsOptions);
+  const missing = new Set(starts.flatMap(({ options }) => missingOptions(options, version)));
+  if (missing.size === 0) return null;
+  const { ownFile } = await readFiles(config, version);
+  if (ownFile === null) return null;
+  // A later file or an argument overrides the lines that are there already.
+  for (const { name, value } of readOwnLines(readIfPossible(ownFile) ?? "") ?? []) {
+    if (value === "ON") missing.delete(name);
+  }
+  const lines = [...missing].map((name) => ({ name, value: "ON" }));
+  if (lines.length === 0 || !await writeOwnFile(ownFile, lines)) return null;
+  return `Turned on ${[...missing].join(" and ")} in ${ownFile}, because MySQL must start ` +
+    "read-only and without replication";
+}
+
+/** Whether this start lacks super_read_only, and `completeOptions` is not known to correct that. */
+async function staysWritable(
+  config: Config,
+  { options, knowsOptions }: Start,
+  { version }: StartFacts,
+): Promise<boolean> {
+  if (!knowsOptions || !missingOptions(options, version).includes("super_read_only")) return false;
+  const { ownFile, written } = await readFiles(config, version);
+  if (ownFile === null) return true;
+  // xenon's own line is from a release of the cluster. Any other could override a new one.
+  const isSet = [...options.keys()].some((name) => /super[-_]read[-_]only/.test(name));
+  if (isSet && written.get("super_read_only")?.file !== ownFile) return true;
+  try {
+    accessSync(dirname(ownFile), constants.W_OK);
+    return false;
+  } catch {
+    return true;
   }
 }
