@@ -205,8 +205,8 @@ const afterValue =
   /(?<=')(?:(?<=^Duplicate entry .*) for key '[^']*'| for column '[^']*' at row \d+| is too long for [\w ()]+)$/s;
 
 /** Hides the values of a message. A syntax error repeats a part of the statement. */
-function hideValues(message: string): string {
-  const start = namesOnly.exec(message)?.[0] ?? "";
-  const rest = message.slice(start.length);
-  return rest === "" ? start : start + hideLiterals(rest) + (afterValue.exec(message)?.[0] ?? "");
+function hideValues(text: string): string {
+  const start = namesOnly.exec(text)?.[0] ?? "";
+  const rest = text.slice(start.length);
+  return rest === "" ? start : start + hideLiterals(rest) + (afterValue.exec(text)?.[0] ?? "");
 }

@@ -14,7 +14,8 @@ Deno.test("cluster add names the account change that blocks the logins", async (
     semiSync: { timeoutMs: 3_600_000 },
     lines: () => ["skip_name_resolve=ON"],
   });
-  const [early, late] = [topology.db(1), topology.db(3)];
+  const early = topology.db(1);
+  const late = topology.db(3);
   await topology.startAgents([early, topology.primary]);
   await using one = await early.root();
   await using other = await late.root();
