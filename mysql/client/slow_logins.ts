@@ -33,7 +33,8 @@ export function slowLoginAdvice(skipsNames: boolean): string {
 
 /** The cause of a login that hangs on this server, if its applier waits for semi-sync; else null. */
 export function waitingApplier(facts: ServerFacts): string | null {
-  if (facts.replication === null || facts.semiSyncSource.waitSessions === 0) return null;
+  if (facts.replication?.applier !== "running") return null;
+  if (facts.semiSyncSource.waitSessions === 0) return null;
   const { enabled } = dialectOfFacts(facts).semiSyncSource;
   return `new logins hang, because ${enabled} is ON on this replica, so its applier waits for ` +
     `an acknowledgement in an account change: ${sourceOffAdvice(enabled)}`;

@@ -1,42 +1,51 @@
 /** Rebuilds on hosts that have lost files: the clone plugin's library, or the primary's data. */
 import assert from "node:assert/strict";
-import { dirname } from "node:path";
 import { namesIn } from "../../../lib/files.ts";
 import type { Cluster } from "../../../sandbox/cluster.ts";
 import type { ClusterNode } from "../../../sandbox/cluster_node.ts";
 import { readStartVariables } from "../../../mysql/server/server_location.ts";
 import { findMysqld } from "../../lab/checkout.ts";
 import { startCluster } from "../../lab/start_cluster.ts";
+import { quoteShell } from "../../../lib/text.ts";
+import { beforeFirstStart } from "../backup/copy_steps.ts";
+import { TemporaryDirectory } from "../support/lab.ts";
 import { naming } from "../support/reports.ts";
 import { refusal } from "../support/unlogged.ts";
 
+const dryRun = ["mysql", "rebuildme", "--dry-run", "--method=clone"];
 const library = "mysql_clone.so";
 
 Deno.test("a rebuild on hosts that have lost files", async (test) => {
-  const variables = await readStartVariables({
-    mysqld: await findMysqld(),
-    args: ["--no-defaults"],
-  });
-  const shared = variables.get("plugin_dir") ?? "";
-  await using cluster = await startCluster({
-    editServer: (optionFile, node) => optionFile + linkPlugins(shared, node),
-  });
+  using installation = new TemporaryDirectory();
+  await using cluster = await startCluster(await withOwnPlugins(installation.path));
   await test.step("the dry run finds a donor without the clone library", () => onDonor(cluster));
   await test.step("and a recipient without it", () => onRecipient(cluster));
   await test.step("a primary is rebuilt after rm -rf in its data directory", () => wiped(cluster));
 });
 
 function pluginsOf({ sandbox }: ClusterNode): string {
-  return `${dirname(sandbox.myCnfPath)}/plugins`;
+  return `${sandbox.directory}/plugins`;
 }
 
-/** Returns the line for the option file. */
-function linkPlugins(shared: string, node: ClusterNode): string {
-  Deno.mkdirSync(pluginsOf(node), { recursive: true });
-  for (const name of namesIn(shared)) {
-    Deno.symlinkSync(`${shared}/${name}`, `${pluginsOf(node)}/${name}`);
-  }
-  return `plugin_dir=${pluginsOf(node)}\n`;
+/** Gives each server its own plugin_dir. An unpacked mysqld has one on its command line already. */
+async function withOwnPlugins(installation: string) {
+  const real = await findMysqld();
+  const variables = await readStartVariables({ mysqld: real, args: ["--no-defaults"] });
+  const shared = variables.get("plugin_dir") ?? "";
+  const mysqld = `${installation}/mysqld`;
+  const script = `#!/bin/sh
+    plugins=$(dirname -- "\${1#--defaults-file=}")/plugins
+    [ -e "$plugins/.own" ] && first=$1 && shift && set -- "$first" --plugin-dir="$plugins" "$@"
+    exec ${quoteShell(real)} "$@"`;
+  Deno.writeTextFileSync(mysqld, script, { mode: 0o755 });
+  const edit = beforeFirstStart((directory) => {
+    Deno.mkdirSync(`${directory}/plugins/.own`, { recursive: true });
+    for (const name of namesIn(shared)) {
+      Deno.symlinkSync(`${shared}/${name}`, `${directory}/plugins/${name}`);
+    }
+    return [];
+  });
+  return { mysqld, edit };
 }
 
 function hideLibrary(node: ClusterNode): Disposable {
@@ -48,16 +57,16 @@ function hideLibrary(node: ClusterNode): Disposable {
 async function onDonor(cluster: Cluster): Promise<void> {
   const { primary, replica, other } = await cluster.roles();
   using _hidden = hideLibrary(other);
-  const said = await refusal(replica, "mysql", "rebuildme", "--dry-run", "--from", other.id);
+  const said = await refusal(replica, ...dryRun, "--from", other.id);
   assert.match(said, naming(pluginsOf(other), library, "reinstall"));
-  const plan = await replica.xenonOk("mysql", "rebuildme", "--dry-run");
+  const plan = await replica.xenonOk(...dryRun);
   assert.match(plan, naming("Donor: ", primary.id));
 }
 
 async function onRecipient(cluster: Cluster): Promise<void> {
   const { replica } = await cluster.roles();
   using _hidden = hideLibrary(replica);
-  const said = await refusal(replica, "mysql", "rebuildme", "--dry-run");
+  const said = await refusal(replica, ...dryRun);
   assert.match(said, naming(pluginsOf(replica), library, "reinstall"));
 }
 

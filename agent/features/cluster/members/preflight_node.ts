@@ -11,7 +11,7 @@ import type { RpcMethods } from "../../../schemas/rpc.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
 import { atMost } from "../../../../lib/clock.ts";
 import { waitingApplier } from "../../../../mysql/client/slow_logins.ts";
-import type { AgentContext } from "../../context.ts";
+import type { Context } from "../../context.ts";
 import type { Input } from "../../../schemas/methods.ts";
 
 export interface PreflightCallsOptions {
@@ -37,13 +37,13 @@ const ownLoginMs = 2_000;
 
 /** Why a server accepts no login, if its applier is the cause. One that waits in another statement does no harm. */
 export async function blockedLogins(
-  { facts, database, clock }: Pick<AgentContext, "facts" | "database" | "clock">,
+  { facts, logins, clock }: Pick<Context, "facts" | "logins" | "clock">,
 ): Promise<string | null> {
   const server = facts();
   const cause = server && waitingApplier(server);
   if (cause === null) return null;
   let hasEnded = false;
-  await atMost(ownLoginMs, clock, database.logins.agent().then(() => hasEnded = true));
+  await atMost(ownLoginMs, clock, logins.agent().then(() => hasEnded = true));
   return hasEnded ? null : cause;
 }
 

@@ -1,4 +1,5 @@
 /** Failure detection: judges the local server from what watch.ts observes. Pure. */
+import { waitingApplier } from "../../../../mysql/client/slow_logins.ts";
 import type { FailedPoll, SuccessfulPoll } from "../../../../mysql/database_types.ts";
 import type { ProcessUse } from "../../../../mysql/server/process_use.ts";
 import type { Cause } from "../../../../raft/model/reason.ts";
@@ -191,7 +192,7 @@ function answered(state: Detection, response: Response, now: Moment): Detection 
     refusingSince: null,
     frozen: stall === "frozen" || deadlocked,
   };
-  if (deadlocked) return unhealthy(judged, "hung", loginDeadlock);
+  if (deadlocked) return unhealthy(judged, "hung", waitingApplier(facts) ?? loginDeadlock);
   if (stall !== null) return unhealthy(judged, "slow", "its binary log is stalled: check its disk");
   const { memory: waiting, blocked } = watchWaiting(state.waiting, facts, now.at);
   const run = response.located ? "answered" : state.run;

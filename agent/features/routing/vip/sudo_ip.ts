@@ -135,7 +135,8 @@ export class SudoIp implements Disposable {
   }
 
   #sendTest(batch: Batch): void {
-    const test = this.#test = { at: this.#clock.now(), isAnswered: false };
+    const test = { at: this.#clock.now(), isAnswered: false };
+    this.#test = test;
     void batch.send([]).then(() => test.isAnswered = true);
   }
 }
