@@ -185,8 +185,10 @@ async function refused(system: PackagedHost): Promise<void> {
       assert.match(result.stderrTail, /^sudo: /);
     }
     assert.equal(sudoCalls(system), 1);
+    assert.match(sudo.check() ?? "", /^sudo: /);
     system.write(sudoers, line);
     await clock.advance(5_000);
+    await waitFor(() => sudo.check() === null);
     assert.ok(succeeded(await sudo.run(add(), limit)));
   }
   await waitFor(async () => (await batches(system)).length === 0);
