@@ -143,7 +143,11 @@ Deno.test("a leader with a witness first gets the time to lower its wait count",
   stage.leads = true;
   stage.timing.raft = { electionMs: 10_000, minAcknowledgements: 0 };
   const semiSyncSource = { ...followerFacts.semiSyncSource, waitSessions: 1 };
-  stage.look = { kind: "seen", facts: { ...followerFacts, semiSyncSource }, deadlocked: true };
+  stage.look = {
+    kind: "seen",
+    facts: { ...followerFacts, semiSyncSource, replication: null },
+    deadlocked: true,
+  };
   stage.watch.start();
   await stage.clock.advance(9_000);
   assert.equal(stage.watch.condition, "blocked");
