@@ -156,7 +156,7 @@ async function keepWarm(cluster: Cluster): Promise<void> {
     await node.waitForStatus(({ mysqld: { bufferPool: pool } }) =>
       pool && pool.missingBytes < pool.listedBytes / 10
     );
-    await cluster.waitFor(async () => !Object(await node.call("warm.progress")).running);
+    await node.call("warm.start");
   }
   await configure(cluster, "5m");
 }

@@ -1,7 +1,8 @@
 /** Gives all members with MySQL a backup repository. A new key is stored first, so it can be repeated. */
 import type { Input } from "../agent/schemas/methods.ts";
 import { Refusal } from "../agent/transport/rpc/agents.ts";
-import { callEach, callPeer } from "../agent/transport/rpc/calls.ts";
+import { callPeer } from "../agent/transport/rpc/calls.ts";
+import { callSlow } from "../agent/transport/rpc/slow_calls.ts";
 import { pollUntil } from "../lib/clock.ts";
 import { failuresIn, valuesIn } from "./calls.ts";
 import { checkConfiguration, type ConfigurationPorts, requireAll } from "./configure.ts";
@@ -16,13 +17,15 @@ export interface SetupPorts extends ConfigurationPorts {
   readonly queryMs: number;
   /** How long a member may take to open the repository. */
   readonly waitMs: number;
+  /** Receives what a member is waiting for. */
+  readonly report: (message: string) => void;
   /** Writes the encryption key on this host, unless it is there. */
   readonly storeKey: () => Promise<void>;
   /** Deletes the marker file of a repository in a directory. */
   readonly removeMarker: () => Promise<void>;
 }
 
-type AccessTest = Input<"backup.test"> & { readonly ids: readonly string[] };
+type AccessTest = Omit<Input<"backup.test">, "silenceMs"> & { readonly ids: readonly string[] };
 
 export interface RepositorySetup extends Pick<AccessTest, "location" | "files"> {
   /** Why this host could not create a key, or null. The key is then empty. */
@@ -75,9 +78,11 @@ function byKey<T>(fields: Readonly<Record<string, T | undefined>>): Record<strin
   );
 }
 
-function testAccess({ cluster, waitMs }: SetupPorts, { ids, ...params }: AccessTest) {
-  const call = { method: "backup.test", params, deadlineMs: waitMs } as const;
-  return callEach(cluster, ids, call);
+function testAccess(ports: SetupPorts, { ids, ...test }: AccessTest) {
+  const { cluster, clock, deadlineMs, waitMs, report } = ports;
+  const params = { ...test, silenceMs: waitMs };
+  const call = { method: "backup.test", params, deadlineMs, clock, report } as const;
+  return Promise.all(ids.map(async (id) => ({ id, ...await callSlow(cluster, id, call) })));
 }
 
 async function requireShared(ports: SetupPorts, test: AccessTest): Promise<void> {

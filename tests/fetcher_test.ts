@@ -47,7 +47,7 @@ async function fetchFrom(base: string, { suspect = false, serverId = 2 } = {}): 
   const facts = followerWith({ serverId, relayLogBase: `${path}/own` });
   const logged = new Map();
   const call = (method: string, params = {}): unknown =>
-    fetcher.methods()[method]?.(params, {} as never);
+    fetcher.methods()[method]?.(params, { signal: new AbortController().signal } as never);
   const fetcher: Fetcher = new Fetcher({
     protocol,
     clock: new FakeClock(),
@@ -75,8 +75,7 @@ async function fetchFrom(base: string, { suspect = false, serverId = 2 } = {}): 
       untilPolled() {},
     },
   } as unknown as FetcherOptions);
-  await call("cluster.fetch");
-  const outcomes = JSON.stringify(await call("cluster.fetched"));
+  const outcomes = JSON.stringify(await call("cluster.fetch"));
   assert.equal(logged.get("c"), `${sourceUuid}:1-11`, outcomes);
   return outcomes;
 }

@@ -12,7 +12,7 @@ import { type Listener, serveHttp } from "../transport/http/server.ts";
 import { createHandler } from "../transport/rpc/handler.ts";
 import type { Endpoints } from "../transport/rpc/open_endpoints.ts";
 import { repositorySettings } from "../config/config_shape.ts";
-import { withWaitingBackup } from "../schemas/previous_release.ts";
+import { withPolling, withWaitingBackup } from "../schemas/previous_release.ts";
 import { InvariantError } from "../../raft/model/invariant.ts";
 import type { Context } from "../features/context.ts";
 import { isOnThisHost, isOwnClient } from "../host/socket_owner.ts";
@@ -60,7 +60,7 @@ export async function listen(
     nowMs: clock.now,
     after: clock.after,
     clusterId: () => node.state.durable.membership?.cluster ?? null,
-    methods: withWaitingBackup(api.methods, {
+    methods: withWaitingBackup(withPolling(api.methods), {
       startedAt: new Date().toISOString(),
       scheduler: () => repositorySettings(config) === null ? undefined : node.leader()?.leader,
     }),

@@ -44,6 +44,7 @@ import { logMethods } from "../features/process/log/log_ring.ts";
 import { JoinService } from "../features/cluster/join/service.ts";
 import { openSettings } from "../features/mysql/settings/service.ts";
 import type { VipAccess } from "../features/routing/vip/privileges.ts";
+import { Runs } from "../transport/rpc/runs.ts";
 import { listen } from "./listener.ts";
 import { reportTo } from "../host/service_status.ts";
 import type { Logger } from "../features/process/log/logger.ts";
@@ -123,7 +124,8 @@ export async function runProcess(start: Start): Promise<number> {
     const metrics = resources.use(openMetrics({ ...services, node, jobs }));
     const shown = release.shown(node);
     const pages = endpointsOf(shown, metrics.text);
-    const api = resources.use(await openApi({ ...services, node, methods }));
+    const runs = resources.use(new Runs(services));
+    const api = resources.use(await openApi({ ...services, node, methods: runs.serve(methods) }));
     const listener = await listen({ ...services, logger, node, api, join, pages, shown });
     resources.defer(() => listener.close(closeMs));
     logger.write("info", `xenon ${version} started as node ${config.server.id}`, { pid: Deno.pid });

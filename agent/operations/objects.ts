@@ -1,6 +1,8 @@
 /** Asks the members to compare their objects with the primary's, and copies the missing ones. */
 import { kinds } from "../../mysql/objects/kinds.ts";
 import { callPeer, isError, type NodeResult, type Peers } from "../transport/rpc/calls.ts";
+import { callSlow } from "../transport/rpc/slow_calls.ts";
+import type { Reporter } from "../../lib/long_work.ts";
 import { describe, type Finding } from "../diagnosis/registry/finding.ts";
 import { withTrait } from "../diagnosis/registry/checks.ts";
 import { promotionBlocker } from "../diagnosis/registry/effects.ts";
@@ -26,13 +28,29 @@ export interface Copy extends Pick<DifferenceGroup, "kind" | "state" | "keys"> {
 }
 
 const waitMs = 2_000;
+const answerMs = 5_000;
 const copyMs = 60_000;
 /** How long a switchover waits for a comparison. */
 const successorMs = 14_000;
 
-function ask(peers: Peers, id: string, start: Start, more: { readonly refused?: string[] } = {}) {
-  const params = { start, waitMs, ...more };
-  return callPeer(peers, id, { method: "objects.compare", params, deadlineMs: waitMs + 3_000 });
+interface Asking {
+  readonly limitMs?: number;
+  readonly refused?: readonly string[];
+  readonly report?: Reporter | undefined;
+}
+
+function ask(
+  peers: Peers,
+  id: string,
+  start: Start,
+  { limitMs = waitMs, report, ...more }: Asking = {},
+) {
+  return callSlow(peers, id, {
+    method: "objects.compare",
+    params: { start, waitMs: Math.ceil(limitMs), ...more },
+    deadlineMs: answerMs,
+    report,
+  });
 }
 
 /** A member that takes longer than `limitMs` returns its result so far, and continues. */
@@ -40,15 +58,12 @@ export function compareObjects(
   peers: Peers,
   ids: readonly string[],
   limitMs: number,
-  start: Start = "all",
+  { start = "all", report }: { readonly start?: Start; readonly report?: Reporter } = {},
 ): Promise<MemberReports> {
-  return Promise.all(ids.map(async (id) => {
-    let answer = await ask(peers, id, start);
-    for (let ms = waitMs; ms < limitMs && "ok" in answer && answer.ok.running; ms += waitMs) {
-      answer = await ask(peers, id, "none");
-    }
-    return { id, ...answer };
-  }));
+  return Promise.all(ids.map(async (id) => ({
+    id,
+    ...await ask(peers, id, start, { limitMs: Math.max(limitMs, waitMs), report }),
+  })));
 }
 
 /** A member of another version has no finding here, because its version is reported elsewhere. */
@@ -81,10 +96,7 @@ function warningsOf(id: string, report: ObjectReport) {
  * this comparison has confirmed, and is null while the primary is failing. Null without an answer.
  */
 export async function compareSuccessor(peers: Peers, id: string) {
-  let answer = await ask(peers, id, "successor");
-  for (let ms = waitMs; ms < successorMs && "ok" in answer && answer.ok.awaited; ms += waitMs) {
-    answer = await ask(peers, id, answer.ok.running ? "none" : "successor");
-  }
+  const answer = await ask(peers, id, "successor", { limitMs: successorMs });
   if ("failed" in answer) return null;
   const { primary, awaited = [] } = answer.ok;
   const results = answer.ok.results.filter(({ kind, failure }) =>

@@ -33,7 +33,7 @@ export async function clientObstacles(
     readonly upgraded: readonly string[];
   },
 ): Promise<{ readonly obstacles: readonly string[]; readonly unchecked: readonly string[] }> {
-  const answers = await compareObjects(peers, replicas, compareMs, "quick");
+  const answers = await compareObjects(peers, replicas, compareMs, { start: "quick" });
   const reports = answers.flatMap((one) => "ok" in one ? [{ id: one.id, ...one.ok }] : []);
   const removals = upgraded.length === 0 ? [] : await readRemovals(peers, primary);
   const messagesOf = (wanted: string) =>

@@ -1,15 +1,13 @@
 /** Warms the target of a switchover, and describes cold buffer pools. No failure here prevents a switchover. */
-import { callPeer } from "../transport/rpc/calls.ts";
+import type { Peers } from "../transport/rpc/calls.ts";
+import { callSlow, type SlowCall } from "../transport/rpc/slow_calls.ts";
 import type { Measurement, Progress } from "../schemas/warm.ts";
 import type { Cluster } from "../transport/rpc/agents.ts";
 import { type Gathered, statusesOf } from "../diagnosis/cluster/gather.ts";
 import { oneLine, timeOf } from "../diagnosis/cluster/text.ts";
 import { formatBytes } from "../../lib/units.ts";
 
-/** The agent answers when it has finished, or after a second. */
-const call = { params: {}, deadlineMs: 10_000 } as const;
-const measurePollsMax = 10;
-const pollsPerReport = 5;
+const deadlineMs = 10_000;
 /** A smaller share of missing or unmatched pages is not reported. */
 const coldShare = 0.2;
 /** The same after a load, which would otherwise seem complete. */
@@ -23,30 +21,22 @@ export async function warmTarget(
   to: string,
   { report, signal }: { readonly report: (line: string) => void; readonly signal?: AbortSignal },
 ): Promise<boolean> {
-  for (let polls = 0;; polls++) {
-    const progress = await ask(cluster, to, polls === 0 ? "warm.start" : "warm.progress");
-    signal?.throwIfAborted();
-    const { running, measurement, loadedBytes, reason } = progress;
-    if (!running) {
-      const message = describeWarming(to, progress);
-      if (message !== null) report(message);
-      return polls > 0 || reason !== null;
-    }
-    if (polls % pollsPerReport !== 0) continue;
-    const loaded = formatBytes(loadedBytes);
-    const state = measurement === null
-      ? "comparing it with the primary's"
-      : `loaded ${loaded}; the primary uses ${formatBytes(measurement.listedBytes)}`;
-    report(`Warming the buffer pool of ${to}: ${reason === null ? state : `waiting, ${reason}`}`);
-  }
+  let waited = false;
+  const progress = await followWarming(cluster, to, {
+    method: "warm.start",
+    report,
+    onWait: () => waited = true,
+    ...signal && { signal },
+  });
+  signal?.throwIfAborted();
+  const message = describeWarming(to, progress);
+  if (message !== null) report(message);
+  return waited || progress.reason !== null;
 }
 
 /** The warnings of a dry run. */
 export async function measureTarget(cluster: Cluster, to: string) {
-  let progress = await ask(cluster, to, "warm.measure");
-  for (let polls = 0; progress.running && polls < measurePollsMax; polls++) {
-    progress = await ask(cluster, to, "warm.progress");
-  }
+  const progress = await followWarming(cluster, to, { method: "warm.measure" });
   const reason = progress.reason ?? (progress.running ? "the comparison is still running" : null);
   const state = progress.measurement === null
     ? reason && `was not measured: ${oneLine(reason)}`
@@ -54,14 +44,27 @@ export async function measureTarget(cluster: Cluster, to: string) {
   return state === null ? [] : [{ name: "buffer_pool_cold", message: `its buffer pool ${state}` }];
 }
 
-async function ask(
-  cluster: Cluster,
+/** A failure becomes the reason in the result. */
+export async function followWarming(
+  peers: Peers,
   to: string,
-  method: `warm.${"start" | "measure" | "progress"}`,
+  call: Omit<SlowCall<"warm.start" | "warm.measure">, "params" | "deadlineMs">,
 ): Promise<Progress> {
-  const answer = await callPeer(cluster, to, { ...call, method });
+  const answer = await callSlow(peers, to, { ...call, params: {}, deadlineMs });
   if ("ok" in answer) return answer.ok;
   return { running: false, measurement: null, loadedBytes: 0, reason: answer.failed.message };
+}
+
+/** For a round that is still running. */
+export function describeProgress(
+  id: string,
+  { measurement, loadedBytes, reason }: Progress,
+): string {
+  const loaded = formatBytes(loadedBytes);
+  const state = measurement === null
+    ? "comparing it with the primary's"
+    : `loaded ${loaded}; the primary uses ${formatBytes(measurement.listedBytes)}`;
+  return `Warming the buffer pool of ${id}: ${reason === null ? state : `waiting, ${reason}`}`;
 }
 
 /** Null if nothing was needed. */

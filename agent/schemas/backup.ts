@@ -147,6 +147,8 @@ export const testParamsSchema = v.object({
     v.object({ keyFile: v.string(), s3CredentialsFile: v.string(), s3CaFile: v.string() }),
   ),
   create: v.boolean(),
+  /** How long the repository may take to respond. */
+  silenceMs: v.pipe(v.number(), v.minValue(1)),
 });
 
 export const testedSchema = v.object({

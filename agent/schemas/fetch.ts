@@ -6,19 +6,22 @@ const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
 export const findParams = v.object({ transfer, have: v.string() });
 
-/** Null while the search is running. `position` is the member's GTID set. */
-export const foundSchema = v.nullable(
-  v.object({ position: v.string(), gtids: v.string(), bytes: count, serverIds: v.array(count) }),
-);
+/** `position` is the member's GTID set. */
+export const foundSchema = v.object({
+  position: v.string(),
+  gtids: v.string(),
+  bytes: count,
+  serverIds: v.array(count),
+});
 
 export const readParams = v.object({ transfer, offset: count });
 
 /** Encrypted, because it has row values. */
 export const chunkSchema = v.object({ sealed: v.string() });
 
-/** The outcome for each member; null while the fetch is running. */
-export const outcomesSchema = v.nullable(
-  v.array(v.object({ result: v.picklist(["done", "failed", "interrupted"]), message: v.string() })),
+/** The outcome for each member. */
+export const outcomesSchema = v.array(
+  v.object({ result: v.picklist(["done", "failed", "interrupted"]), message: v.string() }),
 );
 
-export type FetchOutcome = NonNullable<v.InferOutput<typeof outcomesSchema>>[number];
+export type FetchOutcome = v.InferOutput<typeof outcomesSchema>[number];

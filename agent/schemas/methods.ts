@@ -28,6 +28,7 @@ import * as join from "./join.ts";
 import * as mysql from "./mysql.ts";
 import * as node from "./node.ts";
 import * as objects from "./objects.ts";
+import { followParams, subjectOf } from "./runs.ts";
 import * as sender from "./sender.ts";
 import * as certificate from "./server_certificate.ts";
 import { transportSchema } from "./membership.ts";
@@ -48,6 +49,8 @@ export interface MethodAccess {
   readonly changes: boolean;
   /** The parameters contain a secret: they are encrypted in transit, and never logged or quoted. */
   readonly confidential?: boolean;
+  /** Its work may outlast a call; see `runs.ts`. */
+  readonly slow?: boolean;
 }
 
 function withAccess(access: MethodAccess) {
@@ -67,6 +70,11 @@ const admin = withAccess({ role: "admin", changes: true });
 /** Routine traffic between agents, and probes that connect to an address that the caller chooses. */
 const internal = withAccess({ role: "admin", changes: false });
 
+/** A method whose work may outlast a call. Callers use `callSlow`. */
+function slow<Method extends MethodAccess>(method: Method) {
+  return { ...method, slow: true as const };
+}
+
 /** A result whose released keys have other names in the code, for handlers and callers alike. */
 function renamed<R extends v.GenericSchema>(result: R) {
   const decoded = v.transform((value: v.InferOutput<R>) => decodeKeys(value));
@@ -79,6 +87,9 @@ const none = v.unknown();
 const report = renamed(v.object({ sentences: v.array(v.string()) }));
 
 export const methods = {
+  // A token needs the role of the method that it follows.
+  "run.follow": inspect(followParams, v.unknown()),
+
   // The envelope has its own version and decoder, in raft.ts.
   "raft.message": internal(v.unknown(), v.unknown()),
   "raft.mayLead": internal(none, none),
@@ -139,16 +150,15 @@ export const methods = {
   "variables.write": admin(settings.writeParams, settings.memberVariablesSchema),
 
   "objects.identify": internal(none, objects.identitySchema),
-  "objects.read": internal(objects.readParams, objects.readingSchema),
-  "objects.compare": inspect(objects.compareParams, objects.reportSchema),
+  "objects.read": slow(internal(objects.readParams, objects.readingSchema)),
+  "objects.compare": slow(inspect(objects.compareParams, objects.reportSchema)),
   "objects.define": internal(objects.defineParams, objects.definedSchema),
   "objects.copy": admin(objects.copyParams, none),
 
   "warm.pages": internal(warm.pagesParams, warm.pagesSchema),
   "warm.ranges": internal(warm.rangesParams, warm.rangesSchema),
-  "warm.measure": change(none, warm.progressSchema),
-  "warm.start": change(none, warm.progressSchema),
-  "warm.progress": inspect(none, warm.progressSchema),
+  "warm.measure": slow(change(none, warm.progressSchema)),
+  "warm.start": slow(change(none, warm.progressSchema)),
 
   "join.status": read(none, join.statusSchema),
   "join.invite": { ...admin(join.inviteParams, join.invitedSchema), confidential: true },
@@ -157,7 +167,7 @@ export const methods = {
   "cluster.examine": read(none, proofSchema),
   "cluster.survey": read(none, renamed(cluster.failoverInventorySchema)),
   "cluster.planAdd": internal(cluster.addParams, renamed(cluster.addPlanSchema)),
-  "cluster.add": admin(cluster.addParams, report),
+  "cluster.add": slow(admin(cluster.addParams, report)),
   "cluster.addIdle": admin(cluster.nodesParams, report),
   "cluster.remove": admin(cluster.removeParams, report),
   "cluster.removeIdle": admin(cluster.nodesParams, report),
@@ -165,17 +175,17 @@ export const methods = {
   "cluster.setAccess": change(cluster.accessParams, cluster.accessResultSchema),
   "cluster.suspendWrites": admin(none, none),
   "cluster.failover": admin(cluster.failoverParams, renamed(none)),
-  "cluster.fetch": change(none, none),
-  "cluster.fetched": read(none, fetching.outcomesSchema),
-  "logs.find": internal(fetching.findParams, fetching.foundSchema),
+  "cluster.fetch": slow(change(none, fetching.outcomesSchema)),
+  // Only for the previous release; see `previous_release.ts`.
+  "cluster.fetched": read(none, none),
+  "logs.find": slow(internal(fetching.findParams, fetching.foundSchema)),
   "logs.read": internal(fetching.readParams, fetching.chunkSchema),
 
   "standby.position": { ...site(standby.positionParams, standby.positionSchema), changes: false },
 
-  "mysql.work": read(none, renamed(mysql.workPageSchema)),
   "mysql.errorLog": inspect(none, v.object({ path: v.string(), lines: v.array(v.string()) })),
-  "mysql.start": change(none, renamed(mysql.workPageSchema)),
-  "mysql.shutdown": change(mysql.shutdownParams, renamed(mysql.workPageSchema)),
+  "mysql.start": slow(change(none, mysql.doneSchema)),
+  "mysql.shutdown": slow(change(mysql.shutdownParams, mysql.doneSchema)),
   "mysql.kill": change(mysql.shutdownParams, report),
   "mysql.hold": change(mysql.holdParams, report),
   "mysql.release": change(mysql.releaseParams, report),
@@ -198,7 +208,10 @@ export const methods = {
   },
 
   "backup.status": read(backup.statusParamsSchema, backup.backupStatusSchema),
-  "backup.test": { ...admin(backup.testParamsSchema, backup.testedSchema), confidential: true },
+  "backup.test": slow({
+    ...admin(backup.testParamsSchema, backup.testedSchema),
+    confidential: true,
+  }),
   "backup.start": change(backup.startParamsSchema, backup.startedSchema),
 
   "jobs.list": read(none, renamed(jobs.jobListSchema)),
@@ -211,37 +224,37 @@ export const methods = {
   "errant.commit": change(errant.commitParams, errant.commitSchema),
   "errant.clear": change(errant.clearParams, errant.reportSchema),
 
-  "verify.tables": inspect(...verify.operations.tables),
-  "verify.describe": inspect(...verify.operations.describe),
-  "verify.digests": inspect(...verify.operations.digests),
-  "verify.position": inspect(...verify.operations.position),
-  "verify.split": inspect(...verify.operations.split),
-  "verify.snapshot": inspect(...verify.operations.snapshot),
-  "verify.checksums": inspect(...verify.operations.checksums),
-  "verify.lock": change(...verify.operations.lock),
-  "verify.unlock": inspect(...verify.operations.unlock),
+  "verify.tables": slow(inspect(...verify.operations.tables)),
+  "verify.describe": slow(inspect(...verify.operations.describe)),
+  "verify.digests": slow(inspect(...verify.operations.digests)),
+  "verify.position": slow(inspect(...verify.operations.position)),
+  "verify.split": slow(inspect(...verify.operations.split)),
+  "verify.snapshot": slow(inspect(...verify.operations.snapshot)),
+  "verify.checksums": slow(inspect(...verify.operations.checksums)),
+  "verify.lock": slow(change(...verify.operations.lock)),
+  "verify.unlock": slow(inspect(...verify.operations.unlock)),
   "verify.close": inspect(verify.closeParams, none),
   "verify.report": inspect(verify.reportParams, verify.reportSchema),
   "verify.record": admin(verify.recordParams, none),
   "verify.request": internal(none, verify.requestResult),
   "verify.waive": admin(none, none),
 
-  "copy.size": internal(none, v.object({ bytes: v.nullable(v.pipe(v.number(), v.minValue(0))) })),
+  "copy.size": slow(
+    internal(none, v.object({ bytes: v.nullable(v.pipe(v.number(), v.minValue(0))) })),
+  ),
   "copy.settings": internal(none, fixedSettingsSchema),
-  "copy.inventory": internal(none, inventorySchema),
-  "copy.tables": internal(none, v.object({ packed: v.string() })),
+  "copy.inventory": slow(internal(none, inventorySchema)),
+  "copy.tables": slow(internal(none, v.object({ packed: v.string() }))),
   "copy.targets": internal(targetsParams, targetsSchema),
   "copy.position": internal(
     v.object({ bound: v.exactOptional(v.boolean()) }),
     v.object({ executed: v.string(), owned: v.string(), bound: v.exactOptional(v.string()) }),
   ),
-  "copy.offer": site(none, offerSchema),
+  "copy.offer": slow(site(none, offerSchema)),
   "copy.checked": admin(verify.checkedParams, none),
   "copy.admit": admin(none, none),
   "backup.check": internal(sender.checkParams, sender.checkedSchema),
-  "backup.send": admin(sender.sendParams, none),
-  "backup.sent": internal(sender.transferParams, sender.sentSchema),
-  "backup.stop": admin(sender.transferParams, none),
+  "backup.send": slow(admin(sender.sendParams, sender.sentSchema)),
 
   "token.list": internal(none, auth.tokenListSchema),
   "token.sync": internal(auth.syncParams, auth.syncSchema),
@@ -294,6 +307,10 @@ export type ReportingMethod = {
   [M in MethodName]: Result<M> extends { messages: readonly string[] } ? M : never;
 }[MethodName];
 
+export type SlowMethod = {
+  [M in MethodName]: Table[M] extends { slow: true } ? M : never;
+}[MethodName];
+
 /** A method with its parameters. */
 export interface MethodCall<M extends MethodName> {
   readonly method: M;
@@ -312,6 +329,12 @@ export function isMethod(name: string): name is MethodName {
 /** A method that is missing from the table needs the cluster secret and is audited. */
 export function accessOf(name: string): MethodAccess {
   return isMethod(name) ? methods[name] : { role: "admin", changes: true, confidential: true };
+}
+
+/** The lowest role that may make this call. */
+export function roleFor(method: string, params: unknown): AccessRole {
+  const subject = accessOf(subjectOf(method, params));
+  return (subject.slow ? subject : accessOf(method)).role;
 }
 
 export function isChange(method: string, params: unknown): boolean {

@@ -7,6 +7,8 @@ import { releaseOf } from "../../lib/release_version.ts";
 import type { MethodName } from "./methods.ts";
 
 const betweenVersions: ReadonlySet<string> = new Set<MethodName>([
+  // The slow methods among the following.
+  "run.follow",
   // Elections, also forced ones, and the return of a former primary.
   "raft.message",
   "raft.enable",

@@ -5,12 +5,8 @@ const holdMsMax = 7 * 86_400_000;
 const privilegesMax = 64;
 const text = v.pipe(v.string(), v.maxLength(1_024));
 
-/** The progress of a start or shutdown. The last line is the result or the error. */
-export const workPageSchema = v.object({
-  number: v.number(),
-  state: v.picklist(["running", "done", "failed"]),
-  sentences: v.array(v.string()),
-});
+/** The result of a start or shutdown. */
+export const doneSchema = v.object({ message: v.string() });
 
 export const shutdownParams = v.object({ force: v.optional(v.boolean(), false) });
 

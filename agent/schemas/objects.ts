@@ -48,7 +48,8 @@ export const compareParams = v.object({
    * ones are read. "none" only waits for the running comparison.
    */
   start: v.picklist(["all", "quick", "successor", "soon", "none"]),
-  waitMs: v.pipe(natural, v.maxValue(10_000)),
+  /** After this time the result so far is returned, and the comparison continues. */
+  waitMs: natural,
   /** The kinds of which a copy to this member has just failed. */
   refused: v.exactOptional(v.array(v.string())),
 });

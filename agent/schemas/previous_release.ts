@@ -2,7 +2,9 @@
  * What agents and commands of the previous release must receive while a cluster is upgraded.
  * Replace the contents after each release.
  */
-import type { RpcCall, RpcMethods } from "./rpc.ts";
+import { isRecord } from "../../lib/json.ts";
+import type { RpcCall, RpcContext, RpcMethods } from "./rpc.ts";
+import { pageOf } from "./runs.ts";
 
 /** The oldest release from which a cluster upgrades host by host. */
 export const previousRelease = "0.9.0";
@@ -67,6 +69,68 @@ export function withWaitingBackup(
       const waits = context.version === previousRelease && context.from === scheduler();
       return { jobs: waits ? [waiting, ...jobs] : jobs };
     },
+  };
+}
+
+/**
+ * Its agents have no runs. If this answer of one means that the work continues, returns the call
+ * to make next. It refuses `mysql.work` between versions, which tells the operator to upgrade.
+ */
+export function previousPoll(
+  { method, params }: { readonly method: string; readonly params: unknown },
+  answer: unknown,
+): { readonly method: string; readonly params: unknown } | null {
+  if (method === "logs.find" && answer === null) return { method, params };
+  if (method === "cluster.fetch" && !Array.isArray(answer)) {
+    return { method: "cluster.fetched", params };
+  }
+  const isStarting = method === "mysql.start" && isRecord(answer) && "state" in answer;
+  return isStarting ? { method: "mysql.work", params } : null;
+}
+
+const polledMax = 64;
+
+/** Its callers start no runs, and poll until the result is not null. `methods` must serve runs. */
+export function withPolling(methods: RpcMethods): RpcMethods {
+  /** The ids of unfinished runs, by the name that the caller has for them. */
+  const polled = new Map<string, string>();
+  async function poll(name: string, method: string, params: unknown, context: RpcContext) {
+    const run = polled.get(name);
+    const answer =
+      await (run === undefined
+        ? methods[method]?.({ ...Object(params), run: true }, context)
+        : methods["run.follow"]?.({ method, run, seen: Number.MAX_SAFE_INTEGER }, context));
+    const page = pageOf(answer);
+    if (page === null || page.end) {
+      polled.delete(name);
+      return page?.end?.result ?? answer;
+    }
+    const [oldest = ""] = polled.set(name, page.id).keys();
+    if (polled.size > polledMax) polled.delete(oldest);
+    return null;
+  }
+  const adapted = (name: string, call: RpcMethods[string]): RpcMethods => ({
+    [name]: async (params, context) =>
+      await (context.version === previousRelease ? call : methods[name])?.(params, context),
+  });
+  let fetched: unknown = [];
+  return {
+    ...methods,
+    ...adapted(
+      "logs.find",
+      (params, context) => poll(`find ${Object(params).transfer}`, "logs.find", params, context),
+    ),
+    ...adapted("cluster.fetch", async (_, context) => {
+      polled.delete("fetch");
+      fetched = await poll("fetch", "cluster.fetch", {}, context);
+      return {};
+    }),
+    "cluster.fetched": async (_, context) =>
+      fetched ??= await poll("fetch", "cluster.fetch", {}, context),
+    ...adapted("mysql.start", async (_, context) => {
+      await methods["mysql.start"]?.({ run: true }, context);
+      return { number: 1, state: "running", sentences: [] };
+    }),
   };
 }
 

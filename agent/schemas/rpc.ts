@@ -21,7 +21,7 @@ export const RPC_ANSWER_BYTES_MAX = 4 * RPC_TEXT_CHARACTERS_MAX;
 
 const TEXT_CHARACTERS_MAX = 256;
 
-/** How long a method may run unless its caller waits longer. Work that grows with the data must be a job. */
+/** How long a method may run unless its caller waits longer. Longer work is a slow method or a job. */
 export const usualCallMs = 30_000;
 /** A method that hangs occupies one of a few slots, even after its caller has gone. */
 const timeScaleMax = 20;
@@ -103,8 +103,12 @@ export interface RpcContext {
   readonly peerName?: string | null;
   /** See `timeScaleOf`; 1 if absent. */
   readonly timeScale?: number;
-  /** Aborted when the call ran out of time. */
+  /** Aborted when the call ran out of time, or its run was canceled. */
   readonly signal: AbortSignal;
+  /** In a run: tells the caller what it is doing or waiting for. */
+  readonly report?: (message: string) => void;
+  /** In a run: sets the amount of work done. */
+  readonly progress?: (done: number) => void;
 }
 
 export type RpcMethod = (params: unknown, context: RpcContext) => Promise<unknown>;

@@ -21,17 +21,15 @@ export const destinationSchema = v.object({
 
 /** `backup.check`. */
 export const checkParams = v.object({ destination: destinationSchema });
-/** `backup.send` starts the transfer and responds at once. */
+/** The run of `backup.send` is the transfer, and its progress is the bytes sent. */
 export const sendParams = v.object({
-  /** Chosen by the receiver, which names it in later calls. */
+  /** Names the transfer in the donor's log. */
   id: word,
   destination: destinationSchema,
   target: path,
   parallel: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(parallelMax)),
   throttle: count,
 });
-/** `backup.sent` and `backup.stop`. The donor aborts a transfer that is no longer polled. */
-export const transferParams = v.object({ id: word });
 
 /** What blocks a transfer, and the donor's XtraBackup version; null if it is not installed. */
 export const checkedSchema = v.object({
@@ -40,14 +38,8 @@ export const checkedSchema = v.object({
   /** Those of the problems that name old data on the donor. */
   keptData: v.optional(v.pipe(v.array(message), v.readonly())),
 });
-/** `waitsFor` is a session, and `blocks` a statement. For the other optional keys, see backup/physical/xtrabackup/sending.ts. */
+/** For the optional keys, see backup/physical/xtrabackup/sending.ts. */
 export const sentSchema = v.variant("state", [
-  v.object({
-    state: v.literal("running"),
-    bytes: count,
-    waitsFor: v.exactOptional(message),
-    blocks: v.exactOptional(message),
-  }),
   v.object({ state: v.literal("done"), bytes: count, checksums: v.string() }),
   v.object({
     state: v.literal("failed"),

@@ -20,11 +20,10 @@ const range = v.object({ after: v.nullable(list(text)), through: v.nullable(list
 const definition = v.object({ layout: text, portable: text, full: text, series: text });
 const position = v.object({ executed: text, owned: text });
 
-/** A call returns null while it runs, and is repeated with its number. */
-const callEntries = { session: v.pipe(text, v.maxLength(200)), call: count };
+const callEntries = { session: v.pipe(text, v.maxLength(200)) };
 
-function operation<P extends v.ObjectEntries, R extends v.GenericSchema>(request: P, value: R) {
-  return [v.object({ ...callEntries, ...request }), v.nullable(v.object({ value }))] as const;
+function operation<P extends v.ObjectEntries, R extends v.GenericSchema>(request: P, result: R) {
+  return [v.object({ ...callEntries, ...request }), result] as const;
 }
 
 /** The parameters and the result of each operation of a `ComparedServer`. */
@@ -58,7 +57,7 @@ export const operations = {
   unlock: operation({}, v.boolean()),
 };
 
-export const closeParams = v.object({ session: callEntries.session });
+export const closeParams = v.object(callEntries);
 
 export const requestSchema = v.object({
   /** `SCHEMA` or `SCHEMA.TABLE`; empty for all. */

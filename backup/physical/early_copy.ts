@@ -1,4 +1,5 @@
 /** Lets a copy start before the job reaches its copy step; see `CopyMethod.begin`. One per job. */
+import { unlessAborted } from "../../lib/long_work.ts";
 import type { Copied, CopyControl, CopyRequest, CopyStart } from "./copy_method.ts";
 
 /** Performs the copy. It starts immediately and awaits `donorReady` before it needs the donor. */
@@ -61,14 +62,6 @@ export class EarlyCopy {
 }
 
 /** Resolves when the donor is ready; rejects as soon as the signal is aborted. */
-export async function untilReady(donorReady: Promise<void>, signal: AbortSignal): Promise<void> {
-  const { promise, reject } = Promise.withResolvers<never>();
-  const abort = () => reject(signal.reason as Error);
-  signal.addEventListener("abort", abort, { once: true });
-  if (signal.aborted) abort();
-  try {
-    await Promise.race([donorReady, promise]);
-  } finally {
-    signal.removeEventListener("abort", abort);
-  }
+export function untilReady(donorReady: Promise<void>, signal: AbortSignal): Promise<void> {
+  return unlessAborted(signal, donorReady);
 }

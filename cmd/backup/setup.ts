@@ -62,6 +62,7 @@ export async function setup(
     clock: env,
     queryMs: queryDeadlineMs(context),
     waitMs: waitMs(context),
+    report: (message) => env.report(message),
     async storeKey() {
       if (key === undefined || stored !== undefined) return;
       await writeAtomically(keyPath, key, { replace: false, owner: await Deno.stat(found.path) });

@@ -6,6 +6,7 @@ import {
   isUnreachable,
   reasonsOf,
 } from "../../agent/transport/rpc/calls.ts";
+import { callSlow, type SlowCall } from "../../agent/transport/rpc/slow_calls.ts";
 import { callError, callOrRefuse } from "../../procedures/calls.ts";
 import { gatherForChange, waitUntil } from "../../procedures/gather.ts";
 import { leavesTooFewVoters } from "../../procedures/members.ts";
@@ -34,7 +35,7 @@ import { CommandError, type Outcome, success, withFailure } from "../exit.ts";
 import { askStatus, statusesOf } from "../../agent/diagnosis/cluster/gather.ts";
 import { hasStarted } from "../../procedures/join/role.ts";
 import { joinProgressPath, newConfigPath } from "../lookup.ts";
-import type { Cluster, CommandContext, Environment } from "../ports.ts";
+import type { Cluster, CommandContext } from "../ports.ts";
 import { enableGtids } from "./enable_gtid.ts";
 import { warnOfObjects } from "./objects.ts";
 
@@ -59,7 +60,6 @@ interface Change {
   readonly complete: (nodes: readonly string[]) => Condition;
 }
 
-const retryMs = 500;
 const addAgain =
   "fix the reported problem (config changes need xenon config reload or a restart), " +
   "then retry; the command is safe to repeat";
@@ -219,11 +219,8 @@ export async function applyChange(
   const { env } = context;
   const { verb, nodes, wait, limitMs } = change;
   const request = { ...change, deadlineMs: changeDeadlineMs(context) };
-  const { stdout } = await whileCatchingUp(
-    () => changeCluster(cluster, verb, request),
-    limitMs,
-    env,
-  );
+  const following = { limitMs, clock: env, report: (line: string) => env.report(line) };
+  const { stdout } = await changeCluster(cluster, verb, request, following);
   if (!wait) return success((await readMemberNames(cluster)).inText(stdout));
   const { gathered, failed, tookMs } = await waitUntil(cluster, {
     condition: changes[verb].complete(nodes),
@@ -235,28 +232,6 @@ export async function applyChange(
   if (failed !== null) return withFailure(outcome, failed);
   if (change.isStep) return outcome;
   return success(`${outcome.stdout}Complete after ${(tookMs / 1000).toFixed(1)} s\n`);
-}
-
-/**
- * The agent waits only a few seconds for a replica to catch up, so the request must be repeated.
- */
-class CatchingUp extends CommandError {}
-
-async function whileCatchingUp(
-  change: () => Promise<Outcome>,
-  limitMs: number,
-  env: Environment,
-): Promise<Outcome> {
-  const endsAt = env.now() + limitMs;
-  while (true) {
-    try {
-      return await change();
-    } catch (error) {
-      if (!(error instanceof CatchingUp) || env.now() >= endsAt) throw error;
-      env.report(`Waiting: ${error.details.join("; ")}`);
-      await env.sleep(retryMs);
-    }
-  }
 }
 
 /** Only the options that were given are sent to the agent. */
@@ -275,11 +250,14 @@ export async function changeCluster(
   cluster: Cluster,
   verb: ChangeVerb,
   request: ChangeRequest,
+  following: Pick<SlowCall<"cluster.add">, "limitMs" | "clock" | "report"> = {},
 ): Promise<Outcome> {
   const { nodes, deadlineMs } = request;
   const { method, cannot, next } = changes[verb];
   const params = paramsOf(request);
-  const answer = await callPeer(cluster, cluster.local, { method, params, deadlineMs });
+  const answer = method === "cluster.add"
+    ? await callSlow(cluster, cluster.local, { method, params, deadlineMs, ...following })
+    : await callPeer(cluster, cluster.local, { method, params, deadlineMs });
   if ("ok" in answer) return printReport(answer.ok);
   if (isUnreachable(answer.failed)) {
     throw callError(cluster.local, answer.failed);
@@ -287,8 +265,8 @@ export async function changeCluster(
   const quoted = nodes.map((node) => `"${node}"`).join(", ");
   const { message } = answer.failed;
   const reasons = reasonsOf(answer.failed);
-  if (isError(answer.failed, "busy")) {
-    throw new CatchingUp(`Cannot ${cannot(quoted)} yet`, {
+  if (isError(answer.failed, "busy") || isError(answer.failed, "timeout")) {
+    throw new CommandError(`Cannot ${cannot(quoted)} yet`, {
       next: "retry later, or wait longer with --timeout SECONDS",
       details: [message],
     });

@@ -35,6 +35,7 @@ export function describeFailoverEvent(event: FailoverEvent): string {
       return `Warning: MySQL on ${event.node} has not started`;
     case "fetching":
       return `Reading the logs of ${listed(event.sources, "and")}`;
+    case "fetch_progress":
     case "fetched":
       return event.message;
     case "fetch_failed":

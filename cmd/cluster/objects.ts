@@ -25,8 +25,9 @@ export async function verifyObjects(
   cluster: Cluster,
   ids: readonly string[],
   ofTables: VerifySummary["result"],
+  report: (line: string) => void,
 ) {
-  const findings = findingsOfMembers(await compareObjects(cluster, ids, verifyMs))
+  const findings = findingsOfMembers(await compareObjects(cluster, ids, verifyMs, { report }))
     .filter(({ severity, about }) => severity !== "good" && about !== "table");
   const value = findings.map((finding) => ({ node: finding.node, ...toJson(finding) }));
   const lines = findings.map((finding) => `${finding.node}: ${oneLine(describe(finding))}`);

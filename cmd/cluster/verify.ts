@@ -115,7 +115,12 @@ async function verifyCluster(
   const summary = summarizeReport(report, { node, job: number, endedAt: report.savedAt, finished });
   const withObjects = finished && !options.tables && !options.last && !report.upstream;
   const compared = report.members.filter(({ selected }) => selected && withObjects);
-  const objects = await verifyObjects(cluster, compared.map(({ id }) => id), summary.result);
+  const objects = await verifyObjects(
+    cluster,
+    compared.map(({ id }) => id),
+    summary.result,
+    (line) => context.env.report(line),
+  );
   const { stdout } = render(withFindings(reportOutput(report, summary, names), objects), context);
   return finished ? success(stdout, codes[objects.result]) : { ...followed, stdout };
 }

@@ -25,11 +25,11 @@ export async function fixObjects(
   const { cluster, nodes, names } = reached;
   if (hasMixedVersions(nodes, env.version)) return;
   const answering = statusesOf(nodes).map(({ id }) => id);
+  const report = (line: string) => env.report(names.inText(line));
   const copies = planCopies(
-    await compareObjects(cluster, answering, context.timeoutMs ?? compareMs),
+    await compareObjects(cluster, answering, context.timeoutMs ?? compareMs, { report }),
   );
   if (copies.length === 0) return;
-  const report = (line: string) => env.report(names.inText(line));
   report("Objects to create:");
   for (const copy of copies) {
     const { kind, from, to } = copy;

@@ -1,8 +1,9 @@
 /** The commands of `xenon mysql` that start, stop and adjust the local server. */
-import { callPeer, isUnreachable } from "../../agent/transport/rpc/calls.ts";
-import type { Input, Result } from "../../agent/schemas/methods.ts";
+import { callPeer, isError, isUnreachable } from "../../agent/transport/rpc/calls.ts";
+import { callSlow } from "../../agent/transport/rpc/slow_calls.ts";
+import type { Input } from "../../agent/schemas/methods.ts";
 import { restartKinds } from "../../agent/schemas/restart.ts";
-import { callError, callOrRefuse } from "../../procedures/calls.ts";
+import { callError } from "../../procedures/calls.ts";
 import { type CommandLine, integerBetween, parseReason, spanUpTo } from "../arguments.ts";
 import { openCluster } from "../calls/connect.ts";
 import { printReport, requestChange, setSwitch } from "../calls/request.ts";
@@ -15,7 +16,6 @@ import type { CommandContext } from "../ports.ts";
 const pingMs = 3_000;
 /** A host is busy while its MySQL starts. */
 const callMs = 20_000;
-const pollMs = 200;
 const next = "check xenon cluster status";
 
 const parseHoldMs = spanUpTo(7 * 86_400_000, "A hold lasts 7 days at most.");
@@ -138,7 +138,7 @@ export function withRestartOptions(line: CommandLine) {
     .option("--force", "Restart even if writes stop meanwhile", false);
 }
 
-/** Starts or stops the server and prints each step. The last message is the result. */
+/** Starts or stops the server and prints each step. */
 export async function startOrStopServer(
   context: CommandContext,
   verb: "start" | "shutdown",
@@ -146,37 +146,28 @@ export async function startOrStopServer(
 ): Promise<Outcome> {
   const { env } = context;
   const cluster = await openCluster(context);
-  const endsAt = env.now() + (context.timeoutMs ?? Infinity);
-  const ask = (method: `mysql.${typeof verb | "work"}`) =>
-    callOrRefuse(cluster, {
-      method,
-      params: method === "mysql.work" ? {} : params,
-      deadlineMs: callMs,
-      action: `${verb} mysqld`,
-      next,
-    });
-  const first = await ask(`mysql.${verb}`);
-  let printed: readonly string[] = [];
-  for (let page = first;; page = await ask("mysql.work")) {
-    if (page.number !== first.number) {
-      throw new CommandError(
-        `The result of the ${verb} is unknown: the agent restarted or began another operation`,
-        { next },
-      );
-    }
-    const { messages } = page;
-    const steps = page.state === "running" ? messages : messages.slice(0, -1);
-    // Not by position, because the agent drops the oldest messages of a long operation.
-    for (const step of steps) if (!printed.includes(step)) env.report(step);
-    printed = steps;
-    if (page.state !== "running") return outcomeOf(verb, page);
-    if (env.now() >= endsAt) {
-      const message =
-        `Timed out waiting for the ${verb} of mysqld, which continues in the background`;
-      throw new CommandError(message, { next });
-    }
-    await env.sleep(pollMs);
+  const answer = await callSlow(cluster, cluster.local, {
+    method: `mysql.${verb}`,
+    params,
+    deadlineMs: callMs,
+    limitMs: context.timeoutMs,
+    clock: env,
+    report: (message) => env.report(message),
+  });
+  if ("ok" in answer) return success(`${answer.ok.message}\n`);
+  const { failed } = answer;
+  if (isError(failed, "timeout")) {
+    const message =
+      `Timed out waiting for the ${verb} of mysqld, which continues in the background`;
+    throw new CommandError(message, { next });
   }
+  if (failed.kind !== "rpc") {
+    throw callError(cluster.local, failed, { action: `${verb} mysqld`, next });
+  }
+  // Lines quoted from the error log are printed above the message, so its end is reworded.
+  const [message = "", ...lines] = failed.message.split("\n");
+  const reason = message.replace(/ are:$/, " are shown above");
+  throw new CommandError(`Cannot ${verb} mysqld: ${reason}`, { next, details: lines });
 }
 
 /** Below the 90 s that systemd allows a stop command by default. */
@@ -202,14 +193,4 @@ async function prepareStop(context: CommandContext, pid: number): Promise<Outcom
   if ("ok" in result) return printReport(result.ok);
   env.report(await fence());
   throw callError(cluster.local, result.failed, { action: "prepare the stop of mysqld", next });
-}
-
-function outcomeOf(verb: string, { state, messages }: Result<"mysql.work">): Outcome {
-  const last = messages.at(-1) ?? "";
-  if (state === "done") return success(`${last}\n`);
-  // Lines quoted from the error log are printed above the message. Released agents end the
-  // message with "are:", so it is reworded; no decision depends on that.
-  const [message = "", ...lines] = last.split("\n");
-  const reason = message.replace(/ are:$/, " are shown above");
-  throw new CommandError(`Cannot ${verb} mysqld: ${reason}`, { next, details: lines });
 }

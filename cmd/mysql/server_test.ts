@@ -25,33 +25,22 @@ function agent(...answers: readonly (CallResult | unknown)[]) {
   return { cluster, calls };
 }
 
-function page(state: string, ...messages: readonly string[]) {
-  return { number: 1, state, sentences: messages };
+function page(...messages: readonly string[]) {
+  return { run: { id: "r", seen: messages.length, messages } };
 }
 
-Deno.test("each step is printed once, and the last one is the result", async () => {
+Deno.test("the steps are printed, and then the result", async () => {
   const said: string[] = [];
   const report = (line: string) => said.push(line);
-  const { cluster, calls } = agent(
-    page("running"),
-    page("running", "Starting mysqld"),
-    page("running", "Starting mysqld", "mysqld has not answered for 5 s: unknown"),
-    page("done", "Starting mysqld", "mysqld has not answered for 5 s: unknown", "mysqld runs"),
-  );
+  const steps = ["Starting mysqld", "mysqld has not answered for 5 s: unknown"];
+  const { cluster } = agent(page(), page(...steps), { message: "mysqld runs" });
   const { code, stdout } = await startOrStopServer(contextOf(cluster, { report }), "start", {});
-  assert.deepEqual([code, stdout], [exitCodes.ok, "mysqld runs\n"]);
-  assert.deepEqual(said, ["Starting mysqld", "mysqld has not answered for 5 s: unknown"]);
-  assert.deepEqual(calls.map(({ method }) => method), [
-    "mysql.start",
-    "mysql.work",
-    "mysql.work",
-    "mysql.work",
-  ]);
+  assert.deepEqual([code, stdout, said], [exitCodes.ok, "mysqld runs\n", steps]);
 });
 
 Deno.test("a start that fails shows the error log's lines above the reason", async () => {
   const { cluster } = agent(
-    page("failed", "mysqld ended; the last lines are:\n[ERROR] a\n[ERROR] b"),
+    errorResult("refused", "mysqld ended; the last lines are:\n[ERROR] a\n[ERROR] b"),
   );
   await assert.rejects(startOrStopServer(contextOf(cluster), "start", {}), (error) => {
     assert.ok(error instanceof Refusal);
@@ -64,38 +53,27 @@ Deno.test("a start that fails shows the error log's lines above the reason", asy
   });
 });
 
-Deno.test("a start is followed for hours, also after the agent has dropped its first messages", async () => {
-  const { cluster } = agent(
-    page("running", "1", "2"),
-    page("running", "2", "3"),
-    page("done", "3", "runs"),
+Deno.test("a start is followed for hours, unless it has a timeout", async () => {
+  const start = (limit: { timeoutMs?: number }) => {
+    const { cluster, calls } = agent(page(), page(), page(), { message: "runs" });
+    const context = contextOf(cluster, { now: () => calls.length * 3_600_000 });
+    return startOrStopServer({ ...context, ...limit }, "start", {});
+  };
+  assert.equal((await start({})).stdout, "runs\n");
+  await assert.rejects(
+    start({ timeoutMs: 1_000 }),
+    /Timed out waiting for the start of mysqld, which continues/,
   );
-  const said: string[] = [];
-  const env = { report: (line: string) => said.push(line), now: () => said.length * 3_600_000 };
-  const { stdout } = await startOrStopServer(contextOf(cluster, env), "start", {});
-  assert.deepEqual([...said, stdout], ["1", "2", "3", "runs\n"]);
 });
 
-Deno.test("a start that exceeds the timeout continues in the agent", async () => {
-  const { cluster, calls } = agent(page("running", "Stopping mysqld 7"));
-  const waiting = startOrStopServer({ ...contextOf(cluster), timeoutMs: 1_000 }, "shutdown", {
-    force: true,
-  });
-  await assert.rejects(waiting, /Timed out waiting for the shutdown of mysqld, which continues/);
-  const [stop, poll] = calls.filter(({ method }) => method.startsWith("mysql."));
-  assert.deepEqual([stop?.params, poll?.params], [{ force: true }, {}]);
-});
-
-Deno.test("a restarted agent, no response, a rejection and a malformed response are distinguished", async () => {
+Deno.test("no response, a rejection and a malformed response are distinguished", async () => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
-    [{ ...page("running"), number: 2 }, /The result of the start is unknown/],
     [{ failed: { kind: "unreachable", message: "connection refused" } }, /Cannot reach the agent/],
     [errorResult("refused", "a witness has no"), /Cannot start mysqld: a witness has no/],
-    [{ state: "maybe" }, /Cannot read the result of mysql\.work/],
-    [null, /Cannot read the result of mysql\.work/],
+    [null, /Cannot read the result of mysql\.start/],
   ];
   for (const [answer, reason] of cases) {
-    const { cluster } = agent(page("running"), answer);
+    const { cluster } = agent(page(), answer);
     await assert.rejects(startOrStopServer(contextOf(cluster), "start", {}), reason);
   }
 });

@@ -135,8 +135,8 @@ async function tablesOf(pair: Pair, report: ErrantReport): Promise<readonly Tabl
 async function compare(pair: Pair, tables: readonly TableName[]): Promise<string[]> {
   const { cluster, clock } = pair;
   const session = `${cluster.local} errant ${clock.date()}`;
-  await using primary = remoteServer(cluster, pair.primary.id, { session });
-  await using replica = remoteServer(cluster, pair.replica.id, { session });
+  await using primary = remoteServer(cluster, pair.primary.id, { session, clock });
+  await using replica = remoteServer(cluster, pair.replica.id, { session, clock });
   const comparison: Comparison = {
     primary: primary.server,
     replicas: [replica],

@@ -5,7 +5,7 @@ import type { Observer, ProcedureClock } from "../ports.ts";
 export type FailoverEvent =
   | { readonly kind: "starting_server" | "server_not_started"; readonly node: string }
   | { readonly kind: "fetching"; readonly sources: readonly string[] }
-  | { readonly kind: "fetched" | "fetch_failed"; readonly message: string }
+  | { readonly kind: "fetch_progress" | "fetched" | "fetch_failed"; readonly message: string }
   /** `message` is the candidate's response to the request. */
   | { readonly kind: "awaiting_election" | "awaiting_writes"; readonly message: string }
   | { readonly kind: "awaiting_reelection"; readonly node: string };

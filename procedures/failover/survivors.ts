@@ -7,12 +7,12 @@
  * will be no such leader, the server must be started so that its GTID set can be read.
  */
 import { agentControl } from "../../agent/config/agent_control.ts";
-import { callPeer } from "../../agent/transport/rpc/calls.ts";
+import { callSlow, startOnly } from "../../agent/transport/rpc/slow_calls.ts";
 import type { FailoverInventory } from "../../agent/schemas/cluster.ts";
 import { Refusal } from "../../agent/transport/rpc/agents.ts";
 import { askStatus, roundDeadlineMs } from "../../agent/diagnosis/cluster/gather.ts";
 import { oneLine } from "../../agent/diagnosis/cluster/text.ts";
-import { callOrRefuse } from "../calls.ts";
+import { callError } from "../calls.ts";
 import { failoverPollMs, type FailoverPorts } from "./ports.ts";
 
 /** A server without a process for this long has failed to start. */
@@ -34,7 +34,7 @@ export async function startServers(
     if (node === undefined) return inventory;
     started.add(node);
     notify({ kind: "starting_server", node });
-    await callPeer(cluster, node, {
+    await startOnly(cluster, node, {
       method: "mysql.start",
       params: {},
       deadlineMs: roundDeadlineMs,
@@ -76,20 +76,20 @@ export async function fetchMissing(
   node: string,
   { cluster, clock, limitMs, notify }: FailoverPorts,
 ): Promise<void> {
-  const call = {
-    node,
-    params: {},
-    deadlineMs: callMs,
-    action: `fetch transactions on ${node}`,
-    next: "retry",
-  };
   const endsAt = clock.now() + limitMs;
   for (let failures = 0;; await clock.sleep(failoverPollMs)) {
-    await callOrRefuse(cluster, { ...call, method: "cluster.fetch" });
-    let outcomes: readonly { result: string; message: string }[] | null = null;
-    while (outcomes === null) {
-      outcomes = await callOrRefuse(cluster, { ...call, method: "cluster.fetched" });
+    const answer = await callSlow(cluster, node, {
+      method: "cluster.fetch",
+      params: {},
+      deadlineMs: callMs,
+      clock,
+      report: (message) => notify({ kind: "fetch_progress", message: oneLine(message) }),
+    });
+    if ("failed" in answer) {
+      const wording = { action: `fetch transactions on ${node}`, next: "retry" };
+      throw callError(node, answer.failed, wording);
     }
+    const outcomes = answer.ok;
     const messages = (wanted: string) =>
       outcomes.filter(({ result }) => result === wanted).map(({ message }) => oneLine(message));
     for (const message of messages("done")) notify({ kind: "fetched", message });

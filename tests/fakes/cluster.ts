@@ -62,7 +62,10 @@ export function createFakeCluster(nodes: Readonly<Record<string, FakeNode>>): Fa
     question: RpcRequest,
     { deadlineMs }: CallDeadline,
   ): Promise<CallResult> {
-    calls.push({ endpoint, ...question as Omit<RecordedCall, "endpoint">, deadlineMs });
+    const recorded = { endpoint, ...question, deadlineMs } as RecordedCall;
+    // Only the method's own parameters are recorded.
+    const { run, ...params } = Object(question.params);
+    calls.push(run === undefined ? recorded : { ...recorded, params });
     const node = nodes[endpoint];
     await Promise.resolve();
     if (node === undefined || node.kind === "stopped") {

@@ -4,6 +4,9 @@ import type { Operation, Operations, RequestOf } from "../../../mysql/verify/com
 import type { Cluster } from "../../transport/rpc/agents.ts";
 import type { Input } from "../../schemas/methods.ts";
 import { callPeer } from "../../transport/rpc/calls.ts";
+import { callSlow, type SlowCall } from "../../transport/rpc/slow_calls.ts";
+
+type Following = Pick<SlowCall<"verify.tables">, "clock" | "signal" | "report">;
 
 const callMs = 15_000;
 const closeMs = 3_000;
@@ -12,20 +15,24 @@ const closeMs = 3_000;
 export function remoteServer(
   cluster: Cluster,
   id: string,
-  { session, signal }: { readonly session: string; readonly signal?: AbortSignal },
+  { session, ...following }: Following & { readonly session: string },
 ): Replica & AsyncDisposable {
-  let calls = 0;
+  const { signal, report } = following;
   let closed = false;
   const operation = <Name extends Operation>(name: Name) => async (request: RequestOf<Name>) => {
     const method: `verify.${Operation}` = `verify.${name}`;
-    const params = { ...request, session, call: ++calls } as Input<typeof method>;
-    while (!closed) {
-      signal?.throwIfAborted();
-      const answer = await callPeer(cluster, id, { method, params, deadlineMs: callMs });
-      if ("failed" in answer) throw new Error(`${id}: ${answer.failed.message}`);
-      if (answer.ok !== null) return answer.ok.value as ReturnType<Operations[Name]>;
-    }
-    throw new Error(`The comparison of ${id} has ended`);
+    if (closed) throw new Error(`The comparison of ${id} has ended`);
+    signal?.throwIfAborted();
+    const answer = await callSlow(cluster, id, {
+      ...following,
+      method,
+      params: { ...request, session } as Input<typeof method>,
+      deadlineMs: callMs,
+      report: (message) => report?.(`${id} ${message}`),
+    });
+    if ("ok" in answer) return answer.ok as ReturnType<Operations[Name]>;
+    signal?.throwIfAborted();
+    throw new Error(`${id}: ${answer.failed.message}`);
   };
   return {
     id,

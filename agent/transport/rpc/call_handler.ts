@@ -1,5 +1,4 @@
 /** Serves POST /rpc: authenticates the caller, runs the method within limits, and signs the answer. */
-import { readMs } from "../../schemas/objects.ts";
 import { mayCall, versionRefusal } from "../../schemas/mixed_versions.ts";
 import { impliedVersion } from "../../schemas/previous_release.ts";
 import { messageOf } from "../../../lib/text.ts";
@@ -29,7 +28,6 @@ const raftCallsMax = 64;
 const otherCallsMax = 32;
 /** It includes a switchover and a fence, and its caller waits 80 s. */
 const prestopMsMax = 73_000;
-const longerLimitsMs = new Map([["mysql.prestop", prestopMsMax], ["objects.read", readMs]]);
 
 export interface RpcOptions extends AuthenticationOptions {
   /** Calls `then` after `afterMs`, unless the returned function is called first. */
@@ -179,7 +177,9 @@ async function runWithTimeout(rpc: Rpc, call: RpcCall, request: HttpRequest): Pr
   let timeout: AbortController | null = null;
   const late = Promise.withResolvers<never>();
   const timeScale = timeScaleOf(call.deadlineMs);
-  const limitMs = longerLimitsMs.get(call.method) ?? Math.round(timeScale * usualCallMs);
+  const limitMs = call.method === "mysql.prestop"
+    ? prestopMsMax
+    : Math.round(timeScale * usualCallMs);
   const cancel = after(limitMs, () => {
     (timeout ??= new AbortController()).abort();
     late.reject(new RpcError("timeout", `Node ${self} did not finish within ${limitMs} ms`));

@@ -7,14 +7,18 @@ import {
   methods,
   type Params,
   type Returned,
+  type SlowMethod,
 } from "../../schemas/methods.ts";
 import { type RpcContext, RpcError, type RpcMethod, type RpcMethods } from "../../schemas/rpc.ts";
 import { messageOf } from "../../../lib/text.ts";
 
+/** What the handler of a slow method gets. It counts against the limit of runs until it ends. */
+export type RunContext = RpcContext & Required<Pick<RpcContext, "report" | "progress">>;
+
 export type Handlers = {
   readonly [M in MethodName]?: (
     params: Params<M>,
-    context: RpcContext,
+    context: M extends SlowMethod ? RunContext : RpcContext,
   ) => Returned<M> | Promise<Returned<M>>;
 };
 
@@ -23,8 +27,10 @@ export function serve(handlers: Handlers): RpcMethods {
   const entries = Object.entries(handlers) as [MethodName, RpcMethod][];
   return Object.fromEntries(entries.map(([name, handler]): [string, RpcMethod] => [
     name,
-    async (params, context) =>
-      encodeResult(name, await handler(decodeParams(name, params), context)),
+    async (params, context) => {
+      const own = accessOf(name).slow ? { report() {}, progress() {}, ...context } : context;
+      return encodeResult(name, await handler(decodeParams(name, params), own));
+    },
   ]));
 }
 

@@ -12,9 +12,9 @@ import { naming, waitForEvent } from "../support/reports.ts";
 type Checksums = ReadonlyMap<string, string>;
 
 const rowValue = "a-confidential-row";
-const update = "UPDATE shop.t SET v = 'changed' WHERE n = 1";
+export const update = "UPDATE shop.t SET v = 'changed' WHERE n = 1";
 
-async function startShop(cluster: Cluster) {
+export async function startShop(cluster: Cluster) {
   const { primary: a, replica: b, other: c } = await cluster.roles();
   await a.sql(
     "CREATE DATABASE shop",
@@ -28,7 +28,7 @@ async function startShop(cluster: Cluster) {
 }
 
 /** The applier then stops at `update` with error 1032. */
-async function loseRow(node: ClusterNode): Promise<void> {
+export async function loseRow(node: ClusterNode): Promise<void> {
   // The agent would fence the server while it is writable.
   node.signalAgent("SIGSTOP");
   await node.sql(

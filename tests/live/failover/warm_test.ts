@@ -151,14 +151,11 @@ async function keptWarm(node: ClusterNode): Promise<void> {
   await waitFor(() => /Loaded [\d.]+ MB/.test(node.log().slice(length)), () => node.logTail());
   await configure(node, "interval", "5m");
   await assertWarm(node);
-  const warm = async (method: "warm.start" | "warm.progress") => Object(await node.call(method));
-  const finished = () =>
-    waitFor(async () => !(await warm("warm.progress")).running, "warming does not end");
-  await finished();
+  const warm = () => node.call("warm.start");
+  await warm();
   // A scan outdates the recent measurement.
   await evict(node);
-  await warm("warm.start");
-  await finished();
+  await warm();
   await assertWarm(node);
   await configure(node, "interval", "0");
 }

@@ -7,7 +7,7 @@ import { formatDuration } from "../../../../raft/model/reason_messages.ts";
 import { chooseTarget, rankedSuccessors } from "../../../operations/switchover_targets.ts";
 import { RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
 import type { ScheduledSwitchover } from "../../../state/store.ts";
-import { callPeer } from "../../../transport/rpc/calls.ts";
+import { followWarming } from "../../../operations/warm.ts";
 import { serve } from "../../../transport/rpc/serve.ts";
 import type { Params } from "../../../schemas/methods.ts";
 import { describeSchedule, isoOf, shownOrder } from "../../monitoring/status/notes.ts";
@@ -32,6 +32,7 @@ export class SwitchoverScheduler {
   readonly #options: SwitchoverSchedulerOptions;
   #cancel = () => {};
   #warmed: { readonly order: ScheduledSwitchover; readonly id: string } | null = null;
+  #warming = new AbortController();
 
   constructor(options: SwitchoverSchedulerOptions) {
     this.#options = options;
@@ -52,6 +53,7 @@ export class SwitchoverScheduler {
 
   stop(): void {
     this.#cancel();
+    this.#warming.abort();
   }
 
   async #order({ at, to, warm, force }: Params<"raft.orderSwitchover">) {
@@ -103,6 +105,7 @@ export class SwitchoverScheduler {
     this.#cancel();
     const { clock, date, store, log } = this.#options;
     const { switchover: order } = store.current.memory;
+    if (order !== this.#warmed?.order) this.#warming.abort();
     if (order === null) return;
     const leftMs = order.at - date();
     const recheckMs = order.refused === null ? checkMsMin : checkMsMax;
@@ -139,18 +142,15 @@ export class SwitchoverScheduler {
 
   /** Warms the target ahead of the scheduled time, which it does not delay. */
   async #warm(order: ScheduledSwitchover): Promise<void> {
-    const { config, date, store, peers } = this.#options;
-    if (order.warm === false) return;
-    const call = { params: {}, deadlineMs: checkMsMax };
-    if (this.#warmed?.order === order) {
-      // The target continues only while it is asked.
-      return void callPeer(peers, this.#warmed.id, { ...call, method: "warm.progress" });
-    }
+    const { config, clock, date, store, peers } = this.#options;
+    if (order.warm === false || this.#warmed?.order === order) return;
     if (order.at - date() > config.mysql.warmTimeoutMs + checkMsMax) return;
     const target = order.to === null ? await chooseTarget(this.#options) : { id: order.to };
     if (!("id" in target) || store.current.memory.switchover !== order) return;
     this.#warmed = { order, id: target.id };
-    void callPeer(peers, target.id, { ...call, method: "warm.start" });
+    this.#warming.abort();
+    const { signal } = this.#warming = new AbortController();
+    await followWarming(peers, target.id, { method: "warm.start", clock, signal });
   }
 
   /** Returns the reason for a failure. */

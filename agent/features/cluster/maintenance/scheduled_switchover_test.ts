@@ -74,7 +74,7 @@ class Stage {
             return Promise.resolve(errorResult("busy", ""));
           }
           if (method === "warm.start") this.warmed.push(endpoint);
-          else if (method !== "warm.progress") this.asked.push(`${endpoint} ${method}`);
+          else this.asked.push(`${endpoint} ${method}`);
           return Promise.resolve(this.answer);
         },
       },

@@ -17,7 +17,7 @@ import type { Report } from "../../../schemas/methods.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
 import type { Context, RestartSteps, StopOptions } from "../../context.ts";
 import { pollUntil } from "../../../../lib/clock.ts";
-import { ServerWork, type WorkPage } from "./long_operation.ts";
+import { ServerWork } from "./long_operation.ts";
 import type { ServerProcess } from "../../../../mysql/server/server_process.ts";
 import { askToLead } from "../../peer_calls.ts";
 
@@ -98,14 +98,13 @@ export class ServerCommands {
 
   methods(): RpcMethods {
     return serve({
-      "mysql.start": () => this.#begin("start", (report) => this.#startServer(report)),
-      "mysql.shutdown": ({ force }) => {
+      "mysql.start": (_, run) => this.#follow("start", run, (report) => this.#startServer(report)),
+      "mysql.shutdown": ({ force }, run) => {
         // A start whose process exists only waits for it.
         if (this.#options.watch.identity !== null) this.#work.cancel("start");
-        return this.#begin("shutdown", (report) => this.#shutDown(force, report));
+        return this.#follow("shutdown", run, (report) => this.#shutDown(force, report));
       },
       "mysql.prestop": async ({ pid }) => ({ messages: [await this.#prestop(pid)] }),
-      "mysql.work": () => this.#work.page,
       "mysql.kill": ({ force }) => this.#kill(force),
       "mysql.setGlobal": ({ statement }) => this.#setGlobal(statement),
     });
@@ -137,10 +136,10 @@ export class ServerCommands {
     }
   }
 
-  #begin(...operation: Parameters<ServerWork["begin"]>): WorkPage {
+  async #follow(...operation: Parameters<ServerWork["follow"]>) {
     this.#needFreeServer();
     if (this.#restarting) throw new RpcError("refused", restartingNote);
-    return this.#work.begin(...operation);
+    return { message: await refusing(() => this.#work.follow(...operation)) };
   }
 
   #needServer(): void {

@@ -9,17 +9,19 @@ import {
   type ServerCommandsOptions,
   type WatchedServer,
 } from "./server_commands.ts";
-import type { WorkPage as InternalPage } from "./long_operation.ts";
-import type { encodeKeys } from "../../../schemas/released_keys.ts";
 import { switchMethods } from "./switches.ts";
 import { Fencer } from "../failover/fencer.ts";
 import { UnitStop } from "./unit_stop.ts";
 import { Store } from "../../../state/store.ts";
+import { accessOf } from "../../../schemas/methods.ts";
 import { RpcError } from "../../../schemas/rpc.ts";
 import { fakeConfig, noJobs } from "../../../../tests/fakes/context.ts";
 
-/** The handlers return the released keys. */
-type WorkPage = ReturnType<typeof encodeKeys<InternalPage>>;
+/** What a caller has received. The last sentence of a start or shutdown is its result or error. */
+interface Received {
+  state: "running" | "done" | "failed";
+  readonly sentences: string[];
+}
 
 const identity = { pid: 7, startTime: "1", bootId: "b", incarnation: "b/7/1" };
 
@@ -45,6 +47,9 @@ class World {
   upgrading = false;
   unitStop!: UnitStop;
   bootId = "b";
+  /** The caller of the latest start or shutdown. */
+  caller = new AbortController();
+  #received: Received = { state: "done", sentences: [] };
 
   async commands(change: Partial<ServerCommandsOptions> = {}) {
     this.store = await Store.open(memoryFiles(), "/state", { member: "m" });
@@ -87,11 +92,27 @@ class World {
       ...change,
     });
     const methods = commands.methods();
-    const context = { from: null, cluster: null, remote: "", signal: new AbortController().signal };
-    return async (method: string, params: unknown = {}): Promise<WorkPage> => {
-      const answer = methods[method]?.(params, context);
+    return async (method: string, params: unknown = {}): Promise<Received> => {
+      const received: Received = { state: "running", sentences: [] };
+      const report = (message: string) => received.sentences.push(message);
+      const { signal } = this.caller = new AbortController();
+      const answer = methods[method]!(params, {
+        from: null,
+        cluster: null,
+        remote: "",
+        signal,
+        report,
+      });
+      if (!accessOf(method).slow) return await answer as Received;
+      const end = (state: Received["state"]) => (last: unknown) => {
+        received.state = state;
+        report(Object(last).message);
+      };
+      answer.then(end("done"), end("failed"));
       await settle();
-      return await answer as WorkPage;
+      // A refusal comes before the first step.
+      if (/busy|witness|controls/.test(received.sentences[0] ?? "")) await answer;
+      return this.#received = received;
     };
   }
 
@@ -153,13 +174,12 @@ class World {
   }
 
   /** Runs the operation to its end, for at most a minute. */
-  async finish(call: (method: string) => Promise<WorkPage>): Promise<WorkPage> {
+  async finish(): Promise<Received> {
     for (let second = 0; second < 60; second++) {
       await this.clock.advance(1_000);
-      const page = await call("mysql.work");
-      if (page.state !== "running") return page;
+      if (this.#received.state !== "running") break;
     }
-    return await call("mysql.work");
+    return this.#received;
   }
 }
 
@@ -195,7 +215,7 @@ Deno.test("a replica is fenced and recorded as stopped before it is shut down", 
   const world = new World();
   const call = await world.commands();
   await call("mysql.shutdown");
-  const { state, sentences } = await world.finish(call);
+  const { state, sentences } = await world.finish();
   assert.deepEqual(world.done, ["fence", "terminate, remembered true"]);
   assert.equal(state, "done");
   assert.match(sentences.at(-1) ?? "", /mysqld is stopped; it stays down until/);
@@ -207,7 +227,7 @@ Deno.test("a shutdown also stops a server that the monitor is just starting", as
   world.launched = wait(world.clock, 100).then(() => void (world.runs = true));
   const call = await world.commands();
   await call("mysql.shutdown");
-  assert.equal((await world.finish(call)).state, "done");
+  assert.equal((await world.finish()).state, "done");
   assert.equal(world.runs, false);
 });
 
@@ -216,7 +236,7 @@ Deno.test("a leader switches over before its server is touched", async () => {
   world.leads = true;
   const call = await world.commands();
   await call("mysql.shutdown");
-  assert.equal((await world.finish(call)).state, "done");
+  assert.equal((await world.finish()).state, "done");
   assert.deepEqual(world.done, [
     "raft.tryToLeader at other",
     "fence",
@@ -234,12 +254,12 @@ Deno.test("a leader without a successor refuses a shutdown unless it is forced",
     Object.assign(world, { leads: true, candidate, takeover });
     const call = await world.commands();
     await call("mysql.shutdown");
-    const { state, sentences } = await world.finish(call);
+    const { state, sentences } = await world.finish();
     assert.equal(state, "failed");
     assert.match(sentences.at(-1) ?? "", /Nothing was changed.*(does not answer|applier).*--force/);
     assert.ok(!world.store.current.memory.stopped && world.runs && world.leads);
     await call("mysql.shutdown", { force: true });
-    assert.equal((await world.finish(call)).state, "done");
+    assert.equal((await world.finish()).state, "done");
     assert.deepEqual(world.done.slice(-3), ["leave", "fence", "terminate, remembered true"]);
   }
 });
@@ -255,7 +275,7 @@ Deno.test("a shutdown keeps the server running while its successor is still bein
   };
   const call = await world.commands({ peers });
   await call("mysql.shutdown");
-  assert.match((await world.finish(call)).sentences.at(-1) ?? "", /MySQL keeps running/);
+  assert.match((await world.finish()).sentences.at(-1) ?? "", /MySQL keeps running/);
   assert.ok(world.runs);
 });
 
@@ -264,7 +284,7 @@ Deno.test("a server that cannot be fenced by SQL is killed instead of shut down"
   world.closes = { kind: "unsafe", reason: "XA transactions are pending" };
   const call = await world.commands();
   await call("mysql.shutdown");
-  assert.equal((await world.finish(call)).state, "done");
+  assert.equal((await world.finish()).state, "done");
   assert.deepEqual([...new Set(world.done)], ["fence", "kill"]);
 });
 
@@ -275,9 +295,9 @@ Deno.test("a stop waits for a server that is starting, and names the way to forc
   const call = await world.commands();
   await call("mysql.start");
   await call("mysql.shutdown");
-  assert.match((await world.finish(call)).sentences.at(-1) ?? "", /recovers; "xenon mysql kill"/);
+  assert.match((await world.finish()).sentences.at(-1) ?? "", /recovers; "xenon mysql kill"/);
   world.closes = { kind: "closed" };
-  assert.equal((await world.finish(call)).state, "done");
+  assert.equal((await world.finish()).state, "done");
   assert.deepEqual([...new Set(world.done)], ["fence", "terminate, remembered true"]);
 });
 
@@ -286,7 +306,7 @@ Deno.test("a node that is elected during the fence keeps leading", async () => {
   const call = await world.commands();
   world.fenced = () => world.leads = true;
   await call("mysql.shutdown");
-  const { state, sentences } = await world.finish(call);
+  const { state, sentences } = await world.finish();
   assert.equal(state, "failed");
   assert.match(sentences.at(-1) ?? "", /elected meanwhile: try again/);
   assert.deepEqual(world.done, ["fence"]);
@@ -299,12 +319,12 @@ Deno.test("start clears the stopped flag and waits until the server responds", a
   const call = await world.commands();
   await world.store.remember({ stopped: true });
   await call("mysql.start");
-  const { state, sentences } = await world.finish(call);
+  const { state, sentences } = await world.finish();
   assert.equal(world.store.current.memory.stopped, false);
   assert.deepEqual([state, sentences.length], ["done", 2]);
   assert.match(sentences.at(-1) ?? "", /^mysqld is running \(pid 7\) and responds/);
   await call("mysql.start");
-  assert.match((await world.finish(call)).sentences.at(-1) ?? "", /^mysqld was already running/);
+  assert.match((await world.finish()).sentences.at(-1) ?? "", /^mysqld was already running/);
 });
 
 Deno.test("start waits for a process that the monitor is slow to find", async () => {
@@ -320,7 +340,7 @@ Deno.test("start waits for a process that the monitor is slow to find", async ()
   await call("mysql.start");
   await node.clock.advance(10_000);
   Object.assign(watch, { identity, answeredAt: node.clock.now() });
-  assert.equal((await node.finish(call)).state, "done");
+  assert.equal((await node.finish()).state, "done");
 });
 
 Deno.test("start reports a crash during startup, and waits for crash recovery", async () => {
@@ -329,7 +349,7 @@ Deno.test("start reports a crash during startup, and waits for crash recovery", 
   dying.starts = () => {};
   const call = await dying.commands();
   await call("mysql.start");
-  const { state, sentences } = await dying.finish(call);
+  const { state, sentences } = await dying.finish();
   assert.equal(state, "failed");
   assert.match(sentences.at(-1) ?? "", /exited during startup; the monitor.*out of memory/);
 
@@ -338,11 +358,11 @@ Deno.test("start reports a crash during startup, and waits for crash recovery", 
   slow.starts = () => Object.assign(slow, { runs: true, answers: false });
   const ask = await slow.commands();
   await ask("mysql.start");
-  const page = await slow.finish(ask);
+  const page = await slow.finish();
   assert.equal(page.state, "running");
   assert.match(page.sentences.at(-1) ?? "", /has not answered for 60 s: unknown: it recovers/);
   slow.answers = true;
-  assert.equal((await slow.finish(ask)).state, "done");
+  assert.equal((await slow.finish()).state, "done");
 });
 
 Deno.test("a launch that takes long is not reported as a crash", async () => {
@@ -355,7 +375,7 @@ Deno.test("a launch that takes long is not reported as a crash", async () => {
   };
   const call = await world.commands();
   await call("mysql.start");
-  assert.equal((await world.finish(call)).state, "done");
+  assert.equal((await world.finish()).state, "done");
 });
 
 Deno.test("a start refused during a shutdown does not restart the server", async () => {
@@ -367,9 +387,33 @@ Deno.test("a start refused during a shutdown does not restart the server", async
   await assert.rejects(call("mysql.start"), /the server is busy: shutdown is in progress/);
   assert.ok(world.store.current.memory.stopped);
   world.runs = false;
-  const { state, sentences } = await world.finish(call);
+  const { state, sentences } = await world.finish();
   assert.equal(state, "done");
   assert.match(sentences.join(), /mysqld 7 has been stopping for 5 s/);
+});
+
+Deno.test("a shutdown continues without its caller, and a second caller joins it", async () => {
+  const world = new World();
+  world.stops = false;
+  const call = await world.commands();
+  const first = await call("mysql.shutdown");
+  world.caller.abort();
+  await world.clock.advance(6_000);
+  assert.equal(first.state, "failed");
+  await call("mysql.shutdown");
+  world.runs = false;
+  assert.equal((await world.finish()).state, "done");
+  assert.deepEqual(world.done, ["fence", "terminate, remembered true"]);
+});
+
+Deno.test("a shutdown tells the caller of a start that it was canceled", async () => {
+  const world = new World();
+  world.answers = false;
+  const call = await world.commands();
+  const start = await call("mysql.start");
+  await call("mysql.shutdown");
+  assert.equal((await world.finish()).state, "done");
+  assert.deepEqual(start, { state: "failed", sentences: ["another command canceled the start"] });
 });
 
 Deno.test("kill needs no fence, and reports whether the server will restart", async () => {

@@ -1,6 +1,7 @@
 /** What every stage of `cluster add` works with: its context, its result and the info of all nodes. */
 import type { Envelope, Message } from "../../../../raft/model/message.ts";
 import type { Position } from "../../../../raft/model/types.ts";
+import type { Waiter } from "../../../../lib/long_work.ts";
 import type { Clock } from "../../../ports.ts";
 import type { PreflightNodes } from "./preflight.ts";
 import { wait } from "../../../../lib/clock.ts";
@@ -25,6 +26,8 @@ export interface AddOptions extends Pick<Context, "newUuid" | "peers" | "self"> 
   /** Runs the preflight, and returns the problems. */
   readonly checkNodes: (nodes: PreflightNodes) => Promise<readonly string[]>;
   readonly clock: Pick<Clock, "after">;
+  /** The caller of `cluster.add`. */
+  readonly waiter?: Waiter;
   readonly deadlineMs: number;
   /** `min-acknowledgements`, which decides whether a new cluster of two servers uses semi-sync. */
   readonly minimum: () => number;

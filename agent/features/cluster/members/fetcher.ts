@@ -3,8 +3,9 @@
  * `cluster failover`. `raft/data/fetch.ts` has the rules.
  */
 import { dirname } from "node:path";
-import { atMost, wait } from "../../../../lib/clock.ts";
+import { wait } from "../../../../lib/clock.ts";
 import { unlessMissing } from "../../../../lib/files.ts";
+import { reminders, type Reporter, SharedWork } from "../../../../lib/long_work.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { parse } from "../../../../mysql/gtid.ts";
 import { withErrant } from "../../../../raft/data/errant.ts";
@@ -37,7 +38,7 @@ export interface FetcherOptions
 
 const inventoryMs = 1_000;
 const retryMs = 10_000;
-const replyMs = 2_000;
+const reminderMs = 5_000;
 const readyEveryMs = 20;
 const interrupted = { result: "interrupted", message: "an election has intervened" } as const;
 
@@ -47,8 +48,7 @@ export class Fetcher {
   readonly #options: FetcherOptions;
   readonly #transfer: LogTransfer;
   #automatic: Promise<unknown> | null = null;
-  #requested: Promise<readonly FetchOutcome[]> | null = null;
-  #lastOutcomes: readonly FetchOutcome[] = [];
+  readonly #requested = new SharedWork<readonly FetchOutcome[]>();
   #nextAt = -Infinity;
   #lastFailure = "";
 
@@ -61,22 +61,19 @@ export class Fetcher {
   note: string | null = null;
 
   methods(): RpcMethods {
-    const start = async () => {
+    const fetch = async (report: Reporter) => {
+      using _reminders = reminders(
+        this.#options.clock,
+        reminderMs,
+        (seconds) =>
+          report(`After ${seconds} s: ${this.note ?? "searching the logs of the other members"}`),
+      );
       await this.#automatic;
-      return this.#lastOutcomes = await this.#run(true);
+      return await this.#run(true);
     };
     return {
       ...this.#transfer.methods(),
-      ...serve({
-        "cluster.fetch": () => {
-          this.#requested ??= start().finally(() => this.#requested = null);
-          return {};
-        },
-        "cluster.fetched": async () => {
-          await atMost(replyMs, this.#options.clock, Promise.resolve(this.#requested));
-          return this.#requested === null ? this.#lastOutcomes : null;
-        },
-      }),
+      ...serve({ "cluster.fetch": (_, run) => this.#requested.follow(run, fetch) }),
     };
   }
 
@@ -87,7 +84,7 @@ export class Fetcher {
     if (isLeading(state) || state.role === "follower" && state.leader?.writable) {
       this.#options.failover.logged.clear();
     }
-    if (!hasFailedElection(state) || this.#automatic !== null || this.#requested !== null) return;
+    if (!hasFailedElection(state) || this.#automatic !== null || this.#requested.running) return;
     const begunAt = clock.now();
     if (begunAt < this.#nextAt || !canLead(inventory(protocol, state, begunAt))) return;
     this.#automatic = this.#run(false).then((outcomes) => {

@@ -16,7 +16,8 @@ import { type AddOptions, type AddResult, fetchNodeInfos } from "./add_request.t
 import { isMember } from "../../monitoring/status/node_info.ts";
 import type { NodeInfo } from "../../../schemas/cluster.ts";
 import { wait } from "../../../../lib/clock.ts";
-import { callPeer, isError, reasonsOf } from "../../../transport/rpc/calls.ts";
+import { callPeer, reasonsOf } from "../../../transport/rpc/calls.ts";
+import { callSlow } from "../../../transport/rpc/slow_calls.ts";
 
 /** Attempts while another bootstrap involves some of the same nodes. */
 const turnsMax = 5;
@@ -157,13 +158,14 @@ async function joinThrough(
   member: NodeInfo,
   { dryRun }: AddRequest,
 ): Promise<AddResult> {
-  const method = dryRun ? "cluster.planAdd" : "cluster.add";
-  const params = { nodes: [options.self] };
-  const answer = await callPeer(options.peers, member.id, { method, params, deadlineMs: joinMs });
+  const { peers, waiter } = options;
+  const call = { params: { nodes: [options.self] }, deadlineMs: joinMs };
+  const answer = dryRun
+    ? await callPeer(peers, member.id, { ...call, method: "cluster.planAdd" })
+    : await callSlow(peers, member.id, { ...call, method: "cluster.add", ...waiter });
   const where = `${member.id} belongs to cluster ${member.cluster}`;
   if ("failed" in answer) {
     const { message } = answer.failed;
-    if (isError(answer.failed, "busy")) return { kind: "pending", reason: [message] };
     const [first = message, ...others] = reasonsOf(answer.failed);
     return {
       kind: "refused",

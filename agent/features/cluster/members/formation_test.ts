@@ -171,7 +171,7 @@ Deno.test("cluster add of a member, run on a new node, joins the cluster of that
     },
   };
   const formed = await addMembers(asked, ["b:1"]);
-  assert.deepEqual(calls, [["b:1", "cluster.add", { nodes: ["a:1"] }]]);
+  assert.deepEqual(calls, [["b:1", "cluster.add", { nodes: ["a:1"], run: true }]]);
   assert.deepEqual(formed, {
     kind: "done",
     report: [],

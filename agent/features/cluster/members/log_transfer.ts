@@ -1,6 +1,5 @@
 /** Both ends of copying transactions from one member's log files to another member. */
 import { dirname } from "node:path";
-import { atMost } from "../../../../lib/clock.ts";
 import { writeAll } from "../../../../lib/files.ts";
 import {
   type Extract,
@@ -14,6 +13,7 @@ import type { Params, Result } from "../../../schemas/methods.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
 import { seal, SEAL_NONCE_BYTES, unseal } from "../../../transport/rpc/sealing.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
+import { callSlow } from "../../../transport/rpc/slow_calls.ts";
 import type { Context } from "../../context.ts";
 import { rewindFiles } from "../../data/rewind/stopped_server.ts";
 import { callOrThrow } from "../../peer_calls.ts";
@@ -32,21 +32,20 @@ export type TransferOptions = Pick<
   | "newUuid"
 >;
 
-export interface Found extends NonNullable<Result<"logs.find">> {
+export interface Found extends Result<"logs.find"> {
   readonly node: string;
   readonly transfer: string;
 }
 
 const chunkBytes = 2 ** 19;
-const searchesMax = 8;
-/** A longer search continues, and the caller asks again. */
-const replyMs = 2_000;
+const extractsMax = 8;
 const deadlineMs = 30_000;
 const method = "logs.read";
 
 export class LogTransfer {
   readonly #options: TransferOptions;
-  readonly #searches = new Map<string, Promise<Extract>>();
+  /** What was found, by transfer. */
+  readonly #extracts = new Map<string, Extract>();
 
   constructor(options: TransferOptions) {
     this.#options = options;
@@ -61,12 +60,12 @@ export class LogTransfer {
 
   /** Has `node` search its logs for everything beyond `have`. `check` throws to end the wait. */
   async find(node: string, have: string, check: () => void): Promise<Found> {
-    const { peers, newUuid } = this.#options;
+    const { peers, clock, newUuid } = this.#options;
     const params = { transfer: newUuid(), have };
-    for (;; check()) {
-      const found = await callOrThrow(peers, node, { method: "logs.find", params, deadlineMs });
-      if (found !== null) return { ...found, node, transfer: params.transfer };
-    }
+    const call = { method: "logs.find", params, deadlineMs, clock, onWait: check } as const;
+    const answer = await callSlow(peers, node, call);
+    if ("failed" in answer) throw new Error(answer.failed.message);
+    return { ...answer.ok, node, transfer: params.transfer };
   }
 
   async download({ node, transfer, bytes }: Found, path: string, check: () => void): Promise<void> {
@@ -89,13 +88,11 @@ export class LogTransfer {
   }
 
   async #serveFind({ transfer, have }: Params<"logs.find">): Promise<Result<"logs.find">> {
-    const search = this.#searches.get(transfer) ?? this.#search(have);
-    this.#searches.set(transfer, search);
-    const [oldest = ""] = this.#searches.keys();
-    if (this.#searches.size > searchesMax) this.#searches.delete(oldest);
-    await atMost(replyMs, this.#options.clock, search);
-    const extract = await Promise.race([search, null]);
-    return extract && {
+    const extract = await this.#search(have);
+    this.#extracts.set(transfer, extract);
+    const [oldest = ""] = this.#extracts.keys();
+    if (this.#extracts.size > extractsMax) this.#extracts.delete(oldest);
+    return {
       position: formatLine(extract.logged),
       gtids: formatLine(extract.gtids),
       bytes: extractBytes(extract),
@@ -127,7 +124,7 @@ export class LogTransfer {
   }
 
   async #serveRead({ transfer, offset }: Params<"logs.read">): Promise<Result<"logs.read">> {
-    const extract = await this.#searches.get(transfer);
+    const extract = this.#extracts.get(transfer);
     if (extract === undefined) throw new Error("the transfer has expired");
     const bytes = await readExtract(extract, offset, chunkBytes);
     const nonce = crypto.getRandomValues(new Uint8Array(SEAL_NONCE_BYTES));

@@ -19,7 +19,8 @@ import type { NodeInfo } from "../../../schemas/cluster.ts";
 import { examine, type PreflightNodes, type PreflightResult, runPreflight } from "./preflight.ts";
 import { PreflightCalls, type PreflightCallsOptions } from "./preflight_node.ts";
 import { messageOf } from "../../../../lib/text.ts";
-import { pollUntil, wait } from "../../../../lib/clock.ts";
+import { pollUntil, wait, waitUnless } from "../../../../lib/clock.ts";
+import type { Waiter } from "../../../../lib/long_work.ts";
 import type { Params, Report, Returned } from "../../../schemas/methods.ts";
 import { callPeer, isError, withTimeScale } from "../../../transport/rpc/calls.ts";
 import { serve } from "../../../transport/rpc/serve.ts";
@@ -37,6 +38,8 @@ export interface MembershipOptions
 
 /** The retry delay while another change is in progress. */
 const retryMs = 50;
+/** The pause before `cluster add` begins again. */
+const addAgainMs = 500;
 /** The polling interval while there is no leader. */
 const nextLeaderMs = 200;
 /** The leader stepped down. The next one either continues the change or does not know it. */
@@ -61,7 +64,7 @@ export class MembershipCalls {
     return {
       ...this.#preflight.methods(),
       ...serve({
-        "cluster.add": (params, call) => this.#scaled(call).#add(params),
+        "cluster.add": (params, call) => this.#scaled(call).#add(params, call),
         "cluster.planAdd": (params, call) => this.#scaled(call).#planAdd(params),
         "cluster.addIdle": ({ nodes }, call) => this.#scaled(call).#addIdle(nodes),
         "cluster.remove": (params, call) => this.#scaled(call).#remove(params),
@@ -95,11 +98,24 @@ export class MembershipCalls {
     return { report, messages: [...errantWarnings(formed.joiners), ...messages] };
   }
 
-  async #add({ nodes, ...request }: Params<"cluster.add">): Promise<Report> {
-    return await this.#join(
-      await addMembers(this.#options, nodes, request),
-      { idle: false, as: "as learner, and can vote once it has caught up with the primary" },
-    );
+  /** Each attempt waits only briefly for a replica and then undoes its steps, so it can be canceled. */
+  async #add(
+    { nodes, ...request }: Params<"cluster.add">,
+    { signal, report }: Waiter,
+  ): Promise<Report> {
+    const options = { ...this.#options, waiter: { signal, report } };
+    const how = {
+      idle: false,
+      as: "as learner, and can vote once it has caught up with the primary",
+    };
+    for (;; await waitUnless(signal, options.clock, addAgainMs)) {
+      try {
+        return await this.#join(await addMembers(options, nodes, request), how);
+      } catch (error) {
+        if (!(error instanceof RpcError && error.kind === "busy")) throw error;
+        report(`Waiting: ${error.message}`);
+      }
+    }
   }
 
   /** Runs the preflight among the existing members. Changes nothing. */

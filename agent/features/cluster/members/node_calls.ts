@@ -18,7 +18,7 @@ export interface Caller {
   readonly clock: Pick<Clock, "after">;
 }
 
-/** A replica has not caught up yet, or is in a long statement. The same command continues later. */
+/** A replica has not caught up yet, or is in a long statement. `cluster add` then begins again. */
 export class NotCaughtUp extends Error {
   override readonly name = "NotCaughtUp";
 }
@@ -26,7 +26,7 @@ export class NotCaughtUp extends Error {
 const readMs = 10_000;
 const stepMs = 25_000;
 const pollMs = 200;
-/** How long one request of `cluster add` waits for a replica. The command then repeats it. */
+/** How long one attempt of `cluster add` waits for a replica. */
 const catchUpMs = 5_000;
 
 /** A node that cannot be read has no server in the result. */

@@ -6,14 +6,11 @@ import type { Config } from "../../../config/config_shape.ts";
 import type { Params } from "../../../schemas/methods.ts";
 import { runInWorker } from "./worker_process.ts";
 
-/** Below the time limit of the call. */
-const usualSilenceMs = 25_000;
-
 /** The caller chooses no file name, and a credentials command is this host's own. */
 export async function checkAccess(
   config: Config,
-  { location, files, create }: Params<"backup.test">,
-  { signal, timeScale }: { readonly signal: AbortSignal; readonly timeScale: number },
+  { location, files, create, silenceMs }: Params<"backup.test">,
+  signal: AbortSignal,
 ): Promise<{ readonly repository: string | null; readonly location: string }> {
   const directory = await Deno.makeTempDir({ dir: config.raft.stateDirectory, prefix: "access-" });
   try {
@@ -26,7 +23,6 @@ export async function checkAccess(
     }
     // A command that could not create a key still asks what else is missing.
     const task = { task: "test", params: { create, lacksKey: files.keyFile === "" } } as const;
-    const silenceMs = timeScale * usualSilenceMs;
     const problems = await lacksProgram("tar")
       ? ["tar is not installed: install the package tar"]
       : [];

@@ -7,6 +7,7 @@ import {
   describeLocation,
   type RepositorySettings,
 } from "../../../../backup/repository/settings.ts";
+import { reminders, type Waiter } from "../../../../lib/long_work.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
 import { read, writeDurably } from "../../../host/files.ts";
@@ -35,6 +36,7 @@ import { repositoryJobs } from "./repository_jobs.ts";
 import { leaderPosition } from "./leader_archive.ts";
 
 const soonMs = 500;
+const testReminderMs = 10_000;
 const startMs = 15_000;
 
 export class BackupService implements AsyncDisposable {
@@ -153,17 +155,24 @@ export class BackupService implements AsyncDisposable {
         ...this.status(),
         retention: policyOf(this.#options.config.repository),
       }),
-      "backup.test": (params, { timeScale = 1 }) => refusing(() => this.#test(params, timeScale)),
+      "backup.test": (params, run) => refusing(() => this.#test(params, run)),
       "backup.start": (params) => refusing(() => this.#startJob(params)),
     });
   }
 
-  async #test(params: Params<"backup.test">, timeScale: number): Promise<Result<"backup.test">> {
-    const { config } = this.#options;
-    const { repository, location } = await checkAccess(config, params, {
-      signal: this.#abort.signal,
-      timeScale,
-    });
+  async #test(
+    params: Params<"backup.test">,
+    { signal, report }: Waiter,
+  ): Promise<Result<"backup.test">> {
+    const { config, clock } = this.#options;
+    using _reminders = reminders(
+      clock,
+      testReminderMs,
+      (seconds) =>
+        report(`${config.server.id} has been waiting for the repository for ${seconds} s`),
+    );
+    const stop = AbortSignal.any([signal, this.#abort.signal]);
+    const { repository, location } = await checkAccess(config, params, stop);
     const own = [this.status().repository?.location, await this.#readLocation()];
     return { repository, isInUse: own.every((name) => name === location) };
   }

@@ -24,14 +24,15 @@ import { formatLine, parse, union } from "../../../../mysql/gtid.ts";
 import { integer, type Query, text } from "../../../../mysql/sql/rows.ts";
 import { readVersion } from "../../../../mysql/version.ts";
 import { noLeaderError, RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
-import { callPeer, type Peers, reasonsOf } from "../../../transport/rpc/calls.ts";
+import { callPeer, type Peers } from "../../../transport/rpc/calls.ts";
+import { callSlow } from "../../../transport/rpc/slow_calls.ts";
 import type { Secret } from "../../../config/secret.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
 import type { Input } from "../../../schemas/methods.ts";
 import { ownedOf } from "../../../../mysql/facts/poll.ts";
 import type { CopyControl } from "../../../../backup/physical/copy_method.ts";
 import { type Clock, pollUntil } from "../../../../lib/clock.ts";
-import { SlowRead } from "../../../../lib/slow_read.ts";
+import { reminders, SharedWork, type Waiter } from "../../../../lib/long_work.ts";
 import { dictionaryScanMs } from "../../../../mysql/facts/engines.ts";
 import { offerFields } from "../../../schemas/previous_release.ts";
 import { CLONE_USER } from "../../../schemas/jobs.ts";
@@ -80,13 +81,9 @@ const positionSql = "SELECT @@GLOBAL.gtid_owned AS owned, @@GLOBAL.gtid_executed
 
 const deadlineMs = 25_000;
 const queryMs = 20_000;
-/** The reason in the error of a scan that continues, so that the call should be repeated. */
-const stillRunning = "The query over all tables is still running";
-/** The same for a donor that cannot load the clone plugin yet. */
-const stillApplying =
-  "The donor loads the clone plugin after a long transaction that it is applying";
-/** How long one call waits for that, and how often it checks. */
-const applierPolling = { limitMs: 5_000, everyMs: 1_000 };
+const scanReminderMs = 20_000;
+const applierReminderMs = 5_000;
+const applierPolling = { limitMs: Infinity, everyMs: 1_000 };
 
 /** The cluster's clone account. */
 export function cloneAccount(secret: Secret): CloneAccount {
@@ -119,32 +116,38 @@ export interface CopyCallMethodsOptions {
 export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   const { server, account, self, leader, calls, clock } = options;
   const ask = (sql: string) => server.ask(sql, queryMs);
-  const scan = <T>(read: (query: Query) => Promise<T>) => {
-    const slow = new SlowRead<T>(clock, queryMs);
-    return async () => {
-      const result = await refusing(() =>
-        slow.poll(() => read((sql) => server.ask(sql, dictionaryScanMs)))
+  // A query over all tables cannot be stopped, so a repeated copy must not start another one.
+  const scan = <T>(activity: string, read: (query: Query) => Promise<T>) => {
+    const shared = new SharedWork<T>();
+    return (waiter: Waiter) =>
+      refusing(() =>
+        shared.follow(waiter, async (report) => {
+          const remind = (seconds: number) =>
+            report(`${self} has been ${activity} for ${seconds} s`);
+          using _reminders = reminders(clock, scanReminderMs, remind);
+          return await read((sql) => server.ask(sql, dictionaryScanMs));
+        })
       );
-      if (result !== undefined) return result;
-      throw new RpcError("busy", stillRunning, { reasons: [stillRunning] });
-    };
   };
-  const size = scan(dataBytesOf);
-  const inventory = scan(readInventory);
-  const tables = scan(async (query) => packTableList(await readTableList(query, options.isSchema)));
+  const size = scan("measuring its data", dataBytesOf);
+  const inventory = scan("listing its tables", readInventory);
+  const tables = scan(
+    "listing its tables",
+    async (query) => packTableList(await readTableList(query, options.isSchema)),
+  );
   // `cluster follow` does not read this from the donor's status.
   const checkRedo = () => {
     if (options.hasUncheckedRedo()) throw new RpcError("refused", uncheckedRedoProblem);
   };
   return serve({
-    "copy.tables": async () => ({ packed: await tables() }),
+    "copy.tables": async (_, run) => ({ packed: await tables(run) }),
     "copy.targets": (names) => refusing(() => readTargets(ask, names)),
-    "copy.size": async () => ({ bytes: await size() }),
+    "copy.size": async (_, run) => ({ bytes: await size(run) }),
     "copy.settings": async () => readFixed(await refusing(() => ask(fixedQuery))),
-    "copy.inventory": async () => {
+    "copy.inventory": async (_, run) => {
       checkRedo();
       return {
-        ...await inventory(),
+        ...await inventory(run),
         waiting: await refusing(() => server.awaitsReplica()),
         blocked: await refusing(() => server.commitsAreBlocked()),
       };
@@ -156,12 +159,16 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
       const bound = params.bound ? await options.confirm(loggedOf(sets), since) : null;
       return { ...sets, ...bound !== null && { bound } };
     },
-    "copy.offer": async () => {
+    "copy.offer": async (_, { signal, report }) => {
       checkRedo();
-      const loaded = await refusing(() =>
-        pollUntil(clock, applierPolling, () => server.loadPlugin())
+      using _reminders = reminders(clock, applierReminderMs, (seconds) =>
+        report(
+          `Waited ${seconds} s for ${self} to apply a long transaction, after which it can load ` +
+            "the clone plugin",
+        ));
+      await refusing(() =>
+        pollUntil(clock, { ...applierPolling, signal }, () => server.loadPlugin())
       );
-      if (!loaded) throw new RpcError("busy", stillApplying, { reasons: [stillApplying] });
       return { ...await refusing(() => offerOf(ask)), ...offerFields };
     },
     "copy.admit": async () => {
@@ -173,8 +180,8 @@ export function copyCallMethods(options: CopyCallMethodsOptions): RpcMethods {
   });
 }
 
-/** The client side of those methods. */
-export function createCopyCalls(peers: Peers): CopyCalls {
+/** The client side of those methods. With `clock`, a scan or an offer survives lost answers. */
+export function createCopyCalls(peers: Peers, clock?: Clock): CopyCalls {
   const call = <M extends "copy.position" | "copy.admit" | "copy.settings">(
     id: string,
     method: M,
@@ -183,26 +190,22 @@ export function createCopyCalls(peers: Peers): CopyCalls {
     const errorPrefix = `${id} refused the clone request: `;
     return callOrThrow(peers, id, { method, params, deadlineMs, errorPrefix });
   };
-  const scan = async <M extends "copy.size" | "copy.inventory" | "copy.tables">(
+  const follow = async <M extends "copy.size" | "copy.inventory" | "copy.tables" | "copy.offer">(
     id: string,
     method: M,
     { signal, report }: CopyControl,
   ) => {
-    for (let calls = 1;; calls++) {
-      const call = { method, params: {} as Input<M>, deadlineMs, signal };
-      const answer = await callPeer(peers, id, call);
-      signal.throwIfAborted();
-      if ("ok" in answer || !reasonsOf(answer.failed).includes(stillRunning)) return answer;
-      const work = method === "copy.size" ? "measuring its data" : "listing its tables";
-      report(`${id} has been ${work} for ${calls * queryMs / 1_000} s`);
-    }
+    const call = { method, params: {} as Input<M>, deadlineMs, clock, signal, report };
+    const answer = await callSlow(peers, id, call);
+    signal.throwIfAborted();
+    return answer;
   };
   const list = async <M extends "copy.inventory" | "copy.tables">(
     id: string,
     method: M,
     control: CopyControl,
   ) => {
-    const answer = await scan(id, method, control);
+    const answer = await follow(id, method, control);
     if ("ok" in answer) return answer.ok;
     throw new Error(`Cannot list the tables of ${id}: ${answer.failed.message}`);
   };
@@ -211,7 +214,7 @@ export function createCopyCalls(peers: Peers): CopyCalls {
       await callPeer(peers, member, { method: "copy.checked", params: { damaged }, deadlineMs });
     },
     size: async (donor, control) => {
-      const answer = await scan(donor, "copy.size", control);
+      const answer = await follow(donor, "copy.size", control);
       if ("ok" in answer) return answer.ok.bytes;
       control.report(`Cannot measure the data of ${donor}: ${answer.failed.message}`);
       return null;
@@ -221,30 +224,13 @@ export function createCopyCalls(peers: Peers): CopyCalls {
     tables: async (donor, control) => (await list(donor, "copy.tables", control)).packed,
     position: async (leader) => loggedOf(await call(leader, "copy.position")),
     bound: async (leader) => (await call(leader, "copy.position", { bound: true })).bound ?? null,
-    offer: (donor, control) => requestOffer(peers, donor, control),
+    offer: async (donor, control) => {
+      const answer = await follow(donor, "copy.offer", control);
+      if ("ok" in answer) return answer.ok;
+      throw new Error(`${donor} refused the clone request: ${answer.failed.message}`);
+    },
     admit: async (member) => void await call(member, "copy.admit"),
   };
-}
-
-async function requestOffer(
-  peers: Peers,
-  donor: string,
-  { signal, report }: CopyControl,
-): Promise<CloneOffer> {
-  for (let calls = 1;; calls++) {
-    const call = { method: "copy.offer", params: {}, deadlineMs, signal } as const;
-    const answer = await callPeer(peers, donor, call);
-    signal.throwIfAborted();
-    if ("ok" in answer) return answer.ok;
-    if (!reasonsOf(answer.failed).includes(stillApplying)) {
-      throw new Error(`${donor} refused the clone request: ${answer.failed.message}`);
-    }
-    const seconds = calls * applierPolling.limitMs / 1_000;
-    report(
-      `Waited ${seconds} s for ${donor} to apply a long transaction, after which it can load the ` +
-        "clone plugin",
-    );
-  }
 }
 
 function loggedOf({ executed, owned }: Readonly<Record<"executed" | "owned", string>>): string {

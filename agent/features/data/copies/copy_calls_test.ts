@@ -56,14 +56,31 @@ for (
   });
 }
 
-Deno.test("a scan that outlasts a call runs once, and a later call gets its result", async () => {
+Deno.test("a long scan says so, and is shared with the caller after one that has gone", async () => {
   const { methods, asked, server, clock } = donor("8.0.40");
   const { ask } = server;
   server.ask = (sql) => sql.includes("SUM") ? wait(clock, 30_000).then(() => ask(sql)) : ask(sql);
-  const size = async () => await methods["copy.size"]?.({}, context);
-  await Promise.all([assert.rejects(size, /still running/), clock.advance(20_000)]);
-  const [answer] = await Promise.all([size(), clock.advance(60_000)]);
-  assert.deepEqual([answer, asked.length], [{ bytes: 4_096 }, 1]);
+  const gone = { ...context, signal: AbortSignal.abort(new Error("gone")) };
+  await assert.rejects(async () => await methods["copy.size"]?.({}, gone), /gone/);
+  const said: string[] = [];
+  const size = methods["copy.size"]?.({}, { ...context, report: (line) => said.push(line) });
+  await clock.advance(60_000);
+  assert.deepEqual([await size, asked.length], [{ bytes: 4_096 }, 1]);
+  assert.deepEqual(said, ["a:1 has been measuring its data for 20 s"]);
+});
+
+Deno.test("an offer waits for the applier until its caller has gone", async () => {
+  const { methods, server, clock } = donor("8.0.40");
+  server.loadPlugin = () => Promise.resolve(false);
+  const caller = new AbortController();
+  const said: string[] = [];
+  const run = { ...context, signal: caller.signal, report: (line: string) => said.push(line) };
+  const refused = assert.rejects(async () => await methods["copy.offer"]?.({}, run), /gone/);
+  await clock.advance(80_000);
+  caller.abort(new Error("gone"));
+  await refused;
+  assert.match(said.at(-1) ?? "", /^Waited 80 s for a:1 to apply a long transaction/);
+  assert.equal(clock.waiting, 0);
 });
 
 Deno.test("no copy begins while the donor's redo log has blocks without checksums", async () => {

@@ -1,12 +1,12 @@
 /**
  * The donor's side of an XtraBackup stream over ssh. On a recipient's request it checks its tools
- * and login, and sends one stream at a time. It stops the stream if the recipient stops polling.
+ * and login, and sends one stream at a time. It stops the stream if the recipient has gone.
  */
 import type { SendControl, SendOutcome } from "../../../../backup/physical/xtrabackup/sending.ts";
-import type { Clock, Log } from "../../../ports.ts";
+import type { Log } from "../../../ports.ts";
 import { RpcError, type RpcMethods } from "../../../schemas/rpc.ts";
 import type { Checked, Destination, SendRequest, Sent } from "../../../schemas/sender.ts";
-import { serve } from "../../../transport/rpc/serve.ts";
+import { type RunContext, serve } from "../../../transport/rpc/serve.ts";
 
 /** The host operations that the sender uses. */
 export interface SenderTools {
@@ -17,26 +17,15 @@ export interface SenderTools {
 }
 
 export interface SenderOptions {
-  readonly clock: Clock;
+  readonly self: string;
   readonly log: Log;
   readonly tools: SenderTools;
 }
 
-/** A recipient polls every half second, and counts as gone after this long. */
-const unpolledMsMax = 30_000;
-
-interface Sending {
-  readonly id: string;
-  readonly abort: AbortController;
-  readonly ended: Promise<void>;
-  readonly state: Sent;
-  readonly forget: () => void;
-}
-
 export class Sender implements AsyncDisposable {
   readonly #options: SenderOptions;
-  /** The current or last transfer. */
-  #sending: Sending | null = null;
+  readonly #stop = new AbortController();
+  #sending: Promise<SendOutcome> | null = null;
 
   constructor(options: SenderOptions) {
     this.#options = options;
@@ -44,22 +33,20 @@ export class Sender implements AsyncDisposable {
 
   /** Whether a transfer is running. */
   get busy(): boolean {
-    return this.#sending?.state.state === "running";
+    return this.#sending !== null;
   }
 
   methods(): RpcMethods {
     return serve({
       "backup.check": ({ destination }) => this.#check(destination),
-      "backup.send": (request) => this.#send(request),
-      "backup.sent": ({ id }) => this.#sent(id),
-      "backup.stop": ({ id }) => this.#stop(id),
+      "backup.send": (request, run) => this.#send(request, run),
     });
   }
 
   /** Stops the transfer when the agent stops. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#sending?.abort.abort();
-    await this.#sending?.ended;
+    this.#stop.abort();
+    await this.#sending;
   }
 
   async #check(destination: Destination): Promise<Checked> {
@@ -68,63 +55,37 @@ export class Sender implements AsyncDisposable {
     return { ...checked, problems: [...busy, ...checked.problems] };
   }
 
-  #send(request: SendRequest): unknown {
+  async #send(request: SendRequest, { signal, report, progress }: RunContext): Promise<Sent> {
     if (this.busy) throw new RpcError("refused", "The donor is already streaming to another host");
-    const { log, tools } = this.#options;
-    const { id, destination } = request;
-    const abort = new AbortController();
-    log.write("info", `Streaming a backup to ${destination.host}`, { copy: id });
-    let running: Extract<Sent, { state: "running" }> = { state: "running", bytes: 0 };
-    const work = tools.send(request, {
-      signal: abort.signal,
-      onBytes: (bytes) => this.#change(id, running = { ...running, bytes }),
-      onWait: (waitsFor) => this.#change(id, running = { ...running, waitsFor }),
-      onBlock: (blocks) => this.#change(id, running = { ...running, blocks }),
+    const { self, log, tools } = this.#options;
+    const { id: copy, destination } = request;
+    log.write("info", `Streaming a backup to ${destination.host}`, { copy });
+    const last = new Map<string, string>();
+    const reportChange = (kind: string, message: string) => {
+      if (last.get(kind) !== message) report(message);
+      last.set(kind, message);
+    };
+    this.#sending = tools.send(request, {
+      signal: AbortSignal.any([signal, this.#stop.signal]),
+      onBytes: progress,
+      onWait: (session) =>
+        reportChange(
+          "wait",
+          `Waiting for ${session} on ${self}, which would block XtraBackup's lock`,
+        ),
+      onBlock: (statement) =>
+        reportChange(
+          "block",
+          `warning: on ${self}, ${statement} waits for XtraBackup's backup lock until the copy ` +
+            'ends: to let it run now, use "xenon jobs cancel"',
+        ),
     });
-    const ended = work.then(({ reason, bytes, checksums = "", ...hints }) => {
-      const outcome = reason === null ? "completed" : `failed: ${reason}`;
-      log.write(reason === null ? "info" : "warning", `The transfer ${outcome}`, {
-        copy: id,
-        bytes,
-      });
-      this.#sending?.forget();
-      this.#change(
-        id,
-        reason === null
-          ? { state: "done", bytes, checksums }
-          : { state: "failed", because: reason, ...hints },
-      );
-    });
-    this.#sending = { id, abort, ended, state: running, forget: this.#watch(abort) };
-    return {};
-  }
-
-  #sent(id: string): Sent {
-    const sending = this.#find(id);
-    sending.forget();
-    const running = sending.state.state === "running";
-    this.#sending = { ...sending, forget: running ? this.#watch(sending.abort) : () => {} };
-    return sending.state;
-  }
-
-  async #stop(id: string): Promise<unknown> {
-    const { abort, ended } = this.#find(id);
-    abort.abort();
-    await ended;
-    return {};
-  }
-
-  /** Aborts the transfer unless it is polled in time. The returned function cancels the timer. */
-  #watch(abort: AbortController): () => void {
-    return this.#options.clock.after(unpolledMsMax, () => abort.abort());
-  }
-
-  #change(id: string, state: Sent): void {
-    if (this.#sending?.id === id) this.#sending = { ...this.#sending, state };
-  }
-
-  #find(id: string): Sending {
-    if (this.#sending?.id === id) return this.#sending;
-    throw new RpcError("refused", "Unknown transfer: the donor's agent has restarted");
+    const { reason, bytes, checksums = "", ...hints } = await this.#sending;
+    this.#sending = null;
+    const outcome = reason === null ? "completed" : `failed: ${reason}`;
+    log.write(reason === null ? "info" : "warning", `The transfer ${outcome}`, { copy, bytes });
+    return reason === null
+      ? { state: "done", bytes, checksums }
+      : { state: "failed", because: reason, ...hints };
   }
 }

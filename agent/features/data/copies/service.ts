@@ -22,7 +22,7 @@ export function copyMethods(
   variables: Host["variables"],
 ): readonly CopyMethod[] {
   const { config, secrets, peers, location } = context;
-  const { offer, admit, position } = createCopyCalls(peers);
+  const { offer, admit, position } = createCopyCalls(peers, context.clock);
   return [
     createClone({
       mysqld: location.mysqld,
@@ -75,7 +75,7 @@ function createXtrabackup(
 
 /** The donor's side. Processes and files left by an interrupted stream are removed first. */
 export async function createSender(
-  { config, secrets, clock, log, endpoint, location }: AgentContext,
+  { self, config, secrets, log, endpoint, location }: AgentContext,
   server: { pauseApplier(): Promise<AsyncDisposable> },
 ): Promise<Sender> {
   const { mysql, raft } = config;
@@ -97,5 +97,5 @@ export async function createSender(
     parentDirectory: raft.stateDirectory,
   });
   await tools.removeOldSends((problem) => log.write("warning", problem, {}));
-  return new Sender({ clock, log, tools });
+  return new Sender({ self, log, tools });
 }

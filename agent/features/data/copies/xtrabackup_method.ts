@@ -12,18 +12,18 @@ import {
   DamagedPages,
   DonorUnsuitable,
 } from "../../../../backup/physical/copy_method.ts";
-import { EarlyCopy, untilReady } from "../../../../backup/physical/early_copy.ts";
+import { EarlyCopy } from "../../../../backup/physical/early_copy.ts";
+import { unlessAborted } from "../../../../lib/long_work.ts";
 import { sshTargetProblem } from "../../../../backup/physical/xtrabackup/ssh.ts";
 import { toolVersionProblem } from "../../../../backup/physical/xtrabackup/commands.ts";
 import { parseVersion } from "../../../../mysql/version.ts";
 import { formatEndpoint } from "../../../config/endpoint.ts";
 import type { Clock } from "../../../ports.ts";
-import { callPeer, type CallResult, type Peers } from "../../../transport/rpc/calls.ts";
+import { callPeer, type Peers } from "../../../transport/rpc/calls.ts";
+import { callSlow, silenceMs } from "../../../transport/rpc/slow_calls.ts";
 import type { Destination, Sent } from "../../../schemas/sender.ts";
-import type { Result } from "../../../schemas/methods.ts";
 import { waitUnless } from "../../../../lib/clock.ts";
 import { createCopyCalls } from "./copy_calls.ts";
-import { callOrThrow } from "../../peer_calls.ts";
 
 /** The host operations that the recipient uses. */
 export interface ReceiverTools {
@@ -56,13 +56,6 @@ export interface XtrabackupOptions {
 
 const checkMs = 28_000;
 const callMs = 5_000;
-/**
- * Short, because the rollback waits for it. A donor that misses the call stops when polling ends.
- */
-const stopMs = 1_000;
-const pollEveryMs = 500;
-/** Longer than an agent restart takes. */
-const unresponsiveMsMax = 20_000;
 
 /** Used by rebuilds and backups. */
 export function createXtrabackupMethod(options: XtrabackupOptions): CopyMethod {
@@ -123,77 +116,62 @@ async function copy(
   },
   control: CopyControl,
 ): Promise<Copied> {
-  await untilReady(donorReady, control.signal);
-  const { peers, tools, destination, newId } = options;
-  const { donor, target, limits } = request;
-  const id = newId();
+  await unlessAborted(control.signal, donorReady);
+  const { tools, destination } = options;
+  const { donor, target } = request;
   await tools.makeTarget(request);
-  const { parallel, iopsMax: throttle } = limits;
-  const params = { id, destination, target, parallel, throttle };
-  const errorPrefix = `Donor ${donor.id} did not start the transfer: `;
-  await callOrThrow(peers, donor.id, {
-    method: "backup.send",
-    params,
-    deadlineMs: callMs,
-    errorPrefix,
-  });
   control.report(
     `${donor.id} sends to ${destination.user}@${formatEndpoint(destination)}; if it is the ` +
       "primary, writes will wait for XtraBackup's lock near the end",
   );
   try {
-    const { checksums } = await follow(options, id, request, control);
+    const { checksums } = await receive(options, request, control);
     const copied = await tools.verify(target);
     return { ...copied, unverified: await tools.compare(target, checksums, control) };
   } catch (error) {
-    await callPeer(peers, donor.id, { method: "backup.stop", params: { id }, deadlineMs: stopMs });
     await tools.endReceivers(target);
     throw error;
   }
 }
 
-/** Polls the donor until everything is sent. */
-async function follow(
-  { peers, clock }: XtrabackupOptions,
-  id: string,
-  request: CopyRequest,
-  control: CopyControl,
+/** Has the donor send everything. */
+async function receive(
+  { peers, clock, destination, newId }: XtrabackupOptions,
+  { donor, target, limits }: CopyRequest,
+  { signal, report, progress }: CopyControl,
 ): Promise<Extract<Sent, { state: "done" }>> {
-  const { donor } = request;
-  let heardAt = clock.now();
-  let session: string | undefined;
-  let statement: string | undefined;
-  while (true) {
-    control.signal.throwIfAborted();
-    const { signal } = control;
-    const call = { method: "backup.sent", params: { id }, deadlineMs: callMs, signal } as const;
-    const answer = await callPeer(peers, donor.id, call);
-    signal.throwIfAborted();
-    const sent = readProgress(answer, donor.id);
-    if (sent !== null) {
+  let heardAt = null as number | null;
+  const answer = await callSlow(peers, donor.id, {
+    method: "backup.send",
+    params: {
+      id: newId(),
+      destination,
+      target,
+      parallel: limits.parallel,
+      throttle: limits.iopsMax,
+    },
+    deadlineMs: callMs,
+    clock,
+    signal,
+    report,
+    onWait(bytes = 0) {
       heardAt = clock.now();
-      if (sent.state === "failed") throw await failureOf(peers, donor.id, sent);
-      control.progress(progressOf(sent, donor.dataBytes));
-      if (sent.state === "done") return sent;
-      if (sent.blocks !== statement) {
-        statement = sent.blocks;
-        control.report(
-          `warning: on ${donor.id}, ${statement} waits for XtraBackup's backup lock until the ` +
-            'copy ends: to let it run now, use "xenon jobs cancel"',
-        );
-      }
-      if (sent.waitsFor !== session) {
-        session = sent.waitsFor;
-        control.report(
-          `Waiting for ${session} on ${donor.id}, which would block XtraBackup's lock`,
-        );
-      }
-    } else if (clock.now() - heardAt > unresponsiveMsMax) {
-      const lost = `the donor's agent ${donor.id} is unreachable or has restarted`;
-      throw new CopyInterrupted(`The transfer failed: ${lost}`, "any");
-    }
-    await waitUnless(signal, clock, pollEveryMs);
+      progress(progressOf(bytes, donor.dataBytes));
+    },
+  });
+  signal.throwIfAborted();
+  if ("ok" in answer) {
+    if (answer.ok.state === "failed") throw await failureOf(peers, donor.id, answer.ok);
+    progress(progressOf(answer.ok.bytes, donor.dataBytes));
+    return answer.ok;
   }
+  const { kind, message } = answer.failed;
+  if (kind === "decode") throw new Error(`The transfer failed on donor ${donor.id}: ${message}`);
+  if (heardAt === null) throw new Error(`Donor ${donor.id} did not start the transfer: ${message}`);
+  // A restarted agent gets the same time to rejoin the cluster as one that is silent.
+  await waitUnless(signal, clock, Math.max(0, heardAt + silenceMs - clock.now()));
+  const lost = `the donor's agent ${donor.id} is unreachable or has restarted`;
+  throw new CopyInterrupted(`The transfer failed: ${lost}`, "any");
 }
 
 /** A donor with a damaged file checks it again, and then becomes suspect. */
@@ -211,18 +189,7 @@ async function failureOf(
     : new CopyInterrupted(`The transfer from ${donor} failed: ${because}`, retry);
 }
 
-/**
- * Null if the donor is unreachable, which may be temporary. A restarted agent refuses the call, and
- * gets the same time to rejoin the cluster.
- */
-function readProgress(answer: CallResult<Result<"backup.sent">>, donor: string): Sent | null {
-  if ("ok" in answer) return answer.ok;
-  const { kind, message } = answer.failed;
-  if (kind === "decode") throw new Error(`The transfer failed on donor ${donor}: ${message}`);
-  return null;
-}
-
-function progressOf({ bytes }: Extract<Sent, { bytes: number }>, total: number | null) {
+function progressOf(bytes: number, total: number | null) {
   // The stream includes redo logs, so it can exceed the measured data size.
   const bytesTotal = total === null ? null : Math.max(total, bytes);
   return { bytesDone: bytes, bytesTotal } satisfies CopyProgress;

@@ -6,7 +6,7 @@ import {
 } from "../../../../backup/physical/copy_method.ts";
 import type { Peers } from "../../../transport/rpc/calls.ts";
 import { Sender, type SenderTools } from "./sender.ts";
-import { RpcError } from "../../../schemas/rpc.ts";
+import { SlowAgent } from "../../../../tests/fakes/slow_agent.ts";
 import { createXtrabackupMethod, type ReceiverTools } from "./xtrabackup_method.ts";
 
 const request: CopyRequest = {
@@ -60,7 +60,7 @@ function open(stage: Stage) {
   const { sender = {}, receiver = {}, away = () => false, frozen = () => false } = stage;
   const clock = new PatientClock();
   const donor = new Sender({
-    clock,
+    self: "donor:8801",
     log: { write: () => {} },
     tools: {
       check: () => Promise.resolve({ problems: [], toolVersion: "8.0.35-31" }),
@@ -69,24 +69,12 @@ function open(stage: Stage) {
     },
   });
   const ended: string[] = [];
+  const agent = new SlowAgent(clock, donor.methods());
   const peers: Peers = {
-    call: async (_, { method, params }, { deadlineMs, signal }) => {
-      if (frozen()) await silence(clock, deadlineMs, signal);
-      if (frozen() || away()) return { failed: { kind: "timeout", message: "no answer" } };
-      const context = {
-        from: null,
-        cluster: null,
-        remote: "",
-        signal: new AbortController().signal,
-      };
-      try {
-        const run = donor.methods()[method];
-        assert.ok(run !== undefined, method);
-        return { ok: await run(params, context) };
-      } catch (error) {
-        if (!(error instanceof RpcError)) throw error;
-        return { failed: { kind: "rpc", name: "refused", message: error.message } };
-      }
+    call(...call) {
+      agent.link = away() ? "unreachable" : "up";
+      if (frozen()) agent.link = "frozen";
+      return agent.call(...call);
     },
   };
   const method = createXtrabackupMethod({
@@ -104,17 +92,7 @@ function open(stage: Stage) {
       ...receiver,
     },
   });
-  return { clock, donor, method, ended };
-}
-
-function silence(clock: PatientClock, ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const stop = clock.after(ms, resolve);
-    signal?.addEventListener("abort", () => {
-      stop();
-      resolve();
-    });
-  });
+  return { clock, agent, donor, method, ended };
 }
 
 function untilAborted(signal: AbortSignal): ReturnType<SenderTools["send"]> {
@@ -222,10 +200,10 @@ Deno.test("copy() that is canceled while the donor's agent is frozen waits a sec
     frozen: () => clock.now() > 1_000,
     receiver: { endReceivers },
   });
-  clock.after(2_000, () => cancel.abort(new Error("canceled")));
+  clock.after(2_500, () => cancel.abort(new Error("canceled")));
   const copying = settled(clock, method.copy(request, control({ signal: cancel.signal })));
   await assert.rejects(copying, /canceled/);
-  assert.equal(endedAt, 3_000);
+  assert.equal(endedAt, 3_500);
 });
 
 Deno.test("copy() survives a short outage of the donor's agent, but not a long one", async () => {
@@ -247,12 +225,36 @@ Deno.test("copy() survives a short outage of the donor's agent, but not a long o
   }
 });
 
+Deno.test("copy() gives a restarted donor time to rejoin, and then asks for another copy", async () => {
+  const { method, clock, agent } = open({ away: () => clock.now() > 1_000 && clock.now() < 4_000 });
+  clock.after(3_000, () => agent.restart());
+  const copying = settled(clock, method.copy(request, control()));
+  await assert.rejects(copying, { message: /has restarted/, retry: "any" });
+  assert.ok(clock.now() >= 20_000);
+});
+
+Deno.test("copy() reports what the donor waits for, once", async () => {
+  const { method, clock } = open({
+    sender: {
+      send(_, { onWait }) {
+        for (const session of ["session 7", "session 7", "session 8"]) onWait(session);
+        return Promise.resolve({ reason: null, bytes: 1 });
+      },
+    },
+  });
+  const said: string[] = [];
+  await settled(clock, method.copy(request, control({ report: (line) => said.push(line) })));
+  const waits = said.slice(1).map((line) => line.split(",")[0]);
+  assert.deepEqual(waits, [7, 8].map((id) => `Waiting for session ${id} on donor:8801`));
+});
+
 Deno.test("a donor stops a transfer that is no longer polled", async () => {
-  const { clock, donor } = open({});
+  const { clock, agent, donor } = open({});
   const destination = { user: "mysql", host: "joiner", port: 22, toolFolder: "/usr/bin" };
   const params = { id: "x", destination, target: "/data/copy", parallel: 1, throttle: 1 };
-  const context = { from: null, cluster: null, remote: "", signal: AbortSignal.abort() };
-  await donor.methods()["backup.send"]?.(params, context);
+  const start = { method: "backup.send", params: { ...params, run: true } };
+  void agent.call("donor:8801", start, { deadlineMs: 5_000 });
+  await clock.pass();
   assert.equal(donor.busy, true);
   for (let turn = 0; turn < 3; turn++) await clock.pass();
   assert.equal(donor.busy, false);
@@ -262,8 +264,8 @@ Deno.test("a donor sends one copy at a time", async () => {
   const { donor, method } = open({});
   const destination = { user: "mysql", host: "joiner", port: 22, toolFolder: "/usr/bin" };
   const params = { id: "x", destination, target: "/data/copy", parallel: 1, throttle: 1 };
-  const context = { from: null, cluster: null, remote: "", signal: AbortSignal.abort() };
-  await donor.methods()["backup.send"]?.(params, context);
+  const context = { from: null, cluster: null, remote: "", signal: new AbortController().signal };
+  void donor.methods()["backup.send"]?.(params, context);
   const problems = await method.check(request, control());
   assert.deepEqual(problems, [
     "donor donor:8801: the donor is streaming to another host: wait until it is done",

@@ -3,6 +3,7 @@
  * status, elections and switchovers.
  */
 import { atMost } from "../../../../lib/clock.ts";
+import { reminders, type Waiter } from "../../../../lib/long_work.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import {
   compareKind,
@@ -13,6 +14,7 @@ import {
 import { isReplicated, type Kind, kinds } from "../../../../mysql/objects/kinds.ts";
 import { PasswordComparison } from "../../../../mysql/objects/passwords.ts";
 import { BehindError } from "../../../../mysql/objects/read.ts";
+import type { Params } from "../../../schemas/methods.ts";
 import type { ObjectReport, Start } from "../../../schemas/objects.ts";
 import {
   describeObjects,
@@ -50,6 +52,8 @@ const pauses = {
 const pauseMsMax = 3_600_000;
 const quickMs = 1_000;
 const successorMs = 3_000;
+const checkMs = 1_000;
+const reminderMs = 10_000;
 /** Keeps the report within the size of a response. */
 const reportCharactersMax = 600_000;
 
@@ -72,6 +76,7 @@ export class ObjectComparison {
   #passwords = new PasswordComparison();
   #sameSeries = true;
   #running: Promise<void> | null = null;
+  #lastKind: Kind | null = null;
 
   constructor(options: ComparisonOptions) {
     this.#options = options;
@@ -123,6 +128,28 @@ export class ObjectComparison {
     return this.#report();
   }
 
+  /** The same for a caller who may leave. A switchover waits only for the kinds that it needs. */
+  async follow(
+    { start, waitMs, refused }: Params<"objects.compare">,
+    { signal, report }: Waiter,
+  ): Promise<ObjectReport> {
+    const { clock, self } = this.#options;
+    using _reminders = reminders(
+      clock,
+      reminderMs,
+      (seconds) =>
+        report(
+          `${self} has been comparing objects for ${seconds} s, now of the kind ${this.#lastKind}`,
+        ),
+    );
+    let result = await this.request(start, Math.min(waitMs, checkMs), refused);
+    for (let ms = checkMs; ms < waitMs && !signal.aborted; ms += checkMs) {
+      if (!(start === "successor" ? result.awaited : result.running)) break;
+      result = await this.request(result.running ? "none" : start, checkMs);
+    }
+    return result;
+  }
+
   async #run(): Promise<void> {
     for (let replica = this.#refresh(); replica !== null; replica = this.#refresh()) {
       const now = this.#options.clock.now();
@@ -164,6 +191,7 @@ export class ObjectComparison {
     let opening: ReturnType<typeof openPair> | undefined;
     for (const kind of due) {
       this.#dueAt.delete(kind);
+      this.#lastKind = kind;
       let startedAt = clock.now();
       const before = this.#results.get(kind) ?? { differences: [], partial: false };
       let result: Result;

@@ -23,6 +23,7 @@ import { type Identity, readMs } from "../../../schemas/objects.ts";
 import { findExtraObjects } from "../../../operations/objects.ts";
 import { listed } from "../../../diagnosis/cluster/text.ts";
 import { refusing, serve } from "../../../transport/rpc/serve.ts";
+import { callSlow } from "../../../transport/rpc/slow_calls.ts";
 import { type AgentContext, nodeOf } from "../../context.ts";
 import { callOrThrow } from "../../peer_calls.ts";
 import { type ComparisonOptions, ObjectComparison, type Replica } from "./comparison.ts";
@@ -51,7 +52,7 @@ export function openObjects(
     "objects.identify": () => refusing(() => identify(context)),
     "objects.read": (params) =>
       refusing(() => readPrimary(query, scopeOf(params.primary, params.replica), params)),
-    "objects.compare": ({ start, waitMs, refused }) => comparison.request(start, waitMs, refused),
+    "objects.compare": (params, run) => comparison.follow(params, run),
     "objects.define": ({ kind, keys }) =>
       refusing(async () => ({
         statements: await defineObjects(query, kind, keys),
@@ -109,7 +110,7 @@ async function openPair(
   context: AgentContext,
   id: string,
 ): ReturnType<ComparisonOptions["openPair"]> {
-  const { peers, query } = context;
+  const { peers, query, clock } = context;
   const errorPrefix = `cannot read ${id}: `;
   const call = { method: "objects.identify", params: {}, deadlineMs: readMs } as const;
   const primary = await callOrThrow(peers, id, { ...call, errorPrefix });
@@ -119,10 +120,12 @@ async function openPair(
   return {
     sameSeries: isSameSeries(scope),
     replica: replicaReader(query, scope, applier === "running" && delaySeconds === 0),
-    primary(request) {
+    async primary(request) {
       const params = { ...request, ...identities };
-      const method = "objects.read";
-      return callOrThrow(peers, id, { method, params, deadlineMs: readMs, errorPrefix });
+      const limits = { deadlineMs: callMs, limitMs: readMs, clock };
+      const answer = await callSlow(peers, id, { method: "objects.read", params, ...limits });
+      if ("ok" in answer) return answer.ok;
+      throw new Error(`${errorPrefix}${answer.failed.message}`);
     },
   };
 }

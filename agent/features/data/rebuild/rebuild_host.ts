@@ -52,7 +52,7 @@ export function createRebuildHost(
 ): Host {
   const node = nodeOf(context);
   const { backup } = context.config;
-  const calls = createCopyCalls(context.peers);
+  const calls = createCopyCalls(context.peers, context.clock);
   const waiting = { cluster: createCluster(context.peers, context.self), clock: context.clock };
   const statusMs = () => Math.max(statusMsMin, context.config.rpc.requestMs);
   return {

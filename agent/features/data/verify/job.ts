@@ -180,7 +180,12 @@ export class VerifyJob {
     const { report, finished } = this.#checkpoint;
     this.#table = null;
     await using sessions = new AsyncDisposableStack();
-    const session = { session: `${cluster.local} ${date()}`, signal: this.#task.signal };
+    const session = {
+      session: `${cluster.local} ${date()}`,
+      clock,
+      signal: this.#task.signal,
+      report: (message: string) => this.#task.report(message),
+    };
     const open = (id: string) => sessions.use(remoteServer(cluster, id, session));
     const upstream = this.#upstream = report.upstream ? await this.#options.upstream() : null;
     const primary = upstream

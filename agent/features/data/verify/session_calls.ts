@@ -1,21 +1,22 @@
 /** The methods with which another agent or a command reads this server for a comparison. */
-import { atMost, type Clock } from "../../../../lib/clock.ts";
+import type { Clock } from "../../../../lib/clock.ts";
+import { reminders, unlessAborted } from "../../../../lib/long_work.ts";
 import type { ComparedServer } from "../../../../mysql/verify/compared_server.ts";
-import { refusing, serve } from "../../../transport/rpc/serve.ts";
+import { refusing, type RunContext, serve } from "../../../transport/rpc/serve.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
 
 type OpenServer = () => Promise<ComparedServer & AsyncDisposable>;
 
 interface Session {
   readonly server: ReturnType<OpenServer>;
-  last: { readonly call: number; readonly result: Promise<unknown> } | null;
+  /** The calls in progress. Only a session without one expires. */
+  calls: number;
   cancelExpiry: () => void;
 }
 
 const sessionsMax = 4;
-/** How long a call waits for work that then continues in the background. */
-const waitMs = 2_000;
-/** Ends the snapshot and the query of a caller that is gone. */
+const reminderMs = 30_000;
+/** Ends the snapshot and the lock of a caller that has gone between two calls. */
 const idleMs = 60_000;
 
 export class SessionCalls implements AsyncDisposable {
@@ -29,16 +30,29 @@ export class SessionCalls implements AsyncDisposable {
   }
 
   methods(): RpcMethods {
+    const run = <P extends { readonly session: string }, T>(
+      work: (server: ComparedServer, params: P) => Promise<T>,
+      activity = "running one query of the comparison",
+    ) =>
+    (params: P, context: RunContext) =>
+      refusing(async () => {
+        const remind = (seconds: number) => context.report(`has been ${activity} for ${seconds} s`);
+        using _reminders = reminders(this.#clock, reminderMs, remind);
+        return await this.#use(params.session, context.signal, (server) => work(server, params));
+      });
     return serve({
-      "verify.tables": (params) => this.#run(params, (server) => server.tables(params)),
-      "verify.describe": (params) => this.#run(params, (server) => server.describe(params)),
-      "verify.digests": (params) => this.#run(params, (server) => server.digests(params)),
-      "verify.position": (params) => this.#run(params, (server) => server.position(params)),
-      "verify.split": (params) => this.#run(params, (server) => server.split(params)),
-      "verify.snapshot": (params) => this.#run(params, (server) => server.snapshot(params)),
-      "verify.checksums": (params) => this.#run(params, (server) => server.checksums(params)),
-      "verify.lock": (params) => this.#run(params, (server) => server.lock(params)),
-      "verify.unlock": (params) => this.#run(params, (server) => server.unlock(params)),
+      "verify.tables": run((server, params) => server.tables(params)),
+      "verify.describe": run((server, params) => server.describe(params)),
+      "verify.digests": run((server, params) => server.digests(params)),
+      "verify.position": run((server, params) => server.position(params)),
+      "verify.split": run((server, params) => server.split(params)),
+      "verify.snapshot": run(
+        (server, params) => server.snapshot(params),
+        "catching up with the primary",
+      ),
+      "verify.checksums": run((server, params) => server.checksums(params)),
+      "verify.lock": run((server, params) => server.lock(params)),
+      "verify.unlock": run((server, params) => server.unlock(params)),
       "verify.close": ({ session }) => this.#close(session).then(() => ({})),
     });
   }
@@ -47,18 +61,20 @@ export class SessionCalls implements AsyncDisposable {
     await Promise.all([...this.#sessions.keys()].map((id) => this.#close(id)));
   }
 
-  #run<T>(
-    { session: id, call }: { readonly session: string; readonly call: number },
-    work: (server: ComparedServer) => Promise<T>,
-  ): Promise<{ readonly value: T } | null> {
-    return refusing(async () => {
-      const session = this.#sessions.get(id) ?? this.#start(id);
-      session.cancelExpiry();
-      session.cancelExpiry = this.#clock.after(idleMs, () => void this.#close(id));
-      if (session.last?.call !== call) session.last = { call, result: session.server.then(work) };
-      const done = (session.last.result as Promise<T>).then((value) => ({ value }));
-      return await Promise.race([done, atMost(waitMs, this.#clock, done).then(() => null)]);
-    });
+  async #use<T>(id: string, signal: AbortSignal, work: (server: ComparedServer) => Promise<T>) {
+    const session = this.#sessions.get(id) ?? this.#start(id);
+    session.cancelExpiry();
+    session.calls++;
+    try {
+      return await unlessAborted(signal, session.server.then(work));
+    } finally {
+      session.calls--;
+      // Closing the session kills its query.
+      if (signal.aborted) await this.#close(id);
+      else if (session.calls === 0 && this.#sessions.get(id) === session) {
+        session.cancelExpiry = this.#clock.after(idleMs, () => void this.#close(id));
+      }
+    }
   }
 
   /** A session that expired starts again. It has no snapshot or lock, and its operations say so. */
@@ -68,7 +84,7 @@ export class SessionCalls implements AsyncDisposable {
         `${sessionsMax} comparisons are reading this server: retry when one has ended`,
       );
     }
-    const session = { server: this.#open(), last: null, cancelExpiry: () => {} };
+    const session = { server: this.#open(), calls: 0, cancelExpiry: () => {} };
     this.#sessions.set(id, session);
     return session;
   }

@@ -55,7 +55,11 @@ export async function openProbe(
   // Closing the sessions kills a query that outlasts the round.
   const limit = new AbortController();
   resources.defer(clock.after(2 * roundMs, () => limit.abort()));
-  const session = { session: `${self} unlogged ${date()} ${++sessions}`, signal: limit.signal };
+  const session = {
+    session: `${self} unlogged ${date()} ${++sessions}`,
+    clock,
+    signal: limit.signal,
+  };
   const cluster = createCluster(peers, self);
   const open = (id: string) => resources.use(remoteServer(cluster, id, session)).server;
   const own = open(self);

@@ -1,9 +1,10 @@
 /** Decides when a replica starts and ends a round of warming. */
 import { atMost } from "../../../../lib/clock.ts";
+import { reminders, unlessAborted, type Waiter } from "../../../../lib/long_work.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { readPoolStatus } from "../../../../mysql/buffer_pool/buffer_pool.ts";
 import type { Measurement, Progress } from "../../../schemas/warm.ts";
-import { describeWarming } from "../../../operations/warm.ts";
+import { describeProgress, describeWarming } from "../../../operations/warm.ts";
 import type { AgentContext } from "../../context.ts";
 import type { LocalPool } from "./local_pool.ts";
 import { smallBytes, transferMs } from "./primary.ts";
@@ -12,14 +13,15 @@ import { callOrNull, callOrThrow } from "../../peer_calls.ts";
 
 const lagSecondsMax = 2;
 const replyMs = 1_000;
-/** A round for a switchover ends if nobody asks for its progress for this long. */
-const abandonedMs = 15_000;
+/** How long a dry run waits for a measurement, which then continues. */
+const measureMs = 10_000;
 /** The time limit of a background round. */
 const roundMs = 900_000;
 
 export class ReplicaWarming {
   readonly #context: AgentContext;
-  #askedAt = 0;
+  /** The switchovers that wait for the round. It ends when the last one has gone. */
+  #switchovers = 0;
   /** The server's counter at the end of the last complete round. */
   #addedBytes = 0;
   #reads: ReadCount & { readonly scope: string } | null = null;
@@ -59,13 +61,10 @@ export class ReplicaWarming {
   }
 
   abortIfObsolete(): void {
-    const { clock, config } = this.#context;
+    const { config } = this.#context;
     const { scope, mode } = this.#round;
     if (scope !== this.#scope()) this.abort("the primary or mysqld has changed");
     if (mode === "background" && config.mysql.warmIntervalMs === 0) this.abort("it was turned off");
-    if (mode === "switchover" && clock.now() - this.#askedAt > abandonedMs) {
-      this.abort("the switchover was canceled");
-    }
   }
 
   async startIfDue(): Promise<void> {
@@ -87,7 +86,7 @@ export class ReplicaWarming {
     this.#start(servesReads(before, reads) ? "measure" : "background", roundMs, intervalMs);
   }
 
-  async request(mode: Mode): Promise<Progress> {
+  async request(mode: Mode, waiter: Waiter): Promise<Progress> {
     const { warmIntervalMs, warmTimeoutMs } = this.#context.config.mysql;
     const { addedBytes } = await readPoolStatus(this.#context.query);
     const { progress, mode: current } = this.#round;
@@ -102,13 +101,21 @@ export class ReplicaWarming {
     if (!progress.running || mode === "switchover" && current !== mode) {
       this.#start(mode, warmTimeoutMs, 0);
     }
-    return await this.progress();
+    if (mode === "switchover") await this.#awaitRound(waiter);
+    else await atMost(measureMs, this.#context.clock, this.#round.done);
+    return this.#round.progress;
   }
 
-  async progress(): Promise<Progress> {
-    this.#askedAt = this.#context.clock.now();
-    await atMost(replyMs, this.#context.clock, this.#round.done);
-    return this.#round.progress;
+  async #awaitRound({ signal, report }: Waiter): Promise<void> {
+    const { clock, self } = this.#context;
+    const { done, progress } = this.#round;
+    using _reminders = reminders(clock, replyMs, () => report(describeProgress(self, progress)));
+    this.#switchovers++;
+    try {
+      await unlessAborted(signal, done);
+    } finally {
+      if (--this.#switchovers === 0 && signal.aborted) this.abort("the switchover was canceled");
+    }
   }
 
   #start(mode: Mode, limitMs: number, ageMsMax: number): void {

@@ -31,9 +31,8 @@ export function openWarming(context: AgentContext, resources: AsyncDisposableSta
   const methods = serve({
     "warm.pages": (params) => refusing(() => lists.read(params)),
     "warm.ranges": (params) => refusing(() => lists.ranges(params)),
-    "warm.measure": () => refusing(() => replica.request("measure")),
-    "warm.start": () => refusing(() => replica.request("switchover")),
-    "warm.progress": () => replica.progress(),
+    "warm.measure": (_, run) => refusing(() => replica.request("measure", run)),
+    "warm.start": (_, run) => refusing(() => replica.request("switchover", run)),
   });
   return { methods, measurement: () => replica.measurement() };
 }

@@ -1,6 +1,6 @@
 /** Serves /api/v1: authentication, roles, validation, the audit log, and then the route's handler. */
 import { messageOf } from "../../../../lib/text.ts";
-import { auditDetails } from "../auth/audited_calls.ts";
+import { auditDetails, lateFailure } from "../auth/audited_calls.ts";
 import type { AuditEvent, AuditLog } from "../auth/audit_log.ts";
 import type { Authenticate, Principal } from "../auth/authenticate.ts";
 import { type Cluster, Refusal } from "../../../transport/rpc/agents.ts";
@@ -13,12 +13,12 @@ import {
 } from "../../../transport/http/route.ts";
 import type { Grant } from "../dashboard/sessions.ts";
 import {
-  accessOf,
   type AccessRole,
   accessRoles,
   isChange,
   isMethod,
   type Result,
+  roleFor,
 } from "../../../schemas/methods.ts";
 import { actions } from "./actions.ts";
 import type { ApiContext, Handlers } from "./context.ts";
@@ -28,6 +28,7 @@ import { apiPrefix, type RouteParams } from "../../../api/routes.ts";
 import { withoutRowValues } from "../../../diagnosis/cluster/redaction.ts";
 import type { Context } from "../../context.ts";
 import { type CallResult, errorResult } from "../../../transport/rpc/calls.ts";
+import { mayPass } from "../../../transport/rpc/slow_calls.ts";
 import { mayCall, versionRefusal } from "../../../schemas/mixed_versions.ts";
 import { impliedRelayVersion } from "../../../schemas/previous_release.ts";
 import { usualCallMs } from "../../../schemas/rpc.ts";
@@ -173,7 +174,19 @@ async function relay(
   if (!members.includes(node)) throw new HttpError(404, `"${node}" is not a member of the cluster`);
   const run = () =>
     cluster.call(node, { method, params }, { deadlineMs: Math.min(deadlineMs, relayMsMax) });
-  if (!isChange(method, params)) return await run();
+  if (!isChange(method, params)) {
+    const answer = await run();
+    const late = lateFailure(method, params);
+    if (late && "failed" in answer && !mayPass(answer.failed)) {
+      const entry = { ...late, details: `on ${node} ${late.details}` };
+      await call.options.audit.change({
+        ...callerOf(call),
+        ...entry,
+        error: answer.failed.message,
+      });
+    }
+    return answer;
+  }
   const details = `on ${node} ${auditDetails(method, params)}`.trim();
   const errorOf = (answer: CallResult) => "ok" in answer ? null : answer.failed.message;
   return await audited(call, { action: method, details, run, errorOf });
@@ -248,7 +261,7 @@ function relayDenial(
   params: Readonly<Record<string, unknown>>,
   members: readonly string[],
 ): string | null {
-  const { role } = accessOf(method);
+  const role = roleFor(method, params);
   if (!hasRole(principal, role)) return `${method} ${describeNeededRole(role, principal)}`;
   if (method !== "jobs.submit") return null;
   // The other jobs read or write a directory that the caller chooses, as root.

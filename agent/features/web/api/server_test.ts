@@ -11,11 +11,18 @@ import { createApi } from "./server.ts";
 const [node = ""] = guideNodes;
 
 /** The bearer token is the name of its role. */
-function scene({ quorum = true } = {}) {
+function scene({ quorum = true, refusal = "" } = {}) {
   const clock = new FakeClock();
   const fake = createFakeCluster(
     Object.fromEntries(
-      guideNodes.map((id) => [id, { kind: "up", status: statusOf(id, { pause: null }) }]),
+      guideNodes.map((
+        id,
+      ) => [
+        id,
+        refusal
+          ? { kind: "refusing", reason: refusal }
+          : { kind: "up", status: statusOf(id, { pause: null }) },
+      ]),
     ),
   );
   const cluster = {
@@ -89,6 +96,43 @@ Deno.test("a viewer can relay no change, and an operator only those on this list
     "warm.measure",
     "warm.start",
   ]);
+});
+
+const following = (method: string) => ({
+  node,
+  method: "run.follow",
+  params: { method, run: "x", seen: 0 },
+});
+
+Deno.test("following a run needs the role of its method", async () => {
+  const { send } = scene({ quorum: false });
+  const status = async (role: string, method: string) =>
+    (await send(role, "POST /rpc", following(method))).status;
+  assert.equal(await status("operator", "mysql.shutdown"), 200);
+  for (const method of ["cluster.add", "copy.offer", "logs.find"]) {
+    assert.equal(await status("operator", method), 403, method);
+  }
+  for (const method of ["verify.split", "node.status", "run.follow", "constructor"]) {
+    assert.equal(await status("viewer", method), 403, method);
+  }
+});
+
+Deno.test("a slow change is audited at its start, and again only if it fails", async () => {
+  const running = scene();
+  const params = { force: true, run: true };
+  await running.send("operator", "POST /rpc", { node, method: "mysql.shutdown", params });
+  await running.send("operator", "POST /rpc", following("mysql.shutdown"));
+  const failing = scene({ refusal: "no successor" });
+  await failing.send("operator", "POST /rpc", following("mysql.shutdown"));
+  await failing.send("operator", "POST /rpc", following("verify.split"));
+  const entries = [...running.audited, ...failing.audited];
+  assert.deepEqual(
+    entries.map(({ caller, action, details, error }) => [caller, action, details, error]),
+    [
+      ["token operator", "mysql.shutdown", `on ${node} {"force":true}`, null],
+      ["token operator", "mysql.shutdown", `on ${node} after its start`, "no successor"],
+    ],
+  );
 });
 
 Deno.test("a command of another version can relay only the methods for an upgrade", async () => {

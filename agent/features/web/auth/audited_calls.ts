@@ -1,6 +1,7 @@
 /** Which RPC calls go to the audit log, and which of their parameters may appear there. */
 import { isRecord } from "../../../../lib/json.ts";
 import { accessOf, isChange, isMethod, type MethodName } from "../../../schemas/methods.ts";
+import { subjectOf } from "../../../schemas/runs.ts";
 import type { AuditLog } from "./audit_log.ts";
 import type { CallerHooks, FinishedCall } from "../../../transport/rpc/caller_hooks.ts";
 
@@ -18,10 +19,21 @@ const shownParams: Readonly<Partial<Record<MethodName, readonly string[]>>> = {
 export function auditDetails(method: string, params: unknown): string {
   if (!isRecord(params) || !isMethod(method)) return "";
   if (method === "mysql.setGlobal") return withoutValue(String(params.statement));
-  const keys = shownParams[method] ?? (accessOf(method).confidential ? [] : Object.keys(params));
+  const own = Object.keys(params).filter((key) => key !== "run");
+  const keys = shownParams[method] ?? (accessOf(method).confidential ? [] : own);
   return keys.length === 0
     ? ""
     : JSON.stringify(Object.fromEntries(keys.map((key) => [key, params[key]])));
+}
+
+/**
+ * A slow change is logged when it starts, and again if it fails later. Returns the second entry if
+ * this call, which has failed, follows such a change.
+ */
+export function lateFailure(method: string, params: unknown) {
+  const action = subjectOf(method, params);
+  const { slow, changes } = accessOf(action);
+  return action !== method && slow && changes ? { action, details: "after its start" } : null;
 }
 
 /** The value of a variable may be a password, so everything from the first quote on is omitted. */
@@ -40,6 +52,8 @@ export function auditHooks(
     },
     onCall(finished) {
       const { call: { method, params, from }, remote, error } = finished;
+      const late = error === null ? null : lateFailure(method, params);
+      if (late) void audit.change({ caller: callerOf(finished), remote, ...late, error });
       if (!isMethod(method) || !isChange(method, params)) return;
       // Replicas repeat this call for as long as they have errant transactions; the primary logs each commit.
       if (method === "errant.commit" && from !== null && isRecord(params) && params.automatic) {
