@@ -36,6 +36,8 @@ import { renewOwnCertificate } from "../features/mysql/tls/renewal.ts";
 import { readOwnCertificate } from "../features/mysql/tls/own_certificate.ts";
 import { openObjects } from "../features/data/objects/service.ts";
 import { openWarming } from "../features/mysql/warm/service.ts";
+import { donorForecastMethods } from "../features/data/copies/donor_forecast.ts";
+import { RebuildForecast } from "../features/data/rebuild/forecast.ts";
 import { rebuildKind } from "../features/data/rebuild/service.ts";
 import { localBackupKinds } from "../features/data/backup/local_jobs.ts";
 
@@ -112,6 +114,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     ...warming.methods,
     ...vipMethods,
     ...donorMethods(context, database.cloning),
+    ...donorForecastMethods(context),
     ...history.methods,
     ...backups.methods(),
     ...sender.methods(),
@@ -130,6 +133,7 @@ export async function openServices(options: BuildOptions, resources: AsyncDispos
     appliedVariables,
     replicationPassword,
     objects,
+    rebuildForecast: resources.use(new RebuildForecast(context)),
     server,
     jobs,
     methods,

@@ -189,6 +189,7 @@ export class Node implements RunningNode {
       serverLacksData: watch.lacksData,
       monitor: watch.restartsServer,
       bufferPool: this.#services.warming.measurement(),
+      rebuildProblems: this.#services.rebuildForecast.problems,
       pendingRestart: this.#services.restart.pending.causes,
       notes: [
         watch.note,

@@ -5,8 +5,9 @@
 import * as v from "valibot";
 import { offerSchema } from "../../backup/physical/clone/offer.ts";
 import { settingsSchema as fixedSettingsSchema } from "../../backup/physical/fixed_settings.ts";
+import { cloneSetupSchema } from "../../backup/physical/clone_setup.ts";
 import { inventorySchema } from "../../backup/physical/inventory.ts";
-import { targetsParams, targetsSchema } from "../../backup/restore/table_names.ts";
+import { objectsParams, objectsSchema, targetsParams, targetsSchema } from "../../backup/restore/table_names.ts";
 import * as adoption from "./adoption.ts";
 import * as release from "./release.ts";
 import * as restart from "./restart.ts";
@@ -245,7 +246,10 @@ export const methods = {
   "copy.settings": internal(none, fixedSettingsSchema),
   "copy.inventory": slow(internal(none, inventorySchema)),
   "copy.tables": slow(internal(none, v.object({ packed: v.string() }))),
+  "copy.recentInventory": internal(none, v.object({ inventory: v.nullable(inventorySchema) })),
+  "copy.cloneSetup": internal(none, cloneSetupSchema),
   "copy.targets": internal(targetsParams, targetsSchema),
+  "copy.objects": internal(objectsParams, objectsSchema),
   "copy.position": internal(
     v.object({ bound: v.exactOptional(v.boolean()) }),
     v.object({ executed: v.string(), owned: v.string(), bound: v.exactOptional(v.string()) }),

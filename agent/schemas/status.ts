@@ -347,6 +347,8 @@ export const nodeStatusSchema = v.object({
     last: v.nullable(v.object({ endedAt: name, sentence: text })),
     /** A copy would be inconsistent until InnoDB's next checkpoint. */
     uncheckedRedo: v.exactOptional(v.boolean()),
+    /** Why a rebuild of this member would be refused, with the remedies. Absent if it would not. */
+    rebuildProblems: v.exactOptional(v.array(text)),
   }),
   mysql: mysqlSchema,
   uptimeSeconds: seconds,

@@ -142,6 +142,9 @@ export class CopyRetries {
 /** Thrown by a check. If no method is usable, only this is reported, because replication needs that port too. */
 export class DonorUnreachable extends Error {}
 
+/** Thrown by the check of a method that nobody has set up or needs. It is reported only on request. */
+export class NotSetUp extends Error {}
+
 /** Thrown by a check, for a problem that another donor is unlikely to have. */
 export class DonorUnsuitable extends CopyInterrupted {
   constructor(message: string) {
@@ -180,7 +183,7 @@ interface MethodChoice {
   readonly unsuitable?: DonorUnsuitable;
 }
 
-/** The first method that `choice` allows and that has no problems, or else the problems of all. */
+/** The first method that `choice` allows and that has no problems, or else the problems of those in use. */
 export async function chooseMethod(
   methods: readonly CopyMethod[],
   choice: CopyChoice,
@@ -193,10 +196,12 @@ export async function chooseMethod(
   for (const method of allowed) {
     const found = await problemsOf(method).catch((error) => {
       if (error instanceof DonorUnreachable) return unreachable = [error.message];
+      if (error instanceof NotSetUp) return allowed.length > 1 ? null : [error.message];
       if (!(error instanceof DonorUnsuitable)) throw error;
       unsuitable = error;
       return [error.message];
     });
+    if (found === null) continue;
     if (found.length === 0) return { method, problems: [] };
     problems.push(...found.map((problem) => `${method.name}: ${problem}`));
   }

@@ -5,6 +5,7 @@ import {
   type CopyMethod,
   type CopyRequest,
   DonorUnreachable,
+  NotSetUp,
 } from "./copy_method.ts";
 import { type Copying, EarlyCopy, untilReady } from "./early_copy.ts";
 
@@ -101,4 +102,13 @@ Deno.test("an unreachable donor is the only problem, unless another method works
     );
   assert.deepEqual(await choose(["no tool", "no ssh"]), { method: null, problems: ["port"] });
   assert.equal((await choose([])).method?.name, "xtrabackup");
+});
+
+Deno.test("a method that nobody has set up is reported only on request", async () => {
+  const methods = [{ name: "clone" }, { name: "xtrabackup" }] as CopyMethod[];
+  const problemsOf = ({ name }: CopyMethod) =>
+    name === "clone" ? Promise.resolve(["table"]) : Promise.reject(new NotSetUp("no tool"));
+  assert.deepEqual((await chooseMethod(methods, "auto", problemsOf)).problems, ["clone: table"]);
+  const { problems } = await chooseMethod(methods, "xtrabackup", problemsOf);
+  assert.deepEqual(problems, ["xtrabackup: no tool"]);
 });

@@ -30,7 +30,7 @@ import {
   jobDirectories,
   mountPointProblem,
 } from "../files/work_directories.ts";
-import { clusterProblems, continueAloneRemedy } from "./cluster_problems.ts";
+import { clusterProblems, continueAloneRemedy, mixedVersionsProblem } from "./cluster_problems.ts";
 import type { RebuildCheckpoint } from "./checkpoint.ts";
 import { targetOf, workOf } from "../files/moves.ts";
 import { whyWritable } from "../files/first_start.ts";
@@ -164,30 +164,9 @@ export async function checkRebuild(
   ];
   if (choice.kind === "none" || found.locations.length === 0) return { kind: "problems", problems };
   const { id } = choice.donor;
-  const [dataBytes, settings, inventory] = await Promise.all([
-    host.dataBytes(id, control),
-    host.fixedSettings(id),
-    host.inventory(id, control),
-  ]);
-  problems.push(...fixedProblems({ of: id, settings }, found.variables));
-  problems.push(...await gtidModeProblems(options, found, local));
-  const open = whyWritable(choice.donor.status?.version ?? "", found.variables);
-  if (open !== null) problems.push(open);
-  const external = await tablespaceLocations(
-    options.directories,
-    found.variables,
-    found.locations[0]?.directory ?? "",
-    inventory?.externalFiles ?? [],
-  );
-  problems.push(...external.problems);
-  if (inventory?.blocked === true && !cluster.suspendable) {
-    problems.push(blockedProblem(id, cluster));
-  }
-  const locations = [...found.locations, ...external.locations];
-  const named = await jobDirectories(options.directories, locations, options.job);
-  const findings = { choice, cluster, local, extra, objects, dataBytes, named };
-  const draft = initialCheckpoint(options, { ...findings, found: { ...found, locations } });
-  const { method, problems: unusable, unsuitable } = await methodFor(options, draft, inventory);
+  const copy = await checkCopy(options, { choice, cluster, found, local, extra, objects });
+  const { draft, method, unusable, unsuitable } = copy;
+  problems.push(...copy.problems);
   // A new host names a donor only to find the cluster.
   const isNamed = request.from !== null && cluster.member;
   const others = members.filter((member) => member.id !== id);
@@ -206,6 +185,72 @@ export async function checkRebuild(
   const needsSuspension = cluster.suspendable === true;
   const checked = { checkpoint, method, extra, oldData: found.oldData, needsSuspension };
   return { kind: "ready", checked: { ...checked, primary: cluster.leader?.id } };
+}
+
+/**
+ * What a rebuild of this node would be refused for, even as a replica with nothing to lose. A member
+ * without another donor stands for a new host like itself. The methods' checks must change nothing.
+ */
+export async function forecastRebuild(
+  given: RebuildOptions,
+  { cluster, found }: Pick<Findings, "cluster" | "found">,
+  control: CopyControl,
+): Promise<readonly string[]> {
+  if (cluster.hasMixedVersions) return [mixedVersionsProblem];
+  const request =
+    { from: null, method: "auto", force: false, dryRun: true, automatic: false } as const;
+  const options = { ...given, request, control, job: 0 };
+  const { self } = given.host;
+  let choice = chooseDonor(cluster.members, { self, from: null });
+  if (choice.kind === "none") choice = chooseDonor(cluster.members, { self: "", from: null });
+  if (choice.kind === "none") return choice.problems;
+  if (found.locations.length === 0) return found.problems;
+  const findings = { choice, cluster, found, local: given.host.local(), extra: null, objects: [] };
+  const { problems, unusable, unsuitable } = await checkCopy(options, findings);
+  const all = [...found.problems, ...problems];
+  const others = cluster.members.filter(({ id }) => id !== choice.donor.id);
+  return unsuitable && all.length === 0 && hasTrustedDonor(others, self)
+    ? await forecastRebuild(given, { cluster: { ...cluster, members: others }, found }, control)
+    : [...all, ...unusable];
+}
+
+interface Findings {
+  readonly choice: DonorChoice & { readonly kind: "donor" };
+  readonly cluster: ClusterState;
+  readonly found: FoundLocations;
+  readonly local: LocalNode;
+  readonly extra: GtidSet | null;
+  readonly objects: readonly string[];
+}
+
+/** Whether this host can copy the donor, and run a server on the copy. */
+async function checkCopy(options: CheckOptions, findings: Findings) {
+  const { host, control, directories } = options;
+  const { choice: { donor: { id, status } }, cluster, found, local } = findings;
+  const [dataBytes, settings, inventory] = await Promise.all([
+    host.dataBytes(id, control),
+    host.fixedSettings(id),
+    host.inventory(id, control),
+  ]);
+  const external = await tablespaceLocations(
+    directories,
+    found.variables,
+    found.locations[0]?.directory ?? "",
+    inventory?.externalFiles ?? [],
+  );
+  const problems = [
+    ...fixedProblems({ of: id, settings }, found.variables),
+    ...await gtidModeProblems(options, found, local),
+    whyWritable(status?.version ?? "", found.variables),
+    ...external.problems,
+    inventory?.blocked === true && !cluster.suspendable ? blockedProblem(id, cluster) : null,
+  ].filter((problem) => problem !== null);
+  const locations = [...found.locations, ...external.locations];
+  const named = await jobDirectories(directories, locations, options.job);
+  const all = { ...findings, dataBytes, named, found: { ...found, locations } };
+  const draft = initialCheckpoint(options, all);
+  const { problems: unusable, ...chosen } = await methodFor(options, draft, inventory);
+  return { ...chosen, draft, problems, unusable };
 }
 
 function objectProblems(
@@ -379,16 +424,7 @@ async function errantProblems(
 
 function initialCheckpoint(
   { keepOld, request }: CheckOptions,
-  findings: {
-    readonly choice: DonorChoice & { readonly kind: "donor" };
-    readonly cluster: ClusterState;
-    readonly found: FoundLocations;
-    readonly local: LocalNode;
-    readonly extra: GtidSet | null;
-    readonly objects: readonly string[];
-    readonly dataBytes: number | null;
-    readonly named: JobDirectories;
-  },
+  findings: Findings & { readonly dataBytes: number | null; readonly named: JobDirectories },
 ): RebuildCheckpoint {
   const { choice, cluster, found, local, extra, dataBytes, named } = findings;
   const { id } = choice.donor;
@@ -437,7 +473,7 @@ export interface FoundLocations {
 }
 
 /** Locates the server's files from its variables, with symbolic links resolved. */
-async function findLocations(
+export async function findLocations(
   { host, directories, configuredDirectory }: RebuildOptions,
 ): Promise<FoundLocations> {
   const variables = await host.variables().catch((error) => error as Error);

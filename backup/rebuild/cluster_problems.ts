@@ -10,6 +10,9 @@ interface Request {
 
 type Recipient = Pick<LocalNode, "role" | "follows" | "acknowledges">;
 
+export const mixedVersionsProblem =
+  "The members run different versions of xenon: finish the upgrade";
+
 export function clusterProblems(
   { host, request }: Request,
   { local, cluster }: { readonly local: Recipient; readonly cluster: Omit<ClusterState, "member"> },
@@ -17,9 +20,7 @@ export function clusterProblems(
   const problems: string[] = [];
   const { members, voters, quorum } = cluster;
   // Another donor or a new primary would refuse its calls after this server has stopped.
-  if (cluster.hasMixedVersions) {
-    problems.push("The members run different versions of xenon: finish the upgrade");
-  }
+  if (cluster.hasMixedVersions) problems.push(mixedVersionsProblem);
   if (local.role === "LEADER" || cluster.leader?.id === host.self) {
     problems.push(
       `This node is the primary: run "xenon cluster switchover" first`,

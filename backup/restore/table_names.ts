@@ -45,6 +45,13 @@ export const targetsSchema = v.object({
   copySession: v.nullable(v.string()),
 });
 
+const objectSchema = v.object({ kind: v.string(), schema: v.string(), name: v.string() });
+export const objectsParams = v.object({ schemas: v.array(v.string()) });
+/** The GTID set is read after the names. */
+export const objectsSchema = v.object({ objects: v.array(objectSchema), executed: v.string() });
+
+/** A table, view, routine or event. */
+export type SchemaObject = Readonly<v.InferOutput<typeof objectSchema>>;
 export type TargetNames = v.InferOutput<typeof targetsParams>;
 export type Targets = v.InferOutput<typeof targetsSchema>;
 

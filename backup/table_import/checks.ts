@@ -8,10 +8,12 @@ import {
   isSelected,
   type NameRule,
   nameRule,
+  type SchemaObject,
   type TargetNames,
   type Targets,
 } from "../restore/table_names.ts";
 import { formatTablePattern, type TablePattern, type TableSelection } from "../restore/target.ts";
+import { type EarlierNames, keyOf } from "./earlier_names.ts";
 
 export interface ImportRequest {
   readonly patterns: readonly TablePattern[];
@@ -32,6 +34,14 @@ export function conflict(kind: string, name: TableName): Error {
 
 export function sameTarget(target: TableName): Error {
   return new Error(`Two tables would become ${tableLabel(target)}: use a schema for each`);
+}
+
+export function noMatch(pattern: TablePattern): Error {
+  return new Error(`${formatTablePattern(pattern)} matches no restored table`);
+}
+
+export function allExist(): Error {
+  return new Error("All of these tables exist on the primary: use another schema with --into");
 }
 
 export function lacksRows(table: TableName): Error {
@@ -117,6 +127,34 @@ export function checkTargets(request: ImportRequest, targets: Targets): void {
   // The import of a schema skips the tables that exist.
   const empty = emptyTables(request).find((table) => occupant(table) === undefined);
   if (empty !== undefined) throw lacksRows(empty);
+}
+
+export interface KnownNames extends EarlierNames {
+  /** On the primary, in the schemas of the request. */
+  readonly current: readonly SchemaObject[];
+}
+
+/** Refuses what the import is certain to refuse. Returns the tables that it is certain to skip. */
+export function checkRestoredNames(request: ImportRequest, names: KnownNames): readonly TableName[] {
+  const { patterns, selection, rule } = request;
+  const targetKey = (object: SchemaObject) => keyOf(rule, { ...object, ...targetOf(request, object) });
+  const taken = new Set(names.current.map((object) => keyOf(rule, object)));
+  const isTaken = (object: SchemaObject) => taken.has(targetKey(object));
+  const isRequested = (object: SchemaObject) => patterns.some((one) => covers(rule, one, object));
+  const possible = names.possible.filter(isRequested).filter((object) =>
+    object.kind !== "TABLE" || !selection.exclude.some((one) => covers(rule, one, object))
+  );
+  const known = patterns.filter(({ schema }) => !names.dropped.includes(rule(schema)));
+  const empty = known.find((pattern) => !possible.some((one) => covers(rule, pattern, one)));
+  if (empty !== undefined) throw noMatch(empty);
+  if (known.length === patterns.length && possible.every(isTaken)) throw allExist();
+  const tables = names.certain.filter((object) =>
+    object.kind === "TABLE" && isRequested(object) && isSelected(rule, selection, object)
+  );
+  const imported = Map.groupBy(tables.filter((table) => !isTaken(table)), targetKey);
+  const [twice] = imported.values().find((group) => group.length > 1) ?? [];
+  if (twice !== undefined) throw sameTarget(targetOf(request, twice));
+  return tables.filter(isTaken).map((table) => targetOf(request, table));
 }
 
 function namedTables({ patterns }: ImportRequest): readonly TableName[] {

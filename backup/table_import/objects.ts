@@ -3,7 +3,10 @@ import { isDeepStrictEqual } from "node:util";
 import { has } from "../../mysql/capabilities.ts";
 import { quoteTable } from "../../mysql/facts/engines.ts";
 import { quoteIdentifier, quoteString } from "../../mysql/sql/quote.ts";
-import { text } from "../../mysql/sql/rows.ts";
+import { type Query, text } from "../../mysql/sql/rows.ts";
+import { readVersion, type Version } from "../../mysql/version.ts";
+import { grantToSeeAllTables } from "../physical/grants.ts";
+import type { SchemaObject } from "../restore/table_names.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
 import { computingSettings, readBytes, runDdlBytes, withSettings } from "./session.ts";
@@ -27,7 +30,10 @@ export function objectLabel(object: ObjectName): string {
 }
 
 /** Everything in a schema but its tables and triggers. */
-export async function listObjects(server: TableReader, schema: string): Promise<ObjectName[]> {
+export async function listObjects(
+  server: { readonly version: Version; readonly query: Query },
+  schema: string,
+): Promise<ObjectName[]> {
   const objects: ObjectName[] = [];
   const views = [
     ["ROUTINES", "ROUTINE", "ROUTINE_TYPE"],
@@ -51,6 +57,26 @@ export async function listObjects(server: TableReader, schema: string): Promise<
     }
   }
   return objects;
+}
+
+/** All that an import of these schemas could create, and then the server's GTID set. */
+export async function listSchemas(query: Query, schemas: readonly string[]) {
+  const grants = (await query("SHOW GRANTS")).flatMap((row) => Object.values(row).map(String));
+  if (grantToSeeAllTables(grants, "@") !== null) throw new Error("The agent cannot see all tables");
+  const version = await readVersion(query);
+  let objects: SchemaObject[] = [];
+  for (const schema of schemas) {
+    const tables = await query(
+      "SELECT TABLE_NAME AS name FROM information_schema.TABLES " +
+        `WHERE TABLE_SCHEMA = ${quoteString(schema)} AND TABLE_TYPE = 'BASE TABLE'`,
+    );
+    objects = objects.concat(
+      tables.map((row) => ({ kind: "TABLE", schema, name: text(row, "name") })),
+      await listObjects({ version, query }, schema),
+    );
+  }
+  const [row = {}] = await query("SELECT @@GLOBAL.gtid_executed AS executed");
+  return { objects, executed: text(row, "executed") };
 }
 
 const identifier = '(?:(?:`[^`]*`)+|(?:"[^"]*")+)';

@@ -2,7 +2,7 @@
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { tableLabel, type TableName } from "../../mysql/verify/table.ts";
 import type { TableReader } from "../../mysql/verify/table_reader.ts";
-import { checkNames, conflict, lacksRows, sameTarget } from "./checks.ts";
+import { allExist, checkNames, conflict, lacksRows, noMatch, sameTarget } from "./checks.ts";
 import { type ExactDefinition, readDefinition } from "./definition.ts";
 import {
   isSameObject,
@@ -14,7 +14,7 @@ import {
   type StoredObject,
 } from "./objects.ts";
 import { fromBytes } from "./sql.ts";
-import { formatTablePattern, lowerCase, type TablePattern } from "../../mysql/sql/names.ts";
+import { lowerCase, type TablePattern } from "../../mysql/sql/names.ts";
 import { covers, type NameRule, nameRule, readNameMode } from "../restore/table_names.ts";
 
 export interface ImportOptions {
@@ -79,16 +79,14 @@ export async function planImport(given: ImportOptions): Promise<ImportPlan> {
     const tables = restored.filter(matches);
     const objects = (await listObjects(source, schema))
       .filter((object) => matches(object) && (!isNamed || object.kind === "VIEW"));
-    if (tables.length + objects.length === 0) {
-      throw new Error(`${formatTablePattern(pattern)} matches no restored table`);
-    }
+    if (tables.length + objects.length === 0) throw noMatch(pattern);
     const target = options.into ?? rule(schema);
     if (!plan.schemas.has(target)) plan.schemas.set(target, schema);
     for (const table of tables) await addTable(options, plan, { table, isNamed });
     await addObjects(options, plan, objects);
   }
   if (plan.tables.length + plan.objects.length > 0) return plan;
-  throw new Error("All of these tables exist on the primary: use another schema with --into");
+  throw allExist();
 }
 
 async function addTable(

@@ -21,6 +21,7 @@ import {
   repositoryLines,
   standbyLines,
 } from "../../agent/diagnosis/cluster/text.ts";
+import { rebuildLines } from "../../agent/diagnosis/cluster/rebuilds.ts";
 import { coldLines } from "../../agent/operations/warm.ts";
 import { pendingRestartLines } from "../../agent/operations/restart_plan.ts";
 import {
@@ -61,6 +62,7 @@ export function statusBrief(
 ): string {
   const { view } = gathered;
   const notes = [
+    ...rebuildLines(gathered),
     ...view.switchover?.refused === null ? [describeSchedule(view)] : [],
     ...view.cooldown ? [view.cooldown.message] : [],
     ...standbyLines(view),

@@ -236,6 +236,7 @@ export function extraKeys(node: StatusResult): Json {
     reasons: status.reasons,
     ...status.readers === undefined ? {} : { readers: status.readers },
     ...status.mysqld.pendingRestart && { "pending-restart": status.mysqld.pendingRestart },
+    ...status.backup.rebuildProblems && { "rebuild-problems": status.backup.rebuildProblems },
     ...status.verification && { verification: status.verification },
     ...status.publish === undefined ? {} : { publish: status.publish },
   });

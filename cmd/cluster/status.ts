@@ -23,6 +23,7 @@ import {
   standbyLines,
 } from "../../agent/diagnosis/cluster/text.ts";
 import { pauseOf, verdictMessage } from "../../agent/diagnosis/cluster/verdict.ts";
+import { rebuildLines } from "../../agent/diagnosis/cluster/rebuilds.ts";
 import { coldLines } from "../../agent/operations/warm.ts";
 import { verificationLines } from "../../agent/operations/verify/report.ts";
 import type { MemberNames } from "../../lib/member_names.ts";
@@ -291,6 +292,7 @@ function summary(gathered: Gathered, names: MemberNames): string {
     return `${label}: ${names.inText(statusWithConditions(node, gathered))}`;
   });
   const notes = [
+    ...rebuildLines(gathered),
     ...readerLines(nodes),
     ...repositoryLines(view),
     ...verificationLines({ nodes, view }),

@@ -44,7 +44,7 @@ import { newConfigPath, optionalConfig } from "../lookup.ts";
 import type { CommandContext, Environment, Screen } from "../ports.ts";
 import { onSignals, stopSignals } from "../host/terminal.ts";
 import { resolveUnitEnd, resolveWhen } from "../when.ts";
-import { checkCopy, defectsOfCopy, refuseOtherRows } from "./check_copy.ts";
+import { checkCopy, type CheckedCopy, defectsOfCopy, refuseOtherRows } from "./check_copy.ts";
 import { copyToPrimary } from "./copy.ts";
 import { datadirLines } from "./next_steps.ts";
 import type { RestoreOptions } from "./options.ts";
@@ -133,10 +133,12 @@ async function dryRun(
   let plan = await (run === null ? planRestore(repository, request) : planFor(run, null)).catch(
     refusePlan,
   );
+  let copy: CheckedCopy | undefined;
   try {
     if (options.copy !== undefined) {
       refuseOtherRows(plan.defects, options);
-      warnings.push(...await checkCopy(context, options, plan.backup));
+      copy = await checkCopy(context, options, { repository, plan });
+      warnings.push(...copy.warnings);
     }
     if (run !== null) {
       const state = await resumable(run);
@@ -151,10 +153,11 @@ async function dryRun(
   const outcome = printLines([
     ...planLines(plan),
     ...[...warnings, ...typedTimeWarnings(options, plan)].map(warningLine),
-    ...options.copy === undefined ? [] : [later],
+    ...copy?.knowsNames === false ? [later] : [],
   ]);
   const defects = options.copy === undefined ? plan.defects : defectsOfCopy(plan.defects);
-  return withIncomplete(outcome, "The planned result", defects.map(describeDefect));
+  const reasons = [...defects.map(describeDefect), ...copy?.reasons ?? []].map(withoutControls);
+  return withIncomplete(outcome, "The planned result", reasons);
 }
 
 /** The error of a check that precedes the download. */
@@ -191,10 +194,10 @@ async function restoreInto(
         typedTimeWarnings(options, plan).map(warningLine).forEach(report);
         if (options.copy === undefined) return;
         refuseOtherRows(plan.defects, options);
-        const warnings = await checkCopy(context, options, plan.backup).catch((error) => {
+        const copy = await checkCopy(context, options, { repository, plan }).catch((error) => {
           throw refusal(error);
         });
-        warnings.map(warningLine).forEach(report);
+        [...copy.warnings, ...copy.reasons].map(warningLine).forEach(report);
       },
       request,
       result: options.datadir === undefined ? "server" : "datadir",

@@ -18,6 +18,7 @@ import {
   untilRepository,
   writeArchived,
 } from "./repository_steps.ts";
+import { gtidsOf } from "./undo_steps.ts";
 
 interface Scene {
   readonly primary: ClusterNode;
@@ -85,10 +86,21 @@ async function refuse({ primary, replica, repository, restore }: Scene) {
   const executed = await primary.executed();
   await assertRefused(/lab\.orders exists.*--into/, "--copy", "LAB.Orders");
   await assertRefused(/lab\.recent exists.*--into/, "--copy", "lab.Recent");
+  await assertRefused(/All of these.*--into/, "--copy", "Lab");
+  await assertRefused(/lab\.order matches/, "--copy", "lab.order");
   await assertRefused(/READ ONLY/, "--copy", "lab", "--into", "Locked");
   await assertRefused(/is not empty/, "--dir", repository);
   await replica.xenonOk(...restore, "--copy", "lab.Orders", "--into", "Old", "--dry-run");
   assert.equal(await primary.executed(), executed);
+  // Some tables exist, and one had another name at that point.
+  await writeArchived(primary, "CREATE TABLE lab.extra (id INT PRIMARY KEY)");
+  const mistake = await gtidsOf(primary, "RENAME TABLE lab.extra TO lab.other");
+  await untilArchived(primary);
+  const before = ["restore", "--before", mistake, "--dry-run", "--copy"];
+  await replica.xenonIncomplete(...before, "lab");
+  await replica.xenonOk(...before, "lab.extra");
+  const later = await replica.xenon([...before, "lab.other", "--into", "old"]);
+  assert.match(later.stderrTail, /lab\.other matches/);
 }
 
 async function copy({ primary, replica, repository, restore }: Scene) {

@@ -8,7 +8,7 @@ import { createClone } from "../../../../backup/physical/clone/clone.ts";
 import type { SourceTransport } from "../../../../mysql/replication/source_tls.ts";
 import type { CopyMethod, CopyRequest } from "../../../../backup/physical/copy_method.ts";
 import { Sender } from "./sender.ts";
-import { createXtrabackupMethod } from "./xtrabackup_method.ts";
+import { createXtrabackupMethod, type XtrabackupOptions } from "./xtrabackup_method.ts";
 import { Receiving } from "../../../../backup/physical/xtrabackup/receiving.ts";
 import { Sending } from "../../../../backup/physical/xtrabackup/sending.ts";
 import { readGroup } from "../../../../mysql/server/server_location.ts";
@@ -35,7 +35,7 @@ export function copyMethods(
       variables,
       local: localServer(context),
     }),
-    createXtrabackup(context),
+    createXtrabackupMethod(xtrabackupOptions(context)),
   ];
 }
 
@@ -60,17 +60,16 @@ function localServer({ self, config, endpoint, mysqlServer }: AgentContext): Loc
   };
 }
 
-function createXtrabackup(
-  { config, peers, clock }: AgentContext,
-): CopyMethod {
+export function xtrabackupOptions({ config, peers, clock }: AgentContext): XtrabackupOptions {
   const { sshUser, sshHost, sshPort, xtrabackupDirectory } = config.backup;
-  return createXtrabackupMethod({
+  return {
     peers,
     clock,
     tools: new Receiving(xtrabackupDirectory),
     destination: { user: sshUser, host: sshHost, port: sshPort, toolFolder: xtrabackupDirectory },
+    hasSshKey: config.backup.sshKey !== null,
     newId: () => crypto.randomUUID(),
-  });
+  };
 }
 
 /** The donor's side. Processes and files left by an interrupted stream are removed first. */

@@ -11,11 +11,13 @@ import {
   type CopyRequest,
   DamagedPages,
   DonorUnsuitable,
+  NotSetUp,
 } from "../../../../backup/physical/copy_method.ts";
 import { EarlyCopy } from "../../../../backup/physical/early_copy.ts";
 import { unlessAborted } from "../../../../lib/long_work.ts";
 import { sshTargetProblem } from "../../../../backup/physical/xtrabackup/ssh.ts";
 import { toolVersionProblem } from "../../../../backup/physical/xtrabackup/commands.ts";
+import { has } from "../../../../mysql/capabilities.ts";
 import { parseVersion } from "../../../../mysql/version.ts";
 import { formatEndpoint } from "../../../config/endpoint.ts";
 import type { Clock } from "../../../ports.ts";
@@ -51,6 +53,8 @@ export interface XtrabackupOptions {
   readonly tools: ReceiverTools;
   /** The ssh login that donors use on this host. */
   readonly destination: Destination;
+  /** Whether backup.ssh-key is set, which shows that the operator wants this method. */
+  readonly hasSshKey?: boolean;
   readonly newId: () => string;
 }
 
@@ -76,24 +80,29 @@ export function createXtrabackupMethod(options: XtrabackupOptions): CopyMethod {
   };
 }
 
-async function check(
-  { peers, tools, destination }: XtrabackupOptions,
+/** The part of the check that needs no other host. */
+export async function toolProblems(
+  { tools, hasSshKey }: XtrabackupOptions,
   { donor }: CopyRequest,
 ): Promise<readonly string[]> {
+  const here = await tools.version();
+  if (here !== null) return versionProblems(here, donor.version);
+  const missing =
+    "xtrabackup is not in [backup] xtrabackup-bindir of this host: install Percona XtraBackup";
+  const read = parseVersion(donor.version);
+  const canClone = read.ok && has(read.version, "the plugin clone");
+  if (canClone && hasSshKey === false) throw new NotSetUp(missing);
+  return [missing];
+}
+
+async function check(options: XtrabackupOptions, request: CopyRequest): Promise<readonly string[]> {
+  const { peers, destination } = options;
+  const { donor } = request;
+  const own = await toolProblems(options, request);
   const problem = sshTargetProblem(destination);
   if (problem !== null) return [`donors cannot log in here: ${problem}; correct [backup] ssh-*`];
-
-  const [here, answer] = await Promise.all([
-    tools.version(),
-    callPeer(peers, donor.id, {
-      method: "backup.check",
-      params: { destination },
-      deadlineMs: checkMs,
-    }),
-  ]);
-  const own = here === null
-    ? ["xtrabackup is not in [backup] xtrabackup-bindir of this host: install Percona XtraBackup"]
-    : versionProblems(here, donor.version);
+  const call = { method: "backup.check", params: { destination }, deadlineMs: checkMs } as const;
+  const answer = await callPeer(peers, donor.id, call);
   if ("failed" in answer) return [...own, `donor ${donor.id}: ${answer.failed.message}`];
   const { problems, toolVersion, keptData = [] } = answer.ok;
   const theirs = toolVersion === null ? [] : versionProblems(toolVersion, donor.version);

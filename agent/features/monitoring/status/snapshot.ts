@@ -71,6 +71,7 @@ export interface SnapshotContext {
   readonly serverLacksData?: boolean;
   readonly monitor: boolean;
   readonly bufferPool?: NodeStatus["mysqld"]["bufferPool"] | null;
+  readonly rebuildProblems?: readonly string[];
   readonly pendingRestart?: readonly string[];
   /** Appended to the status message. */
   readonly notes: readonly string[];
@@ -163,6 +164,7 @@ export function snapshot(context: SnapshotContext): NodeStatus {
       lastError: context.jobs.lastError,
       last: context.jobs.lastBackup,
       ...typeof context.memory.uncheckedRedo === "number" && { uncheckedRedo: true },
+      ...context.rebuildProblems?.length ? { rebuildProblems: [...context.rebuildProblems] } : {},
     },
     mysql: mysqlOf(context),
     uptimeSeconds: context.uptimeSeconds,
