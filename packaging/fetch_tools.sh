@@ -58,12 +58,12 @@ tcpdump    install tcpdump
 zsh        install zsh
 '
 
-# The drivers for the manual's client recipes and for make bench-pools, and the emulators. They are
-# installed only for make test-all, which sets THOROUGH.
+# The drivers for the manual's client recipes and for make bench-pools, the emulators and MediaWiki.
+# They are installed only for make test-all, which sets THOROUGH.
 drivers='golang-go golang-github-go-sql-driver-mysql-dev php-cli php-mysql
 python3-sqlalchemy python3-pymysql python3-cryptography qemu-user libc6-arm64-cross libgcc-s1-arm64-cross
 qemu-system-x86 default-jdk-headless libhikaricp-java libmariadb-java
-python3-django ruby-mysql2 ruby-activerecord'
+python3-django ruby-mysql2 ruby-activerecord mediawiki'
 
 main() {
   wanted=$*
@@ -180,10 +180,12 @@ finish_installation() {
   for package in $packages; do
     case $package in
     openssh-server) unit=ssh ;;
+    mediawiki) unit="apache2 mediawiki-jobrunner" ;;
     haproxy | knot | prometheus) unit=$package ;;
     *) continue ;;
     esac
-    systemctl disable "$unit" >>"$tools/apt.log" 2>&1 || true
+    # shellcheck disable=SC2086 # The list of units is meant to be split.
+    systemctl disable $unit >>"$tools/apt.log" 2>&1 || true
   done
 }
 

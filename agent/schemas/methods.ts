@@ -7,7 +7,12 @@ import { offerSchema } from "../../backup/physical/clone/offer.ts";
 import { settingsSchema as fixedSettingsSchema } from "../../backup/physical/fixed_settings.ts";
 import { cloneSetupSchema } from "../../backup/physical/clone_setup.ts";
 import { inventorySchema } from "../../backup/physical/inventory.ts";
-import { objectsParams, objectsSchema, targetsParams, targetsSchema } from "../../backup/restore/table_names.ts";
+import {
+  objectsParams,
+  objectsSchema,
+  targetsParams,
+  targetsSchema,
+} from "../../backup/restore/table_names.ts";
 import * as adoption from "./adoption.ts";
 import * as release from "./release.ts";
 import * as restart from "./restart.ts";

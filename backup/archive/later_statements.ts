@@ -36,7 +36,9 @@ export async function findStatements(
   let lastAt = 0;
   const search = async (file: LogFile, wanted: GtidSet, notBefore = 0) => {
     bytes += file.size;
-    if (bytes > bytesMax || found.length > matchesMax) throw new Error("the binary log is too long");
+    if (bytes > bytesMax || found.length > matchesMax) {
+      throw new Error("the binary log is too long");
+    }
     for (const transaction of file.transactions()) {
       if (!holds(wanted, transaction)) continue;
       for (const statement of (await statementsOf(file, transaction)).filter(matches)) {

@@ -197,8 +197,13 @@ export async function forecastRebuild(
   control: CopyControl,
 ): Promise<readonly string[]> {
   if (cluster.hasMixedVersions) return [mixedVersionsProblem];
-  const request =
-    { from: null, method: "auto", force: false, dryRun: true, automatic: false } as const;
+  const request = {
+    from: null,
+    method: "auto",
+    force: false,
+    dryRun: true,
+    automatic: false,
+  } as const;
   const options = { ...given, request, control, job: 0 };
   const { self } = given.host;
   let choice = chooseDonor(cluster.members, { self, from: null });

@@ -135,9 +135,13 @@ export interface KnownNames extends EarlierNames {
 }
 
 /** Refuses what the import is certain to refuse. Returns the tables that it is certain to skip. */
-export function checkRestoredNames(request: ImportRequest, names: KnownNames): readonly TableName[] {
+export function checkRestoredNames(
+  request: ImportRequest,
+  names: KnownNames,
+): readonly TableName[] {
   const { patterns, selection, rule } = request;
-  const targetKey = (object: SchemaObject) => keyOf(rule, { ...object, ...targetOf(request, object) });
+  const targetKey = (object: SchemaObject) =>
+    keyOf(rule, { ...object, ...targetOf(request, object) });
   const taken = new Set(names.current.map((object) => keyOf(rule, object)));
   const isTaken = (object: SchemaObject) => taken.has(targetKey(object));
   const isRequested = (object: SchemaObject) => patterns.some((one) => covers(rule, one, object));

@@ -49,7 +49,9 @@ export function earlierNames(
   const dropped = new Set<string>();
   const add = (object: SchemaObject, existed: boolean | null) => {
     const key = keyOf(rule, object);
-    if (!found.has(key)) found.set(key, [object, dropped.has(rule(object.schema)) ? null : existed]);
+    if (!found.has(key)) {
+      found.set(key, [object, dropped.has(rule(object.schema)) ? null : existed]);
+    }
   };
   for (const { object, schema, existed } of later.flatMap(mentionsOf)) {
     if (object === null) dropped.add(rule(schema));
@@ -92,7 +94,9 @@ function mentionsIn({ shape, terms }: Reading, database: string): readonly Menti
     return { object: { kind, schema, name }, schema, existed };
   };
   /** The positions of the entries of a list. */
-  const list = (start: number) => [start, ...words.flatMap((word, at) => word === "," ? at + 1 : [])];
+  const list = (
+    start: number,
+  ) => [start, ...words.flatMap((word, at) => word === "," ? at + 1 : [])];
   let match = dropsSchema.exec(shape);
   if (match) return [{ object: null, schema: terms[after(match)]?.[0] ?? "", existed: null }];
   if ((match = drops.exec(shape))) {

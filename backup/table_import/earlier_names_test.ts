@@ -10,7 +10,9 @@ const statementOf = (text: string) => ({ text, table: null, database: "shop" });
 /** "a" is the table shop.a; "VIEW old.b" names a kind and a schema. */
 function objectsOf(names: string) {
   return (names.match(/[^,]+/g) ?? []).map((entry) => {
-    const [, kind = "TABLE", schema = "shop", name = ""] = /^(?:(\w+) )?(?:(\w+)\.)?(.*)/.exec(entry)!;
+    const [, kind = "TABLE", schema = "shop", name = ""] = /^(?:(\w+) )?(?:(\w+)\.)?(.*)/.exec(
+      entry,
+    )!;
     return { kind, schema, name };
   });
 }

@@ -88,7 +88,11 @@ export async function checkCopy(
   const sources = { ...restore, cluster, primary, statuses };
   const names = await findEarlierNames(context, sources, request).catch(() => null);
   if (names === null) return unknown;
-  return { warnings, reasons: skippedTables(request, names), knowsNames: names.dropped.length === 0 };
+  return {
+    warnings,
+    reasons: skippedTables(request, names),
+    knowsNames: names.dropped.length === 0,
+  };
 }
 
 function skippedTables(request: ImportRequest, names: KnownNames): readonly string[] {
@@ -98,7 +102,8 @@ function skippedTables(request: ImportRequest, names: KnownNames): readonly stri
     return [`the primary has ${abbreviateNames(skipped)}, which --copy does not replace`];
   } catch (error) {
     throw new CommandError(messageOf(error), {
-      next: "correct that, and repeat the command; if a table was dropped without the binary log, " +
+      next:
+        "correct that, and repeat the command; if a table was dropped without the binary log, " +
         'restore without --copy, and then run "xenon restore --copy"',
     });
   }

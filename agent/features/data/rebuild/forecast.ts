@@ -64,26 +64,30 @@ export class RebuildForecast implements Disposable {
     if (members.some(({ status }) => status && status.backup !== "NONE")) return this.problems;
     const keptMs = this.problems.length > 0 ? recheckMs : reusedMs;
     const found = await this.#reuse("locations", () => findLocations(options), keptMs);
-    return await forecastRebuild({
-      ...options,
-      host: {
-        ...host,
-        dataBytes: () => Promise.resolve(null),
-        inventory: async (id) =>
-          (await callOrThrow(peers, id, {
-            ...call,
-            method: "copy.recentInventory",
-            errorPrefix: `Cannot list the tables of ${id}: `,
-          })).inventory,
+    return await forecastRebuild(
+      {
+        ...options,
+        host: {
+          ...host,
+          dataBytes: () => Promise.resolve(null),
+          inventory: async (id) =>
+            (await callOrThrow(peers, id, {
+              ...call,
+              method: "copy.recentInventory",
+              errorPrefix: `Cannot list the tables of ${id}: `,
+            })).inventory,
+        },
+        methods: methods.map((method) => ({
+          ...method,
+          check: (request) =>
+            method.name === "clone"
+              ? this.#checkClone(request, leader.id)
+              : this.#checkXtrabackup(request, method),
+        })),
       },
-      methods: methods.map((method) => ({
-        ...method,
-        check: (request) =>
-          method.name === "clone"
-            ? this.#checkClone(request, leader.id)
-            : this.#checkXtrabackup(request, method),
-      })),
-    }, { cluster, found }, control);
+      { cluster, found },
+      control,
+    );
   }
 
   /** The method's own check loads the plugin, and has the primary create an account. */
