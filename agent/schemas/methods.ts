@@ -5,7 +5,7 @@
 import * as v from "valibot";
 import { offerSchema } from "../../backup/physical/clone/offer.ts";
 import { settingsSchema as fixedSettingsSchema } from "../../backup/physical/fixed_settings.ts";
-import { cloneSetupSchema } from "../../backup/physical/clone_setup.ts";
+import { cloneSetupSchema } from "../../backup/rebuild/clone_setup.ts";
 import { inventorySchema } from "../../backup/physical/inventory.ts";
 import {
   objectsParams,

@@ -7,6 +7,7 @@ import "./cluster_set_cases.ts";
 import "./config_cases.ts";
 import "./duty_cases.ts";
 import "./forced_cases.ts";
+import "./forecast_cases.ts";
 import "./guarantee_cases.ts";
 import "./health_event_cases.ts";
 import "./inheritance_cases.ts";

@@ -71,7 +71,7 @@ export const everywhere: ReadonlySet<string> = new Set([
     datadir enforce_gtid_consistency gtid_executed gtid_mode gtid_next gtid_owned gtid_purged hostname
     init_connect innodb_data_file_path innodb_fast_shutdown innodb_flush_log_at_trx_commit innodb_page_size
     log_bin log_bin_basename log_error lower_case_table_names max_connections max_execution_time
-    max_join_size net_write_timeout offline_mode performance_schema_session_connect_attrs_size pid_file port read_only
+    max_join_size net_write_timeout offline_mode performance_schema_session_connect_attrs_size pid_file plugin_dir port read_only
     innodb_read_only innodb_buffer_pool_size innodb_buffer_pool_instances innodb_data_home_dir
     innodb_buffer_pool_dump_now innodb_buffer_pool_load_now innodb_io_capacity path
     relay_log_basename relay_log_index relay_log_recovery log_slave_updates slave_net_timeout server_id server_uuid skip_networking socket sql_big_selects

@@ -75,6 +75,8 @@ export const queries: readonly Rule[] = [
   [/^SHOW GRANTS FOR /, () => []],
   // The agent gets no copy of its account, so it restores none.
   [/^SELECT \* FROM mysql\./, () => []],
+  // No log is encrypted, and there are no backup locks.
+  [/^SHOW GLOBAL VARIABLES WHERE Value = /, () => []],
   [/^SHOW (?:GLOBAL )?(VARIABLES|STATUS)(.*)/, show],
   [/^(XA RECOVER.*|SHOW REPLICAS)$/, () => []],
   [new RegExp(`(?<!LEFT) JOIN (\\(SELECT [\\w, ]+ FROM )?(${emptyTable.source})`, "i"), () => []],

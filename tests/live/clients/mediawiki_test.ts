@@ -143,7 +143,14 @@ async function undoDeletion({ cluster, wiki }: Scene): Promise<void> {
   const deletion = formatLine(subtract(parse(await primary.executed()), before));
   assert.equal(await wiki.read(first), undefined);
   await wiki.edit(1, { onlyCreates: true });
-  await replica.xenonOk("undo", deletion, "--yes");
+  // The application also inserts into objectcache, so the preview may advise the script's session.
+  const preview = await replica.xenon(["undo", deletion, "--dry-run"]);
+  const isRefused = preview.ended.how === "exit" && preview.ended.code === 1;
+  const advice = /^xenon (undo .*)/m.exec(preview.stdoutTail + preview.stderrTail)?.[1];
+  const command = isRefused && advice ? advice.split(" ") : ["undo", deletion];
+  // The later edit has changed the wiki's counters again, which is the only conflict.
+  const printed = await replica.xenonIncomplete(...command, "--yes");
+  assert.deepEqual(printed.match(/(?<=cannot \w+ )\w+/g), ["ss_row_id"], printed);
 }
 
 /** The pauses limit the number of edits to check afterwards. */

@@ -15,9 +15,12 @@ import { realDirectories } from "../../../../backup/files/real_directories.ts";
 import { pollUntil } from "../../../../lib/clock.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
 import { checkPages } from "../../../../backup/physical/pages.ts";
-import { serve } from "../../../transport/rpc/serve.ts";
+import { listSchemas } from "../../../../backup/table_import/objects.ts";
+import { refusing, serve } from "../../../transport/rpc/serve.ts";
 import { has } from "../../../../mysql/capabilities.ts";
 import { messageOf } from "../../../../lib/text.ts";
+
+const listMs = 20_000;
 
 /** The clone account, derived from the cluster secret or else from the replication password. */
 export function copyAccount(secrets: LoadedSecrets): CloneAccount {
@@ -59,6 +62,8 @@ export function donorMethods(
   return {
     ...methods,
     ...serve({
+      "copy.objects": ({ schemas }) =>
+        refusing(() => listSchemas((sql) => server.ask(sql, listMs), schemas)),
       "copy.checked": ({ damaged }) => {
         // A large file takes longer than a call may.
         confirmPages(context, damaged).catch((error) =>

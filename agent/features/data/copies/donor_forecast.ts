@@ -1,5 +1,5 @@
 /** What a possible donor tells for the forecast of a rebuild. These calls change nothing. */
-import { readCloneSetup } from "../../../../backup/physical/clone_setup.ts";
+import { readCloneSetup } from "../../../../backup/rebuild/clone_setup.ts";
 import { RecentInventory } from "../../../../backup/physical/recent_inventory.ts";
 import { mayExist } from "../../../../lib/files.ts";
 import { dictionaryScanMs } from "../../../../mysql/facts/engines.ts";

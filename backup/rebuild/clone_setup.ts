@@ -4,7 +4,7 @@ import { grantAdvice } from "../../mysql/accounts/advice.ts";
 import { globalPrivileges } from "../../mysql/accounts/privileges.ts";
 import { quoteString } from "../../mysql/sql/quote.ts";
 import { integer, type Query, text } from "../../mysql/sql/rows.ts";
-import { offerQueries, readOffer } from "./clone/offer.ts";
+import { offerQueries, readOffer } from "../physical/clone/offer.ts";
 
 export const cloneSetupSchema = v.object({
   packetBytes: v.number(),
