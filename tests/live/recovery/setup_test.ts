@@ -115,11 +115,13 @@ async function setUpBackups({ cluster, primary, replica, s3 }: Scene): Promise<v
 
 /** An open transaction on the parent keeps the copy from finishing. */
 async function interrupt({ cluster, primary, replica, restore }: Scene): Promise<void> {
-  const all = [...restore, "--time", new Date().toISOString(), "--copy", "shop"];
+  const target = [...restore, "--time", new Date().toISOString()];
+  const all = [...target, "--copy", "shop"];
   await untilArchived(primary);
   await refused(replica, all, /tables exist.*--into/);
-  // The same target reuses the restored data.
-  await refused(replica, all, /tables exist.*--into/);
+  // That refusal has restored nothing. The same target then reuses the restored data.
+  await replica.xenonOk(...target);
+  await refused(replica, all, /tables exist.*--into.*xenon restore --stop/s);
   await primary.sql("DROP TABLE shop.orders");
   await using client = await primary.root();
   for (const sql of ["BEGIN", "SELECT * FROM shop.customers"]) {
