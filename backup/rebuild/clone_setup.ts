@@ -8,8 +8,9 @@ import { offerQueries, readOffer } from "../physical/clone/offer.ts";
 
 export const cloneSetupSchema = v.object({
   packetBytes: v.number(),
-  /** Why a temporary server on this host could not load the plugin. */
-  library: v.nullable(v.string()),
+  pluginDirectory: v.string(),
+  /** Of the active plugins, which a recipient needs too. */
+  libraries: v.array(v.string()),
   /** Why this server could not load it as a donor. */
   plugin: v.nullable(v.string()),
   /** Why it could not create the clone account as the primary. */
@@ -23,7 +24,7 @@ const library = "mysql_clone.so";
 /** `user` is the clone account. */
 export async function readCloneSetup(
   query: Query,
-  exists: (path: string) => Promise<boolean>,
+  libraryProblem: (pluginDirectory: string) => Promise<string | null>,
   user: string,
 ): Promise<CloneSetup> {
   const { packetBytes, libraries } = readOffer({
@@ -31,15 +32,14 @@ export async function readCloneSetup(
     libraries: await query(offerQueries.libraries),
   });
   const [row = {}] = await query("SELECT @@plugin_dir AS plugins");
-  const directory = text(row, "plugins");
-  const missing = await exists(`${directory}/${library}`)
-    ? null
-    : `${library} is not in ${directory}: install it from the package of this MySQL version`;
+  const pluginDirectory = text(row, "plugins");
+  const missing = await libraryProblem(pluginDirectory);
   const grants = (await query("SHOW GRANTS")).flatMap((row) => Object.values(row).map(String));
   const forAccount = accountProblem(grants);
   return {
     packetBytes,
-    library: missing,
+    pluginDirectory,
+    libraries: [...libraries],
     plugin: libraries.includes(library) ? null : missing ?? installProblem(grants),
     account: forAccount === null || await mayClone(query, user) ? null : forAccount,
   };

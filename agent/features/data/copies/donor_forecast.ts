@@ -1,7 +1,7 @@
 /** What a possible donor tells for the forecast of a rebuild. These calls change nothing. */
 import { readCloneSetup } from "../../../../backup/rebuild/clone_setup.ts";
 import { RecentInventory } from "../../../../backup/physical/recent_inventory.ts";
-import { mayExist } from "../../../../lib/files.ts";
+import { libraryProblem } from "../../../../mysql/server/server_directories.ts";
 import { dictionaryScanMs } from "../../../../mysql/facts/engines.ts";
 import { CLONE_USER } from "../../../schemas/jobs.ts";
 import type { RpcMethods } from "../../../schemas/rpc.ts";
@@ -19,5 +19,5 @@ export function donorForecastMethods(context: AgentContext): RpcMethods {
 }
 
 export function ownCloneSetup({ query }: AgentContext) {
-  return readCloneSetup((sql) => query(sql, queryMs), mayExist, CLONE_USER);
+  return readCloneSetup((sql) => query(sql, queryMs), libraryProblem, CLONE_USER);
 }

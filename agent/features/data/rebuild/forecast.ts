@@ -1,10 +1,15 @@
 /** Repeats the preflight of a rebuild without its changes, so that the status can name an obstacle early. */
 import { packetProblems, versionProblem } from "../../../../backup/physical/clone/offer.ts";
-import type { CopyMethod, CopyRequest } from "../../../../backup/physical/copy_method.ts";
+import {
+  type CopyMethod,
+  type CopyRequest,
+  DonorUnsuitable,
+} from "../../../../backup/physical/copy_method.ts";
 import { findLocations, forecastRebuild } from "../../../../backup/rebuild/checks.ts";
 import { Periodic } from "../../../../lib/periodic.ts";
 import { messageOf } from "../../../../lib/text.ts";
 import { versionOf } from "../../../../mysql/server/server.ts";
+import { libraryProblem } from "../../../../mysql/server/server_directories.ts";
 import type { AgentContext } from "../../context.ts";
 import { callOrThrow } from "../../peer_calls.ts";
 import { ownCloneSetup } from "../copies/donor_forecast.ts";
@@ -102,15 +107,19 @@ export class RebuildForecast implements Disposable {
         method: "copy.cloneSetup",
         errorPrefix: `Cannot check ${id}: `,
       });
-    const setups = new Map<string, Awaited<ReturnType<typeof setupOf>>>();
-    for (const id of new Set([self, donor.id, primary])) setups.set(id, await setupOf(id));
-    const parts = [[self, "library"], [donor.id, "plugin"], [primary, "account"]] as const;
+    const own = await setupOf(self);
+    const lacking = await libraryProblem(own.pluginDirectory);
+    if (lacking !== null) return [`on ${self}, ${lacking}`];
+    const offer = donor.id === self ? own : await setupOf(donor.id);
+    if (offer.plugin !== null) throw new DonorUnsuitable(`on ${donor.id}, ${offer.plugin}`);
+    const others = await libraryProblem(own.pluginDirectory, offer.libraries);
+    const { account } = primary === donor.id ? offer : await setupOf(primary);
     return [
-      ...new Set(parts.flatMap(([id, part]) => {
-        const problem = setups.get(id)![part];
-        return problem === null ? [] : [`on ${id}, ${problem}`];
-      })),
-      ...packetProblems(donor.id, setups.get(donor.id)!),
+      ...packetProblems(donor.id, offer),
+      ...others === null
+        ? []
+        : [`a clone needs the plugins of ${donor.id}, but on ${self}, ${others}`],
+      ...account === null ? [] : [`on ${primary}, ${account}`],
     ];
   }
 
